@@ -199,9 +199,12 @@ TEST_CASE("system keys: listeners are woken by their tags, and a reader's map fo
   write_system(map, "Sother", "8");
   CHECK(woken == 2);
 
-  std::vector<change> changes;
-  REQUIRE_FALSE(map.system_changes().recall("/a", 0, map.revision(), changes));
-  for (change& c : changes) reader.take(std::move(c));
+  for (const char* const prefix : {"Pa", "Sa"})
+    scan_system(map.read(), prefix, [&](const record& r) {
+      return reader.take({change_kind::put, r.at(), map_entry(r)}), true;
+    });
+  CHECK(reader.applied() == version{});
+  reader.reach(map.applied());
   reader.publish();
   CHECK(kept_text(last_good(reader.read(), "/a")) == "6 5 4 3");
   CHECK(system_hash(reader.read(), key_tag::last_good) == system_hash(map.read(), key_tag::last_good));
@@ -209,10 +212,12 @@ TEST_CASE("system keys: listeners are woken by their tags, and a reader's map fo
   CHECK(find_system(reader.read(), "Sother") == nullptr);
   CHECK(reader.read().size() + reader.read().state_hash() + reader.read().replica_hash() == 0);
   CHECK(load(save(reader)));
+  reader.take({change_kind::erase, {}, map_entry(*find_system(map.read(), "Sa"))});
+  reader.publish();
+  CHECK(find_system(reader.read(), "Sa") == nullptr);
 
   adopt(map, save(map));
   CHECK(woken == 3);
-  CHECK(map.system_changes().recall("/", 0, map.revision(), changes) == errc::compacted);
   subscription.reset();
   write_system(map, "Sa", "9");
   CHECK(woken == 3);

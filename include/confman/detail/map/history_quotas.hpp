@@ -27,13 +27,13 @@ inline constexpr std::size_t kept_version_overhead = 128;
 class history_quotas {
  public:
   // `plain` is the record's plain key, and `replaced` is the revision that ended its version.
-  void add(const record& r, std::uint64_t replaced, std::string_view plain, const declaration& declared) {
+  void add(const record& r, std::uint64_t replaced, std::string_view plain, const key_coverage& declared) {
     if (is_exempt(r, plain, declared)) return;
     quota& q = quotas_[name_of(plain, declared)];
     q.items.insert({&r, replaced});
     q.bytes += cost_of(r);
   }
-  void remove(const record& r, std::uint64_t replaced, std::string_view plain, const declaration& declared) {
+  void remove(const record& r, std::uint64_t replaced, std::string_view plain, const key_coverage& declared) {
     if (is_exempt(r, plain, declared)) return;
     const auto q = quotas_.find(name_of(plain, declared));
     q->second.items.erase({&r, replaced});
@@ -41,7 +41,7 @@ class history_quotas {
     if (q->second.items.empty()) quotas_.erase(q);
   }
   // Returns the version to evict if the quota of this key is exceeded, or nullptr.
-  [[nodiscard]] const record* excess(std::string_view plain, const declaration& declared) const {
+  [[nodiscard]] const record* excess(std::string_view plain, const key_coverage& declared) const {
     const std::size_t limit = declared.key_bytes == 0              ? shared_history_quota
                               : declared.key_bytes == plain.size() ? declared_key_quota
                                                                    : field_keys_quota;
@@ -67,13 +67,13 @@ class history_quotas {
 
   // Large bad values must not push out a setting's last known good value.
   [[nodiscard]] static bool is_exempt(const record& r, std::string_view plain,
-                                      const declaration& declared) noexcept {
+                                      const key_coverage& declared) noexcept {
     return declared.key_bytes == plain.size() && tag_of(r.key()) == key_tag::last_good;
   }
   [[nodiscard]] static std::size_t cost_of(const record& r) noexcept {
     return r.key().size() + r.value().size() + kept_version_overhead;
   }
-  [[nodiscard]] static std::string name_of(std::string_view plain, const declaration& declared) {
+  [[nodiscard]] static std::string name_of(std::string_view plain, const key_coverage& declared) {
     std::string name(plain.substr(0, declared.key_bytes));
     if (declared.key_bytes != plain.size()) name += '\0';
     return name;

@@ -40,14 +40,14 @@ struct kept_record {
   return system_key(tag, plain) + '\0';
 }
 
-// A declaration says how `declared` keys cover a plain key.
-struct declaration {
+// A key_coverage says how `declared` keys cover a plain key.
+struct key_coverage {
   std::size_t key_bytes = 0;  // The nearest declared key is this long; 0 means that there is none.
   bool secret = false;
 };
 
 // Finds the declarations of `key` and of the keys above it, in one descent of the system keys' trie.
-[[nodiscard]] CONFMAN_DECL declaration find_declaration(trie_ref root, std::string_view key) noexcept;
+[[nodiscard]] CONFMAN_DECL key_coverage find_declaration(trie_ref root, std::string_view key) noexcept;
 
 }  // namespace confman::detail
 

@@ -129,11 +129,12 @@ struct past_value {
 
 // --- being woken, and feeding readers
 //
-// map_reader::system_changes() notifies listeners, and remembers recent changes; see system_changes.hpp.
+// map_reader::system_changes() notifies listeners; see system_changes.hpp.
 //
 // A reader's map takes system keys through the calls that take plain ones, and its size(), state_hash() and
 // watches ignore them:
-// - map_state::take() accepts a change of a system key, also one that is not later than the published state.
+// - map_state::take() accepts a change of a system key at any revision, and does not move the map's revision.
+//   Precondition: the next publish() is at the modify revision of its record or later.
 // - loaded_state::add() accepts a system key's record, and adopt() then replaces all system keys.
 // Check keys from the network with is_valid_system_key(). `history`, `last_good` and trial keys contain a
 // NUL, and have up to max_system_key_bytes.

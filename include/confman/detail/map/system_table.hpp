@@ -46,8 +46,7 @@ class system_table {
   CONFMAN_DECL void take(const change& made);
   // Continues with a loaded state, whose trie is already in place. Returns the old index, to be freed later.
   CONFMAN_DECL std::shared_ptr<const void> adopt(const system_version& loaded,
-                                                 std::unique_ptr<history_quotas> quotas,
-                                                 std::uint64_t revision);
+                                                 std::unique_ptr<history_quotas> quotas);
 
   // Returns what the next published state holds.
   [[nodiscard]] const std::shared_ptr<const system_version>& publish() {
@@ -72,7 +71,7 @@ class system_table {
   CONFMAN_DECL void make_version();
   // These two change only the trie. link() takes over one reference.
   CONFMAN_DECL void link(const record* added);
-  CONFMAN_DECL void unlink(std::string_view key, version at);
+  CONFMAN_DECL void unlink(std::string_view key);
   CONFMAN_DECL void keep(const record& before, const record& by);
   // Adds the newest version of a key, and evicts what then exceeds a bound.
   CONFMAN_DECL void add_version(std::string_view plain, kept_record kept, const record::origin& now);
@@ -80,8 +79,8 @@ class system_table {
   // until the next publication.
   CONFMAN_DECL const record* store_version(key_tag tag, std::string_view plain, const kept_record& kept,
                                            const record::origin& now);
-  CONFMAN_DECL kept_record remove_version(const record& r, version at);
-  CONFMAN_DECL void evict(const record& r, version at);
+  CONFMAN_DECL kept_record remove_version(const record& r);
+  CONFMAN_DECL void evict(const record& r);
   // Appends the `history` and `last_good` records of the key `plain`, or of all keys that begin with it.
   CONFMAN_DECL void find_versions(std::string_view plain, bool is_prefix,
                                   std::vector<const record*>& into) const;

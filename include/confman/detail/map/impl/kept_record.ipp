@@ -89,8 +89,8 @@ CONFMAN_DECL bool was_rewritten(const record& r) noexcept {
 }
 
 // A key that is a prefix of others is the child 0 of a node on their path.
-CONFMAN_DECL declaration find_declaration(trie_ref root, std::string_view key) noexcept {
-  declaration found;
+CONFMAN_DECL key_coverage find_declaration(trie_ref root, std::string_view key) noexcept {
+  key_coverage found;
   const auto consider = [&](trie_ref candidate) {
     if (!candidate || !candidate.is_record()) return;
     const record& r = *candidate.as_record();

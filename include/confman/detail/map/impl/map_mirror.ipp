@@ -9,13 +9,8 @@ namespace confman::detail {
 
 CONFMAN_DECL void map_state::take(change made) {
   if (is_system_key(made.key())) {
-    if (made.at.index > next_.at.index) advance(made.at);
     changed_ = true;
-    system_.take(made);
-    // The log of changes is ordered by revision, so it cannot tell of a late one.
-    if (made.revision() <= published_revision_ || made.at.index < next_.at.index)
-      system_.changes().restart(next_.at.index.value());
-    return;
+    return system_.take(made);
   }
   CONFMAN_ASSERT(made.revision() > published_revision_, "a mirror never goes back");
   reach(made.at);

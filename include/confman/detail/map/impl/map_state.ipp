@@ -472,8 +472,7 @@ CONFMAN_DECL void map_state::adopt(loaded_map&& loaded) {
   core_->system_tree.replace(pool, from.system_tree.root(), from.system_tree.node_bytes());
   from.system_tree.replace(pool, {}, 0);
   const bool had_system_keys = system_.next().count != 0;
-  std::shared_ptr<const void> quotas =
-      system_.adopt(from.system, std::move(from.quotas), from.at.index.value());
+  std::shared_ptr<const void> quotas = system_.adopt(from.system, std::move(from.quotas));
   if (had_system_keys) history_.discarded().push_back(std::move(quotas));
   std::optional<erasure_bounds> erased = std::move(from.erasures);
   loaded.state_.reset();

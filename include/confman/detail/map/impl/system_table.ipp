@@ -19,16 +19,14 @@ CONFMAN_DECL void system_table::make_version() {
   next_.root = tree_.root();
   published_ = std::make_shared<const system_version>(next_);
   changed_ = false;
-  changes_.announce();
 }
 
 CONFMAN_DECL std::shared_ptr<const void> system_table::adopt(const system_version& loaded,
-                                                             std::unique_ptr<history_quotas> quotas,
-                                                             std::uint64_t revision) {
+                                                             std::unique_ptr<history_quotas> quotas) {
   changed_ = published_ || loaded.count != 0 || loaded.hash() != 0;
   next_ = loaded;
   records_created_ += loaded.count;
-  changes_.restart(revision);
+  changes_.stage_all();
   return std::exchange(quotas_, std::move(quotas));
 }
 
@@ -38,24 +36,24 @@ CONFMAN_DECL void system_table::link(const record* added) {
   ++records_created_;
   next_.enter(*added);
   changed_ = true;
-  changes_.stage(added->at(), *added, change_kind::put);
+  changes_.stage(tag_of(added->key()));
   if (existing == nullptr) return;
   next_.leave(*existing);
   garbage_.retire(trie_ref(existing));
 }
 
-CONFMAN_DECL void system_table::unlink(std::string_view key, version at) {
+CONFMAN_DECL void system_table::unlink(std::string_view key) {
   const record* const existing = tree_.seek(key);
   if (existing == nullptr) return;
   tree_.erase();
   next_.leave(*existing);
   changed_ = true;
-  changes_.stage(at, *existing, change_kind::erase);
+  changes_.stage(tag_of(key));
   garbage_.retire(trie_ref(existing));
 }
 
 CONFMAN_DECL void system_table::take(const change& made) {
-  if (made.kind == change_kind::erase) return unlink(made.key(), made.at);
+  if (made.kind == change_kind::erase) return unlink(made.key());
   made.entry->acquire();
   link(&*made.entry);
 }
@@ -66,7 +64,7 @@ CONFMAN_DECL void system_table::write(std::string_view key, std::optional<std::s
   std::vector<const record*> versions;
   if (tag_of(key) == key_tag::history) {
     find_versions(plain, plain.ends_with('/'), versions);
-    for (const record* const r : versions) evict(*r, now.at);
+    for (const record* const r : versions) evict(*r);
     return;
   }
   const record* const existing = find_record(tree_.root(), key);
@@ -78,14 +76,14 @@ CONFMAN_DECL void system_table::write(std::string_view key, std::optional<std::s
   sort_versions(versions);
   std::vector<std::pair<std::string, kept_record>> moved;
   moved.reserve(versions.size());
-  for (const record* const r : versions) moved.emplace_back(plain_key(r->key()), remove_version(*r, now.at));
+  for (const record* const r : versions) moved.emplace_back(plain_key(r->key()), remove_version(*r));
   if (value) {
     record::origin from = now;
     from.create_revision = existing ? existing->create_revision() : now.at.index.value();
     from.key_version = existing ? existing->key_version() + 1 : 1;
     link(records_.create(key, *value, from, 1));
   } else {
-    unlink(key, now.at);
+    unlink(key);
   }
   for (const auto& [its_key, kept] : moved) add_version(its_key, kept, now);
 }
@@ -112,7 +110,7 @@ CONFMAN_DECL void system_table::keep(const record& before, const record& by) {
 
 CONFMAN_DECL void system_table::add_version(std::string_view plain, kept_record kept,
                                             const record::origin& now) {
-  const declaration declared = find_declaration(tree_.root(), plain);
+  const key_coverage declared = find_declaration(tree_.root(), plain);
   if (declared.secret) {
     kept.value = {};
     kept.has_value = kept.rewritten = false;
@@ -127,13 +125,13 @@ CONFMAN_DECL void system_table::add_version(std::string_view plain, kept_record 
   std::size_t newer = 0;
   for (auto r = versions.rbegin(); r != versions.rend(); ++r) {
     if (!was_rewritten(**r) && ++newer > max_last_good_values && tag_of((*r)->key()) == key_tag::last_good)
-      *r = store_version(key_tag::history, plain, remove_version(**r, now.at), now);
+      *r = store_version(key_tag::history, plain, remove_version(**r), now);
   }
   if (versions.size() > max_kept_versions) {
     const auto is_history = [](const record* r) { return tag_of(r->key()) == key_tag::history; };
-    evict(**std::find_if(versions.begin(), versions.end(), is_history), now.at);
+    evict(**std::find_if(versions.begin(), versions.end(), is_history));
   }
-  while (const record* const oldest = quotas_->excess(plain, declared)) evict(*oldest, now.at);
+  while (const record* const oldest = quotas_->excess(plain, declared)) evict(*oldest);
 }
 
 CONFMAN_DECL const record* system_table::store_version(key_tag tag, std::string_view plain,
@@ -142,23 +140,23 @@ CONFMAN_DECL const record* system_table::store_version(key_tag tag, std::string_
   const record::origin from{now.at.index.value(), now.at, 1, now.timestamp, now.author};
   const std::string key = numbered_key(system_key(tag, plain), kept.origin.at.index.value());
   // Only a forged snapshot can have this version already. The quotas must not keep pointing to it.
-  if (const record* const existing = find_record(tree_.root(), key)) (void)remove_version(*existing, now.at);
+  if (const record* const existing = find_record(tree_.root(), key)) (void)remove_version(*existing);
   const record* const added = records_.create(key, encode_kept(kept), from, 1);
   link(added);
   quotas_->add(*added, kept.replaced.index.value(), plain, find_declaration(tree_.root(), plain));
   return added;
 }
 
-CONFMAN_DECL kept_record system_table::remove_version(const record& r, version at) {
+CONFMAN_DECL kept_record system_table::remove_version(const record& r) {
   const kept_record kept = decode_kept(r).value_or(kept_record{});
   const std::string plain = plain_key(r.key());
   quotas_->remove(r, kept.replaced.index.value(), plain, find_declaration(tree_.root(), plain));
-  unlink(r.key(), at);
+  unlink(r.key());
   return kept;
 }
 
-CONFMAN_DECL void system_table::evict(const record& r, version at) {
-  const kept_record kept = remove_version(r, at);
+CONFMAN_DECL void system_table::evict(const record& r) {
+  const kept_record kept = remove_version(r);
   if (kept.erased) forget_erase(plain_key(r.key()), kept.replaced.index.value());
 }
 
