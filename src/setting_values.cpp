@@ -1,10 +1,16 @@
-// This file compiles the functions that read the values of settings.
+// This file compiles the functions that read the values of settings, and describe them in catalogs.
+#include "confman/detail/settings/catalog.hpp"
 #include "confman/detail/settings/exact_number.hpp"
 #include "confman/detail/settings/value_fields.hpp"
+#include "confman/detail/settings/value_names.hpp"
 #include "confman/detail/settings/value_spellings.hpp"
+#include "confman/detail/settings/value_target.hpp"
 
+#include "confman/detail/settings/impl/catalog.ipp"
 #include "confman/detail/settings/impl/value_durations.ipp"
 #include "confman/detail/settings/impl/value_fields.ipp"
 #include "confman/detail/settings/impl/value_lists.ipp"
+#include "confman/detail/settings/impl/value_names.ipp"
 #include "confman/detail/settings/impl/value_numbers.ipp"
 #include "confman/detail/settings/impl/value_spellings.ipp"
+#include "confman/detail/settings/impl/value_target.ipp"

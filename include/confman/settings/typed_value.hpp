@@ -173,6 +173,9 @@ class typed_value final : public setting_value {
       if (rules_.min) all.min = write_text<T>(*rules_.min);
       if (rules_.max) all.max = write_text<T>(*rules_.max);
     }
+    T copy = value_of(*initial_);
+    typed_target<T> target(copy);
+    all.type = describe_target(target);
     all.initial = write_text(value_of(*initial_));
   }
 

@@ -49,6 +49,19 @@ class json_value {
 // `text` as a string of JSON, with its quotes, at the end of `out`.
 CONFMAN_DECL void append_json_text(std::string& out, std::string_view text);
 
+[[nodiscard]] inline std::string json_text(std::string_view text) {
+  std::string out;
+  append_json_text(out, text);
+  return out;
+}
+
+// Appends a member to the comma-separated members in `out`. `value` is JSON.
+inline void append_json_member(std::string& out, std::string_view name, std::string_view value) {
+  if (!out.empty()) out += ", ";
+  append_json_text(out, name);
+  (out += ": ") += value;
+}
+
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "confman/config.hpp"
@@ -35,6 +36,13 @@ struct type_shape {
   bool is_signed = false;   // It applies to an integer, and to the count of a duration.
   std::int64_t numerator = 1, denominator = 1;  // One tick of a duration is this fraction of a second.
 
+  // These functions return the range of an integer, or of the count of a duration.
+  [[nodiscard]] constexpr std::uint64_t highest() const noexcept {
+    return ~std::uint64_t{0} >> (64 - bits + (is_signed ? 1 : 0));
+  }
+  [[nodiscard]] constexpr std::int64_t lowest() const noexcept {
+    return is_signed ? -static_cast<std::int64_t>(highest()) - 1 : 0;
+  }
   friend bool operator==(const type_shape&, const type_shape&) = default;
 };
 
@@ -54,6 +62,11 @@ struct type_description {
 
   // Returns whether the keys below a setting's key can supply its value.
   [[nodiscard]] bool takes_keys() const noexcept { return shape.kind > type_kind::list; }
+  [[nodiscard]] const type_description* find_field(std::string_view name) const noexcept {
+    for (const type_description& part : parts)
+      if (part.field == name) return &part;
+    return nullptr;
+  }
 };
 
 // A setting_declaration has what a program says about one setting. All values are in their text form.

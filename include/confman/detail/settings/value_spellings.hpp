@@ -62,20 +62,24 @@ namespace confman::detail {
                                               std::string& why);
 [[nodiscard]] CONFMAN_DECL bool read_bytes(std::string_view text, std::uint64_t& value, std::string& why);
 
-// An element_visitor refers to a function that takes the text of an element, and returns whether it is valid.
-// It replaces std::function, because <functional> is slow to compile.
-class element_visitor {
+// A visitor_ref refers to a function that returns whether its arguments are valid. It replaces std::function,
+// because <functional> is slow to compile.
+template <class... Arguments>
+class visitor_ref {
  public:
   template <class F>
-  explicit element_visitor(const F& f) noexcept
-      : f_(&f),
-        call_([](const void* own, std::string_view text) { return (*static_cast<const F*>(own))(text); }) {}
-  bool operator()(std::string_view text) const { return call_(f_, text); }
+  explicit visitor_ref(const F& f) noexcept
+      : f_(&f), call_([](const void* own, Arguments... all) -> bool {
+          return (*static_cast<const F*>(own))(all...);
+        }) {}
+  bool operator()(Arguments... all) const { return call_(f_, all...); }
 
  private:
   const void* f_;
-  bool (*call_)(const void*, std::string_view);
+  bool (*call_)(const void*, Arguments...);
 };
+
+using element_visitor = visitor_ref<std::string_view>;
 
 // Visits the elements of a list that is not a JSON array, such as `a, b` or `['a', 'b']`. If `visit` returns
 // false, it must have put the reason in `why`.

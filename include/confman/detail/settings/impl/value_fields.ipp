@@ -7,7 +7,7 @@
 #include "confman/detail/map/key_part.hpp"
 #include "confman/detail/settings/json_value.hpp"
 #include "confman/detail/settings/value_fields.hpp"
-#include "confman/detail/settings/value_spellings.hpp"
+#include "confman/detail/settings/value_names.hpp"
 
 namespace confman::detail {
 
@@ -70,29 +70,6 @@ CONFMAN_DECL std::string document_of(std::span<const field_key> keys) {
   return out;
 }
 
-// Removes the differences between max_rate, max-rate and maxRate.
-[[nodiscard]] inline std::string folded_name(std::string_view name) {
-  std::string folded;
-  for (const char c : name)
-    if (c != '_' && c != '-' && c != ' ') folded += in_lower_case(c);
-  return folded;
-}
-
-// Returns whether at most `edits` insertions, deletions, replacements or swaps make the two names equal.
-[[nodiscard]] inline bool is_within_edits(std::string_view one, std::string_view other, std::size_t edits) {
-  while (!one.empty() && !other.empty() && one.front() == other.front()) {
-    one.remove_prefix(1);
-    other.remove_prefix(1);
-  }
-  if (one.empty() || other.empty()) return one.size() + other.size() <= edits;
-  if (edits == 0) return false;
-  const auto rest = [&](std::size_t first, std::size_t second) {
-    return is_within_edits(one.substr(first), other.substr(second), edits - 1);
-  };
-  const bool swapped = one.size() > 1 && other.size() > 1 && one[0] == other[1] && one[1] == other[0];
-  return rest(1, 1) || rest(1, 0) || rest(0, 1) || (swapped && rest(2, 2));
-}
-
 // Compares what people wrote with what the program writes for the value that it has read from that.
 class unknown_field_finder {
  public:
@@ -115,7 +92,7 @@ class unknown_field_finder {
         in_keys(group.keys, group.end + 1, depth + 1, field->second);
         continue;
       }
-      const std::string nearest = field == known.end() ? nearest_name(group.name, omitted) : "";
+      const std::string nearest = field == known.end() ? nearest_field(group.name, omitted) : "";
       for (const field_key& key : group.keys) {
         // A map of scalars takes the whole rest of the path as a name.
         const auto whole = key.path.size() == group.end ? field : known.find(key.path.substr(offset));
@@ -146,15 +123,11 @@ class unknown_field_finder {
     return all;
   }
 
-  // A short name allows fewer edits, because it would otherwise resemble unrelated names.
-  [[nodiscard]] static std::string nearest_name(std::string_view name, const members& omitted) {
+  [[nodiscard]] static std::string nearest_field(std::string_view name, const members& omitted) {
     if (name.size() > max_name_bytes) return {};
-    const std::string given = folded_name(name);
-    const std::size_t most = given.size() < 3 ? 0 : given.size() < 8 ? 1 : 2;
-    for (std::size_t edits = 0; edits <= most; ++edits)
-      for (const auto& [known, value] : omitted)
-        if (is_within_edits(given, folded_name(known), edits)) return known;
-    return {};
+    nearest_name nearest(name, typing_errors_in(name));
+    for (const auto& [known, value] : omitted) nearest.consider(known);
+    return nearest.name();
   }
 
   void add(std::string_view key, const std::string& field, const std::string& nearest) {
@@ -180,7 +153,7 @@ class unknown_field_finder {
       if (const auto field = known.find(text); field != known.end())
         in_json(key, inner, member, field->second);
       else if (member.what() != kind::null)  // A type may omit an empty optional field from its text.
-        add(key, inner.empty() ? "\"\"" : inner, nearest_name(text, omitted));
+        add(key, inner.empty() ? "\"\"" : inner, nearest_field(text, omitted));
     }
   }
 

@@ -6,7 +6,6 @@
 #include <iterator>
 #include <limits>
 #include <numeric>
-#include <set>
 #include <system_error>
 
 #include "confman/api/map/limits.hpp"
@@ -14,29 +13,6 @@
 #include "confman/settings/value_text.hpp"
 
 namespace confman::detail {
-
-// Calls itself at most json_value::max_depth deep.
-[[nodiscard]] inline bool has_each_name_once(const json_value& value, std::string& why) {
-  if (value.what() == json_value::kind::array) {
-    for (json_value element; value.next(element);)
-      if (!has_each_name_once(element, why)) return false;
-  } else if (value.what() == json_value::kind::object) {
-    std::set<std::string> names;
-    for (json_value name, member; value.next(name, member);) {
-      if (!names.insert(name.text()).second)
-        return why = detail::quoted(name.text()) + " appears twice in one object: remove one", false;
-      if (!has_each_name_once(member, why)) return false;
-    }
-  }
-  return true;
-}
-
-CONFMAN_DECL bool read_document(std::string_view text, json_value& value, std::string& why) {
-  json_value root;
-  if (!json_value::parse(text, root, why) || !has_each_name_once(root, why)) return false;
-  value = root;
-  return true;
-}
 
 // A unit with its size as a fraction: of a second, or of a byte.
 struct unit {
