@@ -39,8 +39,10 @@ struct declarer {
 // The binding catalogs say this about one key.
 struct declared_key {
   std::vector<declarer> by{};  // The newest catalog comes first.
+  // This omits the declarations that repeat the type and limits of a newer one.
+  std::vector<declarer> distinct{};
   // These are true if they hold for any of the declarations.
-  bool secret = false, staged = false, takes_keys = false;
+  bool secret = false, staged = false, takes_keys = false, has_check = false;
 };
 
 // A catalog_set is immutable, so any number of threads may use it. Its pointers and views are valid as long

@@ -49,17 +49,20 @@ class store {
   // - A catalog is erased after catalog_lifetime without a process, unless it is pinned or is the binding
   //   catalog that its program has used last.
   // - A pin ends when a process has that catalog, or a binding one of the same program that was stored later.
+  // - A secret `D` key outlasts its catalogs until its plain keys are erased, because the history would
+  //   otherwise keep their values.
   [[nodiscard]] CONFMAN_DECL std::optional<transaction> expire(const map_view& now, fleet::instant time,
                                                                const std::set<catalog_hash>& in_use);
   // Starts every catalog's lifetime again at the next expire(). Call it when this member becomes the leader.
   void restart_expiry() noexcept { last_used_.clear(); }
 
  private:
-  // Returns the transaction that replaces the stored catalogs with `next`, where only `changed` differs.
-  [[nodiscard]] CONFMAN_DECL transaction step(const catalog_set& next, const entry& changed) const;
+  // Returns the transaction that stores the index and the `D` keys of `next`. The caller adds the catalog.
+  [[nodiscard]] CONFMAN_DECL transaction step(const map_view& now, const catalog_set& next) const;
+  [[nodiscard]] CONFMAN_DECL bool has_expired(const entry& one, fleet::instant time) const;
 
   std::shared_ptr<const catalog_set> set_ = std::make_shared<const catalog_set>();
-  std::uint64_t index_revision_ = 0, index_hash_ = 0;
+  std::uint64_t index_revision_ = 0, stamp_ = 0;
   std::map<catalog_hash, fleet::instant> last_used_;
 };
 
