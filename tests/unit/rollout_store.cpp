@@ -1,0 +1,202 @@
+// Rollouts are started, read, aborted and promoted by transactions.
+#include "rollout_world.hpp"
+
+namespace rollout_test {
+
+static std::string refusal_of(world& w, const transaction& t, const plan& planned = plan_of("1")) {
+  return w.try_start(t, planned).error().what;
+}
+static transaction put_of(std::string_view key, std::string_view value) {
+  transaction t;
+  t.put(key, value);
+  return t;
+}
+
+TEST_CASE("rollout store: the promotion changes all keys in one revision, with the starter's note") {
+  world w(3, 2);
+  for (const char* key : {"/b", "/m/x", "/m/y", "/old"}) w.put(key, "1");
+  transaction t;
+  t.note("ada", "faster").put("/a", "2").put("/b", "1").erase_below("/m/").put("/m/y", "3");
+  const std::uint64_t id = w.begin(t.put("/layout", "l").erase("/old").erase("/c"), plan_of("1"));
+  CHECK(id == 1);
+  CHECK(w.system_keys("S") == 3);
+  CHECK(keys_of(w.at().view, id) == std::vector<std::string>{"/a", "/m/x", "/m/y", "/layout", "/old"});
+  CHECK(w.value("/layout") == "(absent)");
+  w.put("/m/later", "4");
+  REQUIRE_FALSE(w.commit_some(promote_rollout(w.at(), id, "bob")));
+  const status done = w.of(id);
+  CHECK(done.state == phase::promoted);
+  CHECK(done.actor == "ada");
+  for (const char* key : {"/a", "/m/y", "/layout"}) {
+    const map_entry entry = w.map.get(key).value_or(map_entry());
+    REQUIRE(static_cast<bool>(entry));
+    CHECK(entry.modify_revision() == done.revision);
+    CHECK(std::string(entry.comment()) == "faster");
+  }
+  CHECK(w.value("/m/x") + w.value("/old") + w.value("/m/later") == "(absent)(absent)4");
+  CHECK(w.system_keys("S") + w.system_keys("Rr") + w.system_keys("Rp") == 0);
+  CHECK_FALSE(abort_rollout(w.at(), id, "bob"));
+}
+
+TEST_CASE("rollout store: a promotion never overwrites a later write") {
+  for (const char* key : {"/a", "/other", "/guard"}) {
+    world w(3, 2);
+    w.put("/guard", "1");
+    transaction t;
+    const std::uint64_t id =
+        w.begin(t.expect_value("/guard", "1").put("/a", "2").put("/other", "2"), plan_of("1"));
+    const auto early = promote_rollout(w.at(), id, "bob");
+    w.put(key, "later");
+    CHECK(w.commit_some(early) == errc::compare_failed);
+    REQUIRE_FALSE(w.commit_some(promote_rollout(w.at(), id, "bob")));
+    CHECK(w.of(id).state == phase::aborted);
+    CHECK(mentions(w.of(id).reason, key));
+    CHECK(w.value("/a") != "2");
+  }
+}
+
+TEST_CASE("rollout store: an abort ends the candidates, and says who has asked") {
+  world w(3, 2);
+  const std::uint64_t id = w.begin("/a", "2", plan_of("1"));
+  w.reach(id, 1);
+  CHECK(w.of(id).cohort.in_use == 1);
+  REQUIRE_FALSE(w.commit_some(abort_rollout(w.at(), id, "bob")));
+  w.step();
+  CHECK(w.users(id).empty());
+  CHECK(w.of(id).reason == "bob aborted it");
+  CHECK(w.value("/a") == "(absent)");
+  CHECK_FALSE(any_running(w.at().view));
+}
+
+TEST_CASE("rollout store: a repeated start finds the first rollout, and concurrent starts conflict") {
+  world w(3, 2);
+  const start first = *w.try_start(put_of("/a", "2"), plan_of("1"), 77);
+  const start rival = *w.try_start(put_of("/b", "2"), plan_of("1"), 78);
+  REQUIRE_FALSE(w.commit_some(first.write));
+  CHECK(w.commit_some(rival.write) == errc::compare_failed);
+  for (int round = 0; round < 2; ++round) {
+    const start again = *w.try_start(put_of("/a", "2"), plan_of("1"), 77);
+    CHECK(again.id == first.id);
+    CHECK_FALSE(again.write);
+    w.finish(first.id);
+  }
+  CHECK(w.begin("/b", "2", plan_of("1")) == 2);
+}
+
+TEST_CASE("rollout store: a start is refused with its cause") {
+  world w(3, 2);
+  transaction unmet, branched, owned;
+  CHECK(w.try_start(unmet.expect_present("/x").put("/a", "1"), {}).error().code == errc::compare_failed);
+  CHECK(mentions(refusal_of(w, branched.put("/a", "1").otherwise(put_of("/a", "2"))), "second branch"));
+  CHECK(mentions(refusal_of(w, owned.owned_by(5).put("/a", "1")), "ephemeral"));
+  CHECK(start_rollout(w.at(), "nonsense", {}, 0).error().code == errc::bad_command);
+  CHECK(mentions(refusal_of(w, put_of("/undeclared", "1")), "no running process follows"));
+  CHECK(mentions(refusal_of(w, put_of("/z", "1")), "no running process follows"));
+  CHECK(mentions(refusal_of(w, put_of("/a", "1"), plan_of("1,zone=ue")), "has the label zone=ue"));
+  w.begin("/a", "2", plan_of("1"));
+  CHECK(mentions(refusal_of(w, put_of("/a", "3")), "confman rollout abort 1"));
+}
+
+TEST_CASE("rollout store: without a safe canary, only a forced rollout starts, at 100%") {
+  for (const std::uint64_t members : {1, 2}) {
+    world w(members, 0);
+    plan planned = plan_of("1,10%");
+    CHECK(mentions(refusal_of(w, put_of("/a", "2"), planned), "no canary is safe"));
+    planned.forced = true;
+    const std::uint64_t id = w.begin("/a", "2", planned);
+    w.run(500ms);
+    CHECK(w.of(id).stage_index == 3);
+    CHECK(w.users(id).size() == members);
+    CHECK(w.finish(id).state == phase::promoted);
+  }
+}
+
+TEST_CASE("rollout store: values that the keys have already need no stage") {
+  world w(1, 0);
+  w.put("/a", "1");
+  CHECK(w.of(w.begin("/a", "1", plan_of("1"))).state == phase::promoted);
+  CHECK(w.of(w.begin("/a", "1", trial_plan())).state == phase::accepted);
+}
+
+TEST_CASE("rollout store: the largest rollout is promoted, and a larger one is refused") {
+  world w(3, 1);
+  transaction t;
+  for (std::size_t i = 0; i < candidate_limit.keys + undeclared_limit.keys; ++i) {
+    const std::string key = (i < candidate_limit.keys ? "/m/" : "/other/") + std::to_string(i);
+    t.expect(key, 0).put(key, "1");
+  }
+  transaction settings = t, others = t;
+  CHECK(mentions(refusal_of(w, settings.put("/a", "1")), "65 settings"));
+  CHECK(mentions(refusal_of(w, others.expect("/x", 0)), "1025 undeclared"));
+  CHECK(mentions(refusal_of(w, put_of("/a", std::string(256 << 10, 'x'))), "256 KiB"));
+  CHECK(w.try_start(settings, trial_plan()));
+  const std::uint64_t id = w.begin(t, plan_of("1"));
+  REQUIRE_FALSE(w.commit_some(promote_rollout(w.at(), id, "")));
+  CHECK(w.map.snapshot().size() == 1088);
+  CHECK(w.of(id).changes.size() == 16);
+  CHECK(w.of(id).more_changes == 1072);
+}
+
+TEST_CASE("rollout store: 16 rollouts run at once, and trials neither wait for them nor evict them") {
+  world w(3, 1);
+  for (std::size_t i = 0; i < max_running; ++i) w.begin("/m/" + std::to_string(i), "1", plan_of("1"));
+  CHECK(w.try_start(put_of("/a", "1"), plan_of("1")).error().code == errc::busy);
+  CHECK(w.try_start(put_of("/a", "1"), trial_plan()));
+  for (std::size_t i = 0; i < max_outcomes + 3; ++i) w.begin("/undeclared", "1", trial_plan());
+  w.put("/a", "1");
+  for (std::size_t i = 0; i < max_outcomes; ++i) w.begin("/a", "1", plan_of("1"));
+  REQUIRE_FALSE(w.commit_some(abort_rollout(w.at(), 1, "")));
+  CHECK(w.system_keys("Ro") == max_outcomes);
+  CHECK(w.system_keys("Rt") == max_outcomes);
+  const std::vector<status> listed = read_all(w.at());
+  REQUIRE(listed.size() == max_outcomes + max_running - 1);
+  CHECK(listed.front().id == 147);
+  CHECK(listed.back().state == phase::aborted);
+  CHECK_FALSE(read_status(w.at(), 84));
+}
+
+TEST_CASE("rollout store: neither a status nor an outcome has a secret") {
+  world w(3, 1);
+  transaction t;
+  const std::uint64_t id =
+      w.begin(t.put("/a", "plain").put("/s", "hunter2").put("/x", "hunter2"), plan_of("1"));
+  CHECK_FALSE(mentions(encode_record(w.of(id)), "hunter2"));
+  CHECK(mentions(encode_record(w.finish(id)), "plain"));
+  scan_system(w.map.snapshot(), "R", [](const record& found) {
+    CHECK_FALSE(mentions(found.value(), "hunter2"));
+    return true;
+  });
+  program_catalog later = *catalog_of(billing, {"/a"}).content;
+  later.settings.front().secret = true;
+  w.catalogs = catalog::catalog_set(
+      {{billing, std::make_shared<const program_catalog>(later), std::make_shared<const std::string>()}});
+  CHECK_FALSE(mentions(encode_record(w.of(id)), "plain"));
+}
+
+TEST_CASE("rollout store: a rollout with damaged records can always be read and ended") {
+  random_source random(5);
+  for (int round = 0; round < 150; ++round) {
+    world w(3, 1);
+    w.tick = 1s;
+    transaction t;
+    const std::uint64_t id = w.begin(t.note("ada", "").expect("/x", 0).put("/a", "2"), plan_of("1"));
+    w.run(2s);
+    const std::string keys[] = {record_key(running_prefix, id), record_key(payload_prefix, id), "Sa"};
+    const std::string& key = keys[round % 3];
+    const map_snapshot before = w.map.snapshot();
+    std::string bytes(find_system(before, key)->value());
+    // An intact id is what ties a candidate to its rollout.
+    const std::size_t kept = key == "Sa" ? 9 : 0;
+    const std::size_t place = kept + random.below(bytes.size() - kept);
+    bytes[place] = static_cast<char>(random.next());
+    if (round % 2 == 0) bytes.resize(place);
+    transaction damage;
+    REQUIRE_FALSE(w.commit(put_system(damage, key, bytes)));
+    w.run(2s);
+    if (const auto abort = abort_rollout(w.at(), id, "")) REQUIRE_FALSE(w.commit(*abort));
+    CHECK(has_ended(w.of(id).state));
+    CHECK(w.system_keys("S") == 0);
+  }
+}
+
+}  // namespace rollout_test
