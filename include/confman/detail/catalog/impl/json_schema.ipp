@@ -98,10 +98,9 @@ class schema_node {
     if (rules_.size() == 1) add(*rules_.begin());
     if (rules_.size() > 1) append_json_member(out, "allOf", '[' + all + ']');
     if (items_) append_json_member(out, "items", items_->write(false, indent));
-    // An import also takes a name with slashes for a path.
+    // An import also takes a name with slashes for a path, and a null for a key to erase.
     if (closed && (types & object) != 0)
-      add(R"("patternProperties": {"/": true}, "additionalProperties": )" +
-          std::string(is_typed_ ? R"({"type": "null"})" : "false"));
+      add(R"("patternProperties": {"/": true}, "additionalProperties": {"type": "null"})");
     std::string members;
     for (const auto& [name, node] : children_)
       members += (members.empty() ? "\n  " : ",\n  ") + indent + json_text(name) + ": " +
