@@ -52,6 +52,10 @@ class reader_access {
   }
   [[nodiscard]] static bool may_block(const any_config_map& map) { return map.may_block(); }
   [[nodiscard]] static settings_of_map& settings_of(const any_config_map& map) { return *map.settings_; }
+  // Returns the map's own callback thread, or null.
+  [[nodiscard]] static std::shared_ptr<void> context_of(const any_config_map& map) {
+    return map.owned_ ? map.owned_->keep_alive() : nullptr;
+  }
 };
 
 }  // namespace detail
@@ -88,7 +92,9 @@ class reader : private any_config_map {
   CONFMAN_DECL explicit reader(reader_options o);
   // Completes all operations and ends the watches. Afterwards the address and the directory are free, and no
   // event is delivered. It may be called from any callback. It waits until the state is saved, up to 1 s for
-  // the session to end if the reader has written, and up to 100 ms for a relay to tell its peers.
+  // the session to end if the reader has written, and up to 100 ms for a relay to tell its peers. A reader
+  // that names its program, and a relay of such readers, also waits up to 1 s for a source to confirm its
+  // goodbye.
   ~reader() = default;
 
   using any_config_map::get_executor;

@@ -28,6 +28,8 @@ class page_writer {
 
   // Appends the next page, and returns whether it is the last. Precondition: at least least_page_bytes.
   CONFMAN_DECL bool write(std::string& page, std::size_t page_bytes);
+  // Returns whether a writer of a list of changes has written them all.
+  [[nodiscard]] bool at_end() const noexcept { return next_ == changes_.size() && !current_.entry; }
 
  private:
   CONFMAN_DECL bool fetch();
@@ -46,9 +48,19 @@ class page_writer {
           "narrower prefix"};
 }
 
+[[nodiscard]] inline failure bad_page(const char* why) {
+  return {errc::bad_frame,
+          std::string("the source sent an invalid page of keys (") + why +
+              "); the reader ignores it and retries. If this recurs, check the source's confman version"};
+}
+
 // Turns pages back into changes. Takes any bytes. Not thread-safe.
 class page_reader {
  public:
+  enum class keys : bool { plain, system };
+
+  explicit page_reader(keys accepted = keys::plain) : accepted_(accepted) {}
+
   // Appends the changes that this page completes; of an erase, `entry` only tells the key. `budget`: bytes of
   // memory that may still be taken, less those that were. Errors: bad_frame, state_full.
   [[nodiscard]] CONFMAN_DECL failure read(std::string_view page, std::size_t& budget,
@@ -60,6 +72,7 @@ class page_reader {
   CONFMAN_DECL bool read_item(bounded_reader& in, std::size_t& budget, std::vector<change>& into);
   CONFMAN_DECL void continue_value(bounded_reader& in, std::vector<change>& into);
 
+  keys accepted_;
   detail::record_cache records_;  // only makes records, in the sizes that a map expects
   map_entry note_;                // the last one: the changes of a transaction share theirs
   record::origin origin_;         // of the unfinished value

@@ -83,6 +83,10 @@ struct feed_request {
   bool wants_others = false;
   std::uint64_t relay = 0;              // the number by which a relay appears in paths; 0: no relay
   std::optional<gossip::source> offer;  // of a relay
+  // The next three fields are appended. The first is the hash of the reader's system keys, if it wants them.
+  std::optional<std::uint64_t> system_hash{};
+  std::optional<fleet::report> rows{};
+  bool closing = false;  // The reader stops. It only delivers rows, and is answered at once.
   // This is not sent. The source's server sets it if the reader's role has the permission `declare`.
   bool declares = false;
 
@@ -110,6 +114,18 @@ enum class delivery_kind : std::uint8_t {
   everything,  // all keys, in their order
 };
 
+// A page has this part if the reader wants system keys and the source has them.
+struct system_page {
+  std::uint64_t hash = 0;  // It is the sum of their content hashes at the delivery's end.
+  bool replaces = false;   // The delivery has all of them, and not a difference.
+  std::string items{};
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(hash, replaces, items);
+  }
+};
+
 // A delivery leads from one state to a later one, in one page or several.
 struct feed_page {
   delivery_kind kind = delivery_kind::none;
@@ -122,6 +138,7 @@ struct feed_page {
   std::string items;                    // see feed_items.hpp
   // The last page of a state has its encoded erasure_bounds. An answer appends this field at its end.
   std::string erasures{};
+  std::optional<system_page> system{};  // An answer appends this field too.
 
   template <class Archive>
   void serialize(Archive& archive) {
@@ -146,6 +163,9 @@ struct feed_answer {
   std::vector<std::uint64_t> path;      // the relays from the member down to the source; none: it is a member
   std::vector<gossip::source> others;   // members have depth 0
   feed_page page;
+  // These two fields are appended. Release 0.2.0 neither takes rows nor has system keys.
+  std::optional<fleet::receipt> rows{};  // It is set if the source takes rows.
+  bool has_system_keys = false;          // It is false for a relay below a source of release 0.2.0.
 
   template <class Archive>
   void serialize(Archive& archive) {

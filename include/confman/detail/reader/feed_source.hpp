@@ -2,6 +2,7 @@
 // and gets one answer to it, so a slow reader cannot make a queue grow.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -11,6 +12,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "confman/api/core/shared_bytes.hpp"
@@ -18,6 +20,7 @@
 #include "confman/detail/map/map_reader.hpp"
 #include "confman/detail/reader/feed_items.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
+#include "confman/detail/reader/system_feed.hpp"
 
 namespace confman::detail::readers {
 
@@ -56,6 +59,7 @@ struct source_standing {
   bool leads = false;
   bool adrift = false;
   bool outlived = false;  // the cluster of this state is gone: newcomers must not begin with it
+  bool has_system_keys = false;
   std::vector<std::uint64_t> path;
 };
 
@@ -89,7 +93,9 @@ class feed_source {
   CONFMAN_DECL void refuse_all(instant now);
   CONFMAN_DECL void on_time(instant now);
   // When to call on_time(); instant::max(): never.
-  [[nodiscard]] instant next_time() const noexcept { return due_; }
+  [[nodiscard]] instant next_time() const noexcept {
+    return rows_ != nullptr ? std::min(due_, rows_->next_time()) : due_;
+  }
   // Until then on_change() only moves next_time().
   [[nodiscard]] instant next_round() const noexcept { return next_round_; }
 
@@ -101,7 +107,7 @@ class feed_source {
   // A state of the map, for those who read one prefix.
   struct view {
     map_snapshot state;
-    std::uint64_t hash;
+    std::uint64_t hash, system_hash;
   };
   struct topic {
     std::optional<view> latest;
@@ -116,6 +122,8 @@ class feed_source {
     std::optional<instant> fresh_as_of;
     std::size_t changes = 0;
     shared_bytes erasures{};
+    page_writer system_pages;  // They follow the plain keys.
+    std::uint64_t system_hash = 0;
     std::shared_ptr<const void> ticket{};  // of several pages: see keep()
   };
   struct fed {
@@ -129,6 +137,7 @@ class feed_source {
     bool blocked = false;  // its delivery has to wait for others to end
     // No key of the prefix has changed from `revision`, the reader's, to this state.
     std::optional<map_snapshot> known;
+    std::uint64_t known_system_hash = 0;  // The prefix's system keys have this hash in that state.
     std::uint64_t revision = 0;
     std::unique_ptr<delivery> under_way;
   };
@@ -141,7 +150,12 @@ class feed_source {
                                    instant now);
   CONFMAN_DECL void end_delivery(fed& r) noexcept;
   CONFMAN_DECL void write_page(fed& r, feed_page& page, instant now);
-  [[nodiscard]] CONFMAN_DECL std::uint64_t hash_of(const std::string& prefix, const map_snapshot& state);
+  // Returns the hashes of the plain keys and of the system keys.
+  [[nodiscard]] CONFMAN_DECL std::pair<std::uint64_t, std::uint64_t> hashes_of(const std::string& prefix,
+                                                                               const map_snapshot& state);
+  CONFMAN_DECL void take_rows(link_id link, feed_request& request, instant now);
+  CONFMAN_DECL void take_farewell(link_id link, feed_request& request, instant now);
+  [[nodiscard]] CONFMAN_DECL std::optional<fleet::receipt> receipt_for(link_id link) const;
   [[nodiscard]] CONFMAN_DECL shared_bytes erasures_of(const std::string& prefix, const feed_page& head);
   // Lets a delivery keep this revision for as long as the result lives. Null: too much is kept already.
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<const void> keep(std::uint64_t revision);
@@ -163,6 +177,7 @@ class feed_source {
   source_standing standing_;
   fleet::table* rows_ = nullptr;
   reader_map readers_;
+  std::map<link_id, fleet::receiver> uplinks_;
   std::size_t relays_ = 0;        // among them
   std::size_t kept_changes_ = 0;  // of the deliveries that have a ticket
   std::map<std::string, topic, std::less<>> topics_;

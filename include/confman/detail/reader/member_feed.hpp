@@ -45,8 +45,7 @@ class member_feed {
                              std::string replaces = {});
 
   // Puts the readers' rows into `rows`, which must outlive this object and use the same clock. Call it before
-  // the first request. on_request(), on_gone() and on_time() may then change the table, whose owner calls
-  // table::on_time().
+  // the first request. on_request(), on_gone() and on_time() may then change the table.
   void collect_rows(fleet::table& rows) noexcept { source_.collect_rows(rows); }
 
   // Preconditions: the caller's role may read request.prefix, and you have set request.declares. You number
@@ -79,6 +78,7 @@ class member_feed {
   feed_source source_;
   std::vector<std::string> members_;
   std::optional<watch_id> watch_;
+  system_change_log::subscription system_watch_;  // It is set while watch_ is.
   bool rung_ = false;  // the watch has told of a change, and tells of no other until it is made anew
   std::optional<instant> proof_began_;  // of the one under way
   instant next_proof_ = instant::min();

@@ -1,6 +1,7 @@
 // The mirror is a reader's copy of the map. It is a map_state, so reads and watches work as on a member.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -13,8 +14,14 @@
 #include "confman/detail/map/state_loader.hpp"
 #include "confman/detail/reader/feed_items.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
+#include "confman/detail/reader/system_feed.hpp"
 
 namespace confman::detail::readers {
+
+// System keys have their own limit, so that other programs' settings cannot make a reader's state too large.
+[[nodiscard]] inline std::size_t max_system_bytes(std::size_t max_state_bytes) noexcept {
+  return std::max(max_state_bytes, std::size_t{256} << 20);
+}
 
 // Builds a whole state beside the one that is being read. Not thread-safe.
 class state_builder {
@@ -49,6 +56,12 @@ class mirror {
   [[nodiscard]] std::uint64_t revision() const noexcept { return state_.applied().index.value(); }
   // Changes when a key does.
   [[nodiscard]] std::uint64_t hash() const noexcept { return hash_; }
+  [[nodiscard]] std::uint64_t system_hash() const noexcept { return system_hash_; }
+  // Changes when a key does that is saved: a plain key or a `last_good` one.
+  [[nodiscard]] std::uint64_t saved_hash() const noexcept { return hash_ + last_good_hash_; }
+  // Returns false if the last delivery came from a source without system keys. The mirror then has none,
+  // because it would not hear of their end.
+  [[nodiscard]] bool has_system_keys() const noexcept { return has_system_keys_; }
   // Returns the revision after which the next delivery must begin. 0 stands for a full state.
   [[nodiscard]] std::uint64_t resumes_after() const noexcept { return replaced_ ? 0 : revision(); }
   // Declares that the next delivery is the full state of a successor, which has another history.
@@ -74,18 +87,22 @@ class mirror {
   struct delivery;
 
   [[nodiscard]] CONFMAN_DECL failure take_items(const feed_page& page, timeline_id timeline);
+  CONFMAN_DECL void begin(const feed_page& page);
   [[nodiscard]] CONFMAN_DECL static failure merge(delivery& d, const change& c);
   CONFMAN_DECL static void keep_until(delivery& d, std::optional<std::string_view> key);
-  [[nodiscard]] CONFMAN_DECL failure finish_changes(delivery& d);
-  [[nodiscard]] CONFMAN_DECL failure finish_state(delivery& d, std::string_view erasures,
-                                                  timeline_id timeline);
+  [[nodiscard]] CONFMAN_DECL failure finish_changes(delivery& d, std::vector<change> system);
+  CONFMAN_DECL void note_system_keys(bool has_them);
+  [[nodiscard]] CONFMAN_DECL failure finish_state(delivery& d, const std::vector<change>& system,
+                                                  std::string_view erasures, timeline_id timeline);
 
   map_state state_;
   const std::string prefix_;
   const std::size_t max_bytes_;
   std::uint64_t hash_ = 0;
   std::uint64_t bytes_ = 0;  // of the records
-  bool replaced_ = false;    // The mirror waits for a successor's state.
+  std::uint64_t system_hash_ = 0, last_good_hash_ = 0;
+  bool has_system_keys_ = false;
+  bool replaced_ = false;  // The mirror waits for a successor's state.
   std::unique_ptr<delivery> delivery_;
 };
 

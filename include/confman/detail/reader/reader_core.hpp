@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "confman/detail/gossip/swim.hpp"
+#include "confman/detail/reader/farewell.hpp"
 #include "confman/detail/reader/feed_source.hpp"
 #include "confman/detail/reader/mirror.hpp"
 #include "confman/detail/reader/source_list.hpp"
@@ -36,6 +37,8 @@ struct core_options {
   std::string address;  // where others reach this reader; not empty: it is a relay
   source_options relay;
   gossip::swim_options gossip;
+  // Others can infer a relay's seed from its number, so this random number goes into the token of its row.
+  std::uint64_t secret = 0;
 };
 
 enum class reader_event : std::uint8_t {
@@ -51,14 +54,8 @@ enum class reader_event : std::uint8_t {
 };
 
 // No function may call back before it returns. Only a relay calls those of source_owner, and gossip().
-class reader_owner : public source_owner {
+class reader_owner : public source_owner, public link_owner {
  public:
-  // Connect. The core numbers these links; they have nothing to do with those of a relay's readers.
-  virtual void dial(link_id source, const std::string& address) = 0;
-  // Send, when the connection is there. A link has one request at a time. Call on_answer() or on_lost().
-  virtual void ask(link_id source, feed_request&& what) = 0;
-  // Not called after on_lost(). What still comes of the link is ignored.
-  virtual void close(link_id source) = 0;
   // Give it to on_gossip() there, and the answer, if any, to on_gossip() here. It may get lost.
   virtual void gossip(gossip::envelope&& what) = 0;
   // Call save_state() on another thread, then on_saved(). There is one at a time.
@@ -111,6 +108,15 @@ class reader_core {
   // Closes the links to sources, tells the gossip, ends the watches, and ignores all later input. Returns
   // what is still to be saved. You close the connections of a relay's readers.
   CONFMAN_DECL std::optional<state_to_save> stop();
+  // Works like stop(), but first marks the reader's row as `left`, and sends the source the rows that it
+  // lacks. Keep passing on the answers, lost links and the time while says_goodbye() is true: at most 1 s.
+  CONFMAN_DECL std::optional<state_to_save> leave(instant now);
+  [[nodiscard]] bool says_goodbye() const noexcept { return farewell_ && !farewell_->done(); }
+
+  // Takes the process's own row, as fleet::table::set_own() does. It goes up with the next request.
+  CONFMAN_DECL void set_row(fleet::process_row row, std::shared_ptr<const std::string> catalog, instant now);
+  // This table has the reader's own row, and on a relay those of the readers below it.
+  [[nodiscard]] const fleet::table& rows() const noexcept { return rows_; }
 
   // --- from sources
   CONFMAN_DECL void on_answer(link_id source, const feed_answer& answer, instant now);
@@ -143,7 +149,8 @@ class reader_core {
   struct link {
     link_id id = 0;
     std::string address;
-    std::uint64_t number = 0;  // of the request under way
+    std::uint64_t number = 0;       // of the request under way
+    std::uint64_t system_hash = 0;  // That request had this one.
     instant asked{0};
     instant given_up{0};  // of a candidate
     instant expected{0};  // of a candidate: it is overdue from then on
@@ -153,7 +160,7 @@ class reader_core {
     bool overdue = false;    // of a candidate: another was asked in its place
   };
   // Why this reader looks for a source, from the least pressing to the most.
-  enum class reason : std::uint8_t { none, deep, crowded, stale, lost };
+  enum class reason : std::uint8_t { none, deep, old, crowded, stale, lost };
   struct search {
     reason why = reason::none;
     std::size_t asked = 0;  // in this round
@@ -166,6 +173,7 @@ class reader_core {
     bool stale = false;
     bool crowded = false;
     bool adrift = false;
+    bool old = false;  // The source, or one above it, runs release 0.2.0.
   };
   // Another history has taken the place of the reader's, so its watches must fail.
   struct history_end {
@@ -194,6 +202,10 @@ class reader_core {
   [[nodiscard]] CONFMAN_DECL failure check_answer(const link& from, const feed_answer& answer,
                                                   instant now) const;
   CONFMAN_DECL void note(const failure& why);
+  // The rows.
+  CONFMAN_DECL void expect_rows(const feed_page& page, instant now) noexcept;
+  CONFMAN_DECL void add_rows(feed_request& request, instant now);
+  CONFMAN_DECL void take_receipt(const feed_answer& answer, instant now);
   // The cluster and its members.
   [[nodiscard]] const cluster_identity& wanted_cluster() const noexcept {
     return successor_ ? *successor_ : cluster_;
@@ -251,7 +263,12 @@ class reader_core {
   mirror mirror_;
   source_list known_sources_;
   gossip::phi_accrual silence_;
+  fleet::table rows_;  // The relay refers to it.
   std::unique_ptr<relay_part> relay_;
+  std::optional<fleet::sender> uplink_;  // It is set if the current source takes rows.
+  bool has_reported_ = false;
+  instant hurries_until_ = instant::min();  // Requests are short until then.
+  std::unique_ptr<farewell> farewell_;
 
   bool running_ = false;
   instant due_ = instant::max();
@@ -293,5 +310,6 @@ class reader_core {
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/reader/impl/cluster_pin.ipp"
 #include "confman/detail/reader/impl/reader_core.ipp"
+#include "confman/detail/reader/impl/reader_rows.ipp"
 #include "confman/detail/reader/impl/source_search.ipp"
 #endif

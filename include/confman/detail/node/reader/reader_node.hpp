@@ -17,6 +17,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/async/background_thread.hpp"
 #include "confman/detail/async/mailbox.hpp"
+#include "confman/detail/features/process_agent.hpp"
 #include "confman/detail/node/any_node.hpp"
 #include "confman/detail/node/reader/reader_runtime.hpp"
 #include "confman/detail/node/reader/relay_port.hpp"
@@ -52,6 +53,8 @@ class reader_node final : private reader_with_runtime, public any_node, private 
   [[nodiscard]] CONFMAN_DECL std::optional<std::chrono::milliseconds> age() const noexcept;
   [[nodiscard]] CONFMAN_DECL reader_status own_status() const;
   CONFMAN_DECL void when_fresh(read_operation& who, std::chrono::milliseconds max_age);
+  // The result refers to this node.
+  [[nodiscard]] CONFMAN_DECL process_host as_process_host();
 
   // --- any_node
   [[nodiscard]] CONFMAN_DECL std::error_code send(node_request& request) override;

@@ -46,8 +46,8 @@ class reader_runtime final : private readers::reader_owner, private reader_links
     ~owner() = default;
   };
 
-  // `seed` differs between processes. The owner must outlive the runtime.
-  CONFMAN_DECL reader_runtime(reader_options o, owner& of, std::uint64_t seed);
+  // `seed` differs between processes; `secret` is that of core_options. The owner must outlive the runtime.
+  CONFMAN_DECL reader_runtime(reader_options o, owner& of, std::uint64_t seed, std::uint64_t secret = 0);
 
   [[nodiscard]] map_reader& map() noexcept { return core_.map(); }
   [[nodiscard]] const reader_options& options() const noexcept { return options_; }
@@ -56,7 +56,8 @@ class reader_runtime final : private readers::reader_owner, private reader_links
   void listen_at(std::string address) { core_.listen_at(std::move(address)); }
   // Call it once. `saved` comes from readers::read_state(), with the prefix of the options.
   CONFMAN_DECL void start(event_loop& on, std::optional<readers::saved_state> saved);
-  // Ends the requests and watches, saves the state, tells a relay's peers, and then calls on_left().
+  // Ends the requests and watches, saves the state, says goodbye to the source and to a relay's peers, and
+  // then calls on_left().
   CONFMAN_DECL void leave();
   // Ends the requests and closes the connections at once. A started runtime must be closed before it is
   // destroyed, and must outlive the handlers that it has given to the client.
@@ -73,6 +74,8 @@ class reader_runtime final : private readers::reader_owner, private reader_links
   // Publishes the status, completes requests, and sets the timer.
   CONFMAN_DECL void settle();
 
+  // Takes the row of the reader's process. It is ignored unless the runtime runs.
+  CONFMAN_DECL void set_row(fleet::process_row row, std::shared_ptr<const std::string> catalog);
   CONFMAN_DECL void on_saved(const failure& outcome);
   // A relay's port passes its input to these functions.
   CONFMAN_DECL void on_request(readers::link_id reader, readers::feed_request&& request);

@@ -173,6 +173,7 @@ CONFMAN_DECL bool reader_core::may_follow(const link& from, const feed_answer& a
 CONFMAN_DECL void reader_core::follow(std::string address, const feed_answer& answer, instant now) {
   dismiss_candidates(now);
   if (source_) owner_.close(std::exchange(source_, std::nullopt)->id);
+  uplink_.reset();
   known_sources_.reset();
   news_ = {};
   search_ = {};

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "confman/api/map/limits.hpp"
+#include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/reader/feed_items.hpp"
 
@@ -82,7 +83,7 @@ CONFMAN_DECL bool page_reader::read_item(bounded_reader& in, std::size_t& budget
     in(from.create_revision, from.key_version, from.owner, value_bytes);
   else if (kind != change_kind::erase)
     in.fail("an item has an unknown type");
-  if (!detail::is_valid_key(key)) in.fail("a key is invalid");
+  if (!(accepted_ == keys::plain ? is_valid_key(key) : is_valid_system_key(key))) in.fail("a key is invalid");
   if (actor.size() > max_actor_bytes || comment.size() > max_comment_bytes)
     in.fail("an actor or comment is too long");
   if (value_bytes > max_large_value_bytes) in.fail("a value is too large");

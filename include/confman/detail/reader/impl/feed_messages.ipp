@@ -20,15 +20,31 @@ void appended(Archive& archive, Message& m) {
     archive(m.cluster.replaces, m.page.erasures);
 }
 
+// These fields follow them, after a byte with this value.
+inline constexpr std::uint8_t fleet_tag = 1;
+template <class Archive, class Message>
+void appended_for_fleet(Archive& archive, Message& m) {
+  if constexpr (std::is_same_v<std::remove_const_t<Message>, feed_answer>)
+    archive(m.has_system_keys, m.page.system, m.rows);
+  else
+    archive(m.system_hash, m.rows, m.closing);
+}
+
 template <class Message>
 [[nodiscard]] std::string write(const Message& m) {
   std::string bytes;
   bounded_writer out(bytes);
   out(feed_version, m);
   bool appends = static_cast<bool>(m.cluster.timeline);
-  if constexpr (std::is_same_v<Message, feed_answer>)
+  bool for_fleet = m.rows.has_value();
+  if constexpr (std::is_same_v<Message, feed_answer>) {
     appends = appends || !m.cluster.replaces.empty() || !m.page.erasures.empty();
-  if (appends) appended(out, m);
+    for_fleet = for_fleet || m.has_system_keys || m.page.system;
+  } else {
+    for_fleet = for_fleet || m.system_hash || m.closing;
+  }
+  if (appends || for_fleet) appended(out, m);
+  if (for_fleet) appended_for_fleet(out(fleet_tag), m);
   return bytes;
 }
 
@@ -48,6 +64,9 @@ template <class Message, class Check>
   Message m;
   in(m);
   if (in.remaining() != 0) appended(in, m);
+  std::uint8_t tag = 0;
+  if (in.remaining() != 0) in(tag);
+  if (tag == fleet_tag) appended_for_fleet(in, m);
   if (std::max(m.cluster.name.size(), m.cluster.replaces.size()) > max_cluster_name)
     in.fail("the cluster's name is too long");
   if (const char* const reason = wrong(m)) in.fail(reason);

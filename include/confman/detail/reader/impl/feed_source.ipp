@@ -70,6 +70,7 @@ CONFMAN_DECL void feed_source::announce_members() noexcept {
 }
 
 CONFMAN_DECL void feed_source::on_request(link_id link, feed_request request, instant now) {
+  if (request.closing) return take_farewell(link, request, now);
   auto at = readers_.find(link);
   if (at != readers_.end() &&
       (at->second.request.prefix != request.prefix || at->second.request.relay != request.relay)) {
@@ -88,6 +89,8 @@ CONFMAN_DECL void feed_source::on_request(link_id link, feed_request request, in
     at->second.crowded = (request.relay != 0 ? relays_ : readers_.size()) > welcome();
   }
   fed& r = at->second;
+  // A first request may come from a reader that only compares sources.
+  if (r.welcomed) take_rows(link, request, now);
   if (r.under_way && (request.page != r.under_way->next.number || request.revision != r.revision))
     end_delivery(r);
   if (request.revision != r.revision) r.known.reset();
@@ -107,13 +110,48 @@ CONFMAN_DECL void feed_source::on_request(link_id link, feed_request request, in
   due_ = std::min(due_, deadline(r));
 }
 
+CONFMAN_DECL void feed_source::take_rows(link_id link, feed_request& request, instant now) {
+  if (rows_ == nullptr) return;
+  auto at = uplinks_.find(link);
+  if (at == uplinks_.end()) {
+    using kind = fleet::sender_rights::kind;
+    fleet::sender_rights rights{request.relay != 0 ? kind::relay : kind::reader, request.declares,
+                                request.prefix};
+    at = uplinks_.try_emplace(link, *rows_, std::move(rights), now).first;
+  }
+  at->second.hear(now);
+  if (std::optional<fleet::report> report = std::exchange(request.rows, std::nullopt))
+    at->second.take(*std::move(report), now);
+}
+
+// Any source of the cluster takes a farewell, even if it is full or leads.
+CONFMAN_DECL void feed_source::take_farewell(link_id link, feed_request& request, instant now) {
+  const verdict said = request.cluster.contradicts(standing_.cluster) ? verdict::other_cluster
+                       : !request.prefix.starts_with(prefix_)         ? verdict::too_narrow
+                                                                      : verdict::feeding;
+  feed_answer answer = compose(request, said, false, duration(0), map_.revision(), now);
+  if (said == verdict::feeding) {
+    take_rows(link, request, now);
+    answer.rows = receipt_for(link);
+  }
+  owner_.answer(link, std::move(answer));
+}
+
+CONFMAN_DECL std::optional<fleet::receipt> feed_source::receipt_for(link_id link) const {
+  if (rows_ == nullptr) return std::nullopt;
+  const auto at = uplinks_.find(link);
+  return at != uplinks_.end() ? at->second.confirm() : fleet::receipt{};
+}
+
 CONFMAN_DECL void feed_source::on_gone(link_id link) {
+  uplinks_.erase(link);
   if (const auto at = readers_.find(link); at != readers_.end()) forget(at);
 }
 
 CONFMAN_DECL feed_source::reader_map::iterator feed_source::forget(reader_map::iterator reader) {
   const feed_request& request = reader->second.request;
   if (request.relay != 0) --relays_;
+  uplinks_.erase(reader->first);
   end_delivery(reader->second);
   if (const auto t = topics_.find(request.prefix); --t->second.readers == 0) topics_.erase(t);
   return readers_.erase(reader);
@@ -132,6 +170,7 @@ CONFMAN_DECL void feed_source::notify_all_readers(instant now) {
 }
 
 CONFMAN_DECL void feed_source::on_time(instant now) {
+  if (rows_ != nullptr) rows_->on_time(now);
   if (now >= due_) serve_all(now, false);
 }
 
@@ -182,6 +221,7 @@ CONFMAN_DECL bool feed_source::serve(link_id link, fed& r, const map_snapshot& s
   feed_answer answer = compose(r.request, said, with_others, now - r.asked, state.revision(), now);
   answer.crowded = r.crowded || r.blocked;
   answer.page = std::move(page);
+  if (r.request.system_hash && said == verdict::feeding) answer.rows = receipt_for(link);
   r.waiting = false;
   r.welcomed = true;
   r.answered = now;
@@ -204,15 +244,24 @@ CONFMAN_DECL void feed_source::begin_delivery(fed& r, const map_snapshot& state,
     gap = map_.watches().recall(prefix, checked, state.revision(), changes);
   if (gap && gap != errc::compacted) return;  // the writer is about to tell the watches
   if (gap && map_.watches().dispatched() < state.revision()) return;  // Its erasures would be incomplete.
-  const bool nothing = !gap && changes.empty();
-  if (nothing && (!r.known || checked != state.revision())) r.known = state;
+  const auto [hash, system_hash] = hashes_of(prefix, state);
+  const bool with_system = r.request.system_hash && standing_.has_system_keys;
+  const bool system_differs = with_system && r.request.system_hash != system_hash;
+  const bool nothing = !gap && changes.empty() && !system_differs;
+  if (nothing && (!r.known || checked != state.revision() || r.known_system_hash != system_hash)) {
+    r.known = state;
+    r.known_system_hash = system_hash;
+  }
   if (nothing && !heartbeat) return;
 
   feed_page head;
   head.kind = !gap ? delivery_kind::changes : r.known ? delivery_kind::difference : delivery_kind::everything;
   head.after = r.revision;
   head.through = state.at();
-  head.hash = hash_of(prefix, state);
+  head.hash = hash;
+  // The hash shows which system keys the reader has, whatever sources it had before.
+  const map_view* const base = r.known && r.request.system_hash == r.known_system_hash ? &*r.known : nullptr;
+  if (with_system) head.system = {system_hash, system_differs && base == nullptr};
   if (nothing) {
     page = std::move(head);
     page.last = true;
@@ -220,11 +269,14 @@ CONFMAN_DECL void feed_source::begin_delivery(fed& r, const map_snapshot& state,
     r.revision = state.revision();
     return;
   }
-  const std::size_t count = changes.size();
+  std::vector<change> system;
+  if (system_differs)
+    for (const key_tag tag : fed_tags) system_difference(base, state, tag, prefix, system);
+  const std::size_t count = changes.size() + system.size();
   shared_bytes erasures = gap ? erasures_of(prefix, head) : shared_bytes();
-  r.under_way = std::make_unique<delivery>(
-      delivery{gap ? page_writer(r.known, state, prefix) : page_writer(std::move(changes)), std::move(head),
-               state, standing_.fresh_as_of, count, std::move(erasures)});
+  r.under_way = std::make_unique<delivery>(delivery{
+      gap ? page_writer(r.known, state, prefix) : page_writer(std::move(changes)), std::move(head), state,
+      standing_.fresh_as_of, count, std::move(erasures), page_writer(std::move(system)), system_hash});
 }
 
 CONFMAN_DECL void feed_source::end_delivery(fed& r) noexcept {
@@ -236,12 +288,17 @@ CONFMAN_DECL void feed_source::write_page(fed& r, feed_page& page, instant now) 
   delivery& d = *r.under_way;
   page = d.next;
   page.last = d.pages.write(page.items, options_.page_bytes);
+  if (page.last && page.system && !d.system_pages.at_end()) {
+    const std::size_t room = options_.page_bytes - page.items.size();
+    page.last = room >= page_writer::least_page_bytes && d.system_pages.write(page.system->items, room);
+  }
   ++d.next.number;
   if (page.last) {
     page.age_us = age_at(now, d.fresh_as_of);
     page.erasures = d.erasures.view();
     r.revision = d.target.revision();
     r.known = std::move(d.target);
+    r.known_system_hash = d.system_hash;
     end_delivery(r);
   } else if (!d.ticket) {
     d.ticket = keep(d.target.revision());
@@ -267,16 +324,28 @@ CONFMAN_DECL std::shared_ptr<const void> feed_source::keep(std::uint64_t revisio
 
 // A map knows only the hash of all its keys. That of a prefix is summed up once, and then follows the
 // changes.
-CONFMAN_DECL std::uint64_t feed_source::hash_of(const std::string& prefix, const map_snapshot& state) {
-  if (prefix == prefix_) return state.state_hash();
+CONFMAN_DECL std::pair<std::uint64_t, std::uint64_t> feed_source::hashes_of(const std::string& prefix,
+                                                                            const map_snapshot& state) {
+  const std::uint64_t of_all = fed_hash(state);
+  if (prefix == prefix_) return {state.state_hash(), of_all};
   std::optional<view>& latest = topics_.find(prefix)->second.latest;
-  if (latest && latest->state.revision() == state.revision()) return latest->hash;
-  std::uint64_t hash = latest ? latest->hash : 0;
-  detail::difference_walk walk(latest ? root_of(latest->state) : detail::trie_ref{}, root_of(state), prefix);
-  while (const detail::difference_walk::found next = walk.next())
-    hash += (next.after ? next.after->content_hash() : 0) - (next.before ? next.before->content_hash() : 0);
-  latest = view{state, hash};
-  return hash;
+  // A relay's system keys can change within one revision, when it takes another source.
+  if (latest && latest->state.revision() == state.revision() && fed_hash(latest->state) == of_all)
+    return {latest->hash, latest->system_hash};
+  const auto growth = [](trie_ref before, trie_ref after, std::string_view below) {
+    std::uint64_t sum = 0;
+    detail::difference_walk walk(before, after, below);
+    while (const detail::difference_walk::found next = walk.next())
+      sum += (next.after ? next.after->content_hash() : 0) - (next.before ? next.before->content_hash() : 0);
+    return sum;
+  };
+  view next{state, latest ? latest->hash : 0, latest ? latest->system_hash : 0};
+  next.hash += growth(latest ? root_of(latest->state) : trie_ref{}, root_of(state), prefix);
+  for (const key_tag tag : fed_tags)
+    next.system_hash +=
+        growth(latest ? system_root(latest->state) : trie_ref{}, system_root(state), system_key(tag, prefix));
+  const view& kept = latest.emplace(std::move(next));
+  return {kept.hash, kept.system_hash};
 }
 
 // Readers that start together share one pass over the history.
@@ -319,6 +388,7 @@ CONFMAN_DECL feed_answer feed_source::compose(const feed_request& request, verdi
   answer.age_us = age_at(now, standing_.fresh_as_of);
   answer.adrift = standing_.adrift;
   answer.path = standing_.path;
+  answer.has_system_keys = request.system_hash && standing_.has_system_keys;
   if (with_others) answer.others = others_for(request.prefix);
   return answer;
 }

@@ -20,6 +20,7 @@ CONFMAN_DECL member_feed::member_feed(map_reader& map, cluster_identity cluster,
       source_(
           map, "/", options, owner, [this](std::string_view prefix) { return others(prefix); }, seed + 1) {
   source_.standing().cluster = std::move(cluster);
+  source_.standing().has_system_keys = true;
 }
 
 CONFMAN_DECL member_feed::~member_feed() {
@@ -63,12 +64,16 @@ CONFMAN_DECL void member_feed::on_gone(link_id link) {
 
 // The watch only rings: the source reads the changes from the map's history, for each reader from its place.
 CONFMAN_DECL void member_feed::watch_while_needed() {
-  if (watch_ && source_.readers() == 0) {
-    map_.watches().remove(*std::exchange(watch_, std::nullopt));
-  } else if (!watch_ && source_.readers() != 0 && changed_) {
+  if (source_.readers() == 0) {
+    if (watch_) map_.watches().remove(*std::exchange(watch_, std::nullopt));
+    system_watch_.reset();
+  } else if (!watch_ && changed_) {
     const watch_limits ample{std::size_t{1} << 16, std::size_t{256} << 20};
     if (const result<watch_id> added = map_.watches().add("/", std::nullopt, ample, changed_))
       watch_ = *added;
+    // A change of a `last_good` key comes with one of its plain key, except that of a purge, which may
+    // wait for the next heartbeat.
+    if (!system_watch_) system_watch_ = map_.system_changes().listen({key_tag::candidate}, changed_);
   }
 }
 

@@ -11,13 +11,8 @@
 namespace confman::detail::readers {
 
 CONFMAN_DECL void state_builder::add(const record& r) {
-  [[maybe_unused]] const record* const there = state_->tree.seek(r.key());
-  CONFMAN_ASSERT(there == nullptr, "a state has each key once");
-  state_->tree.put(&r);
+  state_->add(&r);
   r.acquire();
-  ++state_->count;
-  state_->hash += r.content_hash();
-  state_->record_bytes += r.heap_bytes();
 }
 
 // A diff skips subtrees whose records have the same revisions and times. That can be wrong if a restore has
@@ -50,12 +45,6 @@ CONFMAN_DECL loaded_map state_builder::finish(version at) {
 
 namespace refusals {
 
-[[nodiscard]] inline failure bad_page(const char* why) {
-  return {errc::bad_frame,
-          std::string("the source sent an invalid page of keys (") + why +
-              "); the reader ignores it and retries. If this recurs, check the source's confman version"};
-}
-
 [[nodiscard]] inline failure other_past(std::uint64_t revision) {
   return {errc::history_lost,
           "at revision " + std::to_string(revision) + " the source's keys differ from this reader's"};
@@ -77,6 +66,7 @@ struct mirror::delivery {
   std::optional<state_builder> built;
   std::optional<map_snapshot> old;
   std::string last_key;
+  std::unique_ptr<system_update> system;
 };
 
 CONFMAN_DECL mirror::mirror(std::string prefix, history_limits history, std::size_t max_bytes)
@@ -99,52 +89,75 @@ CONFMAN_DECL failure mirror::take(const feed_page& page, timeline_id timeline) {
   return failed;
 }
 
+CONFMAN_DECL void mirror::begin(const feed_page& page) {
+  const bool one_by_one = page.kind == delivery_kind::changes;
+  delivery_ = std::make_unique<delivery>();
+  delivery_->next = {page.kind, page.after, page.through, page.hash, 0, false, {}, {}};
+  // The changes that a reader has missed may be many times its state: as much as a source remembers.
+  delivery_->budget = one_by_one ? std::max(max_bytes_, std::size_t{256} << 20) : max_bytes_;
+  delivery_->system =
+      std::make_unique<system_update>(!page.system || page.system->replaces, max_system_bytes(max_bytes_));
+  if (!one_by_one) {
+    delivery_->built.emplace();
+    delivery_->old = state_.snapshot();
+  }
+}
+
 CONFMAN_DECL failure mirror::take_items(const feed_page& page, timeline_id timeline) {
   const std::uint64_t through = page.through.index.value();
   const bool one_by_one = page.kind == delivery_kind::changes;
   if (page.kind == delivery_kind::none || page.after != resumes_after() ||
       page.through.index > highest_index || (replaced_ && page.kind != delivery_kind::everything) ||
       through < page.after + (one_by_one ? 0 : 1))
-    return refusals::bad_page("it doesn't start at this reader's current revision");
+    return bad_page("it doesn't start at this reader's current revision");
   if (replaced_ && through <= revision()) return refusals::reused_revisions();
-  if (page.number == 0 && page.last && one_by_one && page.items.empty()) {  // nearly every heartbeat
+  const std::string_view system_items =
+      page.system ? std::string_view(page.system->items) : std::string_view();
+  const std::uint64_t system_sum = page.system ? page.system->hash : 0;
+  // This applies to nearly every heartbeat.
+  if (page.number == 0 && page.last && one_by_one && page.items.empty() && system_sum == system_hash_) {
     if (page.hash != hash_) return refusals::other_past(page.after);
+    has_system_keys_ = page.system.has_value();
     state_.reach(page.through);
     state_.publish();
     return {};
   }
-  if (page.number == 0) {
-    delivery_ = std::make_unique<delivery>();
-    delivery_->next = {page.kind, page.after, page.through, page.hash, 0, false, {}, {}};
-    // The changes that a reader has missed may be many times its state: as much as a source remembers.
-    delivery_->budget = one_by_one ? std::max(max_bytes_, std::size_t{256} << 20) : max_bytes_;
-    if (!one_by_one) {
-      delivery_->built.emplace();
-      delivery_->old = state_.snapshot();
-    }
-  }
+  if (page.number == 0) begin(page);
   if (!delivery_ || page.number != delivery_->next.number || page.kind != delivery_->next.kind ||
       page.through != delivery_->next.through || page.hash != delivery_->next.hash)
-    return refusals::bad_page("it doesn't continue the previous page");
-  if (page.items.empty() && !page.last) return refusals::bad_page("it is empty");
+    return bad_page("it doesn't continue the previous page");
+  if (page.items.empty() && system_items.empty() && !page.last) return bad_page("it is empty");
   delivery& d = *delivery_;
   ++d.next.number;
   const std::size_t first = d.changes.size();
   if (failure failed = d.items.read(page.items, d.budget, d.changes)) return failed;
   for (std::size_t i = first; i < d.changes.size(); ++i) {
     const change& c = d.changes[i];
-    if (!c.key().starts_with(prefix_)) return refusals::bad_page("a key is outside the reader's prefix");
-    if (c.revision() > through) return refusals::bad_page("a change is newer than the page's revision");
+    if (!c.key().starts_with(prefix_)) return bad_page("a key is outside the reader's prefix");
+    if (c.revision() > through) return bad_page("a change is newer than the page's revision");
     if (!one_by_one) {
       if (failure failed = merge(d, c)) return failed;
     } else if (c.revision() <= page.after || (i != 0 && c.revision() < d.changes[i - 1].revision())) {
-      return refusals::bad_page("the changes are out of order");
+      return bad_page("the changes are out of order");
     }
   }
   if (!one_by_one) d.changes.clear();
+  if (failure failed = d.system->read(system_items, prefix_, through)) return failed;
   if (!page.last) return {};
-  if (d.items.unfinished()) return refusals::bad_page("the last value is truncated");
-  return one_by_one ? finish_changes(d) : finish_state(d, page.erasures, timeline);
+  if (d.items.unfinished()) return bad_page("the last value is truncated");
+  result<std::vector<change>> system = d.system->finish(state_.snapshot(), system_sum, page.through);
+  if (!system) return system.error();
+  failure failed =
+      one_by_one ? finish_changes(d, *std::move(system)) : finish_state(d, *system, page.erasures, timeline);
+  if (!failed) note_system_keys(page.system.has_value());
+  return failed;
+}
+
+CONFMAN_DECL void mirror::note_system_keys(bool has_them) {
+  const read_guard now = state_.read();
+  system_hash_ = fed_hash(now);
+  last_good_hash_ = detail::system_hash(now, key_tag::last_good);
+  has_system_keys_ = has_them;
 }
 
 // The keys between two items of a difference are as they were.
@@ -158,7 +171,7 @@ CONFMAN_DECL void mirror::keep_until(delivery& d, std::optional<std::string_view
 }
 
 CONFMAN_DECL failure mirror::merge(delivery& d, const change& c) {
-  if (c.key() <= d.last_key) return refusals::bad_page("the keys are out of order");
+  if (c.key() <= d.last_key) return bad_page("the keys are out of order");
   keep_until(d, c.key());
   d.last_key = c.key();
   if (c.kind == change_kind::erase) return {};
@@ -174,16 +187,25 @@ CONFMAN_DECL failure mirror::merge(delivery& d, const change& c) {
   return {};
 }
 
-CONFMAN_DECL failure mirror::finish_state(delivery& d, std::string_view erasures, timeline_id timeline) {
+CONFMAN_DECL failure mirror::finish_state(delivery& d, const std::vector<change>& system,
+                                          std::string_view erasures, timeline_id timeline) {
   keep_until(d, std::nullopt);
   if (d.built->hash() != d.next.hash)
     return d.next.kind == delivery_kind::difference ? refusals::other_past(d.next.after)
-                                                    : refusals::bad_page("the keys don't match their hash");
+                                                    : bad_page("the keys don't match their hash");
   if (d.built->bytes() > max_bytes_) return too_many_keys();
   if (replaced_ && !d.built->diff_is_exact(*d.old, d.next.through.index.value()))
     return refusals::reused_revisions();
   if (auto erased = erasure_bounds::decode(erasures, as_snapshot(d.next.through, d.next.hash)))
     d.built->set_erasures(*std::move(erased), *d.old, d.next.through.index.value());
+  scan_system(*d.old, "", [&](const record& r) {
+    const auto next = std::partition_point(system.begin(), system.end(),
+                                           [&](const change& c) { return c.key() < r.key(); });
+    if (next == system.end() || next->key() != r.key()) d.built->add(r);
+    return true;
+  });
+  for (const change& c : system)
+    if (c.kind == change_kind::put) d.built->add(*c.entry);
   replaced_ = false;
   hash_ = d.next.hash;
   bytes_ = d.built->bytes();
@@ -193,7 +215,7 @@ CONFMAN_DECL failure mirror::finish_state(delivery& d, std::string_view erasures
 }
 
 // A map can't take a change back, so the hash is worked out before the first one is made.
-CONFMAN_DECL failure mirror::finish_changes(delivery& d) {
+CONFMAN_DECL failure mirror::finish_changes(delivery& d, std::vector<change> system) {
   std::uint64_t hash = hash_, bytes = bytes_;
   {
     const read_guard old = state_.read();
@@ -212,6 +234,7 @@ CONFMAN_DECL failure mirror::finish_changes(delivery& d) {
   }
   if (hash != d.next.hash) return refusals::other_past(d.next.after);
   if (bytes > max_bytes_) return too_many_keys();
+  for (change& c : system) state_.take(std::move(c));
   for (change& c : d.changes) state_.take(std::move(c));
   state_.reach(d.next.through);
   hash_ = hash;
@@ -223,6 +246,7 @@ CONFMAN_DECL failure mirror::finish_changes(delivery& d) {
 CONFMAN_DECL void mirror::adopt(loaded_map&& state) {
   abandon();
   state_.adopt(std::move(state));
+  note_system_keys(true);
   const read_guard now = state_.read();
   hash_ = now.state_hash();
   bytes_ = 0;

@@ -20,12 +20,14 @@ CONFMAN_DECL reader_core::reader_core(core_options options, reader_owner& owner,
       silence_({.expected = options_.heartbeat,
                 .least_deviation = options_.heartbeat / 4,
                 .shortest = 2 * options_.heartbeat,
-                .longest = std::max(10 * options_.heartbeat, options_.timeout)}) {
+                .longest = std::max(10 * options_.heartbeat, options_.timeout)}),
+      rows_(seed ^ options_.secret) {
   cluster_.name = options_.cluster;
   if (relay_number_ == 0) return;
   const auto sample = [this](std::string_view prefix) { return others(prefix); };
   relay_ = std::make_unique<relay_part>(
       relay_part{feed_source(mirror_.map(), options_.prefix, options_.relay, owner, sample, random_.next())});
+  relay_->source.collect_rows(rows_);
 }
 
 CONFMAN_DECL reader_core::~reader_core() = default;
@@ -54,6 +56,7 @@ CONFMAN_DECL std::optional<state_to_save> reader_core::stop() {
 }
 
 CONFMAN_DECL void reader_core::on_answer(link_id source, const feed_answer& answer, instant now) {
+  if (farewell_) farewell_->on_answer(source, answer, now);
   if (!running_) return;
   const auto is_it = [&](const link& l) { return l.id == source && l.number == answer.number; };
   if (source_ && is_it(*source_)) {
@@ -72,6 +75,7 @@ CONFMAN_DECL void reader_core::on_answer(link_id source, const feed_answer& answ
 }
 
 CONFMAN_DECL void reader_core::on_lost(link_id source, const failure& why, instant now) {
+  if (farewell_) farewell_->on_lost(source, now);
   if (!running_) return;
   const auto is_it = [&](const link& l) { return l.id == source; };
   const auto c = std::find_if(candidates_.begin(), candidates_.end(), is_it);
@@ -102,6 +106,8 @@ CONFMAN_DECL void reader_core::ask(link& to, bool first, instant now) {
   request.need = to.need;
   request.relay = relay_number_;
   if (relay_) request.offer = offer();
+  request.system_hash = to.system_hash = mirror_.system_hash();
+  if (!first) add_rows(request, now);
   if (!first && now >= next_sample_) {
     // A reader must know of other sources before it needs one.
     const bool soon = news_.crowded || known_sources_.relays() < source_list::max_relays / 3;
@@ -151,6 +157,8 @@ CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant no
   news_.stale = stale;
   news_.crowded = answer.crowded;
   news_.adrift = answer.adrift;
+  news_.old = !answer.has_system_keys;
+  take_receipt(answer, now);
   ask(from, false, now);
 }
 
@@ -163,9 +171,11 @@ CONFMAN_DECL void reader_core::observe(const link& from, const feed_answer& answ
 
 CONFMAN_DECL failure reader_core::take_page(const feed_answer& answer, instant now) {
   const feed_page& page = answer.page;
-  const std::uint64_t before = mirror_.revision();
+  const std::uint64_t before = mirror_.revision(), system_before = mirror_.system_hash();
   // The source before may have brought the reader on, while this one was being asked.
-  if (page.kind == delivery_kind::none || page.after != mirror_.resumes_after()) {
+  const bool moved_on =
+      page.after != mirror_.resumes_after() || (page.number == 0 && source_->system_hash != system_before);
+  if (page.kind == delivery_kind::none || moved_on) {
     mirror_.abandon();
     return {};
   }
@@ -181,12 +191,13 @@ CONFMAN_DECL failure reader_core::take_page(const feed_answer& answer, instant n
   }
   adopt_identity(answer.cluster, before == 0);
   if (page.age_us || mirror_.revision() != before) from_disk_ = false;
-  if (mirror_.revision() != before) on_published(now);
+  if (mirror_.revision() != before) advanced_ = now;
+  if (mirror_.revision() != before || mirror_.system_hash() != system_before) on_published(now);
+  expect_rows(page, now);
   return {};
 }
 
 CONFMAN_DECL void reader_core::on_published(instant now) {
-  advanced_ = now;
   saved_.reset();
   next_collect_ = std::min(next_collect_, now + std::chrono::seconds(1));
   if (relay_) relay_->changed = true;
@@ -277,6 +288,7 @@ CONFMAN_DECL void reader_core::note(const failure& why) {
 CONFMAN_DECL void reader_core::lose_source(const failure& why, bool close) {
   if (close) owner_.close(source_->id);
   source_.reset();
+  uplink_.reset();
   news_ = {};
   silent_ = false;
   mirror_.abandon();
@@ -292,6 +304,7 @@ CONFMAN_DECL instant reader_core::silent_at() const noexcept {
 }
 
 CONFMAN_DECL void reader_core::on_time(instant now) {
+  if (farewell_) farewell_->on_time(now);
   if (!running_) return;
   if (now >= silent_at()) {
     const failure why(errc::timed_out, "the source " + source_->address + " has stopped responding");
@@ -321,7 +334,7 @@ CONFMAN_DECL void reader_core::settle(instant now) {
 }
 
 CONFMAN_DECL instant reader_core::next_time() const noexcept {
-  if (!running_) return instant::max();
+  if (!running_) return farewell_ ? farewell_->next_time() : instant::max();
   if (!relay_) return due_;
   return std::min(
       {due_, relay_->source.next_time(), relay_->swim ? relay_->swim->next_tick() : instant::max()});
@@ -334,8 +347,9 @@ CONFMAN_DECL void reader_core::start_from_disk(instant now) {
   update_members();
   mirror_.map().set_timeline(cluster_.timeline);
   mirror_.adopt(std::move(saved_->state));
-  saved_hash_ = mirror_.hash();
+  saved_hash_ = mirror_.saved_hash();
   from_disk_ = true;
+  advanced_ = now;
   on_published(now);
   owner_.report(
       reader_event::from_disk, severity::warning,
@@ -347,7 +361,7 @@ CONFMAN_DECL void reader_core::start_from_disk(instant now) {
 
 CONFMAN_DECL bool reader_core::unsaved() const noexcept {
   return options_.save_every && mirror_.revision() != 0 &&
-         (saved_hash_ != mirror_.hash() || saved_obsolete_ != obsolete_);
+         (saved_hash_ != mirror_.saved_hash() || saved_obsolete_ != obsolete_);
 }
 
 CONFMAN_DECL state_to_save reader_core::to_save() {
@@ -371,7 +385,7 @@ CONFMAN_DECL void reader_core::collect_and_save(instant now) {
   if (saving_ || (now < next_save_ && saved_obsolete_ == obsolete_) || !unsaved()) return;
   saving_ = true;
   saved_obsolete_ = obsolete_;
-  saved_hash_ = mirror_.hash();
+  saved_hash_ = mirror_.saved_hash();
   owner_.save(to_save());
 }
 
@@ -461,6 +475,7 @@ CONFMAN_DECL void reader_core::run_relay(instant now) {
   const bool replaced = standing.cluster.contradicts(cluster_);
   standing.cluster = cluster_;
   standing.fresh_as_of = fresh_as_of_;
+  standing.has_system_keys = mirror_.has_system_keys();
   standing.outlived = told_other_history_ || successor_;
   if (!same_path) {
     standing.path = news_.path;

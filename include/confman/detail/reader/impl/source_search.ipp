@@ -19,6 +19,7 @@ CONFMAN_DECL reader_core::reason reader_core::why_search(instant now) const noex
   if (!source_ || silent_) return reason::lost;
   if (news_.stale) return reason::stale;
   if (news_.crowded) return reason::crowded;
+  if (news_.old && rows_.size() != 0) return reason::old;
   return is_deep() && now >= next_climb_ ? reason::deep : reason::none;
 }
 
@@ -36,7 +37,7 @@ CONFMAN_DECL void reader_core::run_search(instant now) {
   if (const reason why = why_search(now); why != search_.why) {
     search_ = {why, 0, 0, now};
     // All readers of a source see these at the same time, and a stale relay is itself looking.
-    if (why == reason::crowded || (why == reason::stale && !news_.path.empty()))
+    if (why == reason::old || why == reason::crowded || (why == reason::stale && !news_.path.empty()))
       search_.resumes += jittered(5 * options_.heartbeat);
     if (why == reason::none) dismiss_candidates(now);
   }
@@ -198,7 +199,11 @@ CONFMAN_DECL bool reader_core::is_better(const feed_answer& answer, instant now)
   const bool starts = mirror_.revision() == 0 && (saved_ || now < started_ + options_.first_timeout);
   if (search_.why >= reason::stale) return fresh || (!starts && answer.revision > mirror_.revision());
   if (!fresh || answer.crowded || mirror_.next_page() != 0) return false;
-  return search_.why == reason::crowded || answer.path.size() < news_.path.size();
+  // Below a source of release 0.2.0, a process can neither report its state nor take part in a rollout.
+  if (!answer.has_system_keys && rows_.size() != 0 && (!news_.old || search_.why == reason::old))
+    return false;
+  return search_.why == reason::crowded || search_.why == reason::old ||
+         answer.path.size() < news_.path.size();
 }
 
 CONFMAN_DECL void reader_core::take_source(link from, const feed_answer& answer, instant now) {
@@ -212,6 +217,7 @@ CONFMAN_DECL void reader_core::take_source(link from, const feed_answer& answer,
   dismiss_candidates(now);
   mirror_.abandon();
   source_ = std::move(from);
+  uplink_.reset();
   next_climb_ = now + jittered(25 * options_.heartbeat);
   next_sample_ = now + jittered(5 * options_.heartbeat);
   if (relay_) relay_->moved = true;

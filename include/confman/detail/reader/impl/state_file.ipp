@@ -30,11 +30,31 @@ struct header {
   }
 };
 
+struct trailer {
+  timeline_id timeline;
+  std::string replaces;
+  saved_contacts contacts;
+  bool obsolete = false;
+  std::string erasures;
+  std::optional<std::uint64_t> last_good_hash;  // If it is set, the blocks of the `last_good` keys follow.
+};
+
 // `block` begins with room for its head.
 inline void seal(std::string& block, bool last) {
   detail::store_integer(block.data() + 4, static_cast<std::uint32_t>(block.size() - block_head_bytes));
   block[8] = last ? 1 : 0;
   detail::store_integer(block.data(), crc32c(std::string_view(block).substr(4)));
+}
+
+[[nodiscard]] inline failure write_pages(page_writer pages, const file_sink& write) {
+  std::string block;
+  for (bool last = false; !last;) {
+    block.resize(block_head_bytes);
+    last = pages.write(block, max_page_bytes);
+    seal(block, last);
+    if (failure failed = write(block)) return failed;
+  }
+  return {};
 }
 
 class block_reader {
@@ -81,24 +101,43 @@ class block_reader {
     return h;
   }
   // Release 0.2.0 writes no trailer, and stops reading before it.
-  [[nodiscard]] failure read_trailer(const header& head, saved_state& into) {
+  [[nodiscard]] failure read_trailer(trailer& into) {
     const std::uint64_t begin = offset_;
     if (failure failed = next())
       return offset_ == begin && failed.code == errc::snapshot_damaged ? failure() : failed;
     bounded_reader in(bytes);
-    cluster_identity& cluster = into.cluster;
-    saved_contacts& contacts = into.contacts;
-    std::string_view erasures;
+    const saved_contacts& contacts = into.contacts;
     // Later releases may append fields.
-    in(cluster.timeline, cluster.replaces, contacts, into.obsolete, erasures);
-    if (auto erased = erasure_bounds::decode(erasures, as_snapshot(head.at, head.hash)))
-      into.state.set_erasures(*std::move(erased));
+    in(into.timeline, into.replaces, into.contacts, into.obsolete, into.erasures);
+    if (in.remaining() != 0) in(into.last_good_hash);
     const bool named_well =
         std::all_of(contacts.members.begin(), contacts.members.end(), [](const std::string& a) {
           return gossip::well_formed({a, "", 0, 0});
         });
-    const bool valid = in.ok() && named_well && cluster.replaces.size() <= max_cluster_name;
+    const bool valid = in.ok() && named_well && into.replaces.size() <= max_cluster_name;
     return valid ? failure() : damaged("the trailer is invalid");
+  }
+  // Adds the keys of `prefix` in the following blocks, which have only those with `tag`, or only plain keys.
+  [[nodiscard]] failure read_keys(std::optional<key_tag> tag, version at, std::uint64_t hash,
+                                  std::string_view prefix, std::size_t max_bytes, state_builder& into) {
+    page_reader items(tag ? page_reader::keys::system : page_reader::keys::plain);
+    const std::string wanted = tag ? system_key(*tag, prefix) : std::string(prefix);
+    std::vector<change> changes;
+    std::string last_key;
+    do {
+      if (failure failed = next()) return failed;
+      changes.clear();
+      if (failure failed = items.read(bytes, max_bytes, changes))
+        return failed.code == errc::state_full ? failed : damaged(failed.what);
+      for (const change& c : changes) {
+        if (c.kind != change_kind::put || c.key() <= last_key || c.at.index > at.index)
+          return damaged("a key is out of order or otherwise invalid");
+        last_key = c.key();
+        hash -= c.entry->content_hash();
+        if (c.key().starts_with(wanted)) into.add(*c.entry);
+      }
+    } while (!last);
+    return items.unfinished() || hash != 0 ? damaged("the keys don't match their hash") : failure();
   }
 
   std::string bytes;
@@ -121,22 +160,22 @@ CONFMAN_DECL failure write_state(const state_to_save& what, const file_sink& wri
   out(file_format::header{what.cluster, what.prefix, what.state.at(), what.state.state_hash()});
   file_format::seal(block, false);
   if (failure failed = write(block)) return failed;
-  page_writer pages(std::nullopt, what.state, "");
-  for (bool last = false; !last;) {
-    block.resize(file_format::block_head_bytes);
-    last = pages.write(block, max_page_bytes);
-    file_format::seal(block, last);
-    if (failure failed = write(block)) return failed;
-  }
+  if (failure failed = file_format::write_pages(page_writer(std::nullopt, what.state, ""), write))
+    return failed;
+  // A candidate is never saved, because it is valid only while a source confirms it.
+  std::vector<change> last_good;
+  system_difference(nullptr, what.state, key_tag::last_good, "/", last_good);
   if (!what.cluster.timeline && what.cluster.replaces.empty() && what.contacts == saved_contacts{} &&
-      !what.obsolete && !what.erasures)
+      !what.obsolete && !what.erasures && last_good.empty())
     return {};
   const snapshot_meta meta = as_snapshot(what.state.at(), what.state.state_hash());
   const std::string erasures = what.erasures ? what.erasures->encode(meta) : std::string();
   block.resize(file_format::block_head_bytes);
   out(what.cluster.timeline, what.cluster.replaces, what.contacts, what.obsolete, erasures);
+  if (!last_good.empty()) out(std::optional(system_hash(what.state, key_tag::last_good)));
   file_format::seal(block, true);
-  return write(block);
+  if (failure failed = write(block); failed || last_good.empty()) return failed;
+  return file_format::write_pages(page_writer(std::move(last_good)), write);
 }
 
 CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::string& path,
@@ -150,26 +189,19 @@ CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::
                        ", but this reader needs " + detail::quoted(prefix) +
                        "; the reader starts without the saved state and will overwrite the file");
   state_builder built;
-  page_reader items;
-  std::vector<change> changes;
-  std::string last_key;
-  std::uint64_t hash = 0;
-  while (!blocks.last) {
-    if (failure failed = blocks.next()) return failed;
-    changes.clear();
-    if (failure failed = items.read(blocks.bytes, max_bytes, changes))
-      return failed.code == errc::state_full ? failed : blocks.damaged(failed.what);
-    for (const change& c : changes) {
-      if (c.kind != change_kind::put || c.key() <= last_key || c.at.index > head->at.index)
-        return blocks.damaged("a key is out of order or otherwise invalid");
-      last_key = c.key();
-      hash += c.entry->content_hash();
-      if (c.key().starts_with(prefix)) built.add(*c.entry);
-    }
-  }
-  if (items.unfinished() || hash != head->hash) return blocks.damaged("the keys don't match their hash");
-  saved_state saved{std::move(head->cluster), std::string(prefix), built.finish(head->at)};
-  if (failure failed = blocks.read_trailer(*head, saved)) return failed;
+  file_format::trailer rest;
+  failure failed = blocks.read_keys(std::nullopt, head->at, head->hash, prefix, max_bytes, built);
+  if (!failed) failed = blocks.read_trailer(rest);
+  if (!failed && rest.last_good_hash)
+    failed = blocks.read_keys(key_tag::last_good, head->at, *rest.last_good_hash, prefix,
+                              max_system_bytes(max_bytes), built);
+  if (failed) return failed;
+  head->cluster.timeline = rest.timeline;
+  head->cluster.replaces = std::move(rest.replaces);
+  saved_state saved{std::move(head->cluster), std::string(prefix), built.finish(head->at),
+                    std::move(rest.contacts), rest.obsolete};
+  if (auto erased = erasure_bounds::decode(rest.erasures, as_snapshot(head->at, head->hash)))
+    saved.state.set_erasures(*std::move(erased));
   return saved;
 }
 

@@ -135,6 +135,7 @@ CONFMAN_DECL failure validate(const reader_options& o) {
   if (const tls_identity self = o.tls ? o.tls->self() : tls_identity(); self.member)
     return {errc::bad_certificate, "reader_options.tls has the certificate of " + to_string(self) +
                                        ": a reader needs a client certificate with a role"};
+  if (const failure refused = detail::validate_process(o.process, o.prefix)) return wrong(refused.what);
   if (failure refused = detail::validate_relay(o)) return refused;
   return detail::validate_as_member(o);
 }
@@ -160,6 +161,8 @@ CONFMAN_DECL void reader::make_node(executor_type executor, reader_options&& o, 
   borrow_locks([own = own_node_] { return own->locks(); });
   detail::reader_access::settings_of(*this).restrict_keys(
       [own = own_node_](std::string_view key) { return detail::refuse_setting_key(*own, key); });
+  detail::reader_access::settings_of(*this).report_process(o.process, node->as_process_host(), node,
+                                                           detail::reader_access::context_of(*this));
 }
 
 CONFMAN_DECL failure reader::wait_until_ready(std::chrono::milliseconds limit) {

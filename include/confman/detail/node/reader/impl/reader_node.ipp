@@ -31,7 +31,7 @@ namespace confman::detail {
 }
 
 CONFMAN_DECL reader_with_runtime::reader_with_runtime(const reader_options& o)
-    : runtime_(o, *this, service::draw_seed()) {}
+    : runtime_(o, *this, service::draw_seed(), service::draw_seed()) {}
 
 // The service at a relay's port uses the node through this class.
 class reader_node::relay final : public service::feed_server, public service::served_source {
@@ -126,6 +126,17 @@ CONFMAN_DECL void reader_node::when_fresh(read_operation& who, std::chrono::mill
   auto request = std::make_unique<freshness_request>(who, std::clamp(max_age, {}, longest_wait));
   if (const std::error_code refused = send(*request)) return who.complete(refused);
   (void)request.release();
+}
+
+CONFMAN_DECL process_host reader_node::as_process_host() {
+  process_host host;
+  host.publish = [this](fleet::process_row row, std::shared_ptr<const std::string> catalog) {
+    post([this, latest = std::move(row), body = std::move(catalog)]() mutable {
+      runtime_.set_row(std::move(latest), std::move(body));
+    });
+  };
+  host.age = [this] { return age(); };
+  return host;
 }
 
 CONFMAN_DECL std::error_code reader_node::send(node_request& request) {

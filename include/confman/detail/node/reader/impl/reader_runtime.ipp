@@ -12,7 +12,7 @@ namespace confman::detail {
 // A relay that stops waits this long for its peers to hear of it.
 inline constexpr std::chrono::milliseconds relay_leaves_within{100};
 
-[[nodiscard]] inline readers::core_options core_options_of(const reader_options& o) {
+[[nodiscard]] inline readers::core_options core_options_of(const reader_options& o, std::uint64_t secret) {
   readers::core_options core;
   core.sources = o.addresses;
   core.cluster = o.cluster;
@@ -23,11 +23,13 @@ inline constexpr std::chrono::milliseconds relay_leaves_within{100};
   core.max_state_bytes = o.max_state_bytes;
   core.address = o.listen;  // listen_at() replaces it with the actual address.
   core.relay = service::source_options_of(o.clients);
+  core.secret = secret;
   return core;
 }
 
-CONFMAN_DECL reader_runtime::reader_runtime(reader_options o, owner& of, std::uint64_t seed)
-    : options_(std::move(o)), owner_(of), core_(core_options_of(options_), *this, seed) {}
+CONFMAN_DECL reader_runtime::reader_runtime(reader_options o, owner& of, std::uint64_t seed,
+                                            std::uint64_t secret)
+    : options_(std::move(o)), owner_(of), core_(core_options_of(options_, secret), *this, seed) {}
 
 // --- the life cycle
 
@@ -50,7 +52,7 @@ CONFMAN_DECL void reader_runtime::leave() {
   if (phase_ != phase::running) return;
   phase_ = phase::leaving;
   waiting_->end();
-  if (std::optional<readers::state_to_save> last = core_.stop()) owner_.save(*std::move(last));
+  if (std::optional<readers::state_to_save> last = core_.leave(now())) owner_.save(*std::move(last));
   leaves_by_ = now() + relay_leaves_within;
   settle();
 }
@@ -66,6 +68,7 @@ CONFMAN_DECL void reader_runtime::close() {
 
 CONFMAN_DECL void reader_runtime::settle() {
   if (phase_ == phase::leaving) {
+    if (core_.says_goodbye()) return wake_by(core_.next_time());
     if (links_->gossip_pending() && now() < leaves_by_) return wake_by(leaves_by_);
     close();
     return owner_.on_left();
@@ -117,6 +120,13 @@ CONFMAN_DECL void reader_runtime::accept(write_operation& write, std::error_code
 
 CONFMAN_DECL void reader_runtime::cancel(std::uint64_t operation, std::error_code why) {
   if (waiting_) waiting_->cancel(operation, why);
+}
+
+CONFMAN_DECL void reader_runtime::set_row(fleet::process_row row,
+                                          std::shared_ptr<const std::string> catalog) {
+  if (phase_ != phase::running) return;
+  core_.set_row(std::move(row), std::move(catalog), now());
+  settle();
 }
 
 CONFMAN_DECL void reader_runtime::on_saved(const failure& outcome) {
