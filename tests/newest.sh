@@ -55,7 +55,7 @@ declare -A suites=([gcc]="confman_files_tests confman_portable confman_newest_te
   [clang]="confman_tls_tests confman_client_tests")
 declare -A others=([gcc]="confman_cli_host"
   [clang]="confman_load confman_check port_allocator_sim follow_keys with_spdlog with_prometheus_cpp
-    own_storage parcels_1 parcels_2")
+    own_storage parcels_1 parcels_2 confmand_test_shop")
 
 build() {
   local -a targets

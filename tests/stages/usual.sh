@@ -29,7 +29,8 @@ stage_shell() {
 # These come first, so that the tests of processes can run while the suites compile.
 stage_build_programs() {
   configure test
-  build_targets test confmand confman_{load,cli,cli_host,kill,check,state_bench,metrics_tests} parcels_{1,2}
+  build_targets test confmand{,_test_shop} confman_{load,cli,cli_host,kill,check,state_bench,metrics_tests} \
+    parcels_{1,2}
 }
 
 stage_build_suites() {

@@ -248,7 +248,8 @@ CONFMAN_DECL figures member_control::measure() {
   rows_.for_each([this](const fleet::known_process& process) {
     const auto& listed = process.row->exceptions;
     const bool refuses = !listed.empty() && listed.front().kind == fleet::exception_kind::refused;
-    figures_.refusing += refuses && process.binding && process.state == fleet::presence::live ? 1u : 0u;
+    figures_.refusing +=
+        refuses && process.speaks_for(listed.front().key) && process.state == fleet::presence::live ? 1u : 0u;
     return true;
   });
   return figures_;
