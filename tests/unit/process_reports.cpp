@@ -65,6 +65,13 @@ TEST_CASE("catalog() lists the settings with literal keys below the given direct
   CHECK_THROWS_AS((void)all.catalog(options, "prod"), failure_exception);
 }
 
+TEST_CASE("check() suggests the key with the fewest typing errors, or else the longest common start") {
+  settings all;
+  const setting<int> a{all, "/timeout", 0}, b{all, "/item", 0}, c{all, "/directory", 0};
+  CHECK(all.check("/itmeout", "1").what.ends_with("'/timeout'"));
+  CHECK(all.check("/dir", "1").what.ends_with("'/directory'"));
+}
+
 TEST_CASE_FIXTURE(one_process, "the first row has the catalog that catalog() gives to a pipeline") {
   settings& prod = attach("/prod/");
   const setting<int> workers{prod, "/workers", 4};

@@ -16,6 +16,7 @@
 #include "confman/detail/settings/impl/settings_registry.ipp"
 #include "confman/detail/settings/json_update.hpp"
 #include "confman/detail/settings/setting_value.hpp"
+#include "confman/detail/settings/value_names.hpp"
 #include "confman/settings/settings.hpp"
 
 namespace confman {
@@ -80,7 +81,8 @@ CONFMAN_DECL std::vector<std::shared_ptr<kept_value>> settings_registry::in_use(
 
 CONFMAN_DECL std::string settings_registry::undeclared(std::string_view key) const {
   const std::string none = "no setting has the key " + detail::quoted(key) + ": ";
-  std::string nearest;
+  nearest_name misspelt(key, typing_errors_in(key));
+  std::string nearest;  // Without a typing error, the key may be an abbreviation.
   std::ptrdiff_t most_alike = -1;
   for (const std::shared_ptr<kept_value>& value : in_use()) {
     const std::string& known = value->key->key;
@@ -88,12 +90,14 @@ CONFMAN_DECL std::string settings_registry::undeclared(std::string_view key) con
       return none + detail::quoted(known) +
              " is a single setting, so write all its fields as one value, such as " +
              value->key->masked(detail::quoted(value->value->text(*value->value->initial())));
+    (void)misspelt.consider(known);
     const auto alike = std::mismatch(key.begin(), key.end(), known.begin(), known.end()).first - key.begin();
     if (alike > most_alike) {
       most_alike = alike;
       nearest = known;
     }
   }
+  if (!misspelt.name().empty()) nearest = misspelt.name();
   return none + (nearest.empty() ? "no settings are declared"
                                  : "the most similar key is " + detail::quoted(nearest));
 }
