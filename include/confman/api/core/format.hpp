@@ -38,16 +38,4 @@ inline constexpr format_number unasked_format = CONFMAN_NEXT(3 +) 1;
                                                                      : "a newer confman";
 }
 
-namespace detail {
-
-// This is the format of the messages that release 0.3.0 has added.
-inline constexpr format_number messages_only_format = 3;
-
-// Returns the newest format of logs and snapshots that a build which reads up to `reads` supports.
-[[nodiscard]] constexpr format_number stored_format(format_number reads) noexcept {
-  return reads;
-}
-
-}  // namespace detail
-
 }  // namespace confman
