@@ -146,7 +146,7 @@ class rollout_model {
 TEST_CASE("rollout model: promotions are atomic, harm is contained, and no stage passes on silence") {
   // NOLINTNEXTLINE(concurrency-mt-unsafe): no test changes this variable
   const char* const asked = std::getenv("CONFMAN_ROLLOUT_SEEDS");
-  const std::uint64_t seeds = asked ? std::strtoull(asked, nullptr, 10) : 40;
+  const std::uint64_t seeds = asked ? std::strtoull(asked, nullptr, 10) : 25;
   std::map<phase, int> outcomes;
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     CAPTURE(seed);

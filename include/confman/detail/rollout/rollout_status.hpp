@@ -83,7 +83,7 @@ struct status {
   std::vector<key_change> changes{};  // The values are truncated, and those of secrets are hidden.
   phase state = phase::running;
   std::uint32_t stage_index = 0;  // It is a position in planned.stages, so 0 is the trial.
-  std::string reason{};           // It says why the rollout holds or has ended without a promotion.
+  std::string reason{};           // It says why the rollout holds, or has not ended in the usual way.
   std::uint64_t revision = 0;     // The rollout last changed, or was promoted, at this revision.
   // These are in microseconds since 1970. The current stage began, or the rollout ended, at `changed_at`.
   std::int64_t started_at = 0, changed_at = 0;

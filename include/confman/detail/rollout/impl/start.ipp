@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "confman/detail/fleet/table.hpp"
@@ -127,15 +128,15 @@ class starter {
     payload_.expectations = expectations_;
   }
 
-  [[nodiscard]] static failure check_size(const std::vector<stored_change>& changes, change_limit used,
-                                          change_limit limit, std::string_view what) {
+  [[nodiscard]] failure check_size(const std::vector<stored_change>& changes, change_limit used,
+                                   change_limit limit, std::string_view what) const {
     used.keys += changes.size();
     for (const stored_change& one : changes) used.bytes += one.key.size() + one.value.value_or("").size();
     if (used.keys <= limit.keys && used.bytes <= limit.bytes) return {};
     return refusal("the change has " + std::to_string(used.keys) + " " + std::string(what) + " with " +
                    std::to_string(used.bytes) + " bytes, but the limit is " + std::to_string(limit.keys) +
-                   " with " + std::to_string(limit.bytes >> 10) +
-                   " KiB. Split it, or write it directly with --force");
+                   " with " + std::to_string(limit.bytes >> 10) + " KiB. Split it" +
+                   (shown_.planned.trial_only ? ", or skip the checks with --force" : ""));
   }
 
   [[nodiscard]] failure check_sizes() const {
