@@ -47,9 +47,9 @@ TEST_CASE("key hash: it never changes") {
 }
 
 TEST_CASE("key hash: the first braces that hold something are the tag") {
-  CHECK(key_tag("/a/{b}/{c}") == "b");
-  CHECK(key_tag("/a}/{{b}}") == "{b");
-  for (const char* key : {"/a", "/a/{b", "/a/{}/{b}", "/}{"}) CHECK(!key_tag(key));
+  CHECK(hash_tag("/a/{b}/{c}") == "b");
+  CHECK(hash_tag("/a}/{{b}}") == "{b");
+  for (const char* key : {"/a", "/a/{b", "/a/{}/{b}", "/}{"}) CHECK(!hash_tag(key));
   CHECK(key_hash("/orders/{42}/total") == key_hash("/users/{42}"));
 }
 

@@ -15,7 +15,7 @@ namespace detail {
 
 // Returns the text between the key's first '{' and the next '}', or nothing if that text is missing or empty.
 // Keys with the same tag share a partition.
-[[nodiscard]] constexpr std::optional<std::string_view> key_tag(std::string_view key) noexcept {
+[[nodiscard]] constexpr std::optional<std::string_view> hash_tag(std::string_view key) noexcept {
   const std::size_t open = key.find('{');
   if (open == std::string_view::npos) return std::nullopt;
   const std::size_t close = key.find('}', open);
@@ -27,7 +27,7 @@ namespace detail {
 // SplitMix64, because FNV-1a alone gives similar hashes to keys that differ only in their last byte.
 [[nodiscard]] constexpr std::uint64_t key_hash(std::string_view key) noexcept {
   std::uint64_t h = 0xCBF29CE484222325u;
-  const std::string_view hashed = key_tag(key).value_or(key);
+  const std::string_view hashed = hash_tag(key).value_or(key);
   for (const char c : hashed) h = (h ^ static_cast<unsigned char>(c)) * 0x100000001B3u;
   h = (h ^ (h >> 30)) * 0xBF58476D1CE4E5B9u;
   h = (h ^ (h >> 27)) * 0x94D049BB133111EBu;

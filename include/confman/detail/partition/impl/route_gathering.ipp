@@ -117,7 +117,7 @@ inline void ask_page(const std::shared_ptr<listing>& all, partition_id partition
 inline void list(const route_calls& calls, const route_request& request, tick_count deadline,
                  route_handler done) {
   const auto all = std::make_shared<listing>(listing{{calls, deadline, std::move(done)}, request.limit});
-  const bool tagged = key_tag(request.key).has_value();
+  const bool tagged = hash_tag(request.key).has_value();
   const partition_id first = tagged ? partition_of(request.key, calls.links.partitions()) : 0;
   all->pending = tagged ? 1 : calls.links.partitions();
   all->answer.partition = first;

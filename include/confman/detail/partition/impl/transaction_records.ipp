@@ -92,7 +92,7 @@ void for_each_item(std::string_view items, Visit&& visit) {
 // Returns the item's first and last partition. A subtree without a tag spans all partitions.
 [[nodiscard]] inline std::pair<partition_id, partition_id> partitions_of(const transaction_item& item,
                                                                          std::uint32_t partitions) noexcept {
-  if (item.kind == item_kind::erase_below && !key_tag(item.key)) return {0, partitions - 1};
+  if (item.kind == item_kind::erase_below && !hash_tag(item.key)) return {0, partitions - 1};
   const partition_id only = partition_of(item.key, partitions);
   return {only, only};
 }

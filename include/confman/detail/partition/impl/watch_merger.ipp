@@ -39,7 +39,7 @@ CONFMAN_DECL void watch_merger::make_streams(std::uint64_t id, watched& w, time 
   w.what.timeline = timeline;
   for (const std::string& key : w.what.keys) w.streams[partition_of(key, count)];
   for (const std::string& prefix : w.what.prefixes) {
-    if (key_tag(prefix))  // All keys with this prefix have its tag.
+    if (hash_tag(prefix))  // All keys with this prefix have its tag.
       w.streams[partition_of(prefix, count)];
     else
       for (partition_id p = 0; p < count; ++p) w.streams[p];
