@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/change_list.hpp"
 #include "cluster/http_request.hpp"
 #include "cluster/http_wire.hpp"
 #include "cluster/json.hpp"
@@ -83,6 +84,7 @@ void check_request(const demo::request& request) {
   either([&] { fuzz::expect(demo::prefix_parameter(request).starts_with('/'), "a prefix has its slash"); });
   either([&] { (void)demo::wanted_note(request); });
   either([&] { demo::check_name(request, {"a"}); });
+  either([&] { (void)demo::wanted_checks(request); });
   either([&] { demo::check_origin(request); });
   either([&] { demo::allow_parameters(request, {"add", "limit"}); });
   either([&] { (void)demo::number_parameter(request, "limit"); });
@@ -203,5 +205,8 @@ FUZZ_TARGET(http) {
   check_request(made_up_request(in));
   fuzz::input again(bytes);
   check_wire(again);
-  check_json(in.rest());
+  const std::string rest(in.rest());
+  check_json(rest);
+  for (const std::string& body : {rest, R"({"changes":[{"key":"/a",)" + rest + "}]}"})
+    either([&] { fuzz::expect(demo::parse_change_list(body).size() != 0, "a list has changes"); });
 }
