@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# A day in the life of a small service of three processes: settings from a file, changed and taken back; TLS
-# and roles; a nightly job whose process is paused, then killed; an upgrade while clients go on; metrics;
-# a status page.
+# A day in the life of a small service of three processes: settings from a file; typing errors that are
+# refused; a harmful value that is rolled back by itself; TLS and roles; a nightly job whose process is
+# paused, then killed; an upgrade while clients go on; metrics; a status page.
 #
 #   examples/service/demo.sh          on a bare Debian 12 this is all it takes
 #   examples/service/demo.sh --keep   leaves the service running, with lines to try
@@ -123,22 +123,59 @@ first_start() {
   done
   grep 'imported' node?.log
   same "imports" "$(cat node?.log | grep -c 'imported')" 1
-  show admin tree /settings/
+  show admin settings /settings/
+  first_tariff=$(tariff_revision)
 }
 
-change_settings() {
-  local id good
-  good=$(admin history /settings/tariff | awk 'NR == 2 { print $1 }')
+tariff_revision() { admin history /settings/tariff | awk 'NR == 2 { print $1 }'; }
+
+make_typing_errors() {
+  refused 1 "parcels 1" admin put /settings/drain 5oo
+  refused 1 "/settings/notice" admin put /settings/notise 'Closed on Monday'
+  refused 1 "needs cents" pricing put /settings/tariff '[{"up_to_grams": 2000, "cents": -5}]' --stages 1,100%
+  refused 1 "rollout" pricing put /settings/tariff '[{"up_to_grams": 2000, "cents": 590}]'
+  same "the drain time" "$(admin get /settings/drain)" 1s
+  same "the tariff's revision" "$(tariff_revision)" "$first_tariff"
   sed 's/^notice/notise/' parcels.yaml >misspelt.yaml
   refused 1 "the most similar key is '/settings/notice'" parcels_1 --check misspelt.yaml
   sed 's/{id = 2/{id = 1/' process-1.toml >twice.toml
   refused 1 "two members have the id 1" parcels_1 twice.toml
-  show sed -i 's/cents: 540/cents: 590/' parcels.yaml
-  show parcels_1 --check parcels.yaml
-  show pricing import parcels.yaml /settings/ --yes -m 'winter prices'
-  all_quote 590
+}
 
-  show pricing put /settings/tariff '[{"up_to_grams": 2000, "cents": -5}]' -m 'a slip'
+ask_for_prices() {  # until it is ended: prints "ID STATUS" for each request
+  local id
+  while :; do
+    for id in 1 2 3; do
+      ask -o /dev/null -w "$id %{http_code}\n" "$(url "$id")/quote?grams=1200&n=[1-5]" || true
+    done
+    sleep 0.05
+  done
+}
+
+# The tariff is valid, but 200 g instead of 2000 g leaves the customers' parcels without a price.
+harm_one_process() {
+  local harmed
+  ask_for_prices >answers &
+  helpers+=($!)
+  refused 1 "rolled back.*most parcels get no price" \
+    pricing put /settings/tariff '[{"up_to_grams": 200, "cents": 590}]' --stages 1,100% --bake 1m
+  all_quote 540
+  end_process "${helpers[0]}"
+  helpers=()
+  harmed=$(awk '$2 != 200 { print $1 }' answers | sort -u | paste -sd ' ')
+  [[ $harmed == [123] ]] || fail "one process should have failed requests, but these did: '$harmed'"
+  same "the tariff's revision" "$(tariff_revision)" "$first_tariff"
+  echo "only process $harmed had the value; the others answered all $(grep -vc "^$harmed" answers) requests"
+}
+
+change_settings() {
+  local id
+  show sed -i 's/cents: 540/cents: 590/' parcels.yaml
+  show pricing import parcels.yaml /settings/ --yes -m 'winter prices' --stages 1,100% --bake 1s
+  all_quote 590
+  show pricing fleet /settings/tariff
+
+  show pricing put /settings/tariff '[{"up_to_grams": 2000, "cents": -5}]' --force -m 'a slip'
   for id in 1 2 3; do
     wait_for_line "was rejected for '/settings/tariff'" "node$id.log"
     same "parcels_setting_problems of process $id" "$(metric "$id" parcels_setting_problems)" 1
@@ -149,7 +186,7 @@ change_settings() {
 
   show pricing history /settings/tariff | tee said
   grep -q 'pricing/bob .*winter prices' said || fail "the history doesn't say who and why"
-  show pricing rollback /settings/tariff "$good" --yes
+  show pricing rollback /settings/tariff "$first_tariff" --yes
   all_quote 540
   same "parcels_setting_problems" "$(metric 1 parcels_setting_problems)" 0
 }
@@ -195,6 +232,8 @@ nothing_waits() { ask -f "$(url 1)/" | grep 'Parcels that wait: 0<' >/dev/null; 
 
 upgrade() {
   local id clients ports=($((base + 4)) $((base + 5)) $((base + 6)))
+  parcels_2 --catalog >version-2.json
+  show admin settings check version-2.json
   "${tied[@]}" python3 "$top/examples/service/clients.py" 540 "${ports[@]}" >requests &
   clients=$!
   helpers+=("$clients")
@@ -261,6 +300,7 @@ The service is left running. In a browser: $(url 1)/
   cd $work; PATH=$built/tools/confman:\$PATH; export CONFMAN_ADDRESS=$CONFMAN_ADDRESS
   export CONFMAN_CA=certs/ca.crt
   export CONFMAN_CERT=certs/client-admin-ann.crt CONFMAN_KEY=certs/client-admin-ann.key
+  confman settings
   confman put /settings/night/every 10s
   confman watch /manifests/
 
@@ -291,7 +331,13 @@ export CONFMAN_ADDRESS
 say "three processes in $work"
 first_start
 
-say "prices change, a bad value is ignored, and all is taken back"
+say "typing errors are refused"
+make_typing_errors
+
+say "a harmful tariff reaches one process, and is rolled back by itself"
+harm_one_process
+
+say "a good tariff is rolled out, a forced bad one is ignored, and all is taken back"
 change_settings
 
 say "TLS and roles"

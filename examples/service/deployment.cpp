@@ -11,6 +11,7 @@
 #include "confman/setting.hpp"
 #include "confman/tls.hpp"
 #include "parcels.hpp"
+#include "price.hpp"
 
 namespace parcels {
 namespace {
@@ -50,6 +51,13 @@ void to_log(const confman::event& e) {
 
 }  // namespace
 
+confman::process_options this_program() {
+  return {.program = "parcels",
+          .version = std::to_string(version),
+          .closed = {"/settings/"},  // an undeclared key in this directory is a typing error
+          .health = health};
+}
+
 confman::result<deployment> read_deployment(const std::string& path) {
   const auto document = confman::files::read_document(path);
   if (!document) return document.error();
@@ -68,7 +76,9 @@ confman::result<deployment> read_deployment(const std::string& path) {
       return confman::failure(confman::errc::bad_option,
                               path + ": two members have the id " + std::to_string(m.id));
   options.directory = *file.directory;
-  options.history_bytes = 16 << 20;     // for `confman history` and `confman rollback`
+  options.process = this_program();
+  options.process.name = "process-" + std::to_string(options.self);
+  options.history_bytes = 16 << 20;     // for `confman diff`, and for the history of the parcels
   options.max_state_bytes = 256 << 20;  // beyond it bookings are refused
   options.on_log = to_log;
   if (const confman::failure bad = validate(options))

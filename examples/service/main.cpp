@@ -97,10 +97,13 @@ int main(int argc, char** argv) {
     bad = parcels::run(argv[1]);
   } else if (argc == 3 && argv[1] == std::string("--check")) {
     bad = parcels::read_settings(argv[2]).error();
+  } else if (argc == 2 && argv[1] == std::string("--catalog")) {
+    fmt::print("{}\n", confman::settings::of_process().catalog(parcels::this_program()));
   } else {
     fmt::print(stderr,
                "usage: parcels PROCESS.toml           runs one process of the service\n"
-               "       parcels --check parcels.yaml   says whether this version takes these settings\n");
+               "       parcels --check parcels.yaml   says whether this version takes these settings\n"
+               "       parcels --catalog              prints this version's settings as JSON\n");
     return 2;
   }
   if (bad) fmt::print(stderr, "parcels: {}\n", bad.what);

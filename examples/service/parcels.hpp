@@ -34,6 +34,8 @@ struct deployment {
   std::string first_values;             // the path of parcels.yaml
 };
 confman::result<deployment> read_deployment(const std::string& path);
+// Names this program to the cluster, which then validates its settings and rolls out changes in stages.
+confman::process_options this_program();
 
 // --- first_values.cpp ---
 
@@ -52,6 +54,8 @@ void run_nights(confman::config_map& map, const confman::term_of_office& office)
 // `map`, `here` and `leaving` must be there for as long as the server listens.
 void add_routes(httplib::Server& server, confman::config_map& map, const deployment& here,
                 const std::atomic<bool>& leaving);
+// Returns why this process is unhealthy, or "". It judges the requests since its last call.
+std::string health();
 std::string status_page(const confman::config_map& map);
 
 }  // namespace parcels

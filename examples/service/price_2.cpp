@@ -7,7 +7,8 @@ namespace parcels {
 const int version = 2;
 
 // With its default both versions name the same prices, so they can serve side by side.
-confman::setting<int> fuel_percent{"/settings/fuel_percent", 0, {.min = 0, .max = 100}};
+confman::setting<int> fuel_percent{
+    "/settings/fuel_percent", 0, {.min = 0, .max = 100, .description = "The fuel surcharge on each price"}};
 
 std::optional<int> price(int grams) {
   const auto bands = tariff.share();  // one tariff for the whole loop, whatever is written meanwhile

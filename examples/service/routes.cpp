@@ -24,6 +24,8 @@ using httplib::Response;
 
 std::atomic<long> quotes_given{0};
 std::atomic<long> parcels_booked{0};
+// These count the weights that had a price, and those that had none, since health() was last called.
+std::atomic<long> recently_priced{0}, recently_unpriced{0};
 
 void answer(Response& response, int status, const std::string& line) {
   response.status = status;
@@ -38,6 +40,7 @@ std::optional<int> price_or_refuse(const Request& request, Response& response) {
   const bool readable = std::from_chars(text.data(), end, grams).ptr == end && grams > 0;
   const std::optional<int> cents = readable ? price(grams) : std::nullopt;
   if (!readable) answer(response, 400, "grams must be a whole number above 0, such as grams=1200");
+  if (readable) ++(cents ? recently_priced : recently_unpriced);
   if (readable && !cents) answer(response, 422, "the tariff has no band for so heavy a parcel");
   return cents;
 }
@@ -107,6 +110,11 @@ std::string metrics_text(const confman::config_map& map) {
 }
 
 }  // namespace
+
+std::string health() {
+  const long priced = recently_priced.exchange(0), unpriced = recently_unpriced.exchange(0);
+  return unpriced >= 3 && unpriced > priced ? "most parcels get no price" : "";
+}
 
 void add_routes(httplib::Server& server, confman::config_map& map, const deployment& here,
                 const std::atomic<bool>& leaving) {

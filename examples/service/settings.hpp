@@ -32,13 +32,25 @@ inline std::string check_tariff(const std::vector<band>& bands) {
   return bands.empty() ? "it needs a band" : "";
 }
 
-// The bands must fit together, so all of them are one setting.
-inline confman::setting<std::vector<band>> tariff{"/settings/tariff", {{2000, 990}}, {.check = check_tariff}};
-inline confman::setting<std::string> notice{"/settings/notice", ""};
-// A process that is told to end answers for so long, until the load balancer has noticed.
-inline confman::setting<milliseconds> drain{"/settings/drain", 5s, {.min = 0s, .max = 1min}};
-// The nightly job is due at each multiple of this time since 1970: by default at midnight, UTC.
-inline confman::setting<milliseconds> night_every{"/settings/night/every", 24h, {.min = 1s, .max = 7 * 24h}};
-inline confman::setting<milliseconds> night_work{"/settings/night/work", 1s, {.min = 0s, .max = 1min}};
+// The bands must fit together, so all of them are one setting. A valid tariff can still turn customers away,
+// so it changes only by a rollout.
+inline confman::setting<std::vector<band>> tariff{
+    "/settings/tariff",
+    {{2000, 990}},
+    {.check = check_tariff, .description = "The price of each weight band, lightest first", .staged = true}};
+inline confman::setting<std::string> notice{
+    "/settings/notice", "", {.description = "The text at the top of the status page"}};
+inline confman::setting<milliseconds> drain{
+    "/settings/drain",
+    5s,
+    {.min = 0s, .max = 1min, .description = "How long a stopping process serves, for the load balancer"}};
+inline confman::setting<milliseconds> night_every{
+    "/settings/night/every",
+    24h,
+    {.min = 1s, .max = 7 * 24h, .description = "The nightly job is due at each multiple of this since 1970"}};
+inline confman::setting<milliseconds> night_work{
+    "/settings/night/work",
+    1s,
+    {.min = 0s, .max = 1min, .description = "How long the slow part of the nightly job takes"}};
 
 }  // namespace parcels
