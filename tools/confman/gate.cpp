@@ -128,7 +128,7 @@ void gate::check_parts(const std::vector<transaction>& parts) {
     for (const control::finding& f : found.warnings) tell("confman: warning: " + without_period(f.message));
     unlisted += found.unlisted;
     std::ranges::move(found.refusals, std::back_inserter(refusals));
-    awaited_.insert(found.declared.begin(), found.declared.end());
+    if (asked_.has("wait")) note_awaited(t, found.declared);
     if (found.needs_trial) to_try.emplace_back(&t, std::move(found.declared));
   }
   for (const control::finding& f : refusals) tell("confman: refused: " + without_period(f.message));
@@ -137,13 +137,27 @@ void gate::check_parts(const std::vector<transaction>& parts) {
   // A rollout begins with a trial of its own.
   if (!asked_.has("force") && (!planned_ || asked_.has("dry-run")))
     for (const auto& [t, settings] : to_try) try_values(*t, settings);
-  if (!asked_.has("wait")) return;
-  // A verdict leaves out a setting that gets the value which it has already.
-  constexpr std::size_t most_awaited = 4096;
-  for (const transaction& t : parts)
-    for (const branch_values& values : branches_of(t, [](const auto&) { return std::vector<item>(); }))
-      for (auto at = values.begin(); at != values.end() && awaited_.size() < most_awaited; ++at)
-        awaited_.insert(at->first);
+}
+
+// A process reports only the changes of its own keys, so waiting for any other key would never end.
+void gate::note_awaited(const transaction& t, const std::vector<std::string>& changed) {
+  constexpr std::size_t most_unchanged = 4096;
+  const auto settings_below = [&](const std::string& directory) {
+    std::vector<item> found;
+    for (const std::string& setting : changed)
+      if (setting.starts_with(directory) || belongs_to(directory, setting)) found.push_back({setting});
+    return found;
+  };
+  const std::vector<branch_values> branches = branches_of(t, settings_below);
+  awaited_.resize(std::max(awaited_.size(), branches.size()));
+  for (std::size_t i = 0; i < branches.size(); ++i) {
+    for (const auto& one : branches[i]) {
+      // A put of the same value is a new revision too, but a rollout leaves it out.
+      const bool rewritten = one.second && !planned_ && awaited_[i].size() < most_unchanged;
+      if (rewritten || std::ranges::any_of(changed, [&](const auto& s) { return belongs_to(one.first, s); }))
+        awaited_[i].insert(one.first);
+    }
+  }
 }
 
 void gate::refuse(const std::vector<transaction>& parts, std::size_t refusals) {
@@ -184,9 +198,8 @@ void gate::try_values(const transaction& t, const std::vector<std::string>& sett
 }
 
 void gate::roll_out(const transaction& t, const std::function<void()>& promoted) {
-  const std::vector<std::string> some(awaited_.begin(),
-                                      std::next(awaited_.begin(), awaited_.empty() ? 0 : 1));
-  if (const std::uint32_t silent = value_of(to_.ask(control::summarize_fleet{.keys = some})).unreported)
+  // Any one key keeps the answer small.
+  if (const std::uint32_t silent = value_of(to_.ask(control::summarize_fleet{.keys = {"/"}})).unreported)
     tell(fmt::format(
         "confman: {} part in the rollout, and will get the change untested at its end: members and readers "
         "must run confman 0.3 or later, and name their program",
@@ -216,10 +229,11 @@ void gate::roll_out(const transaction& t, const std::function<void()>& promoted)
   report(one.revision, rollout_outcome(one) + '\n', add_json);
 }
 
-result<control::fleet_summary> gate::wait_for_processes(std::uint64_t revision) {
-  if (awaited_.empty()) return control::fleet_summary();
+result<control::fleet_summary> gate::wait_for_processes(std::uint64_t revision, std::size_t branch) {
+  if (branch >= awaited_.size() || awaited_[branch].empty()) return control::fleet_summary();
+  const std::set<std::string>& keys = awaited_[branch];
   const auto began = std::chrono::steady_clock::now();
-  control::summarize_fleet request{.keys = {awaited_.begin(), awaited_.end()}, .revision = revision};
+  control::summarize_fleet request{.keys = {keys.begin(), keys.end()}, .revision = revision};
   std::optional<control::fleet_summary> known;
   for (auto pause = 10ms;; pause = std::min(2 * pause, 100ms)) {
     const auto waited =
@@ -238,12 +252,12 @@ result<control::fleet_summary> gate::wait_for_processes(std::uint64_t revision) 
 }
 
 void gate::report(std::uint64_t revision, const std::string& text,
-                  const std::function<void(json_line&)>& add_json) {
+                  const std::function<void(json_line&)>& add_json, std::size_t branch) {
   const bool json = asked_.has("json");
   json_line line;
   json ? add_json(line) : print(text);
   if (!asked_.has("wait")) return json ? print(line.finish()) : void();
-  const result<control::fleet_summary> fleet = wait_for_processes(revision);
+  const result<control::fleet_summary> fleet = wait_for_processes(revision, branch);
   if (json && fleet) add_usage(line.object("fleet"), *fleet);
   if (json) print(line.finish());
   const std::string written = fmt::format("the change was written at revision {}, but", revision);
@@ -252,7 +266,7 @@ void gate::report(std::uint64_t revision, const std::string& text,
                         fmt::format("{} it is unknown who uses it: {}", written, fleet.error().what));
   if (fleet->keys.empty())
     return tell(
-        "confman: no program declares these keys, or you may not read them: there is nothing to wait for");
+        "confman: no declared setting that you may read has changed, so there is nothing to wait for");
   if (!json) print(uptake_text(*fleet, revision));
   const uptake reached = uptake_of(*fleet);
   if (reached == uptake::refused)

@@ -32,23 +32,25 @@ class gate {
   void roll_out(const transaction& t, const std::function<void()>& promoted = {});
 
   // Prints `text`, or for --json the members that add_json() adds. With --wait it also prints who uses the
-  // values of `revision`, and throws at a refusal or at the time limit.
+  // values of `revision`, and throws at a refusal or at the time limit. `branch` is the one that was applied.
   void report(std::uint64_t revision, const std::string& text,
-              const std::function<void(json_line&)>& add_json);
+              const std::function<void(json_line&)>& add_json, std::size_t branch = 0);
 
  private:
   // Returns whether there are catalogs to check against.
   [[nodiscard]] bool has_catalogs();
   void check_parts(const std::vector<transaction>& parts);
   [[noreturn]] void refuse(const std::vector<transaction>& parts, std::size_t refusals);
+  // `changed` has the settings that any branch of `t` would change.
+  void note_awaited(const transaction& t, const std::vector<std::string>& changed);
   void try_values(const transaction& t, const std::vector<std::string>& settings);
-  [[nodiscard]] result<control::fleet_summary> wait_for_processes(std::uint64_t revision);
+  [[nodiscard]] result<control::fleet_summary> wait_for_processes(std::uint64_t revision, std::size_t branch);
 
   cluster& to_;
   const invocation& asked_;
   const std::optional<rollout::plan> planned_;
   const std::chrono::milliseconds wait_limit_;
-  std::set<std::string> awaited_;  // --wait asks about these keys.
+  std::vector<std::set<std::string>> awaited_;  // --wait asks about these keys of each branch.
 };
 
 // Returns the error of a write. A member's own validation gives exit code 1, as check() does.

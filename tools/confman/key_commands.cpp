@@ -234,10 +234,11 @@ void run_txn(const invocation& asked) {
   if (failed && !asked.has("json"))
     tell(fmt::format("the condition on line {} failed, so `otherwise` branch {} was applied", failed->number,
                      done.branch));
-  out.checks().report(done.revision, fmt::format("revision {}\n", done.revision), [&](json_line& json) {
+  const auto add_json = [&](json_line& json) {
     json.number("revision", done.revision).number("branch", done.branch);
     json.number("failed_line", failed ? std::optional(failed->number) : std::nullopt);
-  });
+  };
+  out.checks().report(done.revision, fmt::format("revision {}\n", done.revision), add_json, done.branch);
 }
 
 }  // namespace confman::cli

@@ -18,7 +18,10 @@ import layout_cases
 import lease_cases
 import lock_cases
 import network_cases
+import rollout_cases
+import setting_cases
 import shell_cases
+import upgrade_cases
 from harness import Cluster, Wrong
 
 
@@ -27,7 +30,8 @@ def run_file(module, build, directory, wanted):
     cases = [f for name, f in vars(module).items()
              if name.startswith("case_") and (not wanted or name.removeprefix("case_") in wanted)]
     passed = []
-    with Cluster(build, os.path.join(directory, module.__name__), history=64 << 20) as c:
+    with Cluster(build, os.path.join(directory, module.__name__), history=64 << 20,
+                 **getattr(module, "OPTIONS", {})) as c:
         for function in cases:
             began, name = time.monotonic(), function.__name__.removeprefix("case_")
             try:
@@ -47,10 +51,10 @@ def run_file(module, build, directory, wanted):
 def main():
     build, wanted = os.path.abspath(sys.argv[1]), sys.argv[2:]
     directory = tempfile.mkdtemp(prefix="confman-cli-")
-    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+    with concurrent.futures.ThreadPoolExecutor(11) as pool:
         results = pool.map(lambda m: run_file(m, build, directory, wanted),
                            (key_cases, cluster_cases, lock_cases, lease_cases, network_cases, shell_cases,
-                            file_cases, layout_cases))
+                            file_cases, layout_cases, setting_cases, rollout_cases, upgrade_cases))
         passed = [one for some in results for one in some]
     if all(passed):
         shutil.rmtree(directory)

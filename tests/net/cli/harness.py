@@ -156,14 +156,17 @@ class Cluster:
         for i in nodes or self.addresses:
             given = {"self": i, "directory": self.path(f"data{i}"), **self.addresses, **self.options,
                      **options}
-            with open(self.path(f"node{i}.log"), "ab") as log:
-                self.members[i] = subprocess.Popen(
-                    ["setpriv", "--pdeathsig", "KILL", *self.member_prefix,
-                     os.path.join(self.build, "tests/confman_cli_host"),
-                     *(f"{k}={v}" for k, v in given.items())], stdin=subprocess.DEVNULL, stdout=log,
-                                                   stderr=log)
-            self.started.append(self.members[i])
+            self.members[i] = self.host(f"node{i}.log", given)
         return self
+
+    def host(self, output, given, environment=None):
+        """Starts confman_cli_host, which appends what it prints to the file `output`."""
+        with open(self.path(output), "ab") as log:
+            self.started.append(subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", *self.member_prefix,
+                 os.path.join(self.build, "tests/confman_cli_host"), *(f"{k}={v}" for k, v in given.items())],
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, env={**os.environ, **(environment or {})}))
+        return self.started[-1]
 
     def kill(self, *nodes):
         for i in nodes:

@@ -7,7 +7,7 @@ import threading
 from harness import equal, require
 
 COMMANDS = ("get put erase ls tree watch history diff rollback import export txn lock unlock announce leases "
-            "status members leader backup check completion").split()
+            "status members leader backup check completion settings fleet rollout upgrade").split()
 
 # What is typed before the tab, and the words that the line has after it.
 COMPLETIONS = (("rollb", "rollback"), ("members prom", "members|promote"),

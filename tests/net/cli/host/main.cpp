@@ -1,17 +1,23 @@
-// A program that embeds the map and does nothing else: all that the command line needs.
+// A program that embeds the map, and may declare the settings of a billing service.
 //
 //   confman_cli_host self=1 directory=DIR 1=HOST:PORT 2=HOST:PORT ... [history=BYTES] [max_state=BYTES]
 //                    [join=learner] [majority=1] [certificates=DIR] [restore=FILE] [cluster=NAME]
-//                    [max_value=BYTES]
+//                    [max_value=BYTES] [settings=VERSION [program=NAME [name=NAME] [zone=NAME]]]
+//   confman_cli_host reader=1 1=HOST:PORT ... settings=VERSION [program=NAME ...]
+//   confman_cli_host catalog=1 settings=VERSION program=NAME
 #include <atomic>
+#include <cereal/cereal.hpp>
 #include <csignal>
 #include <cstdio>
 #include <map>
+#include <optional>
 #include <string>
 #include <thread>
 
 #include "confman/config_map.hpp"
+#include "confman/reader.hpp"
 #include "confman/restore.hpp"
+#include "confman/setting.hpp"
 #if defined(HOST_HAS_TLS)
 #include "confman/tls.hpp"
 #endif
@@ -25,19 +31,77 @@ int complain(const confman::failure& why) {
   return 1;
 }
 
-}  // namespace
+using namespace std::chrono_literals;
+using arguments = std::map<std::string, std::string>;
 
-int main(int argc, char** argv) {
-  std::map<std::string, std::string> given{{"history", "0"},
-                                           {"max_state", "0"},
-                                           {"cluster", "shop"},
-                                           {"election_ms", "500"}};  // calm on busy machines
-  confman::options options;
-  for (int i = 1; i < argc; ++i) {
-    const std::string word = argv[i], name = word.substr(0, word.find('=')),
-                      value = word.substr(name.size() + 1);
-    (name[0] <= '9' ? options.members[std::stoull(name)] : given[name]) = value;
+struct limits {
+  int rate = 10, burst = 20;
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(CEREAL_NVP(rate), CEREAL_NVP(burst));
   }
+};
+
+std::string check_quota(const limits& quota) {
+  return quota.rate > quota.burst ? "the rate exceeds the burst" : "";
+}
+
+std::string check_mode(const std::string& mode) {
+  if (mode == "slow to check") std::this_thread::sleep_for(8s);
+  return mode == "bad" ? "that mode is bad" : "";
+}
+
+// Version 2 has a lower limit for the timeout. The mode "harmful" makes the process unhealthy.
+struct billing {
+  explicit billing(bool second_version)
+      : timeout("/billing/timeout", 250ms,
+                {.min = 1ms,
+                 .max = second_version ? 2s : 60s,
+                 .environment = "BILLING_TIMEOUT",
+                 .description = "Wait for the bank"}) {}
+
+  confman::setting<std::chrono::milliseconds> timeout;
+  confman::setting<limits> quota{"/billing/quota", {}, {.check = check_quota, .staged = true}};
+  confman::setting<std::string> mode{"/billing/mode", "normal", {.check = check_mode}};
+  confman::setting<std::string> password{"/billing/password", "first-secret", {.secret = true}};
+};
+
+confman::process_options process_of(arguments& given, const billing& settings) {
+  if (given["program"].empty()) return {};
+  return {.program = given["program"],
+          .version = given["settings"] + ".0",
+          .name = given["name"].empty() ? "node-" + given["self"] : given["name"],
+          .labels = {{"zone", given["zone"].empty() ? "us" : given["zone"]}},
+          .closed = {"/billing/"},
+          .health = [&settings] { return *settings.mode == "harmful" ? "over 5% errors" : ""; }};
+}
+
+void log_event(const confman::event& e) {
+  std::fprintf(stderr, "%s\n", e.what.c_str());
+}
+
+template <class Map>
+int serve(Map& map, bool has_settings) {
+  if (has_settings)
+    if (const confman::failure failed = map.attach(confman::settings::of_process())) return complain(failed);
+  if (const confman::failure failed = map.start()) return complain(failed);
+  while (!told_to_end) std::this_thread::sleep_for(20ms);
+  map.stop();
+  return map.wait() ? 1 : 0;
+}
+
+int run_reader(arguments& given, const confman::options& cluster) {
+  confman::reader_options options;
+  for (const auto& [id, address] : cluster.members) options.addresses.push_back(address);
+  options.cluster = given["cluster"];
+  options.process = cluster.process;
+  options.on_log = log_event;
+  confman::reader map(options);
+  return serve(map, true);
+}
+
+int run_member(arguments& given, confman::options& options) {
   options.self = std::stoull(given.at("self"));
   options.directory = given.at("directory");
   options.cluster = given["cluster"];
@@ -50,7 +114,7 @@ int main(int argc, char** argv) {
   options.election_timeout = std::chrono::milliseconds(std::stoi(given["election_ms"]));
   options.segment_bytes = 4 << 20;
   options.on_event = complain;
-  options.on_log = [](const confman::event& e) { std::fprintf(stderr, "%s\n", e.what.c_str()); };
+  options.on_log = log_event;
 #if defined(HOST_HAS_TLS)
   if (given.contains("certificates")) {
     const std::string own = given["certificates"] + "/member-" + given["self"];
@@ -68,10 +132,28 @@ int main(int argc, char** argv) {
   if (given.contains("restore"))
     if (const confman::failure failed = confman::restore(given["restore"], options)) return complain(failed);
 
-  std::signal(SIGTERM, [](int) { told_to_end = true; });
   confman::config_map map(options);
-  if (const confman::failure failed = map.start()) return complain(failed);
-  while (!told_to_end) std::this_thread::sleep_for(std::chrono::milliseconds(20));
-  map.stop();
-  return map.wait() ? 1 : 0;
+  return serve(map, given.contains("settings"));
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  arguments given{{"history", "0"},
+                  {"max_state", "0"},
+                  {"cluster", "shop"},
+                  {"election_ms", "500"}};  // calm on busy machines
+  confman::options options;
+  for (int i = 1; i < argc; ++i) {
+    const std::string word = argv[i], name = word.substr(0, word.find('=')),
+                      value = word.substr(name.size() + 1);
+    (name[0] <= '9' ? options.members[std::stoull(name)] : given[name]) = value;
+  }
+  std::optional<billing> settings;
+  if (given.contains("settings"))
+    options.process = process_of(given, settings.emplace(given["settings"] == "2"));
+  if (given.contains("catalog"))
+    return std::puts(confman::settings::of_process().catalog(options.process).c_str()) < 0 ? 1 : 0;
+  std::signal(SIGTERM, [](int) { told_to_end = true; });
+  return given.contains("reader") ? run_reader(given, options) : run_member(given, options);
 }

@@ -1,0 +1,95 @@
+"""Staged rollouts, over three members and some readers."""
+
+import signal
+
+from fleets import BILLING, reader, users, wait_for_fleet
+from harness import PATIENCE, equal, eventually, next_line, require
+
+OPTIONS = BILLING
+QUICK = ("--stages", "1,100%", "--bake", "1s")
+
+
+def state(c, rollout):
+    return c("rollout", rollout, "--json").json()
+
+
+def case_a_good_value_is_promoted(c):
+    with reader(c, "europe", zone="eu"), reader(c, "anonymous", program=""):
+        wait_for_fleet(c, 4)
+        eventually(lambda: c("fleet", "--json").json()["unreported"] == 1, "the anonymous reader is known")
+        plan = ("--stages", "zone=eu,100%", "--bake", "1s")
+        done = c("put", "/billing/quota", '{"rate": 9}', *plan, "--wait", "-m", "ticket 7")
+        done.prints("promoted: revision", "4 processes use it").says("stage 1 of 2 (zone=eu", "stage 2 of 2")
+        require(done.err.startswith("confman: 1 process cannot take part"), done.err)
+        written = c("get", "/billing/quota", "--json").json()
+        equal((written["value"], written["comment"]), ('{"rate": 9}', "ticket 7"))
+    wait_for_fleet(c, 3)
+
+
+def case_an_import_is_one_rollout(c):
+    wait_for_fleet(c, 3)
+    c.file("app.yaml", "timeout: 3s\nmode: quiet\n")
+    c("import", "app.yaml", "/billing/", *QUICK, "--dry-run").prints("/billing/mode")
+    done = c("import", "app.yaml", "/billing/", *QUICK, "--yes", "--json").json()
+    equal((done["state"], len(done["changes"])), ("promoted", 2))
+    for key in ("/billing/timeout", "/billing/mode"):
+        equal(c("get", key, "--json").json()["revision"], done["revision"])
+
+
+def case_a_harmful_value_is_rolled_back(c):
+    wait_for_fleet(c, 3)
+    before = c.value("/billing/mode")
+    c("put", "/billing/mode", "bad", "--stages", code=1).says("refused in its trial", "that mode is bad")
+    c("put", "/billing/timeout", "5oo", "--stages", code=1).says("refused")
+    c("put", "/billing/mode", "harmful", "--stages", "--bake", "30s", code=1).says(
+        "rolled back in stage 1: 1 of 1 unhealthy", "over 5% errors", "The key was not changed"
+    )
+    equal(c.value("/billing/mode"), before)
+    equal(c("rollout").rows()[1][1], "rolled_back")
+    eventually(lambda: c("fleet", "--json").json()["unhealthy"] == 0, "the canary recovers")
+
+
+def case_abort_and_promote(c):
+    wait_for_fleet(c, 3)
+    c.put("/billing/timeout", "1s")
+    first = c("put", "/billing/timeout", "2s", "--stages", "--detach", "--json").json()["id"]
+    eventually(lambda: users(c) == {"key": 2, "rollout": 1}, "one process has the candidate")
+    c("rollout", first).prints("stage 1 of 4", "/billing/timeout 2s")
+    c("put", "/billing/timeout", "3s", "--stages", code=1).says("not started", str(first))
+    watching = c.spawn("rollout", first, "--watch")
+    next_line(watching.stderr)
+    c("rollout", "abort", first, "--actor", "ann").prints("aborted", "ann")
+    equal((watching.wait(PATIENCE), c.value("/billing/timeout")), (1, "1s"))
+    c("rollout", "promote", first, code=1).says("aborted")
+
+    second = c("txn", "--stages", "--detach", "--json", stdin="put /billing/timeout 4s\n").json()["id"]
+    c("rollout", "promote", second).prints("promoted")
+    equal(c.value("/billing/timeout"), "4s")
+    c("rollout", "abort", second, code=1).says("too late")
+    c("rollout", second + 1000, code=1).says("there is no rollout")
+    c("put", "/billing/timeout", "5s", "--stages", "--if-revision", 1, code=1)
+
+
+def case_a_rollout_outlives_its_command(c):
+    wait_for_fleet(c, 3)
+    command = c.spawn("put", "/billing/timeout", "6s", "--stages", "--bake", "1h")
+    rollout = next_line(command.stderr).split()[1]
+    next_line(command.stderr)
+    command.terminate()
+    require(f"confman rollout abort {rollout}" in command.communicate(timeout=PATIENCE)[1].decode())
+    equal((command.returncode, state(c, rollout)["state"]), (-signal.SIGTERM, "running"))
+    c("rollout", "abort", rollout)
+
+
+def case_the_command_outlives_the_leader(c):
+    with reader(c, "canary", zone="eu"):
+        wait_for_fleet(c, 4)
+        leader = c.leader()
+        plan = ("--stages", "zone=eu,100%", "--bake", "3s")
+        command = c.spawn("put", "/billing/timeout", "7s", *plan, "-a", c.addresses[leader])
+        while "stage 1" not in (line := next_line(command.stderr)):
+            require(line, "the command has ended")
+        c.restart(leader)
+        printed, said = command.communicate(timeout=PATIENCE)
+        require(command.returncode == 0 and b"promoted" in printed, printed, said)
+        equal(c.value("/billing/timeout"), "7s")

@@ -1,0 +1,196 @@
+"""Catalogs, validation, --wait and secrets, with members and readers that name their program."""
+
+import json
+import signal
+
+from fleets import BILLING, catalog_file, reader, users, wait_for_fleet
+from harness import equal, eventually, require
+
+OPTIONS = BILLING
+
+
+def problems(c):
+    found = c("check", "--skip", "disk", "--json", code=None).json()["checks"]
+    return "\n".join(f"{f['check']}: {f['text']}" for f in found if f["result"] == "problem")
+
+
+def case_settings_are_listed(c):
+    wait_for_fleet(c, 3)
+    c.put("/billing/timeout", "400ms")
+    shown = c("settings", "/billing/").prints("Wait for the bank", "billing 1.0", "check,staged", "(secret)")
+    equal(shown.rows()[-1][:3] + shown.rows()[-1][4:5], ["/billing/timeout", "duration", "250ms", "400ms"])
+    listed = {s["key"]: s for s in c("settings", "--json").json()["settings"]}
+    equal([listed["/billing/timeout"][name] for name in ("min", "value")], ["1ms", "400ms"])
+    equal([listed["/billing/password"][name] for name in ("secret", "default")], [True, None])
+    equal(
+        sorted(json.loads(c("settings", "/billing", "--schema").out)["properties"]),
+        ["mode", "password", "quota", "timeout"],
+    )
+    c("settings", "/shipping/", code=1).says("no program declares")
+    c("settings", "--program", "shipping", code=1)
+    catalogs = c("settings", "catalogs", "--json").json()["catalogs"]
+    equal([(x["program"], x["version"], x["processes"]) for x in catalogs], [("billing", "1.0", 3)])
+    eventually(
+        lambda: "/billing/mode\n" in c("__complete", "put", "/billing/m").out, "a setting without a key"
+    )
+
+
+def case_every_writing_command_is_validated(c):
+    wait_for_fleet(c, 3)
+    c.put("/billing/timeout", "400ms")
+    c("put", "/billing/timeout", "5oo", code=1).says("refused", "billing 1.0", "--force")
+    c("put", "/billing/timeout", "5oo", "--no-note", code=1).says("refused")
+    c("put", "/billing/timeout", "5oo", "--dry-run", code=1).says("refused")
+    c("put", "/billing/timeout", "2h", code=1).says("refused")
+    c("put", "/billing/timeuot", "5s", code=1).says("/billing/timeout")
+    c("put", "/billing/quota", '{"rtae": 9}', "--now", code=1).says("rtae")
+    bad = c.file("bad.yaml", "timeout: soon\ntimeuot: 1s\nmode: fine\n")
+    c("import", bad, "/billing/", "--yes", code=1).says("soon", "timeuot", "nothing was changed")
+    text = "expect /x present\nput /x 1\notherwise\nput /billing/timeout soon\n"
+    for flags in ([], ["--dry-run"]):
+        c("txn", *flags, stdin=text, code=1).says("refused")
+    equal((c.value("/billing/timeout"), c.value("/billing/mode")), ("400ms", None))
+    c("put", "/billing/timeout", "1s", "--dry-run").prints("400ms -> 1s")
+    c("put", "/elsewhere/timeout", "soon")
+    equal(c.value("/billing/timeout"), "400ms")
+
+
+def case_a_staged_setting_needs_a_flag(c):
+    wait_for_fleet(c, 3)
+    said = c("put", "/billing/quota", '{"rate": 9}', code=1).says("--stages", "--now")
+    require("--force" not in said.err, said.err)
+    first = c.put("/billing/quota", '{"rate": 9}', "--now")
+    c.put("/billing/quota", '{"rate": 8}', "--now")
+    c("erase", "/billing/quota", code=1).says("--now")
+    c("rollback", "/billing/quota", first, "--yes")
+    equal(c.value("/billing/quota"), '{"rate": 9}')
+    c("erase", "/billing/quota", "--now")
+
+
+def case_the_program_checks_values_in_a_trial(c):
+    wait_for_fleet(c, 3)
+    for flags in ([], ["--dry-run"]):
+        c("put", "/billing/mode", "bad", *flags, code=1).says("that mode is bad", "--force")
+    fields = c.file("quota.yaml", "quota:\n  rate: 50\n  burst: 40\n")
+    c("import", fields, "/billing/", "--now", "--yes", code=1).says("the rate exceeds the burst")
+    c("put", "/billing/mode", "good", "--dry-run")
+    equal(c.value("/billing/mode"), None)
+    c("put", "/billing/mode", "good")
+    c("erase", "/billing/mode")
+    equal(c("rollout", "--json").json()["rollouts"], [])
+
+
+def case_wait_says_who_uses_the_value(c):
+    with (
+        reader(c, "plain") as plain,
+        reader(c, "fixed", {"BILLING_TIMEOUT": "1s"}),
+        reader(c, "anonymous", program=""),
+    ):
+        wait_for_fleet(c, 5)
+        eventually(lambda: c("fleet", "--json").json()["unreported"] == 1, "the anonymous reader is known")
+        for _ in range(2):
+            c("put", "/billing/timeout", "5s", "--wait").prints(
+                "4 processes use it, 1 takes it from its environment, 1 cannot say\n"
+            )
+        equal(users(c), {"key": 4, "environment": 1})
+        rows = c("fleet", "/billing/timeout", "--all").rows()
+        equal([(r[0], r[7]) for r in rows[1:3]], [("fixed", "environment"), ("node-1", "key")])
+        c("fleet", "--all").prints("zone=us", "/billing/timeout: environment")
+        done = c("txn", "--wait", "--json", stdin="put /billing/timeout 6s\nput /billing/mode a\n").json()
+        equal([key["key"] for key in done["fleet"]["keys"]], ["/billing/mode", "/billing/timeout"])
+        c("erase", "/billing/mode", "--wait").prints("5 processes use the default")
+        branches = "expect /x present\nput /billing/mode b\notherwise\nerase /billing/quota\nput /x2 1\n"
+        c("txn", "--wait", stdin=branches).says("nothing to wait for")
+        c("put", "/elsewhere/a", "1", "--wait").says("nothing to wait for")
+        plain.send_signal(signal.SIGSTOP)
+        try:
+            c("put", "/billing/timeout", "7s", "--wait", "1s", code=4).prints("plain").says("was written")
+        finally:
+            plain.send_signal(signal.SIGCONT)
+    wait_for_fleet(c, 3)
+
+
+def case_check_finds_what_was_forced(c):
+    wait_for_fleet(c, 3)
+    good = c.put("/billing/timeout", "400ms", "--wait")
+    c("put", "/billing/timeout", "5oo", "--force", "--wait", code=1).prints("refuse").says("was written")
+    require("forced" in c("get", "/billing/timeout", "--json").json()["comment"])
+    c("put", "/billing/timeuot", "5s", "--force")
+    eventually(lambda: users(c) == {"refused": 3}, "all refuse")
+    c("fleet", "/billing/timeout").prints("refused", str(good), "400ms")
+    found = problems(c)
+    require("refused the value of /billing/timeout" in found and "strays: " in found, found)
+    require("/billing/timeuot" in found, found)
+    c("rollback", "/billing/timeout", good, "--yes", "--wait").prints("3 processes use it")
+    c("erase", "/billing/timeuot")
+    c.wait_healthy()
+
+
+def case_secrets_stay_out_of_tables_and_plans(c):
+    wait_for_fleet(c, 3)
+    key = "/billing/password"
+    first = c.put(key, "old-secret")
+    c.put(key, "new-secret")
+    c.file("secret.yaml", "password: next-secret\n")
+    c.file("secret.txn", f"expect {key} value wrong-secret\nput {key} next-secret\n")
+    for words in (
+        ["history", key],
+        ["diff", "/billing/", first],
+        ["settings"],
+        ["fleet", key],
+        ["put", key, "next-secret", "--dry-run"],
+        ["import", "secret.yaml", "/billing/", "--dry-run"],
+        ["txn", "secret.txn", "--dry-run"],
+    ):
+        for shown in (c(*words).prints("(secret)"), c(*words, "--json")):
+            require("-secret" not in shown.out + shown.err, words, shown.out, shown.err)
+    for words, code in (
+        (["tree", "/billing/"], 0),
+        (["watch", key, "--after", first, "--count", 1], 0),
+        (["import", "secret.yaml", "/billing/"], 2),
+        (["txn", "secret.txn"], 1),
+    ):
+        shown = c(*words, code=code)
+        require("-secret" not in shown.out + shown.err, words, shown.out, shown.err)
+    equal(c.value(key), "new-secret")
+    c("export", "/billing/").prints("new-secret")
+
+
+def case_a_new_build_is_checked_before_it_runs(c):
+    wait_for_fleet(c, 3)
+    new = catalog_file(c, "new.json", settings=2)
+    c.put("/billing/timeout", "5s")
+    c("settings", "check", new, code=1).prints("refused: ", "/billing/timeout").says("billing 2.0")
+    c.put("/billing/timeout", "1s")
+    equal(c("settings", "check", new, "--json").json()["accepted"], True)
+    c("settings", "add", new).prints("billing 2.0", "4 settings")
+    eventually(lambda: c("put", "/billing/timeout", "5s", "-n", code=None).code == 1, "the catalog binds")
+    c("settings", "catalogs").prints("2.0")
+    c("settings", "forget", "billing", "1.0", code=1).says("billing")
+    c("settings", "forget", "billing", "2.0")
+    c("settings", "forget", "billing", "2.0", code=1).says("no catalog")
+    eventually(lambda: c("put", "/billing/timeout", "5s", "-n", code=None).code == 0, "the catalog is gone")
+
+
+def case_a_pipeline_needs_no_cluster(c):
+    with c.another("nothing", (1,)) as alone:
+        build = catalog_file(alone, "build.json")
+        alone("settings", "--catalog", build).prints("/billing/timeout", "Wait for the bank")
+        require("billing" in json.loads(alone("settings", "--catalog", build, "--schema").out)["properties"])
+        good = alone.file("good.yaml", "timeout: 5 s\nquota:\n  rate: 3\n")
+        alone("settings", "check", build, good, "/billing/").prints("accepts the values of 2 settings")
+        alone("settings", "check", build, good, code=1).prints("DIRECTORY")
+        found = alone(
+            *("settings", "check", build, "-", "/billing/", "--format", "properties", "--json"),
+            stdin="timeout=5oo\ntimeuot=1s\n",
+            code=1,
+        ).json()
+        equal(sorted(f["key"] for f in found["refusals"]), ["/billing/timeout", "/billing/timeuot"])
+        alone("settings", "check", good, code=2).says("good.yaml", "catalog")
+        alone("txn", "--dry-run", stdin="put /a 1\n").says("only the syntax").prints("/a")
+
+
+def case_a_trial_without_an_answer(c):
+    wait_for_fleet(c, 3)
+    c("put", "/billing/mode", "slow to check", code=3).says("Nothing was changed", "--force")
+    equal(c.value("/billing/mode"), None)

@@ -1,0 +1,66 @@
+"""A cluster before and after `confman upgrade`, whose members have settings but do not name their program."""
+
+from harness import equal, eventually, require
+
+OPTIONS = {"settings": 1}
+
+
+def case_new_flags_fail_before_an_upgrade(c):
+    for words in (
+        ["put", "/new/a", "1", "--wait"],
+        ["put", "/new/a", "1", "--stages"],
+        ["import", c.file("new.yaml", "a: 1\n"), "/new/", "--yes", "--wait"],
+        ["txn", c.file("new.txn", "put /new/a 1\n"), "--stages"],
+        ["history", "/new/a", "--purge", "--yes"],
+        ["settings"],
+        ["fleet"],
+        ["rollout"],
+    ):
+        c(*words, code=3).says("confman upgrade")
+    equal(c.value("/new/a"), None)
+    c("put", "/new/b", "1", "--dry-run").prints("add")
+    c("put", "/new/b", "1", "--force", "--now")
+
+
+def case_check_finds_a_refusal_without_a_catalog(c):
+    c("put", "/billing/timeout", "5000")
+    eventually(lambda: "has refused the stored value of 1 setting" in c("status").out, "the refusal")
+    c("check", "--skip", "disk", code=1).prints("values", "has refused")
+    c("erase", "/billing/timeout")
+    c.wait_healthy()
+
+
+def case_upgrade_makes_history_durable(c):
+    with c.another("durable", (1,)) as one:
+        one.start().wait_healthy("disk,spare")
+        first = one.put("/a/rate", "1")
+        one("status").says("confman upgrade")
+        one("upgrade", code=2).says("downgraded", "--yes")
+        equal(one("status", "--json").json()["upgrade_due"], True)
+        one.terminal("upgrade").expect("[y/N]").type("y\n").expect("upgraded the cluster").end()
+        one("upgrade").says("already")
+        equal((one("status").err, one("status", "--json").json()["upgraded"]), ("", True))
+        one("put", "/a/rate", "9", "--wait", code=3).says("process.program")
+
+        second = one.put("/a/rate", "2", "-m", "why")
+        large = one.put("/a/rate", "x" * 70_000)
+        one("erase", "/a/rate")
+        one.put("/a/rate", "3")
+        one.put("/a/other", "o")
+        one.restart(1)
+        listed = one("history", "/a/rate", "--json").json()["changes"]
+        equal([x.get("value") for x in listed], ["1", "2", None, None, "3"])
+        equal((listed[0]["revision"], listed[1]["comment"], listed[2]["value_kept"]), (first, "why", False))
+        one("history", "/a/rate").prints("(not-kept)")
+        for change in listed:
+            if change["revision"] != large:
+                one("rollback", "/a/rate", change["revision"], "--yes")
+                equal(one.value("/a/rate"), change.get("value"))
+        one("rollback", "/a/rate", large, "--yes", code=1).says("not kept")
+        one("rollback", "/a/", second, "--yes")
+        equal((one.value("/a/rate"), one.value("/a/other")), ("2", None))
+
+        one("history", "/a/rate", "--purge", code=2).says("--yes")
+        one("history", "/a/rate", "--purge", "--yes").prints("purged")
+        equal(len(one("history", "/a/rate", "--json").json()["changes"]), 1)
+        require(one("rollback", "/a/rate", first, "--yes", code=1).err)
