@@ -96,6 +96,19 @@ TEST_CASE_FIXTURE(declared_limits, "a struct returns to fields that were in forc
   CHECK(agreed() == "-1 25/60");
 }
 
+TEST_CASE_FIXTURE(declared_limits, "a process takes a last known good value that arrives after its key") {
+  set("/limit", "5");
+  set("/limit", "bad");
+  map_with_a_write mirror;  // It has the same key at the same revision, but no records.
+  while (mirror.map.revision() < map.revision()) write_plain(mirror.map, "/limit", "bad");
+  limit_and_quota late(mirror.map);
+  CHECK(*late.limit == -1);
+  set("/other", "1");
+  adopt(mirror.map, save(map));
+  late.step();
+  CHECK(*late.limit == 5);
+}
+
 TEST_CASE_FIXTURE(map_with_a_write, "without durable records a running process keeps its last valid value") {
   limit_and_quota running(map);
   for (const char* const text : {"4", "5", "bad"}) {

@@ -70,7 +70,7 @@ class process_reporter {
   void add(settings_binding& binding) { groups_.push_back({&binding}); }
 
   // Call this once the node is ready, and then at next_time() and after each change of the settings, of a
-  // `candidate` key or of the health. It may block as settings_binding::use() does.
+  // `candidate` or `last_good` key, or of the health. It may block as settings_binding::use() does.
   [[nodiscard]] CONFMAN_DECL outcome step(const situation& at);
   [[nodiscard]] fleet::instant next_time() const noexcept { return next_time_; }
 
@@ -90,6 +90,9 @@ class process_reporter {
   CONFMAN_DECL void update_catalog(fleet::instant now, fleet::process_row& next, outcome& out);
   CONFMAN_DECL void update_candidates(const situation& at, const map_view& view,
                                       const fleet::process_row& next, bool has_new_group, outcome& out);
+  // Returns whether a setting refuses its key, and the last known good records have changed. A reader may get
+  // them later than the key, such as when it leaves a source of release 0.2.0.
+  [[nodiscard]] CONFMAN_DECL bool must_look_back(const map_view& view);
   // Returns why a group would refuse `candidate`, or "".
   [[nodiscard]] CONFMAN_DECL std::string check(const setting_candidate& candidate, bool is_trial) const;
   // Returns nothing if `rollout` is simply in use, "" if it waits for callbacks, and else why it has failed.
@@ -111,6 +114,7 @@ class process_reporter {
 
   rollout::canary canary_;
   std::vector<setting_candidate> used_;
+  std::uint64_t last_good_hash_ = 0;  // Refused keys have searched the records with this hash.
 };
 
 // Returns the last row of a process that stops in an orderly way.

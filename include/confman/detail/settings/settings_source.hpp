@@ -152,7 +152,8 @@ class settings_binding {
   // checked without the candidates in use, and also fails at a misspelt field.
   [[nodiscard]] CONFMAN_DECL std::string check(const setting_candidate& candidate, bool is_trial) const;
   // Replaces the candidates in use, and takes the source's newest values in the same step. A candidate ends
-  // by itself in the step that takes a change of one of its keys. It blocks like the take functions.
+  // by itself in the step that takes a change of one of its keys. Refused keys search for their last known
+  // good value again. It blocks like the take functions.
   [[nodiscard]] CONFMAN_DECL setting_calls use(const std::vector<setting_candidate>& candidates);
 
   settings_binding() = default;

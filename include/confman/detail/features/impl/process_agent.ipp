@@ -49,7 +49,7 @@ CONFMAN_DECL void process_agent::begin() {
     const std::uint64_t id = std::uint64_t{device()} << 32 | device();
     std::string host = name_of_this_host();
     system_change_log::subscription candidates =
-        map_->system_changes().listen({key_tag::candidate}, [weak = weak_from_this()] {
+        map_->system_changes().listen({key_tag::candidate, key_tag::last_good}, [weak = weak_from_this()] {
           if (const auto self = weak.lock()) self->wake();
         });
     const std::lock_guard lock(mutex_);

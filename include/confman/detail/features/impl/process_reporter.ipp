@@ -9,6 +9,7 @@
 
 #include "confman/detail/base/error_text.hpp"
 #include "confman/detail/features/process_reporter.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/settings/catalog.hpp"
 
 namespace confman::detail {
@@ -152,6 +153,15 @@ CONFMAN_DECL void process_reporter::update_catalog(fleet::instant now, fleet::pr
 
 // --- candidates ---
 
+CONFMAN_DECL bool process_reporter::must_look_back(const map_view& view) {
+  const std::uint64_t hash = system_hash(view, key_tag::last_good);
+  for (const group& one : groups_)
+    for (const settings_report::deviation& deviation : one.report.deviations)
+      if (deviation.kind == settings_report::cause::refused)
+        return std::exchange(last_good_hash_, hash) != hash;
+  return false;
+}
+
 CONFMAN_DECL std::string process_reporter::check(const setting_candidate& candidate, bool is_trial) const {
   for (const group& one : groups_)
     if (one.report.follows)
@@ -203,7 +213,7 @@ CONFMAN_DECL void process_reporter::update_candidates(const situation& at, const
     else if (!offer.trial)
       wanted.push_back(std::move(candidate));
   }
-  if (wanted != used_ || (has_new_group && !wanted.empty())) {
+  if (must_look_back(view) || wanted != used_ || (has_new_group && !wanted.empty())) {
     for (const group& one : groups_) {
       const setting_calls due = one.binding->use(wanted);
       out.due.insert(out.due.end(), due.begin(), due.end());

@@ -156,8 +156,13 @@ CONFMAN_DECL setting_calls settings_registry::use_candidates(const settings_sour
     candidates_.clear();
     for (const setting_candidate& whole : all) candidates_.emplace_back(whole, whole_key({}));
     take_postponed(to_call);
+    const std::unique_ptr<moment> now = source_->now();
+    records refusing;  // The user's functions may add records.
+    for (const auto& [key, record] : records_)
+      if (record->refusing) refusing.push_back(record);
+    for (const std::shared_ptr<key_record>& record : refusing) take_from(*now, *record, false, to_call);
     // The keys come first, so that a promoted candidate gives way to the same value.
-    take_changed(*source_->now(), to_call);
+    take_changed(*now, to_call);
   });
 }
 
