@@ -20,8 +20,8 @@ std::string catalog_of_billing(std::size_t further_settings = 0) {
   std::list<setting<int>> further;
   const std::string description(200, 'd');
   for (std::size_t i = 0; i < further_settings; ++i)
-    further.emplace_back(group, "/billing/" + std::to_string(i), 0,
-                         setting_rules<int>{.description = description});
+    further.emplace_back(group, setting_key::dynamic("/billing/" + std::to_string(i)), 0,
+                         setting_rules<int>{.description = description.c_str()});
   return group.catalog({.program = "billing", .closed = {"/billing/"}});
 }
 
@@ -178,7 +178,7 @@ TEST_CASE("service: control requests have the role's permissions, and follow the
 
   const control::get_catalog get{hash_of_catalog(json)};
   CHECK(std::holds_alternative<p::use_bulk>(w.connect().ask(p::control_call{control::encode(get)}).body));
-  CHECK(ask_control(w.connect(bulk_hello), get).value().json.size() > p::bulk_bytes);
+  CHECK(ask_control(w.connect(bulk_hello), get)->json.size() > p::bulk_bytes);
   const auto hidden = ask_control(limited, get);
   CHECK((!hidden || hidden->json.find("/billing/workers") == std::string::npos));
 

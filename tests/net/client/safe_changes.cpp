@@ -6,6 +6,7 @@
 #include "confman/detail/node/control_bridge.hpp"
 #include "confman/reader.hpp"
 #include "confman/scope.hpp"
+#include "confman/setting.hpp"
 
 namespace confman::testing {
 namespace {
@@ -64,7 +65,7 @@ TEST_CASE("safe changes: every member refuses a typing error from its first mome
     CHECK_ENDS(why, errc::bad_value);
     CHECK_HAS(why.what, "billing");
     CHECK(c.maps[id]->metrics().refused_writes == 1);
-    CHECK(through.metrics().value().format == 3);
+    CHECK(through.metrics()->format == 3);
     CHECK_FALSE(put_workers(through, "5"));
   }
   transaction t, scoped;
@@ -81,7 +82,7 @@ TEST_CASE("safe changes: every member refuses a typing error from its first mome
   failure why;
   copy.put("/billing/workers", "5oo", why);
   CHECK_ENDS(why, errc::bad_value);
-  CHECK_ENDS(copy.check(t), errc::not_a_member);
+  CHECK_ENDS(copy.scope("/billing").check(scoped), errc::not_a_member);
   CHECK(c.all_show([](const metrics& m) { return m.live_processes == 4; }));
 
   c.maps[1]->commit(t);  // The host's own write is not validated.
@@ -93,7 +94,7 @@ TEST_CASE("safe changes: every member refuses a typing error from its first mome
 
   c.maps.erase(3);
   client asking(c.at(1));
-  CHECK(eventually([&] { return command_line::ask(asking, control::summarize_fleet{}).value().left == 1; }));
+  CHECK(eventually([&] { return command_line::ask(asking, control::summarize_fleet{})->left == 1; }));
 }
 
 TEST_CASE("safe changes: a cluster has none until it opts in, and then waits for its upgrade") {
@@ -159,9 +160,7 @@ TEST_CASE("safe changes: a rollout survives the stop of its leader") {
                    t.encoded(), {.stages = {{rollout::stage_kind::count, 1}}, .bake_ms = 1500}, 77});
   REQUIRE_GOOD(started.error());
   const auto now = [&] {
-    return command_line::ask(through, control::list_rollouts{started->rollouts.at(0).id})
-        .value()
-        .rollouts.at(0);
+    return command_line::ask(through, control::list_rollouts{started->rollouts.at(0).id})->rollouts.at(0);
   };
   REQUIRE(eventually([&] { return now().stage_index == 2; }, 40s));
   CHECK_FALSE(through.get("/billing/workers"));
@@ -194,7 +193,7 @@ TEST_CASE("safe changes: members with a custom transport raise the format before
   CHECK(maps[0]->metrics().format == 3);
   CHECK(
       eventually([&] { return maps[2]->metrics().live_processes == 3 && maps[2]->metrics().catalogs == 1; }));
-  CHECK(ask(*maps[2]).value().catalogs.at(0).program == "billing");
+  CHECK(ask(*maps[2])->catalogs.at(0).program == "billing");
 
   // A member without a majority must age, whether it has led or followed.
   control_bridge& bridge = *reader_access::node_that_calls(*maps[0])->bridge();

@@ -50,11 +50,13 @@ struct command_line {
 
  private:
   static bool changes_cluster(const control::request& asked) noexcept {
-    using namespace control;
-    if (const auto* const start = std::get_if<start_rollout>(&asked)) return !start->planned.trial_only;
-    return std::holds_alternative<add_catalog>(asked) || std::holds_alternative<forget_catalogs>(asked) ||
-           std::holds_alternative<end_rollout>(asked) || std::holds_alternative<upgrade>(asked) ||
-           std::holds_alternative<purge_history>(asked);
+    if (const auto* const start = std::get_if<control::start_rollout>(&asked))
+      return !start->planned.trial_only;
+    return std::holds_alternative<control::add_catalog>(asked) ||
+           std::holds_alternative<control::forget_catalogs>(asked) ||
+           std::holds_alternative<control::end_rollout>(asked) ||
+           std::holds_alternative<control::upgrade>(asked) ||
+           std::holds_alternative<control::purge_history>(asked);
   }
 };
 
