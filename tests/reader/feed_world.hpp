@@ -74,13 +74,17 @@ struct process : reader_owner, member_owner {
   bool cut_off = false;      // a member that hears nothing of the others
   std::string cannot_reach;  // Its connections to this address are refused.
   std::unique_ptr<map_state> state;
+  bool declares = true;      // Its role has that permission.
+  bool old_release = false;  // Like release 0.2.0, it neither sends nor reads rows and system keys.
+  fleet::table rows{1};      // A member collects its readers' rows here.
   std::unique_ptr<member_feed> member;
   std::unique_ptr<reader_core> core;
   std::map<link_id, link_id> dialled;  // the world's number for each link of the core
   std::vector<std::pair<reader_event, failure>> events;
   std::vector<state_to_save> saves;
   std::size_t proofs = 0, answers = 0, dials = 0, connections = 0, largest_answer = 0;
-  std::map<delivery_kind, std::size_t> delivered;  // last pages with items that it sent
+  std::size_t requests = 0, reports = 0, catalog_bytes = 0;  // It has sent these.
+  std::map<delivery_kind, std::size_t> delivered;            // last pages with items that it sent
   instant timer = instant::max();
   // A source that works on one request after the other. The first of a connection costs much more.
   duration request_cost{0}, connection_cost{0};
@@ -97,6 +101,7 @@ class world {
     p.state = std::make_unique<map_state>(history);
     p.member = std::make_unique<member_feed>(*p.state, std::move(cluster), options, p, nullptr, all_.size(),
                                              p.now());
+    p.member->collect_rows(p.rows);
     catch_up(p);
     return p;
   }
@@ -139,6 +144,11 @@ class world {
     member.state->publish();
     member.member->on_change(member.now());
     arm(member);
+  }
+  // Runs `work` as an input of the process.
+  void act(process& p, std::function<void()> work) {
+    at(0ms, p, std::move(work));
+    run(0ms);
   }
   // The process ends, and its connections are reset.
   void kill(process& p) {
@@ -254,12 +264,22 @@ inline void process::ask(link_id source, feed_request&& what) {
   const link_id id = dialled.at(source);
   if (!in.links_.contains(id)) return;
   process& to = *in.links_.at(id).source;
+  if (old_release || to.old_release) {
+    what.system_hash.reset();
+    what.rows.reset();
+    what.closing = false;
+  }
+  ++requests;
+  if (what.rows) ++reports;
+  if (what.rows && what.rows->news && what.rows->news->piece)
+    catalog_bytes += what.rows->news->piece->bytes.size();
   const bool first = !std::exchange(in.links_.at(id).used, true);
   to.connections += first ? 1 : 0;
   to.busy_until = std::max(to.busy_until, in.now) + (first ? to.connection_cost : to.request_cost);
-  in.at(in.hop + (to.busy_until - in.now), to, [&to, id, bytes = encode(what)] {
+  in.at(in.hop + (to.busy_until - in.now), to, [this, &to, id, bytes = encode(what)] {
     if (!to.in.links_.contains(id)) return;
     feed_request request = *decode_request(bytes);
+    request.declares = declares;
     to.core ? to.core->on_request(id, request, to.now()) : to.member->on_request(id, request, to.now());
   });
 }

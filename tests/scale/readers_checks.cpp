@@ -24,15 +24,23 @@ void reader::check() {
                  fmt::format("{} went from revision {} to {}", address, seen.revision, revision));
   const std::optional<instant> fresh = core->fresh_as_of();
   if (fresh < seen.fresh_as_of) throw broken("never back", address + " is less fresh than it was");
-  if (revision != seen.revision || hash != seen.hash) {
+  const std::uint64_t of_system = home.thorough ? readers::fed_hash(core->map().read()) : 0;
+  const bool changed = revision != seen.revision || hash != seen.hash;
+  if (changed) {
     seen.revision = revision;
     seen.hash = hash;
     seen.reached = home.now();
     check_state();
     check_watch();
   }
+  if (std::exchange(seen.system_hash, of_system) != of_system || changed) check_system_keys();
   if (fresh != seen.fresh_as_of) check_age(*fresh);
   seen.fresh_as_of = fresh;
+  if (changed || row.id == 0) report_state();
+  if (leaving && !core->says_goodbye())
+    home.after(0, [this, ended = life] {
+      if (life == ended) home.stop(*this, world::ending::killed);
+    });
 }
 
 // The state is the cluster's, of the prefix, at the revision that it names.

@@ -21,9 +21,12 @@ class troubled_world {
       member& m = w_.add_member();
       m.options = any_source_options();
       m.history = any_history();
+      m.opts_in = dice_.chance(800);
       everyone_.push_back(&m);
     }
     const std::uint64_t relays_per_mille = dice_.pick(0, 300, 300, 600, 1000);
+    old_per_mille_ = dice_.pick(0, 0, 0, 300);
+    w_.write({{"Da/b/0", "p"}, {"Da/0", "p"}, {"Dc/1", "p"}, {"D2", "p"}});
     for (auto left = dice_.between(3, 16); left > 0; --left) add_reader(dice_.chance(relays_per_mille));
     for (process* p : everyone_) {
       p->drift_ppm = dice_.pick(-7500, -100, 0, 7500);  // rates may differ by 1 in 64
@@ -49,11 +52,28 @@ class troubled_world {
     // All are fed, not only up to date by chance.
     w_.write({{"/a/b/0", "last"}, {"/c/0", "last"}});
     await("current", 2 * second, [&] { return w_.who_is_not_current(); });
+    await("system keys", 5 * second, [&] { return w_.who_lacks_system_keys(); });
+    await("table", 60 * second, [&] { return w_.what_tables_have_wrong(); });
+    if (old_per_mille_ == 0) end_one_reader();
   }
 
   [[nodiscard]] const world& seen() const { return w_; }
 
  private:
+  // A reader that stops is told apart from one that dies, and the readers below it return elsewhere.
+  void end_one_reader() {
+    reader& r = any_of(w_.readers);
+    if (!r.up || !r.opts_in) return;
+    const auto how = dice_.pick(world::ending::orderly, world::ending::killed, world::ending::silent);
+    const bool orderly = how == world::ending::orderly;
+    w_.stop(r, how);
+    await("table", (orderly ? 3 : 13) * second, [&] {
+      return w_.who_does_not_see(r.row.id, orderly ? fleet::presence::left : fleet::presence::lost);
+    });
+    await("table", 60 * second, [&] { return w_.what_tables_have_wrong(); });
+    ++w_.met[orderly ? "reader has left" : "reader is lost"];
+  }
+
   template <class Things>
   auto& any_of(Things& things) {
     return *things[dice_.below(things.size())];
@@ -78,6 +98,9 @@ class troubled_world {
     reader& r = w_.add_reader(relay, dice_.pick("/", "/", "/", "/a/", "/a/", "/a/b/", "/c/"));
     r.options.relay = any_source_options();
     r.options.history = any_history();
+    r.old_release = dice_.chance(old_per_mille_);
+    r.opts_in = !r.old_release && dice_.chance(800);
+    r.declares = relay || dice_.chance(900);
     if (dice_.coin()) r.options.save_every = std::chrono::seconds(1);
     if (dice_.chance(300)) r.options.sources = {any_of(w_.members).address};
     if (const reader& other = any_of(w_.readers); other.is_relay() && dice_.chance(300))
@@ -89,7 +112,8 @@ class troubled_world {
     if (!writing_) return;
     std::map<std::string, std::optional<std::string>> changes;
     for (int left = dice_.pick(1, 1, 1, 4); left > 0; --left) {
-      auto& value = changes[fmt::format("{}{}", dice_.pick("/", "/a/", "/a/b/", "/c/"), dice_.below(3))];
+      const std::string key = fmt::format("{}{}", dice_.pick("/", "/a/", "/a/b/", "/c/"), dice_.below(3));
+      auto& value = changes[dice_.chance(200) ? system_key(key_tag::candidate, key) : key];
       if (dice_.chance(750))
         value = fmt::format("{:.<{}}", dice_.below(3), dice_.chance(100) ? dice_.between(1, 3000) : 1);
     }
@@ -190,8 +214,11 @@ class troubled_world {
   }
 
   void pass(micros time) {
-    for (const micros end = w_.now() + time; w_.now() < end; w_.check_cycles())
+    for (const micros end = w_.now() + time; w_.now() < end;) {
       w_.run(std::min(100 * ms, end - w_.now()));
+      w_.check_cycles();
+      w_.check_rows();
+    }
   }
 
   template <class Wrong>
@@ -204,6 +231,7 @@ class troubled_world {
   sim::detail::dice& dice_;
   std::vector<process*> everyone_;
   micros write_gap_ = 0;
+  std::uint64_t old_per_mille_ = 0;  // This many readers run release 0.2.0.
   bool writing_ = true;
 };
 
@@ -226,7 +254,7 @@ TEST_CASE("readers: the invariants hold in small worlds with faults of all kinds
   for (const std::string what :
        {"changes", "changes in pages", "difference", "everything", "everything in pages", "source behind",
         "descendant", "source lost", "no source", "stale", "start from disk", "member installs a snapshot",
-        "watch tells a difference"}) {
+        "watch tells a difference", "reader has system keys", "reader has left", "reader is lost"}) {
     CAPTURE(what);
     CHECK(met[what] > 0);
   }
@@ -246,7 +274,8 @@ TEST_CASE("readers: each invariant fails in a world that cheats") {
       {sabotage::watch_loses_a_change, "watch"},  {sabotage::watch_repeats_a_change, "watch"},
       {sabotage::proof_without_majority, "age"},  {sabotage::time_in_transit_counts_as_held, "age"},
       {sabotage::paths_are_hidden, "no cycle"},   {sabotage::partition_never_heals, "current"},
-      {sabotage::gossip_ends, "gossip"},
+      {sabotage::gossip_ends, "gossip"},          {sabotage::members_skip_candidates, "system keys"},
+      {sabotage::rows_run_ahead, "rows"},         {sabotage::members_keep_their_rows, "table"},
   };
   for (const auto& cheat : cheats) {
     bool noticed = false;

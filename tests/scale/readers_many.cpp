@@ -19,7 +19,7 @@ struct population {
 void populate(world& w, const population& all) {
   w.thorough = false;
   for (int i = 0; i < 3; ++i) w.add_member().options.heartbeat = all.heartbeat;
-  w.write({{"/timeout_ms", "100"}, {"/limit", "7"}});
+  w.write({{"/timeout_ms", "100"}, {"/limit", "7"}, {"Dtimeout_ms", "p"}, {"Dlimit", "p"}});
   for (const auto& m : w.members) w.start(*m);
   for (std::size_t i = 0; i < all.readers; ++i) {
     reader& r = w.add_reader(all.for_each_relay != 0 && i % all.for_each_relay == 0);
@@ -65,6 +65,32 @@ bool no_more_work(const load& a, const load& than) {
   return within(a.busiest, than.busiest) && within(a.leader, than.leader);
 }
 
+// Waits until every member's table equals the truth, and returns how long that took.
+micros until_tables_are_right(world& w, micros step, micros limit) {
+  const micros began = w.now();
+  while (w.now() < began + limit && !w.what_tables_have_wrong().empty()) w.run(step);
+  CHECK(w.what_tables_have_wrong() == "");
+  w.check_rows();
+  return w.now() - began;
+}
+
+// Returns what the members together do in a second without a change.
+work measure_idle_work(world& w) {
+  (void)until_tables_are_right(w, 250 * ms, 5 * second);
+  for (const auto& m : w.members) m->done = {};
+  w.run(second);
+  work sum;
+  for (const auto& m : w.members) {
+    sum.requests += m->done.requests;
+    sum.peer_messages += m->done.peer_messages;
+    sum.peer_bytes += m->done.peer_bytes;
+  }
+  fmt::print(
+      "{} readers. In 1 s without a change the members have {} requests, and {} messages of {} bytes\n",
+      w.readers.size(), sum.requests, sum.peer_messages, sum.peer_bytes);
+  return sum;
+}
+
 // A tenth of the relays fall silent at the moment of a change. Returns how long each living reader waits for
 // it, in order.
 std::vector<micros> spread_while_relays_die(world& w) {
@@ -98,6 +124,12 @@ TEST_CASE(
     const load of_few = measure_load(few);
     populate(many, {10'000, 25, seed % 2 == 1});
     CHECK(no_more_work(measure_load(many), of_few));
+    // The second of that measurement is enough for every member to learn that all have the change.
+    CHECK(many.what_tables_have_wrong() == "");
+    CHECK(many.who_lacks_system_keys() == "");
+    const work idle = measure_idle_work(many), idle_of_few = measure_idle_work(few);
+    CHECK(idle.requests <= idle_of_few.requests * 5 / 4 + 10);
+    CHECK(idle.peer_messages <= idle_of_few.peer_messages + 6);
 
     const std::vector<micros> waits = spread_while_relays_die(many);
     const auto in_time = std::upper_bound(waits.begin(), waits.end(), second) - waits.begin();
@@ -109,6 +141,34 @@ TEST_CASE(
         seed, in_time, waits.size(), waits[waits.size() / 2] / ms, of_99 / ms, waits.back() / ms);
     CHECK(of_99 <= second);
     CHECK(waits.back() < 10 * second);
+    // The readers of the dead relays have returned elsewhere, long before those relays count as lost.
+    many.run(second);
+    many.check_rows();
+    for (const auto& r : many.readers) {
+      const fleet::known_process* const known = many.leader->rows->find(r->row.id);
+      REQUIRE(known != nullptr);
+      if (r->up && (*known->row != r->row || known->silent))
+        FAIL("the leader has an old row of ", r->address);
+    }
+  }
+}
+
+TEST_CASE("readers: the tables show within a second that 500 readers have a change, and later who has died") {
+  for (const std::size_t for_each_relay : {std::size_t{0}, std::size_t{25}}) {
+    CAPTURE(for_each_relay);
+    world w(first_seed());
+    populate(w, {500, for_each_relay});
+    (void)until_tables_are_right(w, 250 * ms, 5 * second);
+    w.write({{"/limit", "8"}});
+    w.run(100 * ms);
+    REQUIRE(w.who_is_not_current() == "");
+    const micros took = 100 * ms + until_tables_are_right(w, 20 * ms, 900 * ms);
+    fmt::print("500 readers: all members know after {} ms that all have the change\n", took / ms);
+    if (for_each_relay == 0) continue;
+    (void)spread_while_relays_die(w);
+    (void)until_tables_are_right(w, second, 12 * second);
+    for (const auto& r : w.readers)
+      if (!r->up) CHECK(w.who_does_not_see(r->row.id, fleet::presence::lost) == "");
   }
 }
 

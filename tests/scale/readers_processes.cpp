@@ -11,6 +11,7 @@ void member::begin() {
   feed = std::make_unique<readers::member_feed>(*map, readers::cluster_identity{"simulated", cluster_id(7)},
                                                 options, *this, nullptr, home.dice.next(), clock(),
                                                 home.gossip_options);
+  begin_fleet();
   describe();
   // It knows only a part of its log to be committed, so it may be behind those that it has fed.
   const bool was_cut_off = std::exchange(cut_off, false);
@@ -19,8 +20,16 @@ void member::begin() {
   home.replicate(*this);
 }
 
-void member::end(bool) {
+bool member::leave() {
+  rows->set_own_left(clock());
+  peers->on_time(clock());
+  return false;
+}
+
+void member::end() {
   feed.reset();
+  peers.reset();
+  rows.reset();
   map.reset();
 }
 
@@ -36,6 +45,9 @@ void member::apply(std::uint64_t revision) {
   for (std::uint64_t next = map->revision() + 1; next <= revision; ++next) {
     entry e = home.cluster.at(next);
     if (home.cheat == sabotage::members_skip_an_entry && next == 10) e.type = entry_type::noop;
+    if (home.cheat == sabotage::members_skip_candidates && next > 3 &&
+        home.cluster.last_change(next, "/") != next)
+      e.type = entry_type::noop;
     (void)map->apply(e);
   }
   map->publish();
@@ -120,9 +132,12 @@ void reader::begin() {
   core->start(clock(), std::move(saved));
 }
 
-void reader::end(bool orderly) {
-  if (orderly)
-    if (const auto last = core->stop()) file = as_file(*last);
+bool reader::leave() {
+  if (const auto last = core->leave(clock())) file = as_file(*last);
+  return core->says_goodbye();
+}
+
+void reader::end() {
   core.reset();
 }
 

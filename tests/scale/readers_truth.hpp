@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/sim/detail/dice.hpp"
 #include "confman/sim/timeline.hpp"
@@ -41,12 +42,13 @@ class truth {
     bool operator==(const effect&) const = default;
   };
   using state = std::map<std::string, effect, std::less<>>;
+  using system_keys = std::map<std::string, std::uint64_t>;  // It has the content hash of each key.
 
   truth() {
     elect(0);
     command_view raise;
     raise.kind = command_kind::raise_format;
-    raise.format = 2;
+    raise.format = system_keys_format;
     append(raise, 0);
   }
 
@@ -61,7 +63,7 @@ class truth {
     append(entry_type::noop, {}, now);
   }
 
-  // One entry that puts and erases these keys.
+  // One entry that puts and erases these keys, which may be system keys.
   void write(const std::map<std::string, std::optional<std::string>>& changes, micros now) {
     std::string items;
     detail::append_item(items,
@@ -69,6 +71,7 @@ class truth {
     for (const auto& [key, value] : changes) {
       detail::append_item(
           items, {value ? detail::item_kind::put : detail::item_kind::erase, key, value.value_or("")});
+      if (is_system_key(key)) continue;
       std::vector<effect>& past = keys_[key];
       const bool there = !past.empty() && past.back().value;
       if (value) past.push_back({revision() + 1, value, there ? past.back().created : revision() + 1});
@@ -87,6 +90,22 @@ class truth {
       if (key.starts_with(prefix) && next != past.begin() && next[-1].value) found.emplace(key, next[-1]);
     }
     return found;
+  }
+
+  // Returns the system keys that are fed to a reader of `prefix`.
+  [[nodiscard]] system_keys fed_at(std::uint64_t revision, std::string_view prefix) const {
+    system_keys found = std::prev(fed_.upper_bound(revision))->second;
+    std::erase_if(found, [&](const auto& one) { return !plain_key(one.first).starts_with(prefix); });
+    return found;
+  }
+
+  // Returns the last revision up to this one that changed a key of the prefix, or 0.
+  [[nodiscard]] std::uint64_t last_change(std::uint64_t revision, std::string_view prefix) const {
+    std::uint64_t last = 0;
+    for (const auto& [key, past] : keys_)
+      if (const auto next = after(past, revision); next != past.begin() && key.starts_with(prefix))
+        last = std::max(last, next[-1].revision);
+    return last;
   }
 
   // By revision and key.
@@ -127,12 +146,18 @@ class truth {
     if (const auto answer = replica_.apply(log_.back()); answer.code)
       throw broken("simulation", answer.code.message());
     replica_.publish();
+    system_keys fed;
+    for (const char* const tag : {"P", "S"})
+      scan_system(replica_.read(), tag,
+                  [&](const record& r) { return fed.emplace(r.key(), r.content_hash()), true; });
+    if (fed != fed_.rbegin()->second) fed_.emplace(revision(), std::move(fed));
   }
 
   term_t term_;
   std::vector<entry> log_;
   std::vector<micros> times_;
   std::map<std::string, std::vector<effect>> keys_;
+  std::map<std::uint64_t, system_keys> fed_{{0, {}}};  // It has the revisions that changed them.
   map_state replica_;
 };
 

@@ -66,6 +66,7 @@ member& world::add_member() {
   member& m =
       *members.emplace_back(std::make_unique<member>(*this, fmt::format("member{}:1", members.size())));
   by_address_[m.address] = &m;
+  m.id = node_id(members.size());
   if (leader == nullptr) leader = &m;
   return m;
 }
@@ -81,11 +82,13 @@ reader& world::add_reader(bool relay, std::string prefix) {
 }
 
 void world::start(process& p) {
+  if (p.leaving) stop(p, ending::killed);
   if (p.up) return;
   if (tracing) fmt::print("{:>9} {} starts\n", now(), p.address);
   p.up = true;
   p.machine_down = false;
   p.frozen_until = 0;
+  p.row = {};
   p.timer = instant::max();
   p.clock_origin = static_cast<std::int64_t>(dice.below(1000 * second));
   deliver(p, ++p.life, [&p] { p.begin(); });
@@ -94,8 +97,13 @@ void world::start(process& p) {
 void world::stop(process& p, ending how) {
   if (!p.up) return;
   if (tracing) fmt::print("{:>9} {} ends ({})\n", now(), p.address, static_cast<int>(how));
-  p.end(how == ending::orderly);
-  p.up = false;
+  if (how == ending::orderly && !std::exchange(p.leaving, true)) {
+    if (p.row.id != 0) lives[p.row.id].left = true;
+    while (!p.fed.empty()) close_at_source(p.fed.begin()->second);
+    if (p.leave()) return arm(p);
+  }
+  p.end();
+  p.up = p.leaving = false;
   p.machine_down = how == ending::silent;
   if (!p.machine_down) {
     while (!p.fed.empty()) close_at_source(p.fed.begin()->second);
@@ -150,7 +158,13 @@ std::shared_ptr<connection> world::connect(reader& from, link_id link, const std
 }
 
 void world::send_request(const std::shared_ptr<connection>& c, readers::feed_request&& what) {
+  if (c->reader->old_release || c->source->old_release) {
+    what.system_hash.reset();
+    what.rows.reset();
+    what.closing = false;
+  }
   if (thorough) what = *readers::decode_request(encode(what));
+  what.declares = c->reader->declares;
   const micros wait = c->ready > now() ? c->ready - now() : 0;
   carry(*c->reader, *c->source, wait + hop(), [this, c, what = std::move(what)]() mutable {
     process& source = *c->source;

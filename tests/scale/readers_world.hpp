@@ -1,11 +1,12 @@
 // Members and readers on a simulated network, each with a clock of its own. All that they decide is the
-// library's code: member_feed and reader_core with their mirrors, gossip and files.
+// library's code: member_feed and reader_core with their mirrors, gossip and files, and the tables of rows.
 #pragma once
 
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -32,7 +33,7 @@ struct connection {
 
 // Counts a process's work for others.
 struct work {
-  std::uint64_t requests = 0, proofs = 0, gossip = 0;
+  std::uint64_t requests = 0, proofs = 0, gossip = 0, peer_messages = 0, peer_bytes = 0;
 };
 
 struct process {
@@ -50,7 +51,16 @@ struct process {
   [[nodiscard]] virtual instant next_time() const = 0;
   virtual void check() {}  // after each input
   virtual void begin() = 0;
-  virtual void end(bool orderly) = 0;
+  virtual void end() = 0;
+  // Begins an orderly stop. Returns true if the process must run on until its goodbye is confirmed.
+  virtual bool leave() = 0;
+
+  // report_state() stands in for the process's agent: it calls publish() whenever the row changes.
+  void report_state();
+  virtual void publish(const fleet::process_row& latest, std::shared_ptr<const std::string> catalog) = 0;
+  [[nodiscard]] virtual bool has_state() const = 0;
+  [[nodiscard]] virtual std::uint64_t revision() const = 0;
+  [[nodiscard]] virtual std::string prefix() const { return "/"; }
 
   world& home;
   const std::string address;
@@ -64,6 +74,12 @@ struct process {
   unsigned idle_wakes = 0;
   std::map<link_id, std::shared_ptr<connection>> fed, sources;
   work done;
+
+  bool opts_in = true;       // It names its program, and so has a row.
+  bool declares = true;      // Its role has that permission.
+  bool old_release = false;  // Like release 0.2.0, it neither sends nor reads rows and system keys.
+  bool leaving = false;
+  fleet::process_row row;  // Its id is 0 until the first report of this life.
 };
 
 struct member final : process, readers::member_owner {
@@ -85,17 +101,32 @@ struct member final : process, readers::member_owner {
   std::optional<gossip::message> on_gossip(const gossip::message& m) override {
     return feed->on_gossip(m, clock());
   }
-  void on_time() override { feed->on_time(clock()); }
-  [[nodiscard]] instant next_time() const override { return feed->next_time(); }
+  void on_time() override {
+    feed->on_time(clock());
+    peers->on_time(clock());
+  }
+  [[nodiscard]] instant next_time() const override { return std::min(feed->next_time(), peers->next_time()); }
   void begin() override;
-  void end(bool orderly) override;
+  void end() override;
+  bool leave() override;
 
+  // These functions are in readers_fleet.cpp. check() does the work of a member_control after each input.
+  void begin_fleet();
+  void check() override;
+  void publish(const fleet::process_row& latest, std::shared_ptr<const std::string> catalog) override;
+  [[nodiscard]] bool has_state() const override { return true; }
+  [[nodiscard]] std::uint64_t revision() const override { return map->revision(); }
+
+  node_id id;
   readers::source_options options;
   history_limits history;
   micros lag = 0;        // from a commit until it applies the entry
   bool cut_off = false;  // from the other members: it applies nothing and proves nothing
   std::unique_ptr<map_state> map;
+  std::unique_ptr<fleet::table> rows;
+  std::unique_ptr<fleet::peer_links> peers;
   std::unique_ptr<readers::member_feed> feed;
+  std::set<fleet::catalog_hash> catalogs;  // It has got their bodies.
 };
 
 struct reader final : process, readers::reader_owner {
@@ -121,12 +152,18 @@ struct reader final : process, readers::reader_owner {
   void on_time() override { core->on_time(clock()); }
   [[nodiscard]] instant next_time() const override { return core->next_time(); }
   void begin() override;
-  void end(bool orderly) override;
+  void end() override;
+  bool leave() override;
+  void publish(const fleet::process_row& latest, std::shared_ptr<const std::string> catalog) override;
+  [[nodiscard]] bool has_state() const override { return core->fresh_as_of() && !leaving; }
+  [[nodiscard]] std::uint64_t revision() const override { return core->revision(); }
+  [[nodiscard]] std::string prefix() const override { return options.prefix; }
 
   // The invariants of one reader: readers_checks.cpp.
   void check() override;
   void check_state();
   void check_watch();
+  void check_system_keys();
   void check_age(instant fresh_as_of);
 
   readers::core_options options;
@@ -135,7 +172,7 @@ struct reader final : process, readers::reader_owner {
 
   // The checks' notes of this life.
   struct observations {
-    std::uint64_t revision = 0, hash = 0;
+    std::uint64_t revision = 0, hash = 0, system_hash = 0;
     micros reached = 0;  // when it got this revision
     std::optional<instant> fresh_as_of;
     watch_id watch;
@@ -159,6 +196,9 @@ enum class sabotage {
   paths_are_hidden,
   partition_never_heals,
   gossip_ends,
+  members_skip_candidates,
+  rows_run_ahead,
+  members_keep_their_rows,
 };
 
 class world {
@@ -191,6 +231,8 @@ class world {
   void close_at_reader(const std::shared_ptr<connection>& c);
   void close_at_source(std::shared_ptr<connection> c);
   void send_gossip(process& from, process& to, gossip::message m, bool is_answer);
+  // The message may be lost, duplicated or overtaken.
+  void send_to_member(member& from, node_id to, std::string bytes);
   [[nodiscard]] process& find(const std::string& address) { return *by_address_.at(address); }
 
   // --- the invariants of the whole: readers_checks.cpp
@@ -198,6 +240,20 @@ class world {
   // Empty if it holds, else what is missing.
   [[nodiscard]] std::string who_is_not_current() const;
   [[nodiscard]] std::string what_gossip_has_wrong() const;
+  // These are in readers_fleet.cpp.
+  void check_rows() const;
+  [[nodiscard]] bool is_below_new_relays(const reader& r) const;
+  [[nodiscard]] std::string what_tables_have_wrong() const;
+  [[nodiscard]] std::string who_does_not_see(fleet::process_id id, fleet::presence state) const;
+  [[nodiscard]] std::string who_lacks_system_keys() const;
+
+  // This is the truth about one start of a process that has a row.
+  struct life_record {
+    const process* of = nullptr;
+    std::vector<std::uint64_t> handled;  // The row with sequence n had element n - 1.
+    bool left = false;
+  };
+  std::map<fleet::process_id, life_record> lives;
 
   sim::detail::dice dice;
   truth cluster;

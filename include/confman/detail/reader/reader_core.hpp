@@ -142,6 +142,7 @@ class reader_core {
   [[nodiscard]] const cluster_identity& cluster() const noexcept { return cluster_; }
   [[nodiscard]] std::uint64_t revision() const noexcept { return mirror_.revision(); }
   [[nodiscard]] std::optional<instant> fresh_as_of() const noexcept { return fresh_as_of_; }
+  [[nodiscard]] bool has_system_keys() const noexcept { return mirror_.has_system_keys(); }
   // Null unless this is a relay that has a state.
   [[nodiscard]] CONFMAN_DECL const gossip::swim* relays() const noexcept;
 
