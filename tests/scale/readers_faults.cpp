@@ -60,20 +60,6 @@ class troubled_world {
   [[nodiscard]] const world& seen() const { return w_; }
 
  private:
-  // A reader that stops is told apart from one that dies, and the readers below it return elsewhere.
-  void end_one_reader() {
-    reader& r = any_of(w_.readers);
-    if (!r.up || !r.opts_in) return;
-    const auto how = dice_.pick(world::ending::orderly, world::ending::killed, world::ending::silent);
-    const bool orderly = how == world::ending::orderly;
-    w_.stop(r, how);
-    await("table", (orderly ? 3 : 13) * second, [&] {
-      return w_.who_does_not_see(r.row.id, orderly ? fleet::presence::left : fleet::presence::lost);
-    });
-    await("table", 60 * second, [&] { return w_.what_tables_have_wrong(); });
-    ++w_.met[orderly ? "reader has left" : "reader is lost"];
-  }
-
   template <class Things>
   auto& any_of(Things& things) {
     return *things[dice_.below(things.size())];
@@ -211,6 +197,20 @@ class troubled_world {
     micros thawed = w_.now();
     for (const process* p : everyone_) thawed = std::max(thawed, p->frozen_until);
     pass(thawed - w_.now());
+  }
+
+  // A reader that stops is told apart from one that dies, and the readers below it return elsewhere.
+  void end_one_reader() {
+    reader& r = any_of(w_.readers);
+    if (!r.up || !r.opts_in) return;
+    const auto how = dice_.pick(world::ending::orderly, world::ending::killed, world::ending::silent);
+    const bool orderly = how == world::ending::orderly;
+    w_.stop(r, how);
+    await("table", (orderly ? 3 : 13) * second, [&] {
+      return w_.who_does_not_see(r.row.id, orderly ? fleet::presence::left : fleet::presence::lost);
+    });
+    await("table", 60 * second, [&] { return w_.what_tables_have_wrong(); });
+    ++w_.met[orderly ? "reader has left" : "reader is lost"];
   }
 
   void pass(micros time) {
