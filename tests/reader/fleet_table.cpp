@@ -69,8 +69,8 @@ TEST_CASE("table: a reader that moves is one process, with its newest row") {
   CHECK(rows.size() == 1);
   CHECK(in_table(rows, 7).row->handled == 30);
 
-  const std::uint64_t changes = rows.changes();
   first.reset();
+  const std::uint64_t changes = rows.changes();
   for (instant now = 1s; now <= 20s; now += 1s) {
     second.in.hear(now);
     pass_time(rows, now);
