@@ -246,6 +246,17 @@ TEST_CASE_FIXTURE(fixture,
   CHECK(a.asked.empty());
 }
 
+TEST_CASE_FIXTURE(fixture, "client core: a control request that comes too early does not open the breaker") {
+  o.learn_members = false;
+  o.request_timeout = 10min;
+  const started_call& asked = start(call_kind::read, protocol::control_call{});
+  for (int i = 0; i < 10; ++i) {
+    for (int waited = 0; a.asked.empty() && waited < 1000; ++waited) net.pass(10ms);
+    refuse(a.take(), errc::busy);
+  }
+  CHECK_FALSE(asked.result);
+}
+
 TEST_CASE_FIXTURE(fixture, "client core: use_bulk moves a read, and a watch until it has no more need") {
   const started_call& read = get("/k");
   net.answer(a.take(), protocol::use_bulk{});

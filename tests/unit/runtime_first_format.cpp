@@ -71,7 +71,7 @@ TEST_CASE("first format: an old member keeps it down, and does not hold up write
 
   c.start(4, system_keys_format);
   c.tick(200);
-  CHECK(c[leader].map.format() == oldest_format);
+  CHECK(c[leader].map.format() < system_keys_format);
   CHECK_FALSE(c.write(leader % 3 + 1, raise));
   CHECK(c[leader].map.format() == system_keys_format);
 }

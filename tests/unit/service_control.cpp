@@ -1,7 +1,6 @@
 // The client service validates writes, and carries control requests.
 #include <doctest/doctest.h>
 
-#include <list>
 #include <string>
 
 #include "confman/detail/control/answer_to.hpp"
@@ -17,12 +16,12 @@ namespace {
 std::string catalog_of_billing(std::size_t further_settings = 0) {
   settings group;
   const setting<int> workers{group, "/billing/workers", 4};
-  std::list<setting<int>> further;
-  const std::string description(200, 'd');
-  for (std::size_t i = 0; i < further_settings; ++i)
-    further.emplace_back(group, setting_key::dynamic("/billing/" + std::to_string(i)), 0,
-                         setting_rules<int>{.description = description.c_str()});
-  return group.catalog({.program = "billing", .closed = {"/billing/"}});
+  program_catalog all = *parse_catalog(group.catalog({.program = "billing", .closed = {"/billing/"}}));
+  for (std::size_t i = 0; i < further_settings; ++i) {
+    all.settings.push_back(setting_declaration(all.settings.front()));
+    all.settings.back().key = "/billing/" + std::string(200, 'k') + std::to_string(i);
+  }
+  return catalog_json(all);
 }
 
 void raise_to_system_keys(served_world& w) {
@@ -30,6 +29,7 @@ void raise_to_system_keys(served_world& w) {
   raise.kind = command_kind::raise_format;
   raise.format = system_keys_format;
   (void)w.backend.apply(raise);
+  w.backend.shown.id = w.backend.shown.leader = node_id(1);
   w.front->control->on_change();
 }
 

@@ -237,7 +237,10 @@ CONFMAN_DECL void client_core::refused(client_call& call, protocol::answer&& ans
   if (why.code == errc::session_expired && now - call.began > surely) (void)call.record.lost();
   if (why.code == errc::session_expired && call.session && call.session == slot_of(call).open)
     slot_of(call).open.reset();
-  const next_step step = call.record.answered(why.code, from_log);
+  // A control request may have to wait for the fleet, which is no failure of the member.
+  const bool too_early =
+      why.code == errc::busy && std::holds_alternative<protocol::control_call>(call.request);
+  const next_step step = too_early ? next_step::again : call.record.answered(why.code, from_log);
   // Each member has its own history, and its own room for what lasts. It may well serve all other calls.
   const bool no_room =
       why.code == errc::busy && (call.paged || call.record.lasts() || call.record.kind == call_kind::lease);

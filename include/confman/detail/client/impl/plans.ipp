@@ -323,19 +323,28 @@ class control_request_call final : public client_call {
   control_request_call(std::string encoded, owned_reply<std::string> reply)
       : client_call(call_kind::read, protocol::control_call{std::move(encoded)}), reply_(std::move(reply)) {}
 
+  void prepare(client_core&, const client_link&, client_time) override {
+    earlier_in_doubt_ = in_doubt();
+    last = {};
+  }
   void take(client_core& core, protocol::answer&& answer, client_time) override {
     core.finish(*this);
     if (answer.error) return reply_(std::move(answer.error));
     reply_({}, std::move(std::get<protocol::control_answer>(answer.body).bytes));
   }
   void fail(client_core&, failure why) override {
-    if (!changes_cluster || attempt == 0) return reply_(std::move(why));
+    if (!changes_cluster || !in_doubt()) return reply_(std::move(why));
     reply_({errc::outcome_unknown,
             "the change may or may not have happened, so check before you retry. Cause: " + why.what});
   }
 
  private:
+  [[nodiscard]] bool in_doubt() const noexcept {
+    return earlier_in_doubt_ || (attempt != 0 && last.code != errc::busy);
+  }
+
   owned_reply<std::string> reply_;
+  bool earlier_in_doubt_ = false;
 };
 
 CONFMAN_DECL client_plan<std::string> plan_control(std::string request, bool changes) {
