@@ -371,9 +371,12 @@ transaction cluster::revert(const std::string& what, std::uint64_t to) {
 }
 
 bool cluster::is_upgraded() {
-  if (!state_->upgraded)
-    state_->upgraded = value_of(state_->through.status()).metrics.format >= detail::system_keys_format;
-  return state_->upgraded.value_or(false);
+  if (const std::optional<bool> known = state_->upgraded) return *known;
+  const result<member_status> now = state_->through.status();
+  // The user has not asked for the status.
+  if (constexpr std::string_view call = "status: "; now.error().what.starts_with(call))
+    throw command_error(failure(now.error().code, now.error().what.substr(call.size())));
+  return state_->upgraded.emplace(value_of(now).metrics.format >= detail::system_keys_format);
 }
 
 result<control::answer> cluster::ask_any(const control::request& request) {

@@ -72,6 +72,7 @@ class fleet_examination {
     if (report_ && report_->stored)
       for (const detail::catalog::finding& f : report_->stored->refusals)
         if (!named.contains(f.key)) problems_.push_back("a stored value is refused: " + f.message);
+    if (!fleet && !problems_.empty()) return;
     // A member counts its refusals even if it does not name its program.
     for (const member_report* r : all_.holders())
       if (r->figures.refused_settings > named.size())

@@ -41,7 +41,7 @@ void add_value_in_force(json_line& json, const control::process_group& group) {
 void append_value_in_force(std::vector<std::string>& row, const control::process_group& group) {
   row.push_back(source_name(group));
   row.push_back(group.revision != 0 ? std::to_string(group.revision) : "");
-  row.push_back(group.value ? short_word(*group.value) : "");
+  row.push_back(group.value ? word(*group.value) : "");  // The member has shortened it.
 }
 
 std::string joined_words(const std::vector<std::string>& words) {

@@ -108,8 +108,11 @@ void gate::check(const transaction& t) {
 void gate::check(const plan& changes) {
   if (!has_catalogs()) return;
   std::vector<transaction> parts;
-  for (const std::span<const key_change> part : parts_of(changes, max_transaction_bytes))
-    parts.push_back(transaction_of(part));
+  // Expectations do not affect the verdict, and would need the permission to read.
+  for (const std::span<const key_change> part : parts_of(changes, max_transaction_bytes)) {
+    transaction& t = parts.emplace_back();
+    for (const key_change& c : part) c.after ? t.put(c.key, *c.after) : t.erase(c.key);
+  }
   if (planned_ && parts.size() > 1)
     wrong_usage(fmt::format("{} are too large for one rollout: split the change, or leave out --stages",
                             counted(changes.size(), "change")));

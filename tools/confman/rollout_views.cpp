@@ -145,7 +145,8 @@ std::string rollout_progress(const rollout::status& one) {
 std::string rollout_outcome(const rollout::status& one) {
   const bool several = one.changes.size() > 1;
   if (one.state == phase::promoted)
-    return fmt::format("rollout {} promoted: revision {}", one.id, one.revision);
+    return fmt::format("rollout {} promoted{}: revision {}", one.id,
+                       one.reason.empty() ? "" : " (" + printable(one.reason) + ')', one.revision);
   if (one.state == phase::accepted) return fmt::format("rollout {} passed its trial", one.id);
   const std::string_view verb = one.state == phase::rolled_back  ? "rolled back"
                                 : one.state == phase::refused    ? "refused"

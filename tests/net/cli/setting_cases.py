@@ -2,9 +2,10 @@
 
 import json
 import signal
+import subprocess
 
 from fleets import BILLING, catalog_file, reader, users, wait_for_fleet
-from harness import equal, eventually, require
+from harness import PATIENCE, equal, eventually, require
 
 OPTIONS = BILLING
 
@@ -45,7 +46,7 @@ def case_every_writing_command_is_validated(c):
     c("put", "/billing/timeuot", "5s", code=1).says("/billing/timeout")
     c("put", "/billing/quota", '{"rtae": 9}', "--now", code=1).says("rtae")
     bad = c.file("bad.yaml", "timeout: soon\ntimeuot: 1s\nmode: fine\n")
-    c("import", bad, "/billing/", "--yes", code=1).says("soon", "timeuot", "nothing was changed")
+    c("import", bad, "/billing/", "--yes", code=1).says("not a duration", "timeuot", "nothing was changed")
     text = "expect /x present\nput /x 1\notherwise\nput /billing/timeout soon\n"
     for flags in ([], ["--dry-run"]):
         c("txn", *flags, stdin=text, code=1).says("refused")
@@ -188,6 +189,34 @@ def case_a_pipeline_needs_no_cluster(c):
         equal(sorted(f["key"] for f in found["refusals"]), ["/billing/timeout", "/billing/timeuot"])
         alone("settings", "check", good, code=2).says("good.yaml", "catalog")
         alone("txn", "--dry-run", stdin="put /a 1\n").says("only the syntax").prints("/a")
+
+
+def case_roles_see_only_their_settings(c):
+    if "without TLS" in c("--version").out:
+        return
+    who = ("1", "admin", "billing", "reader", "service")
+    make = ["tools/make-certificates.sh", c.path("certs"), "shop", *who]
+    subprocess.run(make, check=True, capture_output=True, timeout=PATIENCE)
+
+    def role(name):
+        own = c.path(f"certs/client-{name}")
+        return "--ca", c.path("certs/ca.crt"), "--cert", own + ".crt", "--key", own + ".key"
+
+    with c.another("secure", (1,), certificates=c.path("certs"), **BILLING).start() as s:
+        s.environment.update(
+            zip(("CONFMAN_CA", "CONFMAN_CERT", "CONFMAN_KEY"), role("admin")[1::2], strict=True)
+        )
+        wait_for_fleet(s, 1)
+        s("put", "/billing/mode", "bad", *role("billing"), code=1).says("that mode is bad")
+        s("put", "/billing/mode", "good", "--wait", *role("billing")).prints("1 process uses it")
+        s("put", "/billing/mode", "other", *role("reader"), code=5)
+        s("check", "--skip", "disk,spare", *role("billing"))
+        s("history", "/billing/mode", "--purge", "--yes", *role("billing"), code=5)
+        # This role may write below /up, and may read nothing.
+        for flags in (["--dry-run"], []):
+            s("put", "/up/a", "1", *flags, *role("service"))
+        equal(s("settings", "--json", *role("service")).json()["settings"], [])
+        s("put", "/billing/mode", "x", "--stages", code=1).says("not started", "--force")
 
 
 def case_a_trial_without_an_answer(c):
