@@ -5,7 +5,8 @@
 
 A block after <!-- file: NAME --> is saved as NAME in a folder below DIRECTORY. The `$ ` lines of the
 ```console blocks run in one shell. Each must succeed, and must print the lines that follow it, if there are
-any. In those lines `...` stands for any text, and a revision stands for any revision.
+any. A command whose output begins with a refusal must exit with 1 instead. In the output
+`...` stands for any text, and a revision stands for any revision.
 
 The pages' 127.0.0.1 is replaced by another loopback address, so that a developer's own cluster is not used.
 """
@@ -86,7 +87,7 @@ def run_step(shell, command, expected):
     deadline = time.monotonic() + STEP_SECONDS
     while True:
         status, output = shell.run(command, BUILD_SECONDS if BUILDS.match(command) else STEP_SECONDS)
-        if status == 0 and matches(expected, output):
+        if status == int(expected.startswith('confman: refused')) and matches(expected, output):
             print(f'$ {command}\n{output}', end='', flush=True)
             return
         repeatable = READS.match(command) or (command.startswith('confman ') and status == NOT_APPLIED)
