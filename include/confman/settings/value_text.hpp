@@ -267,18 +267,19 @@ class typed_target<T, type_kind::list> final : public value_target {
       : value_target(shape_of<T>(), shape_of<typename T::value_type>().kind, innermost_kind<T>()),
         value_(value) {}
 
-  void clear() override { value_.clear(); }
   bool append(const filler& fill) override {
     typename T::value_type one{};
     typed_target<typename T::value_type> target(one);
     if (!fill(target)) return false;
-    value_.push_back(std::move(one));
+    elements_.push_back(std::move(one));
     return true;
   }
+  void finish() override { value_ = std::move(elements_); }
   bool read_binary(std::string_view text) override { return read_binary_form(text, value_); }
 
  private:
   T& value_;
+  T elements_;
 };
 
 template <class T>

@@ -44,9 +44,10 @@ class value_target {
   // Scalars
   virtual void store(const scalar_value&) {}
   [[nodiscard]] virtual std::span<const enum_name> names() { return {}; }
-  // Lists. append() passes a new element to the filler, and keeps it if that returns true.
-  virtual void clear() {}
+  // Lists. append() passes a new element to the filler, and keeps it if that returns true. The list
+  // changes only when finish() replaces it with the kept elements.
   [[nodiscard]] virtual bool append(const filler&) { return false; }
+  virtual void finish() {}
   // Structs. Each C++ type has its own identity.
   virtual void visit_fields(const field_visitor&) {}
   [[nodiscard]] virtual const void* identity() const noexcept { return nullptr; }

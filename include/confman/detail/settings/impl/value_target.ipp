@@ -195,10 +195,10 @@ class value_parser {
       // [1, 2] could otherwise mean [[1], [2]] or [[1, 2]].
       return one.shape.kind == type_kind::list ? array(element, one, origin) : json(element, one, origin);
     };
-    to.clear();
     for (std::size_t index = 0; from.next(element); ++index)
       if (!to.append(value_target::filler(fill)))
         return refuse("element " + std::to_string(index) + ": " + why_);
+    to.finish();
     return true;
   }
 
@@ -211,8 +211,10 @@ class value_parser {
       const auto fill = [&](value_target& one) { return scalar(part, one); };
       return to.append(value_target::filler(fill));
     };
-    to.clear();
-    return split_list(given, is_number(to.element) || has_unit(to.element), element_visitor(append), why_);
+    if (!split_list(given, is_number(to.element) || has_unit(to.element), element_visitor(append), why_))
+      return false;
+    to.finish();
+    return true;
   }
 
   // Omitted and null fields stay unchanged. Unknown names are ignored: a later version may define them.
