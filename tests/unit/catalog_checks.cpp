@@ -190,6 +190,8 @@ TEST_CASE_FIXTURE(checked_cluster, "the work and the size of a verdict are limit
   const std::string huge(catalog::max_checked_bytes + 1, ' ');
   CHECK(check({{"/billing/quota", huge}}).refusals.at(0).kind == finding_kind::too_large);
   CHECK(has_text(refusal("/billing/quota", std::string(10'000, '[')), "nested too deeply"));
+  CHECK(has_text(refusal("/billing/quota", std::string(99, '[') + huge.substr(0, 400'000)),
+                 "cannot be checked"));
 
   std::deque<std::string> keys;
   change_list many;

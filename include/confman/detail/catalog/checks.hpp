@@ -18,7 +18,8 @@
 
 namespace confman::detail::catalog {
 
-// One change may need this many bytes to be parsed; a larger one is refused. Strings do not count.
+// One change may need this many bytes to be parsed; a larger one is refused. String settings do not
+// count, and deeply nested JSON counts several times.
 inline constexpr std::size_t max_checked_bytes = std::size_t{4} << 20;
 // A verdict lists at most this many refusals, and as many warnings.
 inline constexpr std::size_t max_findings = 100;

@@ -8,10 +8,25 @@
 #include <string_view>
 #include <tuple>
 
+#include "confman/detail/settings/json_value.hpp"
 #include "confman/detail/settings/type_description.hpp"
 #include "confman/detail/settings/value_target.hpp"
 
 namespace confman::detail::catalog {
+
+// Returns the units that parsing `text` takes. The parser passes over a byte again at each level of JSON.
+[[nodiscard]] inline std::size_t parsing_cost(std::string_view text) noexcept {
+  std::size_t depth = 0, nested = 0;
+  bool in_string = false;
+  for (std::size_t i = 0; i < text.size(); ++i, nested += std::min(depth, json_value::max_depth) / 8) {
+    const char c = text[i];
+    if (c == '"') in_string = !in_string;
+    if (in_string && c == '\\') ++i;
+    if (!in_string && (c == '[' || c == '{')) ++depth;
+    if (!in_string && (c == ']' || c == '}') && depth != 0) --depth;
+  }
+  return text.size() + nested;
+}
 
 // A work_budget limits the time of a check. Its unit is the time that parsing one byte takes.
 class work_budget {
@@ -23,6 +38,10 @@ class work_budget {
     exceeded_ = exceeded_ || units > left_;
     left_ -= std::min(units, left_);
     return !exceeded_;
+  }
+  // A text that is too long is not even scanned.
+  void spend_on(std::string_view text) noexcept {
+    spend(text.size() > left_ ? text.size() : parsing_cost(text));
   }
   [[nodiscard]] bool exceeded() const noexcept { return exceeded_; }
 

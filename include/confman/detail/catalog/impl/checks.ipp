@@ -129,7 +129,6 @@ class change_checker {
   struct input {
     std::optional<std::string_view> text;
     std::vector<field_key> keys;
-    std::size_t bytes = 0;
   };
   using change_map = std::map<std::string_view, change, std::less<>>;
 
@@ -212,13 +211,11 @@ class change_checker {
     const auto is_struct = [](const declarer& by) {
       return by.setting->type.shape.kind == type_kind::structure;
     };
-    if (in.text) in.bytes = in.text->size();
     if (in.text || std::none_of(which.second.distinct.begin(), which.second.distinct.end(), is_struct))
       return in;
     const std::string prefix = std::string(which.first) + '/';
     const auto take = [&](std::string_view key, std::string_view text) {
       in.keys.push_back({key.substr(prefix.size()), text});
-      in.bytes += text.size();
       return budget_.spend(bytes_per_key);
     };
     now_.scan(prefix, [&](std::string_view key, std::string_view text) {
@@ -235,7 +232,9 @@ class change_checker {
     const type_kind kind = declared.type.shape.kind;
     if (!in.text && kind == type_kind::opaque) verdict_.needs_trial = true;
     if (!in.text && kind != type_kind::structure) return {};
-    if (!budget_.spend(kind == type_kind::string ? 0 : in.bytes)) return {};
+    if (in.text && kind != type_kind::string) budget_.spend_on(*in.text);
+    for (const field_key& field : in.keys) budget_.spend_on(field.text);
+    if (budget_.exceeded()) return {};
     described_value::outcome read{budget_};
     described_value target(declared.type, read);
     std::string why;
