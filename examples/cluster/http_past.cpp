@@ -143,7 +143,8 @@ void http_api::history(const route& r, const call& c) {
     const bool keys_only = flag_parameter(c->req, "keys_only");
     const std::optional<std::uint64_t> before = number_parameter(c->req, "before");
     const std::optional<std::uint64_t> truncate = number_parameter(c->req, "truncate");
-    const confman::version at = map_.snapshot().at();
+    const confman::map_snapshot now = map_.snapshot();
+    const confman::version at = now.at();
     std::vector<confman::change> all = required(map_.history(key));
     std::erase_if(all, [&](const confman::change& one) {
       return one.revision() > at.index.value() || (before && one.revision() >= *before);
@@ -167,7 +168,8 @@ void http_api::history(const route& r, const call& c) {
     }
     json_writer json;
     json.bytes("key", key).string("version", to_string(at)).number("oldest_revision", map_.oldest_revision());
-    json.boolean("secret", confman::detail::is_declared_secret(map_.read(), key))
+    json.boolean("secret", confman::detail::is_declared_secret(now, key))
+        .boolean("exists", now.find(key) != nullptr)
         .boolean("more", !all.empty());
     if (!all.empty()) json.number("next_before", last);
     set_version(c->res, at);

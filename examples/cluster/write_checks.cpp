@@ -89,34 +89,43 @@ catalog::verdict write_checks::check(const confman::transaction& t, const check_
 
 class write_checks::running_trial : public std::enable_shared_from_this<running_trial> {
  public:
-  running_trial(write_checks& owner, call c, catalog::verdict found, continuation next)
+  running_trial(write_checks& owner, call c, std::string items, catalog::verdict found, continuation next)
       : map_(owner.map_),
         call_(std::move(c)),
+        items_(std::move(items)),
         found_(std::move(found)),
         next_(std::move(next)),
         timer_(owner.io_) {}
 
-  template <class Request>
-  void ask(Request asked) {
-    confman::detail::control_access::ask(
-        map_, std::move(asked), {},
-        guarded<const answer&>(call_, [self = shared_from_this()](const answer& got) { self->take(got); }));
+  // Starts the trial, or asks for its state if it has started.
+  void ask() {
+    using confman::detail::control_access;
+    auto done =
+        guarded<const answer&>(call_, [self = shared_from_this()](const answer& got) { self->take(got); });
+    if (id_ != 0) return control_access::ask(map_, control::list_rollouts{id_}, {}, std::move(done));
+    control_access::ask(map_, control::start_rollout{items_, {.trial_only = true}}, {}, std::move(done));
   }
 
  private:
   using answer = confman::result<control::rollout_list>;
 
   void take(const answer& got) {
+    const std::error_code error = got.error().code;
     // The trial's own outcome may be unknown, but the key has certainly not been written.
-    if (got.error().code == confman::errc::outcome_unknown || got.error().code == confman::errc::timed_out)
+    if (error == confman::errc::outcome_unknown || error == confman::errc::timed_out)
       throw trial_unanswered("the cluster did not start the trial in time");
+    // A member is busy for some seconds after its start, until it has heard from all processes.
+    if (error == confman::errc::busy) return ask_later(10 * trial_poll_interval, got.error().what);
     if (!got) throw problem_with_text(got.error());
     const rollout::status& now = got->rollouts.at(0);
-    if (has_ended(now.state)) return finish(now);
-    if (std::chrono::steady_clock::now() > deadline_) throw trial_unanswered("the trial did not end in time");
-    timer_.expires_after(trial_poll_interval);
-    timer_.async_wait(
-        [self = shared_from_this(), id = now.id](std::error_code) { self->ask(control::list_rollouts{id}); });
+    id_ = now.id;
+    has_ended(now.state) ? finish(now) : ask_later(trial_poll_interval, "the trial did not end in time");
+  }
+
+  void ask_later(std::chrono::milliseconds pause, const std::string& why) {
+    if (std::chrono::steady_clock::now() > deadline_) throw trial_unanswered(why);
+    timer_.expires_after(pause);
+    timer_.async_wait([self = shared_from_this()](std::error_code) { self->ask(); });
   }
 
   void finish(const rollout::status& ended) {
@@ -134,6 +143,8 @@ class write_checks::running_trial : public std::enable_shared_from_this<running_
 
   confman::config_map& map_;
   const call call_;
+  const std::string items_;
+  std::uint64_t id_ = 0;
   catalog::verdict found_;
   const continuation next_;
   asio::steady_timer timer_;
@@ -143,8 +154,7 @@ class write_checks::running_trial : public std::enable_shared_from_this<running_
 void write_checks::trial(const call& c, const confman::transaction& t, catalog::verdict found,
                          continuation next) {
   if (const confman::failure wrong = t.problem()) throw problem_with_text(wrong);
-  std::make_shared<running_trial>(*this, c, std::move(found), std::move(next))
-      ->ask(control::start_rollout{t.encoded(), {.trial_only = true}});
+  std::make_shared<running_trial>(*this, c, t.encoded(), std::move(found), std::move(next))->ask();
 }
 
 confman::transaction marked_as_forced(const confman::transaction& t) {

@@ -83,11 +83,15 @@ export async function keysContaining(contains, limit) {
 // last revision at which the key had it. The durable history may have gaps, so it needs the exact revision.
 export async function history(key, limit) {
   const page = await ask(addressOfKey('history', key, {limit, truncate: 160}));
+  // The durable history lacks an erase that had no note. It happened before the complete history begins.
+  if (!page.exists && page.changes[0]?.kind === 'put')
+    page.changes.unshift({kind: 'erase', revision: page.oldest_revision, comment: '', orEarlier: true});
   const versions = page.changes.map((change, i) => {
     const until = i ? page.changes[i - 1].revision - 1 : revisionIn(page);
     return {
       ...changeIn(change),
       start: valueIn(change),
+      orEarlier: change.orEarlier,
       kept: change.kept ?? true,
       readAt: until >= page.oldest_revision ? until : change.revision,
       newest: !i,

@@ -124,6 +124,8 @@ dialog.addEventListener('close', () => {
 // Returns the text that the field starts with, and a note if that is not the key's value.
 function startOf({key, seen, value, setting, secret}) {
   if (secret) return ['', 'This is a secret, so the page does not show it. Enter the whole new value.'];
+  if (setting?.key === key && setting.fieldKeys && !setting.revision)
+    return ['', 'The keys below this one hold its value now. A value here would hide all of them.'];
   if (!seen || seen.erased) return [setting?.key === key ? (setting.declarations[0].default ?? '') : '', ''];
   // A text field would turn each carriage return into a line feed.
   if (!value || value.size > largestEdited || isBinary(value.bytes) || value.bytes.includes('\r'))

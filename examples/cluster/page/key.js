@@ -62,7 +62,7 @@ function showValue(v, version, value) {
   const facts = !version
     ? 'There is no such key, either now or in the history of this member.'
     : version.erased
-      ? `Erased at revision ${version.revision}`
+      ? `Erased at revision ${version.revision}${version.orEarlier ? ' or earlier' : ''}`
       : `Revision ${version.revision} · ${value.hidden ? 'secret' : sizeInWords(version.size)}`;
   say(byId('key-facts'), facts);
   byId('value-part').hidden = !value || Boolean(value.hidden);
@@ -109,7 +109,7 @@ function rowOf(v, version) {
     {},
     radio('from', 'From'),
     radio('to', 'To'),
-    element('th', {scope: 'row'}, version.revision),
+    element('th', {scope: 'row'}, version.orEarlier ? '≤ ' : '', version.revision),
     element(
       'td',
       {},

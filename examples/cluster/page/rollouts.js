@@ -18,7 +18,7 @@ import {
 const mostEnded = 5,
   mostChanges = 5;
 const states = {
-  running: ['unknown', 'Running'],
+  running: ['active', 'Running'],
   holding: ['warn', 'Waiting for processes'],
   promoted: ['good', 'Completed'],
   refused: ['bad', 'Refused in the trial'],
@@ -55,7 +55,7 @@ function newCard(rollout) {
   const origin = [
     shownTime(rollout.started),
     ' · ',
-    shown(rollout.actor),
+    element('strong', {}, shown(rollout.actor)),
     ' ',
     shown(rollout.comment, {lines: true}),
   ];
@@ -89,7 +89,7 @@ function cardOf(rollout, now) {
   const [tone, words] = states[state] ?? ['unknown', state];
   const where = stage && state !== 'promoted' ? ` in stage ${stage} of ${stages.length - 1}` : '';
   redraw(part('.outcome'), [state, stage, reason], () => [
-    element('span', {class: `state ${tone} ${state}`}, words + where + (reason ? ': ' : '.')),
+    element('span', {class: `state ${tone}`}, words + where + (reason ? ': ' : '.')),
     shown(reason),
   ]);
   redraw(part('.stages'), stage, () =>
@@ -117,6 +117,10 @@ export async function refresh() {
     if (ticket !== asked) return;
     let ended = 0;
     const listed = rollouts.filter(rollout => !rollout.ended || ++ended <= mostEnded);
+    // Running rollouts come first, but a card must not move while it has the focus.
+    const order = [...cards.keys()];
+    const busy = byId('rollout-list').contains(document.activeElement);
+    listed.sort((a, b) => (busy ? order.indexOf(a.id) - order.indexOf(b.id) : a.ended - b.ended));
     cards = new Map(listed.map(rollout => [rollout.id, cardOf(rollout, now)]));
     arrange(byId('rollout-list'), [...cards.values()]);
     byId('rollouts').hidden = !listed.length;

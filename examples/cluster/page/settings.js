@@ -56,8 +56,8 @@ function shownValue(setting) {
 // For each source: its tone, its word in the summary, and its words in the table.
 const sources = {
   key: ['good', 'up to date', 'Up to date'],
-  pending: ['unknown', 'pending', 'Has not applied the last change'],
-  candidate: ['unknown', 'in a rollout', 'Uses the value of a rollout'],
+  pending: ['active', 'pending', 'Has not applied the last change'],
+  candidate: ['active', 'in a rollout', 'Uses the value of a rollout'],
   refused: ['bad', 'refused', 'Has refused the value'],
   environment: ['unknown', 'from the environment', 'Takes it from the environment'],
   overridden: ['unknown', 'overridden', 'Overrides it in its code'],
@@ -70,10 +70,12 @@ function shownSummary(usage) {
   if (!usage?.groups.length) return [quiet('no running process')];
   const counts = new Map();
   for (const {source, processes} of usage.groups) counts.set(source, (counts.get(source) ?? 0) + processes);
-  const tones = [...counts.keys()].map(source => sources[source][0]).concat(usage.split ? 'warn' : []);
-  const tone = ['bad', 'warn', 'good', 'unknown'].find(one => tones.includes(one));
-  const words = [...counts].map(([source, n]) => `${n.toLocaleString('en')} ${sources[source][1]}`);
-  return [element('span', {class: `state ${tone}`}, words.join(', ') + (usage.split ? '; split' : ''))];
+  const lines = [...counts].map(([source, n]) => [
+    sources[source][0],
+    `${n.toLocaleString('en')} ${sources[source][1]}`,
+  ]);
+  if (usage.split) lines.push(['warn', 'they use different values']);
+  return lines.map(([tone, words]) => element('p', {class: `state ${tone}`}, words));
 }
 
 function rowOf(setting) {

@@ -73,7 +73,7 @@ def an_idempotency_key_that_is_used_for_another_request_is_refused(c):
 
 @case
 def without_a_history_a_member_remembers_the_requests_that_it_has_seen(c):
-    with c.alone("--history-bytes", "0"):
+    with c.alone("--history-bytes", "0", "--keep-format"):
         once = {"Idempotency_Key": f"{open_session(c, 5)}-1"}
         first = c.ask(5, "PUT", "/v1/kv/a", b"one", **once).expect(201).json()
         c.ask(5, "PUT", "/v1/kv/a", b"two").expect(200)

@@ -382,6 +382,32 @@ def trouble_is_told_in_words(c, b):
 
 
 @case
+def a_durable_history_with_a_gap_can_be_rolled_back(c, b):
+    lone = GUESTS[1]
+    with c.alone("--snapshot-on-stop") as restart:
+        first = c.ask(lone, "PUT", "/v1/kv/old?actor=ann", b"kept").json()["revision"]
+        c.ask(lone, "PUT", "/v1/kv/old", b"not kept").expect(200)
+        c.ask(lone, "DELETE", "/v1/kv/old").expect(200)
+        c.stop(lone)
+        restart()
+        b.open(c.http[lone], "#/old")
+        b.sees("#key-facts", "or earlier")
+        b.lists("#history td:nth-child(4)", ["erased", "kept"])
+        b.sees("#roll-back", f"revision {first}…")
+        b.tab_to("#roll-back")
+        b.press(Keys.ENTER)
+        b.lists("#confirm-diff ins", ["kept"])
+        b.tab_to("#actor", backwards=True)
+        b.press("bob", Keys.ENTER)
+        b.lists("#value", ["kept"])
+        b.driver.get("about:blank")
+    with c.alone("--keep-format"):
+        b.open(c.http[lone])
+        b.sees("#upgrade", "confman upgrade")
+        b.driver.get("about:blank")
+
+
+@case
 def search_finds_a_part_of_a_key(c, b):
     for key in ("/hay/a/Needle", "/hay/b", "/hay/c/needles/x"):
         put(c, key, "of " + key)
@@ -439,7 +465,7 @@ def a_setting_is_shown_and_edited_with_validation(c, b):
         b.lists(setting_row(b, "/shop/timeout"),
                 ["How long to wait for the bank", "duration, 1ms to 1min", "250ms default", "3 up to date"])
         b.sees(setting_row(b, "/shop/banner"), "The text in <h1> & <title>")
-        b.sees(setting_row(b, "/shop/banner"), "2 up to date, 1 from the environment")
+        b.lists(setting_row(b, "/shop/banner") + " .state", ["2 up to date", "1 from the environment"])
         b.tab_to("#settings-filter")
         b.press("BANK")
         b.lists("#settings-rows th", ["/shop/timeout"])
