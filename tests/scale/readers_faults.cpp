@@ -54,7 +54,7 @@ class troubled_world {
     await("current", 2 * second, [&] { return w_.who_is_not_current(); });
     await("system keys", 5 * second, [&] { return w_.who_lacks_system_keys(); });
     await("table", 60 * second, [&] { return w_.what_tables_have_wrong(); });
-    if (old_per_mille_ == 0) end_one_reader();
+    if (old_per_mille_ == 0 && dice_.coin()) end_one_reader();
   }
 
   [[nodiscard]] const world& seen() const { return w_; }

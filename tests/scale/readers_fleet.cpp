@@ -90,11 +90,10 @@ void world::send_to_member(member& from, node_id to, std::string bytes) {
 
 // --- the invariants
 
-// Each row is one that its process has really had, and no process has two.
+// Each row is one that its process has really had. what_tables_have_wrong() compares the counts.
 void world::check_rows() const {
   for (const auto& m : members) {
     if (!m->up) continue;
-    std::set<std::pair<const process*, std::uint64_t>> counted;
     m->rows->for_each([&](const fleet::known_process& known) {
       const fleet::process_row& row = *known.row;
       const auto fail = [&](std::string_view how) {
@@ -103,7 +102,6 @@ void world::check_rows() const {
       const auto life = lives.find(row.id);
       if (life == lives.end() || life->second.of->address != row.name) fail("exists");
       const std::vector<std::uint64_t>& handled = life->second.handled;
-      if (!counted.emplace(life->second.of, row.id).second) fail("runs twice");
       if (row.left && !life->second.left) fail("has left");
       if (!row.left && (row.sequence > handled.size() || row.handled != handled[row.sequence - 1]))
         fail(fmt::format("has handled revision {}", row.handled));

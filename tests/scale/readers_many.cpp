@@ -74,11 +74,23 @@ micros until_tables_are_right(world& w, micros step, micros limit) {
   return w.now() - began;
 }
 
-// Returns what the members together do in a second without a change.
+// Returns what the members together do in a second in which no row changes. Readers that have moved while the
+// tree settled still change rows for 10 s.
 work measure_idle_work(world& w) {
-  (void)until_tables_are_right(w, 250 * ms, 5 * second);
-  for (const auto& m : w.members) m->done = {};
-  w.run(second);
+  const auto stamps = [&] {
+    std::uint64_t sum = 0;
+    for (const auto& m : w.members) sum += m->rows->stamp();
+    return sum;
+  };
+  bool idle = false;
+  for (int seconds = 0; seconds < 30 && !idle; ++seconds) {
+    const std::uint64_t before = stamps();
+    w.run(50 * ms);  // The members exchange the last changes.
+    for (const auto& m : w.members) m->done = {};
+    w.run(second);
+    idle = stamps() == before;
+  }
+  CHECK(idle);
   work sum;
   for (const auto& m : w.members) {
     sum.requests += m->done.requests;
@@ -129,7 +141,8 @@ TEST_CASE(
     CHECK(many.who_lacks_system_keys() == "");
     const work idle = measure_idle_work(many), idle_of_few = measure_idle_work(few);
     CHECK(idle.requests <= idle_of_few.requests * 5 / 4 + 10);
-    CHECK(idle.peer_messages <= idle_of_few.peer_messages + 6);
+    CHECK(idle.peer_messages <= idle_of_few.peer_messages + 1);
+    CHECK(idle.peer_bytes <= idle_of_few.peer_bytes + 50);
 
     const std::vector<micros> waits = spread_while_relays_die(many);
     const auto in_time = std::upper_bound(waits.begin(), waits.end(), second) - waits.begin();

@@ -1,6 +1,7 @@
 // A reader that stops sends its last rows, so that neither it nor the readers below it seem to have died.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -26,10 +27,13 @@ class link_owner {
   ~link_owner() = default;
 };
 
-// It tries the reader's source first, and then other addresses. Only one thread may use it.
+// It tries the reader's source first, and adds another address whenever nobody answers. Only one thread may
+// use it.
 class farewell {
  public:
   static constexpr duration limit = std::chrono::seconds(1);
+  // A source may hold the pending request for a heartbeat.
+  static constexpr duration patience = std::chrono::milliseconds(250);
 
   // A request with this number is pending on the link.
   struct open_link {
@@ -45,21 +49,23 @@ class farewell {
   CONFMAN_DECL void on_answer(link_id source, const feed_answer& answer, instant now);
   CONFMAN_DECL void on_lost(link_id source, instant now);
   CONFMAN_DECL void on_time(instant now);
-  [[nodiscard]] instant next_time() const noexcept { return link_ ? gives_up_ : instant::max(); }
+  [[nodiscard]] instant next_time() const noexcept {
+    return done() ? instant::max() : std::min(next_dial_, ends_);
+  }
   // Returns whether a source has all rows, or nobody could be reached in time. All links are then closed.
-  [[nodiscard]] bool done() const noexcept { return !link_; }
+  [[nodiscard]] bool done() const noexcept { return links_.empty(); }
 
  private:
   CONFMAN_DECL void ask(open_link& to, instant now);
-  CONFMAN_DECL void try_another(instant now);
-  CONFMAN_DECL void wait_from(instant now) noexcept;
+  CONFMAN_DECL void dial_another(instant now);
+  CONFMAN_DECL void close_all();
 
   link_owner& owner_;
   fleet::table& rows_;
   feed_request pattern_;
-  std::optional<open_link> link_;
+  std::vector<open_link> links_;
   std::vector<std::string> others_;
-  instant ends_, gives_up_{0};
+  instant ends_, next_dial_;
 };
 
 }  // namespace confman::detail::readers
