@@ -97,6 +97,17 @@ TEST_CASE("durable history: the good value outlasts four bad writes, however lar
   CHECK(names_in_error(revert_durably(map, "/a", all.front().revision()).error(), "was not kept"));
 }
 
+TEST_CASE("durable history: a new declaration takes no last known good value from before a gap") {
+  map_state map;
+  commit_published(map, format_raise());
+  write_noted(map, "/a", "stale");
+  for (const char* const value : {"lost", "good"}) write_plain(map, "/a", value);
+  write_noted(map, "/a", "bad");
+  declare_key(map, "/a");
+  CHECK(kept_text(kept_versions(map.read(), "/a")) == "stale good");
+  CHECK(kept_text(last_good(map.read(), "/a")) == "good");
+}
+
 TEST_CASE("durable history: the fields of a declared key have last known good values, within one quota") {
   map_state map;
   declare_key(map, "/q");

@@ -41,7 +41,7 @@ class system_table {
   }
   // Puts or erases a key that is_valid_system_item() accepts.
   CONFMAN_DECL void write(std::string_view key, std::optional<std::string_view> value,
-                          const record::origin& now);
+                          const record::origin& now, trie_ref plain_root);
   // Takes a change of another map as it is. A reader's map applies no rule of its own.
   CONFMAN_DECL void take(const change& made);
   // Continues with a loaded state, whose trie is already in place. Returns the old index, to be freed later.
@@ -73,8 +73,10 @@ class system_table {
   CONFMAN_DECL void link(const record* added);
   CONFMAN_DECL void unlink(std::string_view key);
   CONFMAN_DECL void keep(const record& before, const record& by);
-  // Adds the newest version of a key, and evicts what then exceeds a bound.
-  CONFMAN_DECL void add_version(std::string_view plain, kept_record kept, const record::origin& now);
+  // Adds the newest version of a key, and evicts what then exceeds a bound. It can be a last known good value
+  // only if it `is_recent`, which means that no gap follows it.
+  CONFMAN_DECL void add_version(std::string_view plain, kept_record kept, const record::origin& now,
+                                bool is_recent);
   // These two change the trie and the quotas. remove_version() returns views into `r`, which stays valid
   // until the next publication.
   CONFMAN_DECL const record* store_version(key_tag tag, std::string_view plain, const kept_record& kept,

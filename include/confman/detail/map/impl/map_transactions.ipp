@@ -102,7 +102,7 @@ CONFMAN_DECL void map_state::commit_items(std::string_view items, const command_
   // System keys sort last, but go first: a declaration already covers the writes beside it.
   for (auto last = plan.changes.rbegin(); last != plan.changes.rend() && is_system_key(last->first); ++last) {
     if (tag_of(last->first) == key_tag::history) history_.purge(next_.at);
-    system_.write(last->first, last->second, origin_of(one, nullptr, note));
+    system_.write(last->first, last->second, origin_of(one, nullptr, note), core_->tree.root());
   }
   for (const auto& [key, value] : plan.changes) {
     if (is_system_key(key)) break;

@@ -7,7 +7,7 @@
 namespace confman::detail {
 
 CONFMAN_DECL system_change_log::subscription system_change_log::listen(std::initializer_list<key_tag> tags,
-                                                                     std::function<void()> notify) {
+                                                                       std::function<void()> notify) {
   unsigned bits = 0;
   for (const key_tag tag : tags) bits |= 1U << place_of(tag);
   // With make_shared, the list's weak pointer would keep the listener's memory.

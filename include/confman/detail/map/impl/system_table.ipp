@@ -15,6 +15,32 @@ inline void sort_versions(std::vector<const record*>& versions) {
             [](const record* a, const record* b) { return a->key().substr(1) < b->key().substr(1); });
 }
 
+// Returns, for each of the sorted versions, whether it is `last_good` or all later changes of its key are
+// known. A setting must not fall back across a gap, because a better value may have been lost in it.
+[[nodiscard]] inline std::vector<bool> find_recent(const std::vector<const record*>& versions,
+                                                   trie_ref plain_root) {
+  std::vector<bool> recent(versions.size());
+  std::string key;
+  bool unbroken = true;
+  std::uint64_t next_revision = 0, next_key_version = 1;
+  for (std::size_t i = versions.size(); i-- != 0;) {
+    if (std::string its_key = plain_key(versions[i]->key()); its_key != key) {
+      key = std::move(its_key);
+      const record* const current = find_record(plain_root, key);
+      unbroken = true;
+      next_revision = current ? current->modify_revision() : 0;
+      next_key_version = current ? current->key_version() : 1;
+    }
+    const kept_record kept = decode_kept(*versions[i]).value_or(kept_record{});
+    unbroken =
+        unbroken && (kept.erased ? next_key_version == 1 : next_revision == kept.replaced.index.value());
+    recent[i] = unbroken || tag_of(versions[i]->key()) == key_tag::last_good;
+    next_revision = kept.origin.at.index.value();
+    next_key_version = kept.origin.key_version;
+  }
+  return recent;
+}
+
 CONFMAN_DECL void system_table::make_version() {
   next_.root = tree_.root();
   published_ = std::make_shared<const system_version>(next_);
@@ -59,7 +85,7 @@ CONFMAN_DECL void system_table::take(const change& made) {
 }
 
 CONFMAN_DECL void system_table::write(std::string_view key, std::optional<std::string_view> value,
-                                      const record::origin& now) {
+                                      const record::origin& now, trie_ref plain_root) {
   const std::string plain = plain_key(key);
   std::vector<const record*> versions;
   if (tag_of(key) == key_tag::history) {
@@ -74,6 +100,7 @@ CONFMAN_DECL void system_table::write(std::string_view key, std::optional<std::s
     find_versions(plain + '/', true, versions);
   }
   sort_versions(versions);
+  const std::vector<bool> recent = find_recent(versions, plain_root);
   std::vector<std::pair<std::string, kept_record>> moved;
   moved.reserve(versions.size());
   for (const record* const r : versions) moved.emplace_back(plain_key(r->key()), remove_version(*r));
@@ -85,7 +112,7 @@ CONFMAN_DECL void system_table::write(std::string_view key, std::optional<std::s
   } else {
     unlink(key);
   }
-  for (const auto& [its_key, kept] : moved) add_version(its_key, kept, now);
+  for (std::size_t i = 0; i < moved.size(); ++i) add_version(moved[i].first, moved[i].second, now, recent[i]);
 }
 
 CONFMAN_DECL void system_table::keep(const record& before, const record& by) {
@@ -105,17 +132,17 @@ CONFMAN_DECL void system_table::keep(const record& before, const record& by) {
     kept.erase_actor = by.actor();
     kept.erase_comment = by.comment();
   }
-  add_version(before.key(), kept, {0, by.at(), 1, by.timestamp(), by.author()});
+  add_version(before.key(), kept, {0, by.at(), 1, by.timestamp(), by.author()}, true);
 }
 
 CONFMAN_DECL void system_table::add_version(std::string_view plain, kept_record kept,
-                                            const record::origin& now) {
+                                            const record::origin& now, bool is_recent) {
   const key_coverage declared = find_declaration(tree_.root(), plain);
   if (declared.secret) {
     kept.value = {};
     kept.has_value = kept.rewritten = false;
   }
-  const bool may_be_good = declared.key_bytes != 0 && kept.has_value && !kept.rewritten;
+  const bool may_be_good = is_recent && declared.key_bytes != 0 && kept.has_value && !kept.rewritten;
   store_version(may_be_good ? key_tag::last_good : key_tag::history, plain, kept, now);
 
   std::vector<const record*> versions;
