@@ -3,6 +3,7 @@
 #include <map>
 #include <string>
 
+#include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/transaction_plan.hpp"
 #include "confman/sim/world.hpp"
 
@@ -18,6 +19,18 @@ using confman::detail::transaction_reader;
 
 // Of a comment: as much of its 512 bytes as the rest surely leaves.
 constexpr std::size_t most_padding = 450;
+
+// Worlds with at least this rate of notes also declare keys, which raises the format to 3. The replica hashes
+// and the snapshots then cover the durable history.
+constexpr unsigned notes_with_declarations = 500;
+
+void append_declaration(std::string& items, dice& own, const std::string& key) {
+  namespace map = confman::detail;
+  const std::string declared = map::system_key(map::key_tag::declared, own.chance(200) ? "/k" : key);
+  if (own.chance(250)) return map::append_item(items, {item_kind::erase, declared, {}, 0});
+  map::append_item(
+      items, {item_kind::put, declared, own.chance(200) ? map::declared_secret : map::declared_plain, 0});
+}
 
 }  // namespace detail
 
@@ -69,6 +82,11 @@ void world::issue_transaction(std::uint32_t who, node& at) {
   command.kind = command_kind::transaction;
   command.value = items;
   if (extras.chance(shared_.plan.uploads)) return upload(who, at, id, command);
+  if (shared_.plan.notes >= notes_with_declarations && extras.chance(300)) {
+    append_declaration(items, extras,
+                       history::key_name(static_cast<std::uint32_t>(extras.below(shared_.plan.keys))));
+    command.value = items;
+  }
   command.timestamp = calls.stamp(id, at.id());
   command.author = at.id();
   if (c.session != 0 && c.own.chance(shared_.plan.sessions)) {
@@ -127,7 +145,7 @@ void history::replay_items(std::string_view items, std::int64_t timestamp, effec
     } else if (item.kind == item_kind::erase_below) {
       for (const auto& [key, number] : numbers_)
         if (key.starts_with(name)) after[key] = false;
-    } else {
+    } else if (!confman::detail::is_system_key(name)) {
       after[name] = item.kind == item_kind::put;
     }
   }
