@@ -50,7 +50,9 @@ while [ $# -gt 0 ]; do
 done
 
 targets=(confman_{cluster,read,setting,parts}_bench)
-if [ -n "$others" ]; then targets+=(confman_{history,live,tls,clients,holders,readers,partitions}_bench); fi
+if [ -n "$others" ]; then
+  targets+=(confman_{history,live,tls,clients,holders,readers,changes,partitions}_bench)
+fi
 build "${targets[@]}" ${state:+confman_state_bench} ${soak:+confman_soak_bench}
 begin
 status=0
@@ -67,6 +69,8 @@ if [ -n "$others" ]; then
   bench holders "$data" faults || status=$?
   bench holders "$data" idle || status=$?
   bench readers || status=$?
+  bench changes "$data" writes ${quick:+4} || status=$?
+  bench changes "$data" wait || status=$?
   bench partitions "$data/partitions" || status=$?
   benchmarks/compile_times.sh "$compile_rounds" || status=$?
 fi

@@ -1,20 +1,23 @@
 #!/usr/bin/env bash
-# Runs the benchmarks of clients at a small size, to check that they work. Their timings mean nothing here.
+# Runs the benchmarks of clients and of safe changes at a small size, to check that they work. Their timings
+# mean nothing here.
 #
 #   benchmarks/smoke.sh
 #
-# It takes about a minute and a half, and installs etcd and Go if they are missing.
+# It takes about two minutes, and installs etcd and Go if they are missing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source benchmarks/common.sh
 
 if [ $# -gt 0 ]; then usage; fi
-build confman_{clients,holders}_bench
+build confman_{clients,holders,changes}_bench
 begin
 benchmarks/against_etcd.sh --clients --rounds 1 --seconds 0.2 --directory "$data"
 bench clients "$data" 0.2 1 20 writes spread_writes reads connect_storm
 bench holders "$data" idle 20 1
 bench holders "$data" faults 20 2
+bench changes "$data" writes 1 0.05
+bench changes "$data" wait 20 1
 
 echo "== control: the clients break the rules, and the benchmark must notice"
 status=0
