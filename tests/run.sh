@@ -68,6 +68,7 @@ stage all    deep_tidy          compute
 stage all    fuzz               compute
 stage all    mutants            alone
 stage all    demo               alone
+stage all    large_fleet        alone    build_release
 stage all    newest             alone
 stage all    conan              alone
 stage all    vcpkg              alone

@@ -22,6 +22,11 @@ stage_more_seeds() {
 # The README's first command, with its own build and its default timeouts.
 stage_demo() { BUILD_DIR=$PWD/$build/demo examples/cluster/demo.sh; }
 
+# Rollouts over 200 real processes, with each harmful value and each kill.
+stage_large_fleet() {
+  BUILD_DIR=$PWD/$build/release run_counted all tests/net/rollouts_test.sh --processes 200 --thorough
+}
+
 # --- confmand's page in Chromium ---
 
 stage_browser() { BUILD_DIR=$PWD/$build/test tests/net/page_test.sh; }
