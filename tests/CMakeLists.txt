@@ -78,7 +78,7 @@ confman_batches(confman_unit
   "unit/setting_fi*.cpp unit/setting_sp*.cpp unit/setting_value_*.cpp"
   "unit/clock_*.cpp unit/error_*.cpp unit/wire_[a-ln]*.cpp"
   "unit/metrics_*.cpp unit/service_*.cpp" "unit/client_*.cpp" "unit/catalog_*.cpp"
-  "unit/control_*.cpp unit/rollout_*.cpp")
+  "unit/control_*.cpp unit/rollout_*.cpp" "unit/process_*.cpp")
 # Without optimisation their loops take longer than optimising them does.
 set(confman_looping_tests unit/core_churn.cpp unit/core_joint_change.cpp unit/core_quorum_exhaustive.cpp
                           unit/core_random.cpp unit/core_snapshot_random.cpp storage/log_damage_test.cpp)

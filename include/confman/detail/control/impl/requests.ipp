@@ -69,8 +69,8 @@ class member_control::call : public std::enable_shared_from_this<call> {
     home_.owner_.raise_format(std::move(then));
   }
 
-  [[nodiscard]] static failure denied(const std::string& what) {
-    return {errc::not_allowed, "the caller's role may not " + what + ": ask an administrator to extend it"};
+  [[nodiscard]] failure denied(const std::string& what, const std::string& permission) const {
+    return denial(who_.role, what, permission);
   }
   [[nodiscard]] static failure not_upgraded() {
     return {
@@ -94,13 +94,13 @@ class member_control::call : public std::enable_shared_from_this<call> {
 
   [[nodiscard]] failure may_declare(const program_catalog& content) const {
     if (who_.administer) return {};
-    if (!who_.declare) return denied("add or forget catalogs, which needs `declare`");
+    if (!who_.declare) return denied("add or forget catalogs", "declare");
     for (const setting_declaration& one : content.settings)
       if (!who_.may_read(one.key))
-        return denied("declare " + detail::quoted(one.key) + ", which it may not read");
+        return denied("declare " + detail::quoted(one.key) + ", which it may not read", "read");
     for (const std::string& directory : content.closed)
       if (!who_.may_read(directory))
-        return denied("close " + detail::quoted(directory) + ", which it may not read");
+        return denied("close " + detail::quoted(directory) + ", which it may not read", "read");
     return {};
   }
 
@@ -177,8 +177,9 @@ class member_control::call : public std::enable_shared_from_this<call> {
     transaction_item item;
     for (transaction_reader reader(items); decoded && reader.next(item);) {
       if (item.describes() || item.kind == item_kind::otherwise) continue;
+      const std::string needed = item.expects() ? "read" : "write";
       if (item.expects() ? !who_.may_read(item.key) : !who_.may_write(item.key))
-        return denied((item.expects() ? "read " : "write ") + detail::quoted(item.key));
+        return denied(needed + " " + detail::quoted(item.key), needed);
     }
     return decoded;
   }
@@ -233,7 +234,7 @@ class member_control::call : public std::enable_shared_from_this<call> {
   }
 
   outcome handle(const list_processes& r, const moment& m) const {
-    if (!r.key.empty() && !who_.may_read(r.key)) return denied("read " + detail::quoted(r.key));
+    if (!r.key.empty() && !who_.may_read(r.key)) return denied("read " + detail::quoted(r.key), "read");
     return answer(describe_processes(m.at, r, who_));
   }
 
@@ -259,7 +260,7 @@ class member_control::call : public std::enable_shared_from_this<call> {
     if (!found)
       return failure(errc::bad_option, "there is no rollout " + std::to_string(id) +
                                            ": `confman rollout` lists the recent ones");
-    if (!redact(*found)) return denied("read the keys of rollout " + std::to_string(id));
+    if (!redact(*found)) return denied("read the keys of rollout " + std::to_string(id), "read");
     return answer(rollout_list{{std::move(*found)}});
   }
 
@@ -298,7 +299,8 @@ class member_control::call : public std::enable_shared_from_this<call> {
 
   outcome handle(const end_rollout& r, const moment& m) const {
     for (const std::string& key : rollout::keys_of(m.map, r.id))
-      if (!who_.may_write(key)) return denied("write " + detail::quoted(key) + ", which the rollout changes");
+      if (!who_.may_write(key))
+        return denied("write " + detail::quoted(key) + ", which the rollout changes", "write");
     const std::string& actor = who_.actor.empty() ? r.actor : who_.actor;
     std::optional<transaction> write =
         r.promote ? rollout::promote_rollout(m.at, r.id, actor) : rollout::abort_rollout(m.at, r.id, actor);
@@ -309,13 +311,13 @@ class member_control::call : public std::enable_shared_from_this<call> {
   // --- Administration
 
   outcome handle(const upgrade&, const moment& m) const {
-    if (!who_.administer) return denied("upgrade the cluster, which needs `administer`");
+    if (!who_.administer) return denied("upgrade the cluster", "administer");
     if (m.upgraded || written_ != 0) return answer(control::done{written_});
     return format_raise();
   }
 
   outcome handle(const control::purge_history& r, const moment& m) const {
-    if (!who_.administer) return denied("purge the history, which needs `administer`");
+    if (!who_.administer) return denied("purge the history", "administer");
     if (!m.upgraded) return not_upgraded();
     if (written_ != 0) return answer(control::done{written_});
     transaction t;
