@@ -9,6 +9,8 @@ target_link_libraries(udp_member PRIVATE confman::confman)
 if(confman_VERSION VERSION_GREATER_EQUAL 0.2.0)
   add_executable(peer peer.cpp)
   target_link_libraries(peer PRIVATE confman::confman confman::tls)
+  add_executable(shop_peer shop_peer.cpp)
+  target_link_libraries(shop_peer PRIVATE confman::confman)
 endif()
 # A build between two releases has the older one's version number, so this looks for a header of 0.3.0.
 if(EXISTS "${CONFMAN_PREFIX}/include/confman/api/locks/elected.hpp")

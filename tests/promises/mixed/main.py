@@ -15,6 +15,7 @@ import leases
 import members
 import partitions
 import readers
+import safe_changes
 from peers import Build, Site
 
 # These start with the release. The longest come first.
@@ -24,11 +25,13 @@ UPGRADES = (
     custom_transport.rolling_upgrade_and_downgrade,
     members.client_lock_survives_upgrade,
 )
-# These start with a release that has no leases for clients and no timelines.
+# These start with a release that has no leases for clients, no timelines and no catalogs.
 BEFORE_LEASES = (
     leases.downgrade_after_leases,
     leases.leases_begin_after_upgrade,
     leases.restore_under_old_users,
+    safe_changes.downgrade_until_the_format_is_raised,
+    safe_changes.old_users_of_a_raised_format,
 )
 # These run twice, and the versions swap their roles.
 PAIRINGS = (

@@ -1,0 +1,148 @@
+// This program is a member or reader with settings. It names its program if the library has that option, and
+// otherwise uses only the API of release 0.2.0. It speaks the line protocol of peer.cpp.
+//
+//   shop_peer member|reader NAME=VALUE...       a reader with `listen` is a relay
+#include <confman/config_map.hpp>
+#include <confman/reader.hpp>
+#include <confman/setting.hpp>
+
+#include <fmt/format.h>
+
+#include <chrono>
+#include <cstdio>
+#include <functional>
+#include <iostream>
+#include <iterator>
+#include <map>
+#include <mutex>
+#include <sstream>
+#include <string>
+#include <vector>
+
+namespace {
+
+using namespace std::chrono_literals;
+using words = std::vector<std::string>;
+using commands = std::map<std::string, std::function<std::string(const words&)>>;
+using arguments = std::map<std::string, std::string>;
+
+constexpr auto patience = 30s;
+
+std::string check(const confman::failure& failed) {
+  if (failed) throw confman::failure_exception(failed);
+  return {};
+}
+
+words split(const std::string& line) {
+  std::istringstream stream(line);
+  return {std::istream_iterator<std::string>(stream), {}};
+}
+
+template <class Options>
+void complete(Options& o, arguments& given) {
+  o.cluster = given.at("cluster");
+  o.directory = given.at("directory");
+  o.request_timeout = patience;
+  o.clients.busy_time_percent = o.clients.time_percent;  // An unoptimised build needs more time.
+  if (given.contains("max_readers")) o.clients.max_readers = std::stoul(given["max_readers"]);
+  o.on_log = [](const confman::event& event) { std::fprintf(stderr, "%s\n", event.what.c_str()); };
+  if constexpr (requires { o.process; })
+    o.process = {.program = "shop", .version = "1.0", .closed = {"/shop/"}};
+}
+
+// "modes" lists every value that the mode has had. "state" has the number of keys and their hash.
+template <class Map>
+int serve(Map& map, confman::any_config_map& data, commands known) {
+  const confman::setting<int> limit{"/shop/limit", 1, {.min = 1, .max = 1000}};
+  const confman::setting<std::string> mode{"/shop/mode", "normal"};
+  std::mutex mutex;
+  std::string modes;
+  const confman::subscription following = mode.follow([&](const std::string& now) {
+    const std::lock_guard lock(mutex);
+    modes += now + " ";
+  });
+  check(map.attach(confman::settings::of_process()));
+  check(map.start());
+  const auto fresh = [&] {
+    std::error_code code;
+    data.read_barrier(confman::linearizable, code);
+    if (code) throw std::system_error(code);
+    return data.snapshot();
+  };
+  known["ready"] = [&](const words&) { return check(map.wait_until_ready(patience)); };
+  known["put"] = [&](const words& w) { return std::to_string(map.put(w.at(0), w.at(1)).revision); };
+  known["limit"] = [&](const words&) { return std::to_string(*limit); };
+  known["modes"] = [&](const words&) {
+    const std::lock_guard lock(mutex);
+    return modes;
+  };
+  known["state"] = [&](const words&) {
+    const confman::map_snapshot now = fresh();
+    return fmt::format("{} {}", now.size(), now.state_hash());
+  };
+  known["list"] = [&](const words& w) {
+    (void)fresh();
+    std::string text;
+    for (const confman::map_entry& entry : data.list(w.at(0)))
+      text += fmt::format("{} {} {} ", entry.key(), entry.modify_revision(), entry.value());
+    return text;
+  };
+
+  std::cout << "ok\n" << std::flush;
+  for (std::string line; std::getline(std::cin, line); std::cout << std::flush) {
+    const words given = split(line);
+    try {
+      std::cout << "ok " + known.at(given.at(0))({given.begin() + 1, given.end()}) + "\n";
+    } catch (const std::system_error& failed) {
+      const bool refused = failed.code() == confman::errc::bad_value;
+      std::cout << fmt::format("error {} {}\n", refused ? "bad_value" : std::to_string(failed.code().value()),
+                               failed.what());
+    }
+  }
+  return 0;
+}
+
+int run_member(arguments& given) {
+  confman::options o;
+  complete(o, given);
+  o.self = std::stoull(given.at("id"));
+  for (const std::string& address : split(given.at("members")))
+    o.members.emplace(o.members.size() + 1, address);
+  o.join = given.contains("join");
+  o.election_timeout = 1s;
+  o.segment_bytes = 4 << 20;
+  confman::config_map map(o);
+  commands known;
+  known["transfer"] = [&](const words& w) { return check(map.transfer_leadership(std::stoull(w.at(0)))); };
+  known["status"] = [&](const words&) { return fmt::format("leader={}", map.status().leader.value()); };
+  known["snapshot"] = [&](const words&) {
+    const auto taken = map.take_snapshot();
+    return taken ? "" : check(taken.error());
+  };
+  return serve(map, map, known);
+}
+
+int run_reader(arguments& given) {
+  confman::reader_options o;
+  complete(o, given);
+  o.addresses = split(given.at("addresses"));
+  o.listen = given["listen"];
+  o.start_timeout = patience;
+  confman::reader reader(o);
+  return serve(reader, reader.as_map(),
+               {{"status", [&](const words&) { return "source=" + reader.status().source; }}});
+}
+
+}  // namespace
+
+int main(int argc, char** argv) try {
+  const words given(argv + 1, argv + argc);
+  arguments named;
+  for (const std::string& word : given)
+    if (const std::size_t at = word.find('='); at != std::string::npos)
+      named[word.substr(0, at)] = word.substr(at + 1);
+  return given.at(0) == "member" ? run_member(named) : run_reader(named);
+} catch (const std::exception& failed) {
+  std::cout << "error fatal " << failed.what() << '\n';
+  return 1;
+}
