@@ -169,7 +169,7 @@ void replica::leave(std::function<void()> done) {
   input(0, [this, done = std::move(done)] {
     left_ = done;
     leaves_by_ = group_->now() + options_.group.raft.election_ticks;
-    bridge_.begin_goodbye(group_->now(), map_);
+    bridge_.begin_goodbye(*group_, map_);
     group_->end_live_sessions();
   });
 }

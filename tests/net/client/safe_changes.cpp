@@ -3,6 +3,7 @@
 
 #include "confman/detail/client/command_line.hpp"
 #include "confman/detail/features/control_access.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/node/control_bridge.hpp"
 #include "confman/reader.hpp"
 #include "confman/scope.hpp"
@@ -170,7 +171,7 @@ TEST_CASE("safe changes: a rollout survives the stop of its leader") {
   CHECK(value_of(through.get("/billing/workers")) == "8");
 }
 
-TEST_CASE("safe changes: members with a custom transport raise the format before the host's first write") {
+TEST_CASE("safe changes: members with a custom transport store a catalog before the host's first write") {
   running_context loop;
   loopback_network network;
   std::map<std::uint64_t, billing_settings> values;
@@ -190,7 +191,9 @@ TEST_CASE("safe changes: members with a custom transport raise the format before
     REQUIRE_GOOD(maps.back()->start());
   }
   maps[0]->put("/billing/workers", "5");
+  maps[0]->put("/billing/workers", "6");
   CHECK(maps[0]->metrics().format == 3);
+  CHECK(last_good(maps[0]->snapshot(), "/billing/workers").size() == 1);
   CHECK(
       eventually([&] { return maps[2]->metrics().live_processes == 3 && maps[2]->metrics().catalogs == 1; }));
   CHECK(ask(*maps[2])->catalogs.at(0).program == "billing");

@@ -159,6 +159,8 @@ class group {
   CONFMAN_DECL bool pump();
   // While the disk is busy with other groups, pump() hands out no write: what comes meanwhile joins it.
   void hold_writes(bool hold) noexcept { writes_held_ = hold; }
+  // While this is set, the host's own writes wait in order. Their deadlines still apply.
+  void hold_own_writes(bool hold) noexcept { writes_.hold_own(hold); }
 
   // Refuses new work and fails what waits. A write in flight still ends with persisted().
   CONFMAN_DECL void stop();

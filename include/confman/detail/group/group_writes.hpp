@@ -254,6 +254,8 @@ class group_writes {
   void upgrade_if_new(format_number wanted) noexcept { first_format_ = wanted; }
   // Proposes that raise, and returns true if writes must still wait for it. Call it at every tick.
   CONFMAN_DECL bool raise_first();
+  // While this is set, only writes that are marked as a client's are proposed or forwarded.
+  void hold_own(bool hold) noexcept { holds_own_ = hold; }
 
   // --- termination ---
 
@@ -412,6 +414,7 @@ class group_writes {
   term_t term_;
   bool reachable_ = true;
   bool asks_again_ = false;
+  bool holds_own_ = false;
   format_number first_format_ = 0;  // See upgrade_if_new(). It is 0 once the cluster is not new.
   bool holds_first_ = false;        // held_ has writes that wait for raise_first().
   std::uint64_t turns_ = 0;

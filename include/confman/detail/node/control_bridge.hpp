@@ -48,23 +48,28 @@ class control_bridge final : private read_operation {
   // Returns whether the peer was last heard with a release before 0.3.
   [[nodiscard]] CONFMAN_DECL bool is_old(node_id peer) const;
   void said_goodbye() noexcept { said_goodbye_ = true; }
+  void catalog_settled() noexcept { catalog_settled_ = true; }
 
   // --- Only the Raft thread may call these functions.
 
   // Call this before each read that may make the member ready.
   CONFMAN_DECL void before_first_read() noexcept;
-  // Confirms the state once a second. Call it before the group is pumped, if the member is ready.
-  CONFMAN_DECL void confirm_state(group& raft);
+  // Call this before the group is pumped, while the member runs. It confirms the state once a second. It also
+  // holds the host's first writes until catalog_settled(), so that they get a last known good value. That
+  // wait ends a second after the member is ready, or after half of `request_timeout` if that is less.
+  CONFMAN_DECL void work(group& raft, const map_state& map, bool ready,
+                         std::chrono::milliseconds request_timeout);
   // Call this after the group is pumped. Once, it returns a warning that the cluster needs an upgrade.
   [[nodiscard]] CONFMAN_DECL failure publish(const group& raft, const map_state& map, bool ready);
   CONFMAN_DECL void on_metadata(const cluster_metadata& known);
   CONFMAN_DECL void on_peer(node_id from, shared_bytes bytes) const;
-  CONFMAN_DECL void begin_goodbye(tick_count now, const map_state& map);
+  CONFMAN_DECL void begin_goodbye(group& raft, const map_state& map);
   [[nodiscard]] bool says_goodbye(tick_count now) const noexcept {
     return now < goodbye_until_ && !said_goodbye_;
   }
 
  private:
+  CONFMAN_DECL void confirm_state(group& raft);
   CONFMAN_DECL void complete(std::error_code code) override;
   [[nodiscard]] tick_count ticks(std::chrono::milliseconds time) const noexcept {
     return static_cast<tick_count>(time / tick_) + 1;
@@ -77,6 +82,9 @@ class control_bridge final : private read_operation {
   std::optional<boot_time> asked_at_;  // The pending read began at this time.
   tick_count ask_at_ = 0;
   tick_count goodbye_until_ = 0;
+  bool holds_writes_ = reports_;
+  std::optional<tick_count> hold_until_;
+  std::atomic<bool> catalog_settled_{false};
   std::atomic<bool> awaits_upgrade_{false};
   std::atomic<bool> said_goodbye_{false};
   std::atomic<boot_time::rep> fresh_at_{0};

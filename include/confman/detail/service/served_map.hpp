@@ -154,6 +154,8 @@ class served_map : public served_source {
   // Returns whether the peer was last heard with a release before 0.3.
   [[nodiscard]] virtual bool is_old(node_id peer) const = 0;
   virtual void send_control(node_id peer, std::string bytes) = 0;
+  // The member's own catalog is stored, or cannot be stored, so the host's writes need not wait any longer.
+  virtual void catalog_settled() {}
   // Makes measure() return these figures from now on.
   virtual void show(const control::figures& fleet) = 0;
   // Calls done(true) if a linearizable read shows that a write with this token can have no further effect.

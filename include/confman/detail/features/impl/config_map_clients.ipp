@@ -435,6 +435,10 @@ class client_service final : public member_service,
   void send_control(node_id peer, std::string bytes) override {
     map_.node_->send_control(peer, shared_bytes::copy(bytes));
   }
+  void catalog_settled() override {
+    bridge().catalog_settled();
+    map_.node_->send_always(*new posted_task([] {}));  // This wakes the Raft thread.
+  }
   void show(const control::figures& figures) override {
     const std::lock_guard lock(shown_mutex_);
     shown_ = figures;

@@ -148,6 +148,7 @@ CONFMAN_DECL bool group_writes::offer(write_operation& operation) {
   const write_gate::verdict may = gate_.check(operation.command);
   if (may.code) return refuse(operation, may.code), true;
   if (undecided()) return false;
+  if (holds_own_ && !operation.client) return false;
   if (operation.after != 0 || operation.max_client_leases != 0) {
     const format_number leader_reads = formats_.leader_reads(core_);
     if (leader_reads == 0) return false;

@@ -23,6 +23,17 @@ CONFMAN_DECL void control_bridge::before_first_read() noexcept {
   fresh_at_ = boot_now().count();
 }
 
+CONFMAN_DECL void control_bridge::work(group& raft, const map_state& map, bool ready,
+                                       std::chrono::milliseconds request_timeout) {
+  if (ready) confirm_state(raft);
+  if (!holds_writes_) return;
+  if (ready && !hold_until_)
+    hold_until_ = raft.now() + ticks(std::min(std::chrono::milliseconds(1000), request_timeout / 2));
+  const bool stays_old = map.format() < system_keys_format && has_had_writes(map.read());
+  holds_writes_ = !catalog_settled_ && !stays_old && !(hold_until_ && raft.now() >= *hold_until_);
+  raft.hold_own_writes(holds_writes_);
+}
+
 // Heartbeats would prove less: they also reach a follower that gets no entries, or has a deposed leader.
 CONFMAN_DECL void control_bridge::confirm_state(group& raft) {
   if (!reports_ || asked_at_ || raft.now() < ask_at_ || !raft.core().leader()) return;
@@ -71,10 +82,11 @@ CONFMAN_DECL void control_bridge::on_peer(node_id from, shared_bytes bytes) cons
 }
 
 // The wait is short, because a peer that is down never answers.
-CONFMAN_DECL void control_bridge::begin_goodbye(tick_count now, const map_state& map) {
+CONFMAN_DECL void control_bridge::begin_goodbye(group& raft, const map_state& map) {
+  raft.hold_own_writes(false);
   const auto listener = listener_.lock();
   if (!reports_ || !listener) return;
-  if (map.format() >= system_keys_format) goodbye_until_ = now + ticks(std::chrono::milliseconds(200));
+  if (map.format() >= system_keys_format) goodbye_until_ = raft.now() + ticks(std::chrono::milliseconds(200));
   listener->on_leaving();
 }
 

@@ -280,7 +280,7 @@ class member_node final : public any_node, private group_owner, private request_
       bridge_.before_first_read();
       group_->submit(*read);
     }
-    if (ready_.ready() && running()) bridge_.confirm_state(*group_);
+    if (running()) bridge_.work(*group_, *machine_, ready_.ready(), options_.request_timeout);
     monitor_.look_at_queues(*group_);
     follow_answers();
     bool more = group_->pump();
@@ -344,7 +344,7 @@ class member_node final : public any_node, private group_owner, private request_
 
   void leave() override {
     if (runtime_.begin_leaving()) {
-      bridge_.begin_goodbye(group_->now(), *machine_);
+      bridge_.begin_goodbye(*group_, *machine_);
       group_->end_live_sessions();
     }
     runtime_.pump();

@@ -79,10 +79,9 @@ CONFMAN_DECL void control_host::proceed() {
     timer_->set(loop_.now() + (std::max(due, time) - time));
   }
   if (on_flushed_ && control_.flushed()) std::exchange(on_flushed_, nullptr)();
-  if (held_.empty()) return;
   check_catalog();
   // The writes run in a handler of their own, because a client's request may be the caller.
-  if (!awaits_catalog_) hold_timer_->set(loop_.now());
+  if (!held_.empty() && !awaits_catalog_) hold_timer_->set(loop_.now());
 }
 
 CONFMAN_DECL bool control_host::upgraded() const {
@@ -96,6 +95,7 @@ CONFMAN_DECL void control_host::check_catalog() {
   // A cluster that raises its format unasked does so before its first write, so the order of these matters.
   const bool is_new = !has_had_writes(map_.state().read());
   awaits_catalog_ = upgraded() ? !(has_own_row_ && control_.own_catalog_settled()) : is_new;
+  if (!awaits_catalog_) map_.catalog_settled();
 }
 
 CONFMAN_DECL bool control_host::holds_writes() {
