@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "confman/detail/catalog/catalog_set.hpp"
@@ -56,7 +57,13 @@ CONFMAN_DECL bool catalog_set::declares(catalog_hash hash, std::string_view key)
 CONFMAN_DECL std::vector<const catalog_set::key_index::value_type*> catalog_set::settings_over(
     std::string_view key) const {
   std::vector<const key_index::value_type*> all;
+  // Each declared prefix of `key` also begins the last declared key up to it, so most other keys need only
+  // this one lookup.
+  const auto next = keys_.upper_bound(key);
+  if (next == keys_.begin()) return all;
+  const std::string_view last = std::prev(next)->first;
   for (std::size_t end = key.size(); end != 0 && end != key.npos; end = key.rfind('/', end - 1)) {
+    if (!last.starts_with(key.substr(0, end))) continue;
     const auto found = keys_.find(key.substr(0, end));
     if (found != keys_.end() && (end == key.size() || found->second.takes_keys)) all.push_back(&*found);
   }

@@ -106,9 +106,22 @@ void settings_registry::for_each_declared(std::string_view key, Visitor visit) c
 
 CONFMAN_DECL void settings_registry::note_changes(const std::vector<std::string_view>& keys) {
   bool is_declared = false;
-  for (const std::string_view key : keys)
+  // No setting reads a key in this directory. Remembering it keeps a flood of other keys cheap.
+  std::string_view unread;
+  for (const std::string_view key : keys) {
+    if (!unread.empty() && key.starts_with(unread)) continue;
     for_each_declared(key,
                       [&](const std::string&, const std::vector<declared_setting>&) { is_declared = true; });
+    if (is_declared) break;
+    for (std::size_t slash = key.find('/', 1); slash != key.npos; slash = key.find('/', slash + 1)) {
+      const std::string_view directory = key.substr(0, slash + 1);
+      if (const auto next = declared_.lower_bound(directory);
+          next != declared_.end() && next->first.starts_with(directory))
+        continue;
+      unread = directory;
+      break;
+    }
+  }
   if (!is_declared) return;
   changed_at_ = source_->now()->revision();
   notify();
