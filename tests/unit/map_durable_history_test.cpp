@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "confman/detail/map/revision_skip.hpp"
 #include "unit/map_system.hpp"
 
 using namespace map_test;
@@ -175,6 +176,53 @@ TEST_CASE("durable history: a secret keeps no value, and marking or purging a ke
   CHECK(map.at(first).error().code == errc::compacted);
   commit_published(map, purge_history(below, "/t/"));
   CHECK((!snapshot_contains(map, "leak/t/a;") && snapshot_contains(map, "leak/tt;")));
+}
+
+TEST_CASE("durable history: a watch cannot resume from before a purged value") {
+  for (const char* const what : {"/t/a", "/t/"}) {
+    map_state map;
+    const std::uint64_t start = commit_published(map, format_raise()).revision;
+    const watch_id running = *map.watches().add("/t/", std::nullopt, {}, {});
+    write_noted(map, "/t/a", "leak");
+    // A member that replays its log applies these in one batch.
+    const std::uint64_t clean = put(map, "/t/a", "clean").revision;
+    put(map, "/tt", "1");
+    transaction t;
+    const std::string items = purge_history(t, what).encoded();
+    apply(map, command_kind::transaction, {}, items);
+    write_plain(map, "/t/a", "later");
+    CHECK(map.watches().add("/t/a", start, {}, {}).error().code == errc::compacted);
+    CHECK(map.watches().floor() == clean);
+    CHECK(map.watches().take(running).changes.size() == 3);
+  }
+}
+
+TEST_CASE("durable history: a revision that a restore has skipped has no state") {
+  map_state map;
+  commit_published(map, format_raise());
+  const std::uint64_t first = write_noted(map, "/app/a", "1");
+  const std::uint64_t between = write_noted(map, "/other", "1");
+  write_noted(map, "/app/b", "1");
+  const std::uint64_t backup = write_noted(map, "/app/a", "2");
+  std::vector<std::uint64_t> skipped;
+  for (const std::uint64_t start : {2 * least_restore_skip, 4 * least_restore_skip}) {
+    skipped.insert(skipped.end(), {map.revision() + 1, start - 1});
+    map.skip_to(log_index(start));
+    write_noted(map, "/other", std::to_string(start));
+  }
+  write_noted(map, "/app/a", "3");
+  for (const std::uint64_t lost : skipped) {
+    CAPTURE(lost);
+    const result<past_value> then = read_at(map, "/app/a", lost);
+    CHECK((!then && names_in_error(then.error(), "restored")));
+    for (const char* const what : {"/app/a", "/app/b", "/app/", "/"})
+      CHECK_FALSE(revert_durably(map, what, lost));
+  }
+  CHECK(read_at(map, "/app/a", between)->entry.value() == "1");
+  CHECK(read_at(map, "/app/a", 4 * least_restore_skip)->entry.value() == "2");
+  CHECK(revert_durably(map, "/app/", first)->size() == 4);
+  CHECK(revert_durably(map, "/app/", backup)->size() == 2);
+  for (const change& c : whole_history(map, "/other")) CHECK(revert_durably(map, "/", c.revision()));
 }
 
 TEST_CASE("durable history: a directory is reverted only if all its keys are known") {

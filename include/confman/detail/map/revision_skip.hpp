@@ -15,6 +15,9 @@ namespace confman::detail {
 // every later run can tell that two revisions are not separated by one.
 inline constexpr std::uint64_t restore_alignment = std::uint64_t{1} << 28;
 
+// A restore skips at least this many revisions. A million writes a second need 12 days for them.
+inline constexpr std::uint64_t least_restore_skip = std::uint64_t{1} << 40;
+
 // A restored cluster begins below this. Its revisions then stay below 2^53, so a JSON number is exact, and
 // far below highest_index.
 inline constexpr std::uint64_t restored_revision_limit = std::uint64_t{1} << 52;
@@ -28,12 +31,12 @@ inline constexpr std::uint64_t restored_revision_limit = std::uint64_t{1} << 52;
 [[nodiscard]] inline std::optional<std::uint64_t> restored_revision(const snapshot_meta& backup,
                                                                     cluster_id cluster,
                                                                     std::uint64_t above) noexcept {
-  constexpr std::uint64_t least_skip = std::uint64_t{1} << 40;  // A million writes a second need 12 days.
-  constexpr std::uint64_t places = std::uint64_t{1} << 14;      // Clusters from one backup begin far apart.
+  constexpr std::uint64_t places = std::uint64_t{1} << 14;  // Clusters from one backup begin far apart.
   const std::uint64_t used = std::max(backup.at.index.value(), above);
   if (used >= restored_revision_limit) return std::nullopt;
   const std::uint64_t place = hash_numbers(12, cluster.value(), backup.hash.value()) % places;
-  const std::uint64_t first = ((used + least_skip) / restore_alignment + 1 + place) * restore_alignment;
+  const std::uint64_t first =
+      ((used + least_restore_skip) / restore_alignment + 1 + place) * restore_alignment;
   return first < restored_revision_limit ? std::optional(first) : std::nullopt;
 }
 

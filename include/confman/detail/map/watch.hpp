@@ -14,6 +14,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "confman/api/core/ids.hpp"
@@ -133,6 +134,9 @@ class watch_hub {
     if (before && before.value().size() > max_piece_bytes) before = {};
     staged_.push_back({std::move(c), std::move(before), previous});
   }
+  // Writer: the next dispatch() shortens the history until it has no change up to `revision` of the key
+  // `what`, or of the keys below it if it ends in '/'. Running watches still get these changes.
+  void purge(std::string what, std::uint64_t revision) { purges_.emplace_back(std::move(what), revision); }
   // Writer: `revision` is about to become visible to readers of the map.
   void announce(std::uint64_t revision) noexcept { announced_.store(revision, std::memory_order_release); }
   // Writer: everything staged is visible up to the announced revision: into the history and to the watches.
@@ -206,11 +210,14 @@ class watch_hub {
   CONFMAN_DECL std::vector<buffer_pointer>& group_of(const selection::part& part);
   CONFMAN_DECL void unlink(const buffer_pointer& f);
   CONFMAN_DECL void trim_history();
+  CONFMAN_DECL void forget_purged();
   CONFMAN_DECL void forget_oldest();
   CONFMAN_DECL void notify(std::vector<watch_list>&& lists);
 
   const history_limits limits_;
   const map_reader* const map_;
+  std::vector<std::pair<std::string, std::uint64_t>> purges_;  // the writer's
+
   std::vector<detail::kept_change> staged_;  // the writer's
   std::vector<map_entry> forgotten_;         // the writer's
   std::atomic<std::uint64_t> announced_{0};  // set by the writer before it publishes

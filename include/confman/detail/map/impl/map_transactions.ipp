@@ -101,7 +101,10 @@ CONFMAN_DECL void map_state::commit_items(std::string_view items, const command_
   if (!plan.actor.empty()) note = map_entry::adopt(core_->records.create(plan.actor, plan.comment, {}, 1));
   // System keys sort last, but go first: a declaration already covers the writes beside it.
   for (auto last = plan.changes.rbegin(); last != plan.changes.rend() && is_system_key(last->first); ++last) {
-    if (tag_of(last->first) == key_tag::history) history_.purge(next_.at);
+    if (tag_of(last->first) == key_tag::history) {
+      history_.purge(next_.at);
+      watches_.purge(plain_key(last->first), next_.at.index.value());
+    }
     system_.write(last->first, last->second, origin_of(one, nullptr, note), core_->tree.root());
   }
   for (const auto& [key, value] : plan.changes) {

@@ -12,6 +12,7 @@
 #include "confman/detail/map/kept_record.hpp"
 #include "confman/detail/map/map_reader.hpp"
 #include "confman/detail/map/revert_builder.hpp"
+#include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/map/system_state.hpp"
 
 namespace confman::detail {
@@ -160,6 +161,23 @@ class lookup {
     return durable() && system && system->forgotten.newest(what) <= revision_;
   }
 
+  // Returns whether a restore may have skipped the revision. The old cluster may have used it after the
+  // backup, for values that are lost. A change of one of `keys` between the revision and the skip disproves
+  // it.
+  [[nodiscard]] bool may_be_skipped(const std::set<std::string>& keys) const {
+    const auto disproves = [this](std::uint64_t later) {
+      return later >= revision_ && !restore_may_lie_between(revision_, later);
+    };
+    if (now_.revision() < least_restore_skip || disproves(now_.revision())) return false;
+    for (const std::string& key : keys) {
+      for (const map_snapshot* const view : {&now_, &oldest_})
+        if (const record* const r = view->find(key); r && disproves(r->modify_revision())) return false;
+      for (const kept_version& v : kept_versions(now_, key))
+        if (disproves(v.entry.modify_revision()) || disproves(v.replaced.index.value())) return false;
+    }
+    return true;
+  }
+
   [[nodiscard]] key_state of(std::string_view key) const {
     bool existed = false;
     for (const map_snapshot* const view : {&now_, &oldest_}) {
@@ -229,6 +247,13 @@ class lookup {
   return {errc::compacted, std::move(text)};
 }
 
+[[nodiscard]] inline failure skipped(std::string_view what, std::uint64_t revision) {
+  return {errc::compacted, "the state of " + detail::quoted(what) + " at revision " +
+                               std::to_string(revision) +
+                               " is unknown, because the cluster was restored since then, possibly from an "
+                               "earlier state: choose a revision that the history lists"};
+}
+
 }  // namespace past
 
 CONFMAN_DECL result<past_value> read_at(const map_reader& map, std::string_view key, std::uint64_t revision) {
@@ -236,6 +261,7 @@ CONFMAN_DECL result<past_value> read_at(const map_reader& map, std::string_view 
   if (then) return past_value{then->get(key).value_or(map_entry()), then->at()};
   if (then.error().code != errc::compacted || !is_valid_key(key)) return then.error();
   const past::lookup earlier(map, revision);
+  if (earlier.durable() && earlier.may_be_skipped({std::string(key)})) return past::skipped(key, revision);
   past::key_state found = earlier.of(key);
   if (found.what == past::knowledge::value || found.what == past::knowledge::erased)
     return past_value{std::move(found.entry), {term_t{}, log_index(revision)}};
@@ -287,11 +313,13 @@ CONFMAN_DECL result<transaction> revert_beyond_memory(const map_reader& map, std
   const bool one_key = !is_folder_key(what);
   const past::lookup earlier(map, to);
   if (!earlier.durable() && !one_key) return compacted;
+  const std::set<std::string> keys =
+      one_key ? std::set<std::string>{std::string(what)} : earlier.keys_below(what);
+  if (earlier.durable() && earlier.may_be_skipped(keys)) return past::skipped(what, to);
   revert_builder all;
   std::vector<std::string> unknown, not_kept;
   bool any = false;
-  for (const std::string& key :
-       one_key ? std::set<std::string>{std::string(what)} : earlier.keys_below(what)) {
+  for (const std::string& key : keys) {
     const record* const is = earlier.now().find(key);
     const past::key_state was = earlier.of(key);
     any = any || is != nullptr || was.what != past::knowledge::absent;

@@ -309,6 +309,7 @@ CONFMAN_DECL void watch_hub::dispatch() {
     detail::clear_batch(staged_);
     current_ = announced_.load(std::memory_order_relaxed);
     if (!early_.empty()) join_early(current_ + 1);
+    if (!purges_.empty()) forget_purged();
     trim_history();
   }
   notify(std::move(to_notify));
@@ -431,6 +432,19 @@ CONFMAN_DECL void watch_hub::trim_history() {
     const std::uint64_t gone = history_.front().revision();
     floor_ = gone;
     while (!history_.empty() && history_.front().revision() == gone) forget_oldest();
+  }
+}
+
+CONFMAN_DECL void watch_hub::forget_purged() {
+  for (const auto& purged : std::exchange(purges_, {})) {
+    const std::string& what = purged.first;
+    const auto newest = std::find_if(history_.rbegin(), history_.rend(), [&](const change& c) {
+      return c.revision() <= purged.second &&
+             (what.ends_with('/') ? c.key().starts_with(what) : c.key() == what);
+    });
+    if (newest == history_.rend()) continue;
+    floor_ = newest->revision();
+    while (!history_.empty() && history_.front().revision() <= floor_) forget_oldest();
   }
 }
 
