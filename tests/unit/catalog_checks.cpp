@@ -182,7 +182,10 @@ TEST_CASE_FIXTURE(checked_cluster, "every branch of a transaction is checked, in
   branching.expect("/a", 0).put("/billing/timeout", "1s").otherwise(other.put("/billing/typo", "1"));
   CHECK(refused(branching) == "/billing/typo");
   CHECK(refused(owned.owned_by(7).expect("/a", 0).put("/billing/lock", "")).empty());
-  CHECK(refused(owned.otherwise(other)) == "/billing/typo");
+  CHECK(refused(owned.otherwise(other)).empty());  // The map gives this key to the lease too.
+  confman::transaction later, leased;
+  later.expect("/a", 0).put("/b", "").otherwise(leased.owned_by(7).put("/billing/lock", ""));
+  CHECK(refused(later.otherwise(other)) == "/billing/typo");
   CHECK(check_transaction(catalogs, "\x04 damaged", map.now()).refusals.empty());
 }
 

@@ -1,4 +1,5 @@
 // These tests publish, pin and erase catalogs in a map.
+#include <algorithm>
 #include <random>
 #include <set>
 
@@ -154,6 +155,33 @@ TEST_CASE_FIXTURE(stored_catalogs, "the largest catalog fits a transaction, and 
   CHECK(publish(largest) == "done");
   CHECK(has_text(publish(release("b", 1, more)), "4097 keys, and the limit is 4096"));
   CHECK((forget(largest) && marks().empty()));
+}
+
+TEST_CASE_FIXTURE(stored_catalogs,
+                  "keys with much history are marked in several steps, but secrets at once") {
+  constexpr int count = 280;  // Each gets 32 versions, so 256 of them fit into one step.
+  program_catalog program{"a", "1"};
+  for (int i = 0; i < count; ++i) program.settings.push_back(declared('/' + std::to_string(i), 0));
+  program.settings.push_back(declared("/new", 0));
+  program.settings.push_back(declared("/secret", 0, {.secret = true}));
+  for (int version = 0; version <= 32; ++version) {
+    confman::transaction t;
+    for (int i = 0; i < count; ++i) t.put('/' + std::to_string(i), "1");
+    apply(t.put("/secret", "1").note("alice", ""));
+  }
+  const auto marked = [this] {
+    const std::string all = marks();
+    return std::count(all.begin(), all.end(), ';');
+  };
+  const auto one = entry_of(program);
+  publish(one);
+  CHECK((marked() == 258 && has_text(marks(), "Dnew=p;Dsecret=s;")));
+  expire(minutes(0));
+  CHECK(marked() == count + 2);
+  forget(one);
+  CHECK(marked() == count - 256 + 1);
+  expire(minutes(0));
+  CHECK(marks() == "Dsecret=s;");
 }
 
 TEST_CASE_FIXTURE(stored_catalogs, "members that publish and erase from stale views keep the marks right") {

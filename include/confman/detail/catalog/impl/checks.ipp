@@ -388,7 +388,7 @@ CONFMAN_DECL verdict check_transaction(const catalog_set& catalogs, std::string_
   if (catalogs.entries().empty()) return {};
   change_checker checker(catalogs, current_values(now), options);
   transaction_reader reader(items);
-  bool owned = false;
+  bool owned = false, first_owned = false;  // The first branch's lease also applies to the others.
   std::size_t branches = 1;
   // The map refuses a transaction with more branches.
   for (transaction_item item; branches <= max_transaction_branches && reader.next(item);) {
@@ -398,8 +398,8 @@ CONFMAN_DECL verdict check_transaction(const catalog_set& catalogs, std::string_
     if (item.kind == item_kind::owner) owned = item.revision != 0;
     if (item.kind != item_kind::otherwise) continue;
     checker.end_branch();
-    owned = false;
-    ++branches;
+    if (branches++ == 1) first_owned = owned;
+    owned = first_owned;
   }
   return checker.finish();
 }

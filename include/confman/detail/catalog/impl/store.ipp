@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <initializer_list>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -38,9 +39,26 @@ inline constexpr std::size_t hash_digits = 16, index_line_bytes = hash_digits + 
   return found;
 }
 
-// Adds the changes that make the `D` keys match `next`. Erasures that do not fit are left to expire().
+// Returns how many kept versions the map must move if the `D` key of `key` changes.
+[[nodiscard]] inline std::size_t covered_versions(const map_view& now, std::string_view key) {
+  std::size_t count = 0;
+  for (const key_tag tag : {key_tag::history, key_tag::last_good})
+    for (const char end : {'\0', '/'})
+      scan_system(now, system_key(tag, key) + end, [&count](const record&) { return ++count != 0; });
+  return count;
+}
+
+// Adds the changes that make the `D` keys match `next`. Those that do not fit are left to expire(), but a
+// secret is always marked at once.
 inline void mark_keys(transaction& t, const map_view& now, const catalog_set& next) {
   const auto has_room = [&] { return t.size() + 1 < max_transaction_items; };
+  // A member sends no heartbeat while it applies an entry, and moving one version takes about 5 microseconds.
+  constexpr std::size_t max_moved_versions = 8192;
+  std::size_t moved = 0;
+  const auto has_time_for = [&](std::string_view key) {
+    const std::size_t versions = covered_versions(now, key);
+    return versions == 0 || std::exchange(moved, moved + versions) < max_moved_versions;
+  };
   const auto guards_a_secret = [&](const record& mark) {
     return mark.value() == declared_secret && has_value_at_or_below(now, plain_key(mark.key()));
   };
@@ -49,11 +67,13 @@ inline void mark_keys(transaction& t, const map_view& now, const catalog_set& ne
     const std::string_view wanted = declared.secret ? declared_secret : declared_plain;
     const record* const mark = find_system(now, name);
     if (mark == nullptr || (mark->value() != wanted && !guards_a_secret(*mark)))
-      if (has_room()) put_system(t, name, wanted);
+      if (has_room() && (has_time_for(key) || declared.secret)) put_system(t, name, wanted);
   }
   scan_system(now, system_key(key_tag::declared, "/"), [&](const record& mark) {
     if (!has_room()) return false;
-    if (!next.keys().contains(plain_key(mark.key())) && !guards_a_secret(mark)) erase_system(t, mark.key());
+    const std::string key = plain_key(mark.key());
+    if (!next.keys().contains(key) && !guards_a_secret(mark) && has_time_for(key))
+      erase_system(t, mark.key());
     return true;
   });
 }
