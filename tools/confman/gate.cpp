@@ -78,11 +78,19 @@ std::string without_period(std::string text) {
   return text;
 }
 
+[[noreturn]] void refuse_value(const std::string& reason) {
+  tell("confman: refused: " + without_period(reason));
+  throw command_error(exit_code::no, fmt::format("nothing was changed. {}", force_remedy));
+}
+
 }  // namespace
 
-command_error write_error(const failure& why) {
-  if (why.code != errc::bad_value) return command_error(why);
-  return {exit_code::no, fmt::format("refused: {}. {}", without_period(why.what), force_remedy)};
+void throw_if_refused(const failure& why) {
+  if (why.code != errc::bad_value) return;
+  // The client's message begins with "commit: ", "put 'KEY': " or "erase 'KEY': ".
+  const std::string_view end_of_call = why.what.starts_with("commit: ") ? ": " : "': ";
+  const std::size_t at = why.what.find(end_of_call);
+  refuse_value(at == std::string::npos ? why.what : why.what.substr(at + end_of_call.size()));
 }
 
 gate::gate(cluster& to, const invocation& asked)
@@ -194,8 +202,7 @@ void gate::try_values(const transaction& t, const std::vector<std::string>& sett
                             fmt::format("only a running process can check this change, and the trial has no "
                                         "result: {}. Nothing was changed; retry, or add --force to skip it",
                                         reason));
-      tell("confman: refused: " + reason);
-      throw command_error(exit_code::no, fmt::format("nothing was changed. {}", force_remedy));
+      refuse_value(reason);
     }
   }
 }
@@ -209,9 +216,10 @@ void gate::roll_out(const transaction& t, const std::function<void()>& promoted)
         counted(silent, "process cannot take", "processes cannot take")));
   result<rollout::status> started = start_rollout(to_, t, planned_.value_or(rollout::plan()));
   if (const failure& why = started.error()) {
+    if (why.code == errc::bad_value) refuse_value(why.what);
     const bool unknown = exit_code_of(why.code) == exit_code::unknown;
     // The plan has been checked, so bad_option is about the state of the cluster.
-    throw command_error(why.code == errc::bad_option ? exit_code::no : write_error(why).code(),
+    throw command_error(why.code == errc::bad_option ? exit_code::no : exit_code_of(why.code),
                         unknown ? why.what + ". `confman rollout` shows whether the rollout has started"
                                 : "the rollout was not started: " + without_period(why.what));
   }

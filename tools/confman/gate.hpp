@@ -53,7 +53,8 @@ class gate {
   std::vector<std::set<std::string>> awaited_;  // --wait asks about these keys of each branch.
 };
 
-// Returns the error of a write. A member's own validation gives exit code 1, as check() does.
-[[nodiscard]] command_error write_error(const failure& why);
+// The member validates each write again, possibly with a newer catalog. This reports its refusal as check()
+// does.
+void throw_if_refused(const failure& why);
 
 }  // namespace confman::cli

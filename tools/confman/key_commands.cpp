@@ -51,7 +51,8 @@ void write_and_print(cluster& to, const invocation& asked, const std::string& ke
     throw command_error(
         exit_code::unknown,
         fmt::format("{}. `confman get {} --json` shows who last wrote the key", done.error.what, word(key)));
-  if (done.error) throw write_error(done.error);
+  throw_if_refused(done.error);
+  require_success(done.error);
   if (!value && !done.existed) no_such_key(to, key, "erase");
   out.checks().report(done.revision, fmt::format("revision {}\n", done.revision),
                       [&](json_line& json) { json.bytes("key", key).number("revision", done.revision); });
@@ -230,7 +231,8 @@ void run_txn(const invocation& asked) {
   const txn_text::line* const failed =
       done.failed && *done.failed < parsed.expectations.size() ? &parsed.expectations[*done.failed] : nullptr;
   if (error.code == errc::compare_failed && failed) refuse_txn(in, path, *failed, done.failed_key);
-  if (error) throw write_error(error);
+  throw_if_refused(error);
+  require_success(error);
   if (failed && !asked.has("json"))
     tell(fmt::format("the condition on line {} failed, so `otherwise` branch {} was applied", failed->number,
                      done.branch));

@@ -21,10 +21,11 @@ constexpr std::size_t changes_shown = 30;  // before a question
 constexpr int most_layout_attempts = 100;
 
 [[noreturn]] void stop_plan(const failure& why, std::size_t done, std::size_t all) {
+  if (done == 0) throw_if_refused(why);
   std::string text = why.what;
   if (why.code == errc::compare_failed) text = "a concurrent write conflicts with this command: " + text;
   if (done == 0 && exit_code_of(why.code) != exit_code::unknown)
-    throw write_error(failure(why.code, text + ". Nothing was changed by this command"));
+    throw command_error(failure(why.code, text + ". Nothing was changed by this command"));
   throw command_error(
       exit_code::unknown,
       fmt::format("{0}. The cluster confirmed {2} of {1}; run the same command again to apply the rest", text,
