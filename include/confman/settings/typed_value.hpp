@@ -84,8 +84,7 @@ class typed_value final : public setting_value {
   static constexpr bool is_small = is_atomic<T>;
 
   typed_value(T initial, const setting_rules<T>& rules)
-      : initial_(std::make_shared<const setting_content<T>>(std::move(initial))),
-        rules_{rules.min, rules.max, rules.check} {
+      : initial_(make_content(std::move(initial))), rules_{rules.min, rules.max, rules.check} {
     typed_value::show(*initial_);
   }
   // Other threads may still be reading the default.
@@ -179,11 +178,16 @@ class typed_value final : public setting_value {
     all.initial = write_text(value_of(*initial_));
   }
 
+  // All callers share this function, because each form of make_shared is slow to compile.
+  [[nodiscard]] static std::shared_ptr<setting_content<T>> make_content(T value) {
+    return std::make_shared<setting_content<T>>(std::move(value));
+  }
+
   // Calls fill(T&) with a copy of the default, and applies the rules to the result.
   template <class Fill>
   [[nodiscard]] content parse(std::string& why, const Fill& fill) const {
     try {
-      auto fresh = std::make_shared<setting_content<T>>(value_of(*initial_));
+      auto fresh = make_content(value_of(*initial_));
       if (!fill(fresh->value)) return nullptr;
       why = refuse(*fresh);
       return why.empty() ? fresh : nullptr;
@@ -229,21 +233,22 @@ template <class T>
     T& initial;
     const setting_rules<T>& rules;
   } own{initial, rules};
-  const declaration what{&type_mark<T>,
-                         rules.environment,
-                         rules.secret,
-                         rules.description,
-                         rules.staged,
-                         &own,
-                         [](const setting_value& there, const void* d) {
-                           const auto& wanted = *static_cast<const details*>(d);
-                           return static_cast<const typed_value<T>&>(there).is_declared(wanted.initial,
-                                                                                        wanted.rules);
-                         },
-                         [](void* d) -> std::unique_ptr<setting_value> {
-                           auto& wanted = *static_cast<details*>(d);
-                           return std::make_unique<typed_value<T>>(std::move(wanted.initial), wanted.rules);
-                         }};
+  const declaration what{
+      &type_mark<T>,
+      rules.environment,
+      rules.secret,
+      rules.description,
+      rules.staged,
+      &own,
+      [](const setting_value& there, const void* d) {
+        const auto& wanted = *static_cast<const details*>(d);
+        return static_cast<const typed_value<T>&>(there).is_declared(wanted.initial, wanted.rules);
+      },
+      [](void* d) -> std::unique_ptr<setting_value> {
+        auto& wanted = *static_cast<details*>(d);
+        // make_unique would compile another unique_ptr for each T.
+        return std::unique_ptr<setting_value>(new typed_value<T>(std::move(wanted.initial), wanted.rules));
+      }};
   return static_cast<typed_value<T>&>(declare(in, key, what));
 }
 
