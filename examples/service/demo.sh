@@ -127,7 +127,7 @@ first_start() {
   first_tariff=$(tariff_revision)
 }
 
-tariff_revision() { admin history /settings/tariff | awk 'NR == 2 { print $1 }'; }
+tariff_revision() { admin history /settings/tariff | awk 'END { print $1 }'; }
 
 make_typing_errors() {
   refused 1 "parcels 1" admin put /settings/drain 5oo

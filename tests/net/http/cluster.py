@@ -200,16 +200,25 @@ class Cluster:
             self.kill(i)
 
     @contextlib.contextmanager
-    def shops(self):
-        """Three readers with settings (shop.cpp), of which the last takes one from its environment."""
+    def shop(self, i):
+        """A reader of node i that has settings (shop.cpp). That of node 3 takes one from its environment."""
         program = os.path.join(os.path.dirname(self.confmand), "confmand_test_shop")
+        with subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", program, f"127.0.0.1:{self.peers[i]}", f"host-{i}"],
+                stdin=subprocess.PIPE, env=os.environ | ({"SHOP_BANNER": "Hi"} if i == 3 else {})) as shop:
+            try:
+                yield
+            finally:  # An orderly stop keeps it from counting as lost in later cases.
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    shop.communicate(timeout=20)
+                shop.kill()
+
+    @contextlib.contextmanager
+    def shops(self):
+        """One for each node."""
         with contextlib.ExitStack() as running:
             for i in NODES:
-                shop = subprocess.Popen(
-                    ["setpriv", "--pdeathsig", "KILL", program, f"127.0.0.1:{self.peers[i]}", f"host-{i}"],
-                    stdin=subprocess.PIPE, env=os.environ | ({"SHOP_BANNER": "Hello"} if i == 3 else {}))
-                running.callback(shop.kill)
-                running.callback(shop.communicate, timeout=20)
+                running.enter_context(self.shop(i))
 
             def known(i):
                 keys = self.ask(i, "GET", "/v1/fleet?key=/shop/timeout").json()["keys"]

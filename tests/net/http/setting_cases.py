@@ -172,6 +172,17 @@ def a_new_cluster_has_durable_history_unless_it_keeps_the_format(c):
 
 
 @case
+def only_a_role_that_may_declare_binds_writes(c):
+    for rights, status in (("read:/,declare", 422), ("read:/", 201)):
+        with c.alone("--plain-clients", rights), c.shop(LONE):
+            def has_catalog():
+                listed = c.ask(LONE, "GET", "/v1/processes").json()["processes"]
+                return any(process["program"] == "shop" for process in listed)
+            eventually(has_catalog, "the catalog is stored")
+            c.ask(LONE, "PUT", "/v1/kv/shop/timeout", b"5oo").expect(status)
+
+
+@case
 def keys_are_found_by_a_part(c):
     for key in ("a/Needle", "b", "c/needles/x", "d/needle"):
         c.ask(1, "PUT", "/v1/kv/hay/" + key, b"needle")
