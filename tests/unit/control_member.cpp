@@ -242,6 +242,15 @@ TEST_CASE("control: a verdict depends on no value that the caller may not read")
   CHECK(has(check("/billing/wrokers", "2", {}).what, "/billing/workers"));
   CHECK_FALSE(has(check("/billing/wrokers", "2", blind).what, "/billing/workers"));
 
+  transaction erasing, pruning, announcing, second;
+  erasing.erase("/billing/pin");
+  pruning.put("/billing/workers", "2").erase_below("/billing/");
+  announcing.owned_by(5).put("/billing/workers", "2").otherwise(second.put("/billing/host", "up"));
+  CHECK(validator.check(c.map.snapshot(), "/billing/pin", std::nullopt, skipped_checks::none, blind));
+  CHECK(validator.check_items(c.map.snapshot(), erasing.encoded(), skipped_checks::none, blind));
+  CHECK(validator.check_items(c.map.snapshot(), pruning.encoded(), skipped_checks::none, blind));
+  CHECK_FALSE(validator.check_items(c.map.snapshot(), announcing.encoded(), skipped_checks::none, blind));
+
   CHECK(check("/billing/pin", "1", {}));
   CHECK_FALSE(validator.check(c.map.snapshot(), "/billing/pin", "1", skipped_checks::staging, {}));
   CHECK(validator.check(c.map.snapshot(), "/billing/pin", "x", skipped_checks::staging, {}));

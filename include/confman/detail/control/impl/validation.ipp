@@ -1,7 +1,9 @@
 #pragma once
 
 #include <algorithm>
-#include <iterator>
+#include <functional>
+#include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -18,22 +20,47 @@ namespace confman::detail::control {
   return std::all_of(over.begin(), over.end(), [&who](const auto* one) { return who.reads(one->first); });
 }
 
-// Checks each branch as if the map were empty. Otherwise a message could quote a stored field, and the
-// exemption of unchanged values would confirm a guess.
+// Checks changes as if the map had only the keys that they erase. Otherwise a message could quote a stored
+// field, and the exemption of unchanged values would confirm a guess.
+[[nodiscard]] inline catalog::verdict check_without_values(const catalog::catalog_set& catalogs,
+                                                           std::span<const catalog::change> changes,
+                                                           const catalog::check_options& options) {
+  catalog::value_map assumed;
+  for (const catalog::change& one : changes)
+    if (!one.value) assumed.emplace(one.key, "");
+  for (const catalog::change& one : changes)
+    if (one.value && !assumed.empty()) assumed.erase(std::string(one.key));
+  return catalog::check_changes(catalogs, changes, assumed, options);
+}
+
 [[nodiscard]] inline catalog::verdict check_without_values(const catalog::catalog_set& catalogs,
                                                            std::string_view items,
                                                            const catalog::check_options& options) {
   std::vector<std::vector<catalog::change>> branches(1);
-  bool owned = false;
+  bool owned = false, first_owned = false;  // Later branches inherit the owner of the first.
   transaction_item item;
   for (transaction_reader reader(items); reader.next(item);) {
-    if (item.kind == item_kind::otherwise) branches.emplace_back();
-    owned = item.kind == item_kind::owner || (owned && item.kind != item_kind::otherwise);
-    if (item.kind == item_kind::put) branches.back().push_back({item.key, item.value, owned});
+    if (item.kind == item_kind::otherwise) {
+      branches.emplace_back();
+      owned = first_owned;
+    } else if (item.kind == item_kind::owner) {
+      owned = true;
+      first_owned = first_owned || branches.size() == 1;
+    } else if (item.kind == item_kind::put) {
+      branches.back().push_back({item.key, item.value, owned});
+    } else if (item.kind == item_kind::erase) {
+      branches.back().push_back({item.key});
+    } else if (item.kind == item_kind::erase_below) {
+      // One staged setting is enough for a refusal, and the others have nothing to check.
+      const auto staged = std::find_if(
+          catalogs.keys().begin(), catalogs.keys().end(),
+          [&item](const auto& one) { return one.second.staged && one.first.starts_with(item.key); });
+      if (staged != catalogs.keys().end()) branches.back().push_back({staged->first});
+    }
   }
   catalog::verdict all;
   for (const auto& changes : branches) {
-    all = catalog::check_changes(catalogs, changes, catalog::value_map(), options);
+    all = check_without_values(catalogs, changes, options);
     if (!all.refusals.empty()) break;
   }
   return all;
@@ -63,7 +90,7 @@ CONFMAN_DECL failure write_validator::check(const map_view& map, std::string_vie
   const catalog::change one[] = {{key, value}};
   if (sees_all_of(who, catalogs, key))
     return catalog::check_changes(catalogs, one, map, options).as_failure();
-  return catalog::check_changes(catalogs, one, catalog::value_map(), options).as_failure();
+  return check_without_values(catalogs, one, options).as_failure();
 }
 
 CONFMAN_DECL failure write_validator::check_items(const map_view& map, std::string_view items,
