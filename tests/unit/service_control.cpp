@@ -173,6 +173,7 @@ TEST_CASE("service: control requests have the role's permissions, and follow the
   REQUIRE(json.size() > p::bulk_bytes);
   test_peer& limited = w.connect(bulk_hello, "search");
   CHECK(ask_control(limited, control::add_catalog{json}).error().code == errc::not_allowed);
+  CHECK(ask_control(limited, control::upgrade{}).error().what.starts_with("role 'search' may not"));
   CHECK(ask_control(limited, control::upgrade{}).error().code == errc::not_allowed);
   REQUIRE(ask_control(w.connect(bulk_hello), control::add_catalog{json}));
 

@@ -154,14 +154,7 @@ class authorizer {
     return who_.rights->administer ? failure() : refusal(what, "administer");
   }
   [[nodiscard]] failure refusal(const std::string& what, const std::string& field) const {
-    if (who_.role.empty())
-      return {errc::not_allowed,
-              "a client without a certificate may not " + what +
-                  "; use a certificate, or grant the permission in options.clients.plain->" + field};
-    return {errc::not_allowed,
-            "role " + detail::quoted(who_.role) + " may not " + what +
-                "; use another certificate, or grant the permission in options.clients.roles[\"" + who_.role +
-                "\"]." + field};
+    return control::denial(who_.role, what, field);
   }
 
   const caller& who_;
@@ -212,7 +205,7 @@ CONFMAN_DECL control::rights rights_of(const caller& who) {
     return [&paths](std::string_view key) { return authorizer::covers(paths, key, authorizer::one_key); };
   };
   const client_role& role = *who.rights;
-  return {within(role.read), within(role.write), role.administer, role.declare, who.actor};
+  return {within(role.read), within(role.write), role.administer, role.declare, who.actor, who.role};
 }
 
 CONFMAN_DECL bool sees_everything(const caller& who) {

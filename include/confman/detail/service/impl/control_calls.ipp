@@ -19,13 +19,15 @@ CONFMAN_DECL void handle(const request_context& o, protocol::control_call&& r) {
     if (const auto* const purge = std::get_if<control::purge_history>(&*asked))
       report_administration(o.client, "purge the history of " + detail::quoted(purge->key));
   }
-  o.client.home.control->handle(*std::move(asked), o.client.rights(),
-                                [waiting = *waits](const result<control::answer>& got) {
-                                  waiting->finish([&] {
-                                    if (!got) return waiting->client->refuse(waiting->id, got.error());
-                                    waiting->answer({}, protocol::control_answer{control::encode(*got)});
-                                  });
-                                });
+  const auto reply = [waiting = *waits](const result<control::answer>& got) {
+    waiting->finish([&] {
+      if (got) return waiting->answer({}, protocol::control_answer{control::encode(*got)});
+      // The client repeats the request until the member has heard from the fleet, which deserves no warning.
+      if (got.error().code == errc::busy) return waiting->answer(got.error(), {});
+      waiting->client->refuse(waiting->id, got.error());
+    });
+  };
+  o.client.home.control->handle(*std::move(asked), o.client.rights(), reply);
 }
 
 }  // namespace confman::detail::service
