@@ -41,7 +41,7 @@ void await(const std::string& what, Done done) {
 
 // --- the program
 
-constexpr std::size_t setting_count = 500;
+constexpr std::size_t setting_count = 500, writes_in_flight = 1024;
 
 // A catalog omits dynamic keys, so the keys must be constants.
 template <std::size_t Index>
@@ -68,10 +68,10 @@ confman::process_options opt_in() {
 
 // Returns the writes per second and their number.
 template <class Store>
-std::pair<double, double> write_for(Store& store, std::size_t in_flight, double seconds) {
+std::pair<double, double> write_for(Store& store, double seconds) {
   double done = 0, failed = 0;
   const auto begin = bench::clock::now();
-  bench::in_flight<Store>(store, {.clients = in_flight, .seconds = seconds}, [&](bool good, double) {
+  bench::in_flight<Store>(store, {.clients = writes_in_flight, .seconds = seconds}, [&](bool good, double) {
     ++(good ? done : failed);
   }).wait();
   if (failed != 0) throw std::runtime_error("a write has failed");
@@ -83,6 +83,9 @@ void be_member(const words& given) {
   const auto settings = declare_all(std::make_index_sequence<setting_count>());
   confman::options o = bench::member_options("bench", std::stoull(given[1]), std::stoi(given[2]), given[3]);
   o.election_timeout = 2s;  // Other processes share the processors.
+  // Throttling would make the clients' batches, and so the cost of a write, depend on the recent past.
+  o.clients.time_percent = o.clients.busy_time_percent = 100;
+  o.clients.max_requests_per_connection = writes_in_flight;
   if (given[4] == "in") o.process = opt_in();
   confman::config_map map(o);
   need(map.attach(confman::settings::of_process()));
@@ -102,7 +105,7 @@ void be_member(const words& given) {
       }
       fmt::print("{}\n", map.metrics().format);
     } else {
-      const auto [rate, count] = write_for(map, 1024, std::stod(order));
+      const auto [rate, count] = write_for(map, std::stod(order));
       fmt::print("{} {}\n", rate, count);
     }
   }
@@ -141,7 +144,7 @@ class cluster {
     const double before = cpu_time();
     double rate = 0, count = 0;
     if (client)
-      std::tie(rate, count) = write_for(*client, 256, seconds);
+      std::tie(rate, count) = write_for(*client, seconds);
     else
       std::istringstream(members.leader().ask(std::to_string(seconds))) >> rate >> count;
     std::this_thread::sleep_for(20ms);  // The followers apply the last writes.
@@ -169,9 +172,11 @@ struct ratios {
 void compare(const std::array<cluster*, 2>& both, bool clients, double seconds, ratios& into) {
   std::array<std::unique_ptr<confman::client>, 2> client;
   for (std::size_t i = 0; i < 2; ++i) {
-    if (clients)
-      client[i] = std::make_unique<confman::client>(
-          confman::client_options{.addresses = both[i]->members.addresses(), .request_timeout = 60s});
+    if (clients) {
+      confman::client_options o{.addresses = {both[i]->members.addresses().front()}, .request_timeout = 60s};
+      o.learn_members = false;  // It stays with the leader.
+      client[i] = std::make_unique<confman::client>(o);
+    }
     (void)both[i]->turn(client[i].get(), 3 * seconds);  // This creates the keys, and warms the caches.
   }
   bench::repeated rate, cpu_time, plain_rate, plain_cpu_time;
@@ -211,7 +216,6 @@ void measure_writes(const std::string& directory, bool control, int rounds, doub
     cluster first(directory + "/first", swapped && !control),
         second(directory + "/second", !swapped && !control);
     const std::array both{swapped ? &second : &first, swapped ? &first : &second};
-    // Clients come first, because members throttle them for a while after the host has written.
     compare(both, true, seconds, clients);
     compare(both, false, seconds, host);
   }
