@@ -8,6 +8,12 @@
 
 namespace confman::detail::service {
 
+// Returns whether the cluster can store no catalog until an operator raises its format.
+[[nodiscard]] inline bool awaits_upgrade(served_map& map) {
+  const read_guard now = map.state().read();
+  return written_format(now) < system_keys_format && has_had_writes(now) && map.ready();
+}
+
 CONFMAN_DECL control_host::control_host(event_loop& loop, served_map& map, scheduler& share, node_id self,
                                         bool reports)
     : loop_(loop),
@@ -81,7 +87,7 @@ CONFMAN_DECL void control_host::proceed() {
   if (on_flushed_ && control_.flushed()) std::exchange(on_flushed_, nullptr)();
   check_catalog();
   // The writes run in a handler of their own, because a client's request may be the caller.
-  if (!held_.empty() && !awaits_catalog_) hold_timer_->set(loop_.now());
+  if (!held_.empty() && (!awaits_catalog_ || awaits_upgrade(map_))) hold_timer_->set(loop_.now());
 }
 
 CONFMAN_DECL bool control_host::upgraded() const {
@@ -91,16 +97,14 @@ CONFMAN_DECL bool control_host::upgraded() const {
 // --- clients' first writes
 
 CONFMAN_DECL void control_host::check_catalog() {
-  if (!awaits_catalog_ || !map_.ready()) return;
-  // A cluster that raises its format unasked does so before its first write, so the order of these matters.
-  const bool is_new = !has_had_writes(map_.state().read());
-  awaits_catalog_ = upgraded() ? !(has_own_row_ && control_.own_catalog_settled()) : is_new;
-  if (!awaits_catalog_) map_.catalog_settled();
+  if (!awaits_catalog_ || !has_own_row_ || !upgraded() || !control_.own_catalog_settled()) return;
+  awaits_catalog_ = false;
+  map_.catalog_settled();
 }
 
 CONFMAN_DECL bool control_host::holds_writes() {
   check_catalog();
-  return awaits_catalog_ || !held_.empty();
+  return (awaits_catalog_ && !awaits_upgrade(map_)) || !held_.empty();
 }
 
 CONFMAN_DECL void control_host::hold(std::function<void()> write) {
