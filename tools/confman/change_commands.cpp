@@ -88,7 +88,7 @@ void purge_history(cluster& in, const invocation& asked, const std::string& key)
 // Returns the plan that gives one key the state which `history` lists for `revision`, if it lists that.
 std::optional<plan> plan_listed_rollback(cluster& in, const std::string& key, std::uint64_t revision) {
   const std::optional<item> now = in.get(key);
-  if (now && now->written.revision <= revision) return plan();
+  if (now && now->written.revision == revision) return plan();
   const result<std::vector<key_change>> past = unless(errc::compacted, [&] { return in.history(key); });
   if (!past) return std::nullopt;
   const auto then = std::ranges::find(*past, revision, [](const key_change& c) { return c.made.revision; });
