@@ -3,7 +3,7 @@
 #
 #   tests/net/rollouts_test.sh [--processes N] [--thorough] [CASE...]
 #
-# By default two fleets of 12 processes run side by side. --thorough combines each harmful value with each
+# By default three fleets of 12 processes run side by side. --thorough combines each harmful value with each
 # kill, and makes 20 good rollouts. A CASE is a part of a name, such as `abort` or `history`.
 # BUILD_DIR: a build of this project with the targets confman_cli and confman_rollout_process.
 set -euo pipefail

@@ -17,18 +17,18 @@ from fleet import Fleet
 
 def plan(thorough):
     """Returns the cases of each fleet by their names."""
-    harms, victims = ("unhealthy", "abort", "hang"), ("leader", "command", "nothing")
+    harms, victims = ("abort", "unhealthy", "hang"), ("command", "nothing", "leader")
     pairs = itertools.product(harms, victims) if thorough else zip(harms, victims, strict=True)
     harmful = {
         f"{harm}_with_{killed}_killed": functools.partial(cases.harmful_value, harm=harm, killed=killed)
         for harm, killed in pairs
     }
-    harmless = {
-        "good_rollouts": functools.partial(cases.good_rollouts_during_restarts, count=20 if thorough else 2),
+    good = functools.partial(cases.good_rollouts_during_restarts, count=20 if thorough else 2)
+    stored = {
         "forced_value": cases.restarted_processes_agree_after_a_forced_value,
         "history": cases.history_survives_restarts_and_a_restore,
     }
-    return [harmful, harmless]
+    return [harmful, {"good_rollouts": good}, stored]
 
 
 def run(given, directory, chosen):
