@@ -79,6 +79,8 @@ class two_members {
     [[nodiscard]] bool sends_rows(node_id) const override { return true; }
     void commit(const transaction& t, completion done) override {
       all_.later.emplace_back([this, t, done] {
+        ++all_.commits;
+        if (all_.commits_fail) return done(failure(errc::storage_failed), 0);
         const apply_result answer = map_test::commit_published(all_.map, t);
         for (member& each : all_.members) each.control.on_change();
         done(answer.code ? failure(answer.code, "the commit failed") : failure(), answer.revision);
@@ -158,6 +160,8 @@ class two_members {
   const fleet::catalog_hash hash = hash_of_catalog(json);
   map_state map;
   instant time = 1h;
+  int commits = 0;
+  bool commits_fail = false;
   std::deque<std::function<void()>> later;
   std::vector<std::string> events;
   std::deque<member> members;
@@ -330,6 +334,17 @@ TEST_CASE("control: the list of processes has pages") {
     seen += page.processes.size();
   }
   CHECK((seen == 1000 && pages > 1));
+}
+
+TEST_CASE("control: the controller pauses before it repeats a step that the log has refused") {
+  two_members c;
+  c.report({.id = 10});
+  c.pass(1s);
+  REQUIRE(c.ask(start_rollout{put_items("/billing/workers", "2"), {*rollout::parse_stages("1")}, 5}));
+  c.commits_fail = true;
+  c.commits = 0;
+  c.pass(10s);
+  CHECK((c.commits >= 2 && c.commits <= 6));
 }
 
 TEST_CASE("control: a rollout is validated, starts once, and ends only for a role that may write its keys") {

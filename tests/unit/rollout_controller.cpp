@@ -43,6 +43,49 @@ TEST_CASE("rollout controller: a process that crashes and restarts at once does 
   CHECK(w.reached(id) == 1);
 }
 
+TEST_CASE("rollout controller: a tolerated death is not replaced if all other canaries have left") {
+  world w(1, 6);
+  plan lenient = plan_of("3", 20s);
+  lenient.tolerance = whole_fleet / 2;
+  const std::uint64_t id = w.begin("/a", "late", lenient);
+  w.reach(id, 1);
+  const std::vector<process*> canaries = w.users(id);
+  REQUIRE(canaries.size() == 3);
+  w.leave(*canaries[0]);
+  w.leave(*canaries[1]);
+  const status ended = w.finish(id);
+  CHECK_MESSAGE(mentions(ended.reason, "1 of 3 lost"), ended.reason);
+  CHECK(w.reached(id) == 3);
+}
+
+TEST_CASE("rollout controller: a program that is out of reach is not left untested") {
+  world w(3, 4);
+  process& remote = w.add(0, search);
+  remote.cut = remote.orphan = true;
+  w.run(15s);
+  const std::uint64_t id = w.begin("/a", "1", plan_of("1"));
+  const status held = w.finish(id, 30s);
+  CHECK(held.state == phase::holding);
+  CHECK(mentions(held.reason, "out of reach"));
+  remote.cut = false;
+  CHECK(w.finish(id).state == phase::promoted);
+  CHECK(remote.used.contains(id));
+}
+
+TEST_CASE("rollout controller: a trial waits briefly for a program that is reconnecting") {
+  for (const bool returns : {true, false}) {
+    world w(3, 4);
+    process& remote = w.add(0, search);
+    remote.cut = true;
+    w.step();
+    const std::uint64_t id = w.begin("/a", "1", trial_plan());
+    w.run(1s);
+    remote.cut = !returns;
+    CHECK(w.finish(id, 4s).state == phase::accepted);
+    CHECK(remote.checked.contains(id) == returns);
+  }
+}
+
 TEST_CASE("rollout controller: the tolerance applies to each catalog") {
   for (const std::size_t harmed : {3, 4}) {
     world w(1, 309);

@@ -140,7 +140,7 @@ TEST_CASE("rollout store: the largest rollout is promoted, and a larger one is r
 TEST_CASE("rollout store: 16 rollouts run at once, and trials neither wait for them nor evict them") {
   world w(3, 1);
   for (std::size_t i = 0; i < max_running; ++i) w.begin("/m/" + std::to_string(i), "1", plan_of("1"));
-  CHECK(w.try_start(put_of("/a", "1"), plan_of("1")).error().code == errc::busy);
+  CHECK(w.try_start(put_of("/a", "1"), plan_of("1")).error().code == errc::bad_option);
   CHECK(w.try_start(put_of("/a", "1"), trial_plan()));
   for (std::size_t i = 0; i < max_outcomes + 3; ++i) w.begin("/undeclared", "1", trial_plan());
   w.put("/a", "1");

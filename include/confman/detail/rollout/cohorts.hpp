@@ -30,8 +30,10 @@ struct voters_at_risk {
 
 struct choice {
   cohort chosen{};
-  std::size_t available = 0;  // This many processes of the fleet could be canaries.
-  std::size_t returning = 0;  // This many more lost touch so recently that they may only be reconnecting.
+  std::size_t available = 0;    // This many processes of the fleet could be canaries.
+  std::size_t returning = 0;    // This many more lost touch so recently that they may only be reconnecting.
+  bool awaits_catalog = false;  // One of those has a catalog that is not in the cohort.
+  bool cut_off = false;         // A catalog has more unknown processes than live ones.
 };
 
 // Chooses the cohort of the stage at `index`, which includes what remains of the current one.

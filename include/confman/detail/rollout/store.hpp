@@ -38,8 +38,8 @@ struct start {
 // matches no earlier request. A trial may concern keys that are in a rollout. It is `accepted` at once, with
 // a reason, if no running process declares its keys. A rollout that changes nothing is `promoted` at once.
 // Errors: bad_command (`items` is malformed), compare_failed (an expectation does not hold), key_owned, busy
-// (too many run), bad_option (the plan is invalid, a limit is exceeded, a key is in another rollout, no
-// process declares a key, or no canary is safe).
+// (too many trials run), bad_option (the plan is invalid, a limit is exceeded, a key is in another rollout,
+// no process declares a key, or no canary is safe).
 [[nodiscard]] CONFMAN_DECL result<start> start_rollout(const surroundings& at, std::string_view items,
                                                        const plan& asked, std::uint64_t token);
 

@@ -20,6 +20,7 @@ namespace confman::detail::control {
 
 // Changes that keep coming are handled together, so that a large fleet is not scanned for each row.
 inline constexpr fleet::duration work_gap = std::chrono::milliseconds(20);
+inline constexpr fleet::duration work_gap_per_row = std::chrono::microseconds(10);
 inline constexpr fleet::duration idle_interval = std::chrono::seconds(1);
 inline constexpr fleet::duration expiry_interval = std::chrono::seconds(5);
 inline constexpr fleet::duration rejection_lifetime = std::chrono::minutes(1);
@@ -82,7 +83,8 @@ CONFMAN_DECL void member_control::on_peer(node_id from, std::string_view bytes) 
 }
 
 CONFMAN_DECL void member_control::on_change() {
-  next_work_ = std::min(next_work_, std::max(owner_.now(), last_work_ + work_gap));
+  const fleet::duration gap = work_gap + work_gap_per_row * static_cast<fleet::duration::rep>(rows_.size());
+  next_work_ = std::min(next_work_, std::max(owner_.now(), last_work_ + gap));
 }
 
 CONFMAN_DECL instant member_control::next_time() const noexcept {
@@ -199,7 +201,8 @@ CONFMAN_DECL void member_control::drive_rollouts(const moment& m) {
     auto committed = [this, id = next.rollout, state = next.state, reason = std::move(next.reason)](
                          const failure& failed, std::uint64_t) {
       on_change();
-      if (failed) return controller_.failed(id);
+      if (failed.code == errc::compare_failed) controller_.failed(id);
+      if (failed) return;
       const bool bad = state == rollout::phase::rolled_back || state == rollout::phase::aborted;
       if (!bad && state != rollout::phase::promoted) return;
       const char* const verb = !bad                               ? "promoted"

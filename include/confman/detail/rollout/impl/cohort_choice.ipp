@@ -68,6 +68,7 @@ class cohort_chooser {
       if (!p.taken && size_ < count_ && admits(*p.row, false)) take(p, true);
     for (prospect& p : pool_)
       if (shown_.planned.trial_only && !groups_.contains(p.row->catalog)) take(p, true);
+    for (const fleet::catalog_hash hash : returning_) made_.awaits_catalog |= !groups_.contains(hash);
     std::sort(made_.chosen.rule.named.begin(), made_.chosen.rule.named.end());
     for (auto& [hash, processes] : groups_) {
       std::sort(processes.begin(), processes.end());
@@ -119,7 +120,8 @@ class cohort_chooser {
   }
 
   void gather() {
-    std::map<std::uint64_t, std::uint64_t> newest;  // It has the highest first revision of each member.
+    std::map<std::uint64_t, std::uint64_t> newest;     // It has the highest first revision of each member.
+    std::map<fleet::catalog_hash, std::int64_t> lead;  // Each has this many more live processes than unknown.
     at_.rows.for_each([&](const fleet::known_process& p) {
       const fleet::process_row& row = *p.row;
       if (p.state == fleet::presence::left || p.state == fleet::presence::lost) return true;
@@ -132,8 +134,11 @@ class cohort_chooser {
       if ((idle || away) && grows_ && row.member == 0 && before_.rule.names(row.id))
         made_.chosen.rule.named.push_back(row.id);
       if (idle) return true;
-      if (away && (p.state == fleet::presence::live || at_.now - p.absent_since < fleet::lost_after))
+      lead[row.catalog] += p.state == fleet::presence::live ? 1 : -1;
+      if (away && (p.state == fleet::presence::live || at_.now - p.absent_since < fleet::lost_after)) {
         ++made_.returning;
+        returning_.insert(row.catalog);
+      }
       if (away || risk_.absent.contains(row.member)) return true;
       if (row.member != 0) newest[row.member] = std::max(newest[row.member], row.first_revision);
       // In a rolling restart, the process that has started last is the least likely to leave.
@@ -149,6 +154,7 @@ class cohort_chooser {
     std::stable_sort(pool_.begin(), pool_.end(),
                      [](const prospect& a, const prospect& b) { return a.rank < b.rank; });
     made_.available = pool_.size();
+    made_.cut_off = std::any_of(lead.begin(), lead.end(), [](const auto& one) { return one.second < 0; });
   }
 
   // Returns whether the cluster can spare the process, and then counts it as exposed.
@@ -181,6 +187,7 @@ class cohort_chooser {
   bool every_catalog_ = false, grows_ = false, replacing_ = false;
   std::map<fleet::catalog_hash, std::vector<std::string_view>> declared_;
   std::vector<prospect> pool_;
+  std::set<fleet::catalog_hash> returning_;
   std::map<fleet::catalog_hash, std::vector<fleet::process_id>> groups_;
   choice made_;
 };

@@ -58,8 +58,12 @@ class controller::turn {
   decision check_failures() {
     const phase outcome = in_trial() ? phase::unanswered : phase::rolled_back;
     if (!seen_.refusal.empty()) return end(in_trial() ? phase::refused : outcome, seen_.refusal);
-    for (const group_tally& group : seen_.groups)
-      if (group.failed() > tolerated(group)) return end(outcome, failure_text(group));
+    for (const group_tally& group : seen_.groups) {
+      // If the others have only left, a repeat would give the value that has harmed all its users new
+      // victims.
+      const bool nobody_unharmed = group.failed() != 0 && group.done + group.open() == 0;
+      if (group.failed() > tolerated(group) || nobody_unharmed) return end(outcome, failure_text(group));
+    }
     if (!seen_.lost_member.empty()) return end(outcome, seen_.lost_member);
     if (exposes_majority())
       return end(outcome, "after a membership change, the majority needs a canary's vote");
@@ -149,11 +153,15 @@ class controller::turn {
     for (; index < planned.stages.size(); ++index) {
       choice next = choose_cohort(at_, one_, index, risk);
       const bool nobody = next.chosen.groups.empty();
+      // A trial waits briefly for a program that is reconnecting, because only that one has its checks.
+      if (index == 0 && !nobody && next.awaits_catalog && at_.now - kept_.stage_began < fleet::silent_after)
+        return {};
       if (index == 0 && !nobody) return write_stage(index, std::move(next.chosen), repeated);
       // A cohort that is chosen now would leave out processes that are only reconnecting.
       if (!complete || next.returning > tolerated(next.available)) return hold("processes are out of reach");
       if (index == 0 && planned.trial_only) return end(phase::accepted, std::string(unchecked_text));
       if (index == 0) continue;
+      if (next.cut_off) return hold("most processes of a program are out of reach");
       if (proven && adds_nobody(next.chosen)) continue;
       if (!nobody) return write_stage(index, std::move(next.chosen), repeated && index == shown_.stage_index);
       if (next.available == 0) return hold("no running process follows the keys");

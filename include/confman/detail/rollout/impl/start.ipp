@@ -183,8 +183,10 @@ class starter {
                            ". Wait for its end, or run: confman rollout abort " + id);
     }
     if (running < max_running) return {};
-    return {errc::busy, std::to_string(running) + (trial ? " trials" : " rollouts") +
-                            " are running, which is the limit. Try again when one has ended"};
+    // A client would repeat a request that is `busy` until its deadline. Only trials end that soon.
+    return {trial ? errc::busy : errc::bad_option,
+            std::to_string(running) + (trial ? " trials" : " rollouts") +
+                " are running, which is the limit. Try again when one has ended"};
   }
 
   // Voters that are absent or exposed only for now are no reason to refuse: the controller waits for them.
