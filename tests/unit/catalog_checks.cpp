@@ -8,6 +8,7 @@
 
 #include "confman/detail/catalog/checks.hpp"
 #include "confman/setting.hpp"
+#include "lib/from_environment.hpp"
 #include "unit/catalog_programs.hpp"
 #include "unit/setting_source.hpp"
 
@@ -312,7 +313,8 @@ TEST_CASE("a catalog's verdict equals settings::check, apart from unknown fields
   checked_cluster cluster{set_of({program.described})};
   text_generator make;
   std::map<std::string, int> accepted, refused;
-  for (int round = 0; round < 8000; ++round) {
+  const std::uint64_t rounds = confman_test::from_environment("CONFMAN_CATALOG_ROUNDS", 8000);
+  for (std::uint64_t round = 0; round < rounds; ++round) {
     const std::string& key = program.keys[make.random() % program.keys.size()];
     const std::string text = make.text();
     if (const auto old = cluster.stored.find(key); old != cluster.stored.end() && old->second == text)

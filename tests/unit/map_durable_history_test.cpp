@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "confman/detail/map/revision_skip.hpp"
+#include "lib/from_environment.hpp"
 #include "unit/map_system.hpp"
 
 using namespace map_test;
@@ -266,7 +267,8 @@ TEST_CASE("durable history: replicas keep the same bytes, and a revert is exact 
   const char* const keys[] = {"/a", "/a/b", "/a/b/c", "/a/d", "/ab", "/x/y"};
   const char* const targets[] = {"/a", "/a/b", "/x/y", "/a/", "/a/b/", "/x/", "/"};
   std::size_t reverted = 0, refused = 0;
-  for (unsigned seed = 1; seed <= 12; ++seed) {
+  const std::uint64_t seeds = confman_test::from_environment("CONFMAN_HISTORY_SEEDS", 12);
+  for (unsigned seed = 1; seed <= seeds; ++seed) {
     CAPTURE(seed);
     std::mt19937 random(seed);
     map_state map;

@@ -1,6 +1,7 @@
 // Rollouts keep their promises under random crashes, restarts, cuts, elections and plain writes.
 #include <cstdlib>
 
+#include "lib/from_environment.hpp"
 #include "rollout_world.hpp"
 
 namespace rollout_test {
@@ -144,9 +145,7 @@ class rollout_model {
 };
 
 TEST_CASE("rollout model: promotions are atomic, harm is contained, and no stage passes on silence") {
-  // NOLINTNEXTLINE(concurrency-mt-unsafe): no test changes this variable
-  const char* const asked = std::getenv("CONFMAN_ROLLOUT_SEEDS");
-  const std::uint64_t seeds = asked ? std::strtoull(asked, nullptr, 10) : 25;
+  const std::uint64_t seeds = confman_test::from_environment("CONFMAN_ROLLOUT_SEEDS", 25);
   std::map<phase, int> outcomes;
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     CAPTURE(seed);
