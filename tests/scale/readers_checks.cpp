@@ -49,7 +49,7 @@ void reader::check_state() {
   bool notes = true;
   core->map().read().for_each_prefix("", [&](const record& r) {
     held.emplace(r.key(), effect_of(r));
-    notes = notes && r.comment() == fmt::format("entry {}", r.modify_revision()) &&
+    notes = notes && r.comment() == home.cluster.comment_of(r.modify_revision()) &&
             r.at().term == home.cluster.at(r.modify_revision()).term &&
             r.timestamp() == static_cast<std::int64_t>(home.cluster.committed(r.modify_revision())) + 1;
     return true;

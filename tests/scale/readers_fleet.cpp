@@ -82,7 +82,7 @@ void world::send_to_member(member& from, node_id to, std::string bytes) {
       input(peer, 0, [&from, &peer, bytes] {
         ++peer.done.peer_messages;
         peer.done.peer_bytes += bytes.size();
-        peer.peers->on_message(from.id, bytes, peer.clock());
+        peer.on_peer(from.id, bytes);
       });
     });
   }

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <span>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -49,7 +50,7 @@ class truth {
     command_view raise;
     raise.kind = command_kind::raise_format;
     raise.format = system_keys_format;
-    append(raise, 0);
+    append(entry_type::command, payload_of(raise, 0), 0);
   }
 
   [[nodiscard]] std::uint64_t revision() const { return log_.size(); }
@@ -71,16 +72,44 @@ class truth {
     for (const auto& [key, value] : changes) {
       detail::append_item(
           items, {value ? detail::item_kind::put : detail::item_kind::erase, key, value.value_or("")});
-      if (is_system_key(key)) continue;
-      std::vector<effect>& past = keys_[key];
-      const bool there = !past.empty() && past.back().value;
-      if (value) past.push_back({revision() + 1, value, there ? past.back().created : revision() + 1});
-      if (!value && there) past.push_back({revision() + 1, std::nullopt, 0});
     }
+    if (const std::error_code code = commit(items, now)) throw broken("simulation", code.message());
+  }
+
+  // Appends a transaction with one branch. It changes nothing if one of its expectations fails.
+  [[nodiscard]] std::error_code commit(std::string_view items, micros now) {
+    if (const std::error_code code = append(entry_type::command, payload_of(items, now), now)) return code;
+    transaction_item item;
+    for (transaction_reader in(items); in.next(item);) {
+      if (item.kind == item_kind::note) comments_.back() = item.value;
+      const bool puts = item.kind == item_kind::put;
+      if ((!puts && item.kind != item_kind::erase) || is_system_key(item.key)) continue;
+      std::vector<effect>& past = keys_[std::string(item.key)];
+      const bool there = !past.empty() && past.back().value;
+      if (puts)
+        past.push_back({revision(), std::string(item.value), there ? past.back().created : revision()});
+      if (!puts && there) past.push_back({revision(), std::nullopt, 0});
+    }
+    return {};
+  }
+
+  [[nodiscard]] static shared_bytes payload_of(std::string_view items, micros now) {
     command_view command;
     command.kind = command_kind::transaction;
     command.value = items;
-    append(command, now);
+    return payload_of(command, now);
+  }
+
+  [[nodiscard]] const std::string& comment_of(std::uint64_t revision) const {
+    return comments_.at(revision - 1);
+  }
+
+  // Returns the changes of a key up to this revision, oldest first.
+  [[nodiscard]] std::span<const effect> past_of(const std::string& key, std::uint64_t revision) const {
+    const auto found = keys_.find(key);
+    if (found == keys_.end()) return {};
+    return {found->second.data(),
+            static_cast<std::size_t>(after(found->second, revision) - found->second.begin())};
   }
 
   [[nodiscard]] state state_at(std::uint64_t revision, std::string_view prefix) const {
@@ -135,27 +164,30 @@ class truth {
     return std::partition_point(past.begin(), past.end(),
                                 [&](const effect& e) { return e.revision <= revision; });
   }
-  void append(command_view command, micros now) {
+  static shared_bytes payload_of(command_view command, micros now) {
     command.timestamp = static_cast<std::int64_t>(now) + 1;
     command.author = node_id(1);
-    append(entry_type::command, encode(command), now);
+    return encode(command);
   }
-  void append(entry_type type, shared_bytes payload, micros now) {
+  std::error_code append(entry_type type, shared_bytes payload, micros now) {
     log_.push_back({term_, log_index(log_.size() + 1), type, std::move(payload), {}});
     times_.push_back(now);
-    if (const auto answer = replica_.apply(log_.back()); answer.code)
-      throw broken("simulation", answer.code.message());
+    comments_.emplace_back();
+    const std::error_code code = replica_.apply(log_.back()).code;
+    if (code && code != errc::compare_failed) throw broken("simulation", code.message());
     replica_.publish();
     system_keys fed;
     for (const char* const tag : {"P", "S"})
       scan_system(replica_.read(), tag,
                   [&](const record& r) { return fed.emplace(r.key(), r.content_hash()), true; });
     if (fed != fed_.rbegin()->second) fed_.emplace(revision(), std::move(fed));
+    return code;
   }
 
   term_t term_;
   std::vector<entry> log_;
   std::vector<micros> times_;
+  std::vector<std::string> comments_;
   std::map<std::string, std::vector<effect>> keys_;
   std::map<std::uint64_t, system_keys> fed_{{0, {}}};  // It has the revisions that changed them.
   map_state replica_;

@@ -62,18 +62,18 @@ void world::arm(process& p) {
 
 // --- processes
 
-member& world::add_member() {
-  member& m =
-      *members.emplace_back(std::make_unique<member>(*this, fmt::format("member{}:1", members.size())));
+member& world::add_member(std::unique_ptr<member> (*made)(world&, std::string)) {
+  member& m = *members.emplace_back(made(*this, fmt::format("member{}:1", members.size())));
   by_address_[m.address] = &m;
   m.id = node_id(members.size());
   if (leader == nullptr) leader = &m;
   return m;
 }
 
-reader& world::add_reader(bool relay, std::string prefix) {
+reader& world::add_reader(bool relay, std::string prefix,
+                          std::unique_ptr<reader> (*made)(world&, std::string)) {
   const std::string address = fmt::format("{}{}:1", relay ? "relay" : "reader", readers.size());
-  reader& r = *readers.emplace_back(std::make_unique<reader>(*this, address));
+  reader& r = *readers.emplace_back(made(*this, address));
   for (const auto& m : members) r.options.sources.push_back(m->address);
   r.options.prefix = std::move(prefix);
   r.options.gossip = gossip_options;
@@ -134,6 +134,7 @@ void world::replicate(member& m) {
 // --- the network
 
 bool world::cut(const process& from, const process& to) const {
+  if (from.unplugged || to.unplugged) return true;
   return from.side != to.side && deaf_side.value_or(to.side) == to.side;
 }
 

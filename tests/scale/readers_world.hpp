@@ -68,7 +68,8 @@ struct process {
   bool machine_down = false;  // nothing answers at its address, not even with a reset
   std::uint64_t life = 0;
   micros frozen_until = 0;
-  int side = 0;  // of a partition
+  int side = 0;            // of a partition
+  bool unplugged = false;  // No message leaves or reaches it.
   std::int64_t drift_ppm = 0, clock_origin = 0;
   instant timer = instant::max();
   unsigned idle_wakes = 0;
@@ -82,7 +83,7 @@ struct process {
   fleet::process_row row;  // Its id is 0 until the first report of this life.
 };
 
-struct member final : process, readers::member_owner {
+struct member : process, readers::member_owner {
   using process::process;
 
   // Applies the log up to there, in one batch.
@@ -111,7 +112,8 @@ struct member final : process, readers::member_owner {
   bool leave() override;
 
   // These functions are in readers_fleet.cpp. check() does the work of a member_control after each input.
-  void begin_fleet();
+  virtual void begin_fleet();
+  virtual void on_peer(node_id from, std::string_view bytes) { peers->on_message(from, bytes, clock()); }
   void check() override;
   void publish(const fleet::process_row& latest, std::shared_ptr<const std::string> catalog) override;
   [[nodiscard]] bool has_state() const override { return true; }
@@ -129,7 +131,7 @@ struct member final : process, readers::member_owner {
   std::set<fleet::catalog_hash> catalogs;  // It has got their bodies.
 };
 
-struct reader final : process, readers::reader_owner {
+struct reader : process, readers::reader_owner {
   using process::process;
 
   [[nodiscard]] bool is_relay() const { return !options.address.empty(); }
@@ -212,9 +214,14 @@ class world {
   void input(process& to, micros delay, std::function<void()> what);
   void run(micros time);
 
-  member& add_member();
+  template <class Derived, class Base = Derived>
+  static std::unique_ptr<Base> make(world& w, std::string address) {
+    return std::make_unique<Derived>(w, std::move(address));
+  }
+  member& add_member(std::unique_ptr<member> (*made)(world&, std::string) = make<member>);
   // `sources`: all members.
-  reader& add_reader(bool relay, std::string prefix = "/");
+  reader& add_reader(bool relay, std::string prefix = "/",
+                     std::unique_ptr<reader> (*made)(world&, std::string) = make<reader>);
   void start(process& p);
   enum class ending { orderly, killed, silent };
   void stop(process& p, ending how);
