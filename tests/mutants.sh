@@ -4,6 +4,7 @@
 #
 #   tests/mutants.sh            every mutant of a member, from five seeds on
 #   tests/mutants.sh --fleet    those of clients, readers and locks, in the simulation of tests/fleet
+#   tests/mutants.sh --rollouts those of rollouts, in the simulation of readers in tests/scale
 #     --mutant NAME   this one alone (may be given more than once); --list names them
 #     --starts S      how many first seeds: 1, 100001, 200001, ... (5)
 #     --seeds N       at most so many from each (50000)
@@ -22,14 +23,17 @@ cd "$(dirname "$0")/.."
 
 case " $* " in
   *" --help "* | *" -h "*)
-    sed -n '2,19s/^# \{0,1\}//p' "$0"
+    sed -n '2,20s/^# \{0,1\}//p' "$0"
     exit 0
     ;;
 esac
 
-folder=build/mutants program=confman_sim fleet=()
+folder=build/mutants program=confman_sim tables=()
 if [ "${1:-}" = --fleet ]; then
-  folder=build/mutants-fleet program=confman_fleet_sim fleet=(--fleet)
+  folder=build/mutants-fleet program=confman_fleet_sim tables=(--fleet)
+  shift
+elif [ "${1:-}" = --rollouts ]; then
+  folder=build/mutants-rollouts program=confman_rollout_sim tables=(--rollouts)
   shift
 fi
 
@@ -40,7 +44,7 @@ if [ -z "$binary" ]; then
   # shellcheck disable=SC2119
   install_build_packages
   mkdir -p "$folder"
-  if ! { python3 tests/mutants/instrument.py --write "$folder/source" "${fleet[@]}" &&
+  if ! { python3 tests/mutants/instrument.py --write "$folder/source" "${tables[@]}" &&
     cmake -G Ninja -S tests/mutants -B "$folder" -DCMAKE_BUILD_TYPE=Debug &&
     cmake --build "$folder" --target "$program"
   } >"$folder-build.log" 2>&1; then

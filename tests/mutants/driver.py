@@ -43,8 +43,9 @@ class Run:
         return self.caught - self.first + 1
 
 
-def is_fleet(binary):
-    return os.path.basename(binary) == 'confman_fleet_sim'
+def tables_of(binary):
+    own = {'confman_fleet_sim': instrument.FLEET_TABLES, 'confman_rollout_sim': instrument.ROLLOUT_TABLES}
+    return own.get(os.path.basename(binary), instrument.TABLES)
 
 
 def simulate(binary, mutant, first, seeds, seconds):
@@ -53,9 +54,13 @@ def simulate(binary, mutant, first, seeds, seconds):
     environment = dict(os.environ, CONFMAN_MUTANT=mutant)
     most = math.ceil(seconds) + HANG
     command = ['sh', '-c', 'ulimit -t "$0"; exec "$@"', str(most), binary]
-    if is_fleet(binary):
+    if tables_of(binary) is instrument.FLEET_TABLES:
         environment.update(CONFMAN_SEEDS=str(seeds), CONFMAN_FIRST_SEED=str(first), CONFMAN_FAILURES='1')
         command += ['-tc=fleet worlds*']
+    elif tables_of(binary) is instrument.ROLLOUT_TABLES:
+        environment.update(CONFMAN_ROLLOUT_WORLDS=str(seeds), CONFMAN_READERS_FIRST_SEED=str(first),
+                           CONFMAN_FAILURES='1')
+        command += ['-tc=rollouts: the invariants*']
     else:
         command += ['--seeds', str(seeds), '--first', str(first), '--jobs', '1']
     with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
@@ -209,7 +214,7 @@ def run_mutants(chosen, options, begin):
 def main():
     options = parse()
     begin = time.monotonic()
-    mutants = instrument.read_tables(names=instrument.FLEET_TABLES if is_fleet(options.binary) else None)
+    mutants = instrument.read_tables(names=tables_of(options.binary))
     if options.list:
         for mutant in mutants:
             print(f'{mutant.name:<30} {mutant.what}')

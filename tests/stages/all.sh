@@ -93,4 +93,5 @@ stage_fuzz() { ./tests/fuzz.sh --smoke --target message --target frames --target
 stage_mutants() {
   ./tests/mutants.sh --smoke
   ./tests/mutants.sh --fleet --smoke
+  ./tests/mutants.sh --rollouts --smoke
 }
