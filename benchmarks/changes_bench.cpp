@@ -250,7 +250,8 @@ void measure_wait(const std::string& directory, std::size_t count, int rounds) {
   while (readers.size() < count) {
     words arguments{readers.size() <= count / 25 ? "relay" : "reader"};
     arguments.insert(arguments.end(), addresses.begin(), addresses.end());
-    (void)readers.emplace_back(arguments).ask("value");
+    readers.emplace_back(arguments);
+    if (readers.size() % 20 == 0) (void)readers.back().ask("value");  // About 20 start at a time.
   }
   source.await_processes(count + 3);
   std::this_thread::sleep_for(3s);  // The tree of relays settles.
