@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <future>
+#include <iterator>
 #include <limits>
 #include <mutex>
 
@@ -85,6 +86,40 @@ void purge_history(cluster& in, const invocation& asked, const std::string& key)
                           : fmt::format("purged the history of {}: revision {}\n", word(key), revision));
 }
 
+void keep_newest(std::vector<key_change>& changes, std::optional<std::uint64_t> limit) {
+  if (limit && *limit < changes.size())
+    changes.erase(changes.begin(), changes.end() - static_cast<std::ptrdiff_t>(*limit));
+}
+
+// An import stores a struct as one key for each field, so the history of that setting is a directory's.
+void show_directory_history(cluster& in, const invocation& asked, const std::string& directory) {
+  constexpr std::size_t most_keys = 1000;  // Each costs a request.
+  std::vector<item> keys = in.list({directory}).items;
+  std::erase_if(keys, [](const item& one) { return one.owned; });
+  if (keys.empty())
+    throw command_error(
+        exit_code::no,
+        fmt::format("there are no keys below {}. For an erased key, name that key", word(directory)));
+  if (keys.size() > most_keys)
+    wrong_usage(fmt::format("{} has more than {}: name a key, or a smaller directory", word(directory),
+                            counted(most_keys, "key")));
+  std::vector<key_change> changes;
+  for (const item& one : keys) {
+    result<std::vector<key_change>> past = unless(errc::compacted, [&] { return in.history(one.key); });
+    if (past && !past->empty())
+      std::ranges::move(*past, std::back_inserter(changes));
+    else if (const std::optional<item> now = in.get(one.key))
+      changes.push_back({one.key, std::nullopt, now->value, 0, now->written});
+  }
+  std::ranges::stable_sort(changes, {}, [](const key_change& c) { return c.made.revision; });
+  keep_newest(changes, asked.number("limit"));
+  print(history_view(read_secrets(in, directory).marked(std::move(changes)), in.oldest_revision(),
+                     asked.has("json"), true));
+  if (!asked.has("json"))
+    tell(fmt::format("these are the keys that exist below {}. For an erased key, name that key",
+                     word(directory)));
+}
+
 // Returns the plan that gives one key the state which `history` lists for `revision`, if it lists that.
 std::optional<plan> plan_listed_rollback(cluster& in, const std::string& key, std::uint64_t revision) {
   const std::optional<item> now = in.get(key);
@@ -156,6 +191,10 @@ void run_history(const invocation& asked) {
   const std::optional<std::uint64_t> limit = asked.number("limit");
   cluster in(asked);
   if (asked.has("purge")) return purge_history(in, asked, key);
+  const bool durable = in.is_upgraded();
+  const std::string directory = key.ends_with('/') ? key : key + '/';
+  if (durable && key == directory && in.has_keys_below(directory))
+    return show_directory_history(in, asked, key);
   std::vector<key_change> changes;
   try {
     changes = in.history(key);
@@ -163,7 +202,9 @@ void run_history(const invocation& asked) {
     if (error.code() == exit_code::no)
       throw command_error(
           exit_code::no,
-          fmt::format("{}. `confman get {} --json` shows who last wrote the key", error.what(), word(key)));
+          fmt::format(
+              "{}. `confman get {} --json` shows who last wrote the key{}", error.what(), word(key),
+              durable ? "" : ", and `confman upgrade` enables a durable history without that option"));
     // The library refuses a directory in the words of its functions; below it is told in those of commands.
     if (error.code() != exit_code::usage || !key.ends_with('/')) throw;
   }
@@ -172,7 +213,8 @@ void run_history(const invocation& asked) {
   const std::optional<item> now = changes.empty() ? in.get(key) : std::nullopt;
   if (now) changes.push_back({key, std::nullopt, now->value, 0, now->written});
   if (changes.empty()) {
-    const std::string directory = key.ends_with('/') ? key : key + '/';
+    if (durable && (key == directory || in.has_keys_below(directory)))
+      return show_directory_history(in, asked, directory);
     throw command_error(
         exit_code::no,
         in.has_keys_below(directory)
@@ -180,9 +222,8 @@ void run_history(const invocation& asked) {
                           word(directory))
             : fmt::format("the key {} has not existed at any time since revision {}", word(key), oldest));
   }
-  const bool durable = in.is_upgraded();
-  if (limit && *limit < changes.size())
-    changes.erase(changes.begin(), changes.end() - static_cast<std::ptrdiff_t>(*limit));
+  if (!changes.back().after && !asked.has("json")) mention_directory(in, key);
+  keep_newest(changes, limit);
   print(history_view(read_secrets(in, key).marked(std::move(changes)), oldest, asked.has("json")));
   if (oldest > 1 && !durable && !asked.has("json"))
     tell(fmt::format("the member's history holds only the changes after revision {}", oldest));
@@ -226,7 +267,13 @@ void run_rollback(const invocation& asked) {
   layout_source past = kept ? *std::move(kept) : layout_source{directory};
   if (!key.ends_with('/')) past.only_key = key;
   layout_update update(in, std::move(past));
+  const bool unchanged = changes.empty();
   out.propose(std::move(changes), &update);
+  if (!unchanged || !asked.has("wait")) return;
+  std::vector<std::string> keys{key};
+  if (key.ends_with('/'))
+    for (item& one : in.list({key}).items) keys.push_back(std::move(one.key));
+  out.checks().report_unchanged(keys);
 }
 
 }  // namespace confman::cli

@@ -291,7 +291,13 @@ void run_import(const invocation& asked) {
   for (std::string& note : notes) note = in_terms_of_flags(note);
 
   layout_update update(in, source_of(file, prune));
-  out.propose(plan_import(std::move(current), std::move(tree), prune, nulls), &update, notes);
+  std::vector<std::string> keys;
+  if (asked.has("wait"))
+    for (const files::file_entry& entry : tree.entries) keys.push_back(entry.key);
+  plan changes = plan_import(std::move(current), std::move(tree), prune, nulls);
+  const bool unchanged = changes.empty();
+  out.propose(std::move(changes), &update, notes);
+  if (unchanged) out.checks().report_unchanged(keys);
 }
 
 void run_export(const invocation& asked) {

@@ -113,7 +113,10 @@ class fleet_examination {
   void strays() {
     if (const detail::catalog::verdict* const stored = part(&fleet_report::stored))
       for (const detail::catalog::finding& f : stored->warnings)
-        problems_.push_back(f.message + ". Correct it, or erase it");
+        // The message about a hidden field has its own remedy.
+        problems_.push_back(f.kind == detail::catalog::finding_kind::hidden_field
+                                ? f.message
+                                : f.message + ". Correct it, or erase it");
   }
 
   void rollouts() {

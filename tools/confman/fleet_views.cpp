@@ -145,7 +145,8 @@ std::string uptake_sentence(const control::key_usage& usage, std::uint64_t revis
     sum.names.insert(sum.names.end(), group.names.begin(), group.names.end());
     if (sum.reason.empty()) sum.reason = group.reason;
   }
-  std::string text;
+  // Those that cannot say must not hide that nobody has confirmed the value.
+  std::string text = usage.groups.empty() ? "no running process declares it" : "";
   for (std::size_t i = 0; i < sums.size(); ++i) {
     const uptake_clause& clause = uptake_clauses[i];
     if (sums[i].processes == 0) continue;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <limits>
 #include <map>
 #include <thread>
 
@@ -21,6 +22,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::string_view force_remedy = "--force skips validation";
+constexpr std::size_t most_unchanged = 4096;  // --wait asks about this many keys that keep their values.
 
 std::chrono::milliseconds wait_limit_of(const invocation& asked) {
   return asked.time(asked.text("wait").empty() ? "timeout" : "wait").value_or(10s);
@@ -81,6 +83,26 @@ std::string without_period(std::string text) {
 [[noreturn]] void refuse_value(const std::string& reason) {
   tell("confman: refused: " + without_period(reason));
   throw command_error(exit_code::no, fmt::format("nothing was changed. {}", force_remedy));
+}
+
+// A catalog may outlast the deployment that has replaced its version, and then still refuses values.
+void mention_replaced_versions(cluster& in, const std::vector<control::finding>& refusals) {
+  const std::vector<control::catalog_summary> all = catalog_summaries(in);
+  for (const control::catalog_summary& old : all) {
+    const auto runs = [&](const control::catalog_summary& other, bool same_version) {
+      return other.program == old.program && (other.version == old.version) == same_version &&
+             other.processes != 0;
+    };
+    const std::string title = old.program + ' ' + old.version;
+    if (old.version.empty() ||
+        std::ranges::any_of(all, [&](const auto& other) { return runs(other, true); }) ||
+        std::ranges::none_of(all, [&](const auto& other) { return runs(other, false); }) ||
+        std::ranges::none_of(refusals,
+                             [&](const auto& f) { return f.message.find(title + ' ') != std::string::npos; }))
+      continue;
+    tell(fmt::format("confman: no process runs {}. If none will, run `confman settings forget {} {}`",
+                     printable(title), shell_word(old.program), shell_word(old.version)));
+  }
 }
 
 }  // namespace
@@ -144,15 +166,43 @@ void gate::check_parts(const std::vector<transaction>& parts) {
   }
   for (const control::finding& f : refusals) tell("confman: refused: " + without_period(f.message));
   if (unlisted != 0) tell("confman: and " + counted(unlisted, "more finding"));
-  if (!refusals.empty()) refuse(parts, refusals.size());
+  if (!refusals.empty()) {
+    mention_replaced_versions(to_, refusals);
+    refuse(parts, refusals.size());
+  }
   // A rollout begins with a trial of its own.
   if (!asked_.has("force") && (!planned_ || asked_.has("dry-run")))
     for (const auto& [t, settings] : to_try) try_values(*t, settings);
+  if (!planned_) mention_rollouts(parts);
+}
+
+// The writer may not know of the rollout, which somebody else may have started.
+void gate::mention_rollouts(const std::vector<transaction>& parts) {
+  const result<control::rollout_list> list = to_.ask(control::list_rollouts{});
+  if (!list) return;
+  for (const rollout::status& one : list->rollouts) {
+    if (rollout::has_ended(one.state) || one.planned.trial_only) continue;
+    const auto keys_below = [&](const std::string& directory) {
+      std::vector<item> found;
+      for (const rollout::key_change& c : one.changes)
+        if (c.key.starts_with(directory)) found.push_back({c.key});
+      return found;
+    };
+    std::set<std::string> shared;
+    for (const transaction& t : parts) {
+      if (t.problem()) continue;
+      for (const branch_values& values : branches_of(t, keys_below))
+        for (const rollout::key_change& c : one.changes)
+          if (values.contains(c.key)) shared.insert(c.key);
+    }
+    if (!shared.empty())
+      tell(fmt::format("confman: warning: a change of {} aborts rollout {}{}", word(*shared.begin()), one.id,
+                       one.actor.empty() ? "" : ", which " + printable(one.actor) + " started"));
+  }
 }
 
 // A process reports only the changes of its own keys, so waiting for any other key would never end.
 void gate::note_awaited(const transaction& t, const std::vector<std::string>& changed) {
-  constexpr std::size_t most_unchanged = 4096;
   const auto settings_below = [&](const std::string& directory) {
     std::vector<item> found;
     for (const std::string& setting : changed)
@@ -209,11 +259,7 @@ void gate::try_values(const transaction& t, const std::vector<std::string>& sett
 
 void gate::roll_out(const transaction& t, const std::function<void()>& promoted) {
   // Any one key keeps the answer small.
-  if (const std::uint32_t silent = value_of(to_.ask(control::summarize_fleet{.keys = {"/"}})).unreported)
-    tell(fmt::format(
-        "confman: {} part in the rollout, and will get the change untested at its end: members and readers "
-        "must run confman 0.3 or later, and name their program",
-        counted(silent, "process cannot take", "processes cannot take")));
+  const std::uint32_t silent = value_of(to_.ask(control::summarize_fleet{.keys = {"/"}})).unreported;
   result<rollout::status> started = start_rollout(to_, t, planned_.value_or(rollout::plan()));
   if (const failure& why = started.error()) {
     if (why.code == errc::bad_value) refuse_value(why.what);
@@ -226,6 +272,11 @@ void gate::roll_out(const transaction& t, const std::function<void()>& promoted)
   rollout::status one = *std::move(started);
   const auto add_json = [&](json_line& json) { add_rollout(json, one); };
   if (!rollout::has_ended(one.state)) {
+    if (silent != 0)
+      tell(fmt::format(
+          "confman: {} part in the rollout, and will get the change untested at its end: members and readers "
+          "must run confman 0.3 or later, and name their program",
+          counted(silent, "process cannot take", "processes cannot take")));
     const std::string commands = rollout_commands(asked_, one);
     if (asked_.has("detach"))
       return report(0, fmt::format("rollout {} started\n", one.id), add_json), tell(commands);
@@ -271,14 +322,27 @@ void gate::report(std::uint64_t revision, const std::string& text,
   const result<control::fleet_summary> fleet = wait_for_processes(revision, branch);
   if (json && fleet) add_usage(line.object("fleet"), *fleet);
   if (json) print(line.finish());
-  const std::string written = fmt::format("the change was written at revision {}, but", revision);
+  judge_uptake(fleet, revision, fmt::format("the change was written at revision {}, but", revision));
+}
+
+void gate::report_unchanged(const std::vector<std::string>& stored) {
+  if (!asked_.has("wait") || asked_.has("dry-run")) return;
+  awaited_.assign(1, {});
+  for (const std::string& key : stored)
+    if (awaited_[0].size() < most_unchanged) awaited_[0].insert(key);
+  judge_uptake(wait_for_processes(0, 0), std::numeric_limits<std::uint64_t>::max(),
+               "the change was written earlier, but");
+}
+
+void gate::judge_uptake(const result<control::fleet_summary>& fleet, std::uint64_t revision,
+                        const std::string& written) {
   if (!fleet)
     throw command_error(exit_code::unknown,
                         fmt::format("{} it is unknown who uses it: {}", written, fleet.error().what));
   if (fleet->keys.empty())
     return tell(
         "confman: no declared setting that you may read has changed, so there is nothing to wait for");
-  if (!json) print(uptake_text(*fleet, revision));
+  if (!asked_.has("json")) print(uptake_text(*fleet, revision));
   const uptake reached = uptake_of(*fleet);
   if (reached == uptake::refused)
     throw command_error(exit_code::no,

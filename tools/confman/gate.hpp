@@ -35,16 +35,23 @@ class gate {
   // values of `revision`, and throws at a refusal or at the time limit. `branch` is the one that was applied.
   void report(std::uint64_t revision, const std::string& text,
               const std::function<void(json_line&)>& add_json, std::size_t branch = 0);
+  // A command calls this in place of report() if `stored` has the wanted values already. It may be the
+  // repetition of a command whose --wait has failed, so --wait still asks who uses them.
+  void report_unchanged(const std::vector<std::string>& stored);
 
  private:
   // Returns whether there are catalogs to check against.
   [[nodiscard]] bool has_catalogs();
   void check_parts(const std::vector<transaction>& parts);
   [[noreturn]] void refuse(const std::vector<transaction>& parts, std::size_t refusals);
+  void mention_rollouts(const std::vector<transaction>& parts);
   // `changed` has the settings that any branch of `t` would change.
   void note_awaited(const transaction& t, const std::vector<std::string>& changed);
   void try_values(const transaction& t, const std::vector<std::string>& settings);
   [[nodiscard]] result<control::fleet_summary> wait_for_processes(std::uint64_t revision, std::size_t branch);
+  // `written` begins the message of a failure.
+  void judge_uptake(const result<control::fleet_summary>& fleet, std::uint64_t revision,
+                    const std::string& written);
 
   cluster& to_;
   const invocation& asked_;

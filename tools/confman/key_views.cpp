@@ -115,7 +115,8 @@ std::string event_view(const key_change& change, timeline_id timeline, bool valu
   return aligned(row);
 }
 
-std::string history_view(const std::vector<key_change>& changes, std::uint64_t oldest, bool json) {
+std::string history_view(const std::vector<key_change>& changes, std::uint64_t oldest, bool json,
+                         bool with_keys) {
   if (json) {
     json_line line;
     line.number("oldest_revision", oldest).array("changes");
@@ -123,6 +124,7 @@ std::string history_view(const std::vector<key_change>& changes, std::uint64_t o
     return line.finish();
   }
   table rows{{"REVISION", "TIME", "ACTOR", "KIND", "VALUE", "COMMENT"}};
+  if (with_keys) rows.back().insert(rows.back().begin() + 4, "KEY");
   for (const key_change& c : changes) {
     const std::string value = !c.after       ? ""
                               : c.secret     ? std::string(hidden_value)
@@ -130,6 +132,7 @@ std::string history_view(const std::vector<key_change>& changes, std::uint64_t o
                                              : short_word(*c.after);
     rows.push_back({std::to_string(c.made.revision), utc_time(c.made.time), word_or_nothing(c.made.actor),
                     c.after ? "put" : "erase", value, phrase_or_nothing(c.made.comment)});
+    if (with_keys) rows.back().insert(rows.back().begin() + 4, word(c.key));
   }
   return aligned(rows);
 }

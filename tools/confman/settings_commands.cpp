@@ -19,9 +19,7 @@ catalog::entry read_catalog_file(const std::string& path) {
   // A file that somebody has formatted is longer than the limit of a catalog, which the parser reports.
   const std::string text = read_input(path, 16 * detail::max_catalog_bytes);
   result<catalog::entry> parsed = catalog::parse_entry(without_mark(text));
-  if (!parsed)
-    wrong_usage(fmt::format("{}: {}. A program prints its catalog with settings::catalog()", input_name(path),
-                            parsed.error().what));
+  if (!parsed) wrong_usage(fmt::format("{}: {}", input_name(path), parsed.error().what));
   return *std::move(parsed);
 }
 

@@ -110,7 +110,8 @@ const std::vector<command_usage> commands = {
      "watch /billing/\nwatch /billing/timeout --count 1\nwatch / --after 1200 --json"},
     {"history", "KEY", "limit purge yes", "show who changed a key, when and why",
      "Lists changes oldest first, as far back as the history reaches. After `upgrade`\n"
-     "the history survives restarts. The values of secret settings are hidden.\nFor a directory, see diff.",
+     "the history survives restarts. The values of secret settings are hidden.\n"
+     "After `upgrade`, KEY may end with / to list the changes of a directory's keys.",
      "history /billing/timeout\nhistory /billing/timeout --limit 5 --json\n"
      "history /billing/old-password --purge"},
     {"diff", "KEY [FROM] [TO]", "", "show what differs between two revisions",

@@ -19,7 +19,7 @@ namespace confman::cli {
 // One line of `watch`.
 [[nodiscard]] std::string event_view(const key_change& change, timeline_id timeline, bool values, bool json);
 [[nodiscard]] std::string history_view(const std::vector<key_change>& changes, std::uint64_t oldest,
-                                       bool json);
+                                       bool json, bool with_keys = false);
 [[nodiscard]] std::string diff_view(const std::vector<key_change>& changes, std::uint64_t from,
                                     std::uint64_t to, bool json);
 // Of changes that are still to be made. The text has `most` of them.

@@ -23,6 +23,8 @@ def case_a_good_value_is_promoted(c):
         require(done.err.startswith("confman: 1 process cannot take part"), done.err)
         written = c("get", "/billing/quota", "--json").json()
         equal((written["value"], written["comment"]), ('{"rate": 9}', "ticket 7"))
+        refused = c("put", "/billing/timeout", "9s", "--stages", "zone=mars", code=1).says("not started")
+        require("untested" not in refused.err, refused.err)
     wait_for_fleet(c, 3)
 
 
@@ -68,6 +70,17 @@ def case_abort_and_promote(c):
     c("rollout", "abort", second, code=1).says("too late")
     c("rollout", second + 1000, code=1).says("there is no rollout")
     c("put", "/billing/timeout", "5s", "--stages", "--if-revision", 1, code=1)
+
+
+def case_a_write_says_that_it_aborts_a_rollout(c):
+    wait_for_fleet(c, 3)
+    flags = ("--stages", "--detach", "--json", "--actor", "ann")
+    started = c("put", "/billing/timeout", "8s", *flags).json()["id"]
+    warning = f"a change of /billing/timeout aborts rollout {started}, which ann started"
+    equal(c("put", "/elsewhere/a", "1").err, "")
+    c("txn", "--dry-run", "--now", stdin="erase-below /billing/\n").says(warning)
+    c("put", "/billing/timeout", "9s").says(warning)
+    eventually(lambda: state(c, started)["state"] == "aborted", "the rollout ends")
 
 
 def case_a_rollout_outlives_its_command(c):

@@ -110,6 +110,9 @@ TEST_CASE("cli: --wait says who uses the value") {
   fleet.keys[1].groups.push_back({value_source::refused, 3, "1s", "no\x1b", 1, {"host-7"}});
   CHECK(uptake_of(fleet) == uptake::refused);
   check_contains(uptake_text(fleet, 7), R"(/b: 1 process refuses it (host-7: "no\x1b"))");
+
+  fleet.keys = {{"/a", false, {}}};
+  CHECK(uptake_text(fleet, 7) == "no running process declares it, 3 cannot say\n");
 }
 
 TEST_CASE("cli: the fleet's table groups the processes by value") {

@@ -131,6 +131,60 @@ def case_check_finds_what_was_forced(c):
     c.wait_healthy()
 
 
+def case_a_repeated_command_still_waits(c):
+    wait_for_fleet(c, 3)
+    good = c.put("/billing/timeout", "400ms")
+    words = ("import", c.file("again.yaml", "timeout: soon\n"), "/billing/", "--yes", "--force", "--wait")
+    c(*words, code=1).says("was written at")
+    c(*words, code=1).says("nothing to change", "was written earlier").prints("refuse")
+    c(*words, "--json", code=1).json()
+    for key in ("/billing/timeout", "/billing/timeout", "/billing/"):
+        revision = c.put("/elsewhere/now", "1") if key.endswith("/") else good
+        c("rollback", key, revision, "--yes", "--wait").prints("3 processes use it")
+
+
+def case_the_history_of_an_imported_struct(c):
+    wait_for_fleet(c, 3)
+    for rate in (1, 2):
+        fields = c.file("fields.yaml", f"rate: {rate}\nburst: 5\n")
+        c("import", fields, "/shipping/quota/", "--yes")
+    for key in ("/shipping/quota", "/shipping/quota/", "/shipping/"):
+        equal(
+            [row[4:6] for row in c("history", key).rows()[1:]],
+            [["/shipping/quota/burst", "5"], ["/shipping/quota/rate", "1"], ["/shipping/quota/rate", "2"]],
+        )
+    equal([x["value"] for x in c("history", "/shipping/", "--limit", 1, "--json").json()["changes"]], ["2"])
+    c("erase", "/shipping/", "--yes")
+    c("history", "/shipping/", code=1).says("no keys below")
+
+
+def case_a_deployment_that_tightens_a_limit(c):
+    wait_for_fleet(c, 3)
+    c.put("/billing/timeout", "400ms")
+    c.put("/billing/timeout", "5s")
+    with reader(c, "next", settings=2):
+        eventually(lambda: "splits: the fleet is split" in problems(c), "the versions disagree")
+        require("forget" not in c("put", "/billing/timeout", "6s", code=1).says("billing 2.0").err)
+    remedy = "no process runs billing 2.0. If none will, run `confman settings forget billing 2.0`"
+    eventually(lambda: remedy in c("put", "/billing/timeout", "6s", code=1).err, "the reader has left")
+    c("settings", "forget", "billing", "2.0")
+    c.wait_healthy()
+
+
+def case_a_rollback_to_a_revision_that_a_restore_skipped(c):
+    wait_for_fleet(c, 3)
+    first = c.put("/billing/timeout", "1s")
+    c.put("/billing/timeout", "2s")
+    c("backup", "settings.backup")
+    lost = c.put("/billing/timeout", "1500ms")
+    with c.another("restored", (1,), cluster="shop2", restore=c.path("settings.backup"), **BILLING) as r:
+        r.start().wait_healthy("disk,spare")
+        r("rollback", "/billing/timeout", lost, "--yes", code=1)
+        equal(r.value("/billing/timeout"), "2s")
+        r("rollback", "/billing/timeout", first, "--yes")
+        equal(r.value("/billing/timeout"), "1s")
+
+
 def case_secrets_stay_out_of_tables_and_plans(c):
     wait_for_fleet(c, 3)
     key = "/billing/password"
@@ -140,6 +194,7 @@ def case_secrets_stay_out_of_tables_and_plans(c):
     c.file("secret.txn", f"expect {key} value wrong-secret\nput {key} next-secret\n")
     for words in (
         ["history", key],
+        ["history", "/billing/"],
         ["diff", "/billing/", first],
         ["settings"],
         ["fleet", key],

@@ -1,5 +1,6 @@
 """A cluster before and after `confman upgrade`, whose members have settings but do not name their program."""
 
+from fleets import catalog_file, reader, wait_for_fleet
 from harness import equal, eventually, require
 
 OPTIONS = {"settings": 1}
@@ -35,6 +36,7 @@ def case_upgrade_makes_history_durable(c):
         one.start().wait_healthy("disk,spare")
         first = one.put("/a/rate", "1")
         one("status").says("confman upgrade")
+        one("history", "/a/rate", code=1).says("history_bytes", "confman upgrade")
         one("upgrade", code=2).says("downgraded", "--yes")
         equal(one("status", "--json").json()["upgrade_due"], True)
         one.terminal("upgrade").expect("[y/N]").type("y\n").expect("upgraded the cluster").end()
@@ -64,3 +66,22 @@ def case_upgrade_makes_history_durable(c):
         one("history", "/a/rate", "--purge", "--yes").prints("purged")
         equal(len(one("history", "/a/rate", "--json").json()["changes"]), 1)
         require(one("rollback", "/a/rate", first, "--yes", code=1).err)
+
+
+def case_check_finds_a_held_rollout_and_too_many_catalogs(c):
+    def finds(name, text):
+        found = one("check", "--skip", "disk,spare", "--json", code=None).json()["checks"]
+        return any(f["check"] == name and f["result"] == "problem" and text in f["text"] for f in found)
+
+    with c.another("bounds", (1,)) as one:
+        one.start().wait_healthy("disk,spare")
+        one("upgrade", "--yes")
+        with reader(one, "only"):
+            wait_for_fleet(one, 1)
+            held = one("put", "/billing/timeout", "1s", "--stages", "--detach", "--json").json()["id"]
+            eventually(lambda: one("rollout", held, "--json").json()["stage"] == 1, "the trial ends")
+        for version in range(2, 17):
+            one("settings", "add", catalog_file(one, "next.json", settings=version))
+        eventually(lambda: finds("rollouts", f"rollout {held} is holding"), "the rollout lacks a process")
+        with reader(one, "newest", settings=17):
+            eventually(lambda: finds("limits", "16 catalogs"), "the catalog is one too many")
