@@ -129,6 +129,14 @@ TEST_CASE_FIXTURE(checked_cluster, "the fields of a struct are checked together,
       check({{"/billing/quota"}, {"/billing/quota/rate", "7"}, {"/billing/quota/window"}}).refusals.empty());
 }
 
+TEST_CASE_FIXTURE(checked_cluster, "a value that would hide the stored fields gets a warning") {
+  stored = {{"/billing/quota/rate", "2"}};
+  const catalog::verdict hides = check({{"/billing/quota", "{}"}});
+  REQUIRE((hides.refusals.empty() && hides.warnings.size() == 1));
+  CHECK(has_text(hides.warnings[0].message, "hides the keys below it, such as '/billing/quota/rate'"));
+  CHECK(check({{"/billing/quota", "{}"}, {"/billing/quota/rate"}}).warnings.empty());
+}
+
 TEST_CASE_FIXTURE(checked_cluster, "a staged setting changes only if the caller allows it") {
   stored["/billing/workers"] = "4";
   CHECK(has_text(refusal("/billing/workers", "8"), "only by a staged rollout, as billing 2.4.1 declares"));

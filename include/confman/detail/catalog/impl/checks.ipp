@@ -249,6 +249,7 @@ class change_checker {
     declared_.insert(key);
     const input in = input_of(*what.which, changes_);
     if (declared.has_check && (in.text || !in.keys.empty())) verdict_.needs_trial = true;
+    if (options_.warnings && declared.takes_keys && in.text && !now_.find(key)) warn_of_hidden_fields(key);
     const std::string_view changed = what.keys.size() == 1 ? what.keys.front() : key;
     for (const declarer& by : declared.distinct) {
       const std::string why = refusal(*by.setting, in);
@@ -265,6 +266,18 @@ class change_checker {
       const auto by = std::find_if(declared.by.begin(), declared.by.end(),
                                    [](const declarer& one) { return one.setting->staged; });
       return shown(key) + " changes only by a staged rollout, as " + by->program->title() + " declares";
+    });
+  }
+
+  // The change creates `key`, so its setting will no longer read the keys below it.
+  void warn_of_hidden_fields(std::string_view key) {
+    now_.scan(std::string(key) + '/', [&](std::string_view field, std::string_view) {
+      if (!value_after(changes_, field)) return true;
+      report(false, finding_kind::hidden_field, key, [&] {
+        return "a value of " + shown(key) + " hides the keys below it, such as " + shown(field) +
+               ", and omitted fields take their defaults: write those keys instead, or erase them";
+      });
+      return false;
     });
   }
 
