@@ -6,6 +6,7 @@
 //
 // The defaults are 12 rounds with turns of 0.2 s, and 500 readers with 9 rounds.
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <time.h>
 
 #include <array>
@@ -113,6 +114,8 @@ void be_member(const words& given) {
 
 // reader|relay ADDRESS...
 void be_reader(const words& given) {
+  // Readers stand for other machines. At equal priority they starve the members' threads for clients.
+  (void)::setpriority(PRIO_PROCESS, 0, 19);
   const auto settings = declare_all(std::make_index_sequence<setting_count>());
   confman::reader map({.addresses = {given.begin() + 1, given.end()},
                        .listen = given[0] == "relay" ? "127.0.0.1:0" : "",
