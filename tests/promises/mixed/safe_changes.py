@@ -119,6 +119,10 @@ def old_users_of_a_raised_format(site, old, new):
     eventually(lambda: client.changes, "the watch reports the promotion")
     equal((client.changes, client.watch_problems), ([(0, promoted, "/shop/mode", mode)], []))
 
+    # A reader can still be downgraded, although its saved state has last known good values.
+    chain[1].restart(shop(old))
+    equal(chain[1]("state"), member("state"))
+
     # The old release refuses the member's directory, and leaves it intact.
     state = member("state")
     member("snapshot")
