@@ -173,7 +173,7 @@ void rollout_world::propose(hosting_member& from, const std::string& items, cons
       std::make_shared<const proposal>(proposal{from, from.life, now() + request_timeout, items, by, then});
   const micros delay =
       dice.chance(5 * stalls_per_mille) ? dice.below(2 * second) : dice.between(ms, most_delay);
-  after(delay, [this, what] { deliver_proposal(what); });
+  after(delay + (interfere ? interfere(items) : 0), [this, what] { deliver_proposal(what); });
 }
 
 void rollout_world::deliver_proposal(const std::shared_ptr<const proposal>& what) {

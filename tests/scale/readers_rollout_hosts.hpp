@@ -125,6 +125,10 @@ class rollout_world : public world {
   rollout_oracle oracle;
   std::vector<host*> hosts;
   std::vector<hosting_member*> voters;
+  std::uint64_t departures_per_mille =
+      0;  // This many canaries are restarted just after they take a candidate.
+  // It sees each proposal, and returns by how much to delay it.
+  std::function<micros(std::string_view items)> interfere;
 
  private:
   struct proposal;

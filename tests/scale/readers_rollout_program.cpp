@@ -205,6 +205,9 @@ class program final : map_source {
       life_.episodes.push_back({value / 100, w_.now(), {}, reporter_.row().unhealthy.empty()});
       if (!life_.episodes.back().healthy_before) ++w_.met["canary was unhealthy before"];
       w_.input(node_, w_.oracle.change_of(value / 100).delay, [] {});
+      if (!w_.healing && w_.dice.chance(w_.departures_per_mille))
+        w_.after(w_.dice.below(200 * ms),
+                 [&w = w_, &p = node_] { w.restart(p, world::ending::orderly, 1100 * ms); });
     }
     suffer();
   }

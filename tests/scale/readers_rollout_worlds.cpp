@@ -83,19 +83,18 @@ class operated_world {
   }
 
   // It ignores rollouts that have held for `patience`.
-  [[nodiscard]] std::string what_runs(micros patience) const {
+  [[nodiscard]] std::string what_runs(micros patience = ~micros{0}) const {
     for (const intended_change& one : w_.oracle.changes)
       if (one.is_running() && w_.now() - one.holding_since.value_or(w_.now()) < patience)
         return fmt::format("rollout {} runs", one.id);
     return "";
   }
 
-  // A candidate may have cut off the majority until its lease ends.
   void abort_all() {
-    await("ends", 60 * second, [this] {
+    await("ends", 5 * second, [this] {
       for (const intended_change& one : w_.oracle.changes)
         if (one.is_running()) ask(control::end_rollout{one.id}, 1);
-      return what_runs(1500 * second);
+      return what_runs();
     });
   }
 
@@ -147,6 +146,10 @@ class small_fleet : public operated_world {
     w_.oracle.gentle = mood == 0;
     rough_ = mood > 1;
     w_.thorough = dice_.chance(100);
+    if (!w_.oracle.gentle) {
+      w_.departures_per_mille = dice_.pick(0, 0, 400);
+      w_.interfere = [this](std::string_view items) { return overtake_promotion(items); };
+    }
     w_.most_delay = dice_.pick(2 * ms, 10 * ms, 30 * ms);
     w_.stalls_per_mille = rough_ ? dice_.pick(0, 0, 5, 30) : 0;
     w_.gossip_options.period = std::chrono::seconds(2);
@@ -184,11 +187,8 @@ class small_fleet : public operated_world {
     if (w_.oracle.gentle || dice_.chance(400)) restart_in_turn(dice_.below(w_.hosts.size()), w_.hosts.size());
     w_.pass(dice_.pick(15, 25) * second);
     heal();
-    // Few worlds wait for the end of a hold, because that takes ten minutes.
-    const bool patient = w_.oracle.gentle || dice_.chance(40);
-    await("ends", (patient && !w_.oracle.gentle ? 1500 : 200) * second,
-          [&] { return what_runs(patient ? 1500 * second : 10 * second); });
-    abort_all();
+    // A hold lasts ten minutes, and a later stage may hold again.
+    await("ends", (w_.oracle.gentle ? 200 : 1500) * second, [this] { return what_runs(); });
     settle();
   }
 
@@ -227,7 +227,7 @@ class small_fleet : public operated_world {
         {"/a/x"}, {"/a/x"}, {"/a/y"}, {"/a/y"}, {"/c/z"}, {"/a/x", "/a/y"}, {"/a/x", "/c/z", "/undeclared"}};
     const std::vector<std::string>& keys = key_sets[dice_.below(std::size(key_sets))];
     const char* const stages =
-        dice_.pick("1", "1", "1", "2", "1,50%", "30%", "zone=eu", "1,zone=eu,60%", "1,3");
+        dice_.pick("1", "1", "1", "2", "2", "3", "1,50%", "30%", "zone=eu", "1,zone=eu,60%", "1,3");
     intended_change& one = plan_change(does, keys, stages, dice_.pick(1, 2, 2, 4) * second);
     if (keys.size() == 2 && dice_.chance(300)) one.keys["/a/y"].reset();
     if (dice_.chance(200)) one.only = static_cast<build>(dice_.below(3));
@@ -247,6 +247,20 @@ class small_fleet : public operated_world {
     if (form > 3) return write(key, std::to_string(one.value()), true, false);
     write(key, fmt::format("{}{}", form == 1 ? -one.value() : one.value(), form == 1 ? "" : "oo"), false,
           dice_.chance(700));
+  }
+
+  // Sometimes a plain write commits between the decision to promote a key and the promotion.
+  micros overtake_promotion(std::string_view items) {
+    transaction_item item;
+    for (transaction_reader in(items); in.next(item);) {
+      if (item.kind == item_kind::note && item.key == "writer") break;
+      if (item.kind != item_kind::put || is_system_key(item.key) || w_.healing || !dice_.chance(100))
+        continue;
+      write(std::string(item.key), std::to_string(w_.oracle.add_change().value()), true, false);
+      ++w_.met["write overtakes a promotion"];
+      return 50 * ms;
+    }
+    return 0;
   }
 
   // --- faults
@@ -404,7 +418,7 @@ class large_fleet : public operated_world {
     }
     for (std::size_t i = 1; i < w_.readers.size(); i += 50)
       w_.restart(*w_.readers[i], world::ending::orderly, 1100 * ms);
-    await("ends", 40 * second, [this] { return what_runs(600 * second); });
+    await("ends", 40 * second, [this] { return what_runs(); });
     if (good.outcome != rollout::phase::promoted)
       throw broken("gentle", "a good rollout has failed within its tolerance");
   }
@@ -467,6 +481,7 @@ TEST_CASE("rollouts: the invariants hold in small worlds with harmful values and
                                  "last known good",
                                  "last known good after a start",
                                  "write refused",
+                                 "write overtakes a promotion",
                                  "start from disk",
                                  "member installs a snapshot"}) {
     CAPTURE(what);
