@@ -177,6 +177,14 @@ class small_fleet : public operated_world {
       h->node.drift_ppm = dice_.pick(-7500, -100, 0, 7500);
       w_.after(dice_.skewed(0, second), [this, h] { w_.start(h->node); });
     }
+    // Each key and label needs a reader, because a rollout must fail if its only possible canary becomes the
+    // leader.
+    for (std::size_t i = 0; w_.oracle.gentle && i < builds; ++i) {
+      auto& r = static_cast<hosting_reader&>(*w_.readers[i]);
+      r.runs = static_cast<build>(i);
+      r.zone = "eu";
+      r.options.prefix = "/";
+    }
   }
 
   // Throws `broken`.
