@@ -1,8 +1,11 @@
 // These functions say which value each process uses, from the rows, the catalogs and the map.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <string>
 
 #include "confman/api/map/map_view.hpp"
 #include "confman/config.hpp"
@@ -28,6 +31,25 @@ CONFMAN_DECL void describe_keys(const rollout::surroundings& at, const summarize
                                 const rights& who, fleet_summary& into, std::size_t limit = page_bytes);
 [[nodiscard]] CONFMAN_DECL process_page describe_processes(const rollout::surroundings& at,
                                                            const list_processes& asked, const rights& who);
+
+// This class notices the catalogs of live processes that stay unstored. It also works on a follower, which
+// does not try to store them.
+class missing_catalogs {
+ public:
+  static constexpr std::chrono::seconds patience{20};
+
+  CONFMAN_DECL void update(const fleet::table& rows, const catalog::catalog_set& catalogs,
+                           fleet::instant now);
+  // Returns a message if the catalog has been missing for longer than `patience`, and otherwise "".
+  [[nodiscard]] CONFMAN_DECL std::string problem_of(fleet::catalog_hash hash, fleet::instant now) const;
+
+ private:
+  struct user {
+    std::string name;
+    fleet::instant since;
+  };
+  std::map<fleet::catalog_hash, user> missing_;
+};
 
 }  // namespace confman::detail::control
 

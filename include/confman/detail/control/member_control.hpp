@@ -13,6 +13,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/catalog/store.hpp"
 #include "confman/detail/control/control_owner.hpp"
+#include "confman/detail/control/fleet_report.hpp"
 #include "confman/detail/control/messages.hpp"
 #include "confman/detail/control/rights.hpp"
 #include "confman/detail/fleet/link.hpp"
@@ -63,6 +64,8 @@ class member_control {
   CONFMAN_DECL void handle(request asked, rights who, handler done);
 
   [[nodiscard]] CONFMAN_DECL figures measure();
+  // Call this about once a second, so that summarize_fleet reports the catalogs that stay unstored.
+  void note_missing_catalogs() { missing_.update(rows_, *store_.refresh(owner_.snapshot()), owner_.now()); }
 
  private:
   class call;
@@ -116,6 +119,7 @@ class member_control {
 
   instant last_work_ = instant::min(), next_work_ = instant::max();
   const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>();
+  missing_catalogs missing_;
 };
 
 }  // namespace confman::detail::control

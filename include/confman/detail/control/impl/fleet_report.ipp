@@ -19,19 +19,45 @@
 
 namespace confman::detail::control {
 
+// Returns the reason of an exception. A process quotes values unless it knows that they are secret, which
+// only another program or version may have declared.
+[[nodiscard]] inline std::string shown_reason(const catalog::catalog_set& catalogs,
+                                              const fleet::process_row& row,
+                                              const fleet::setting_exception& one) {
+  if (one.kind == fleet::exception_kind::environment || one.reason.empty()) return one.reason;
+  bool secret = catalogs.is_secret(one.key);
+  const std::string below = one.key + '/';
+  for (auto field = catalogs.keys().lower_bound(below);
+       !secret && field != catalogs.keys().end() && field->first.starts_with(below); ++field)
+    secret = field->second.secret;
+  if (!secret) return one.reason;
+  const catalog::entry* const own = catalogs.find(row.catalog);
+  const auto hides = [&one](const setting_declaration& d) { return d.secret && d.key == one.key; };
+  if (own != nullptr && std::any_of(own->content->settings.begin(), own->content->settings.end(), hides))
+    return one.reason;
+  return "the reason is hidden, because the value is secret";
+}
+
 // A key_state has what the map says about one setting, and classifies processes by it.
 class key_state {
  public:
   using rollout_map = std::map<std::uint64_t, rollout::status>;
 
-  // `erased_at` is a revision at which the caller has changed the key, or 0.
-  key_state(const map_view& map, const catalog::catalog_set::key_index::value_type& declared,
+  // An erased key has no revision, so the caller names `erased_at` if it may have erased one. Otherwise it is
+  // 0.
+  key_state(const rollout::surroundings& at, const catalog::catalog_set::key_index::value_type& declared,
             const rollout_map& running, std::uint64_t erased_at)
-      : map_(map), key_(declared.first), declared_(declared.second), running_(running) {
-    if (const record* const own = map.find(key_)) {
-      current_ = own->modify_revision();
-    } else if (declared_.takes_keys) {
-      map.for_each_prefix(std::string(key_) + "/", [this](const record& field) {
+      : map_(at.view),
+        catalogs_(at.catalogs),
+        key_(declared.first),
+        declared_(declared.second),
+        running_(running) {
+    if (const record* const own = map_.find(key_)) {
+      changed_ = current_ = own->modify_revision();
+      return;
+    }
+    if (declared_.takes_keys) {
+      map_.for_each_prefix(std::string(key_) + "/", [this](const record& field) {
         current_ = std::max(current_, field.modify_revision());
         return true;
       });
@@ -53,11 +79,15 @@ class key_state {
     const auto* const failed = exception(row, fleet::exception_kind::callback_failed);
     // A callback that hangs keeps `handled` back, but an earlier failure says nothing about this change.
     if (failed && (row.handled >= changed_ || failed->revision >= changed_))
-      return {.source = value_source::failed, .revision = failed->revision, .reason = failed->reason};
+      return {.source = value_source::failed,
+              .revision = failed->revision,
+              .reason = shown_reason(catalogs_, row, *failed)};
     if (row.handled < changed_) return {.source = value_source::pending};
     if (std::optional<process_group> trying = candidate(row)) return std::move(*trying);
     if (const auto* const refused = exception(row, fleet::exception_kind::refused))
-      return {.source = value_source::refused, .revision = refused->revision, .reason = refused->reason};
+      return {.source = value_source::refused,
+              .revision = refused->revision,
+              .reason = shown_reason(catalogs_, row, *refused)};
     if (may_be_unlisted(row)) return {.source = value_source::unlisted};
     return {.source = value_source::key, .revision = current_};
   }
@@ -65,7 +95,7 @@ class key_state {
   void add_value(process_group& group) const {
     if (group.revision == 0 || group.value) return;
     const record* const now = map_.find(key_);
-    if (declared_.secret) {
+    if (catalogs_.is_secret(key_)) {
       group.value = "(secret)";
     } else if (now != nullptr && now->modify_revision() == group.revision) {
       group.value = shortened(now->value());
@@ -116,6 +146,7 @@ class key_state {
   }
 
   const map_view& map_;
+  const catalog::catalog_set& catalogs_;
   std::string_view key_;
   const catalog::declared_key& declared_;
   const rollout_map& running_;
@@ -153,7 +184,10 @@ struct process_class {
     const fleet::process_row& row = *process.row;
     const bool live = process.state == fleet::presence::live;
     if (!process.binding || process.state == fleet::presence::left) return true;
-    if (!live && absent_ms && process.status(at.now).absent_ms > *absent_ms) return true;
+    // A process that the change has killed was last heard up to one heartbeat before that change.
+    const auto silent = std::chrono::duration_cast<std::chrono::milliseconds>(at.now - process.absent_since -
+                                                                              fleet::silent_after);
+    if (!live && absent_ms && std::cmp_greater(silent.count(), *absent_ms)) return true;
     const auto taken = std::upper_bound(changes.begin(), changes.end(), row.handled) - changes.begin();
     signature.clear();
     bounded_writer out(signature);
@@ -170,9 +204,12 @@ struct process_class {
   return classes;
 }
 
-[[nodiscard]] inline bool counts_for(const fleet::known_process& process,
-                                     const catalog::catalog_set& catalogs, std::string_view key) {
-  return process.speaks_for(key) && catalogs.declares(process.row->catalog, key);
+// An exception also shows that a process reads a key. Its catalog may not be stored, or not be up to date.
+[[nodiscard]] inline bool reads_key(const fleet::process_row& row, const catalog::catalog_set& catalogs,
+                                    std::string_view key) {
+  return catalogs.declares(row.catalog, key) ||
+         std::any_of(row.exceptions.begin(), row.exceptions.end(),
+                     [key](const fleet::setting_exception& one) { return one.key == key; });
 }
 
 [[nodiscard]] inline key_usage usage_of(const key_state& key, const std::vector<process_class>& classes,
@@ -180,7 +217,7 @@ struct process_class {
   key_usage usage{std::string(key.key())};
   std::set<std::uint64_t> in_force;
   for (const process_class& some : classes) {
-    if (!counts_for(*some.example, catalogs, key.key())) continue;
+    if (!some.example->speaks_for(key.key()) || !reads_key(*some.example->row, catalogs, key.key())) continue;
     process_group fresh = key.group_of(*some.example);
     if (fresh.source == value_source::key || fresh.source == value_source::refused)
       in_force.insert(fresh.revision);
@@ -236,8 +273,7 @@ CONFMAN_DECL void describe_keys(const rollout::surroundings& at, const summarize
   std::vector<key_state> keys;
   for (const std::string_view key : asked_keys(at.rows, catalogs, asked))
     if (key > asked.start_after && who.may_read(key))
-      keys.emplace_back(at.view, *catalogs.keys().find(key), running,
-                        asked.keys.empty() ? 0 : asked.revision);
+      keys.emplace_back(at, *catalogs.keys().find(key), running, asked.keys.empty() ? 0 : asked.revision);
   if (keys.empty()) return;
   const std::vector<process_class> classes = classify(at, keys, asked.absent_ms);
   std::size_t bytes = 0;
@@ -275,15 +311,17 @@ CONFMAN_DECL process_page describe_processes(const rollout::surroundings& at, co
   const key_state::rollout_map running = running_rollouts(at);
   std::optional<key_state> key;
   if (const auto over = catalogs.settings_over(asked.key); !over.empty() && who.may_read(over.front()->first))
-    key.emplace(at.view, *over.front(), running, 0);
+    key.emplace(at, *over.front(), running, 0);
   process_page page;
   std::size_t bytes = 0;
   const auto visit = [&](const fleet::known_process& process) {
-    if (!asked.key.empty() && !catalogs.declares(process.row->catalog, asked.key)) return true;
+    if (!asked.key.empty() && !reads_key(*process.row, catalogs, asked.key)) return true;
     page.truncated = bytes >= page_bytes;
     if (page.truncated) return false;
     listed_process listed{process.status(at.now)};
     std::erase_if(listed.status.row.exceptions, [&who](const auto& one) { return !who.may_read(one.key); });
+    for (fleet::setting_exception& one : listed.status.row.exceptions)
+      one.reason = shown_reason(catalogs, *process.row, one);
     // A reason may quote a candidate. list_rollouts has it for those who may read it.
     if (who.reads)
       for (fleet::candidate_report& report : listed.status.row.candidates) report.reason.clear();
@@ -303,6 +341,31 @@ CONFMAN_DECL process_page describe_processes(const rollout::surroundings& at, co
   };
   at.rows.for_each(visit, asked.start_after);
   return page;
+}
+
+CONFMAN_DECL void missing_catalogs::update(const fleet::table& rows, const catalog::catalog_set& catalogs,
+                                           fleet::instant now) {
+  std::map<fleet::catalog_hash, user> used;
+  rows.for_each([&](const fleet::known_process& process) {
+    const fleet::process_row& row = *process.row;
+    if (process.binding && process.state == fleet::presence::live && row.catalog != 0 &&
+        !used.contains(row.catalog))
+      used.emplace(row.catalog, user{row.name, now});
+    return true;
+  });
+  std::erase_if(used, [&catalogs](const auto& one) { return catalogs.find(one.first) != nullptr; });
+  for (auto& [hash, one] : used)
+    if (const auto known = missing_.find(hash); known != missing_.end()) one.since = known->second.since;
+  missing_ = std::move(used);
+}
+
+CONFMAN_DECL std::string missing_catalogs::problem_of(fleet::catalog_hash hash, fleet::instant now) const {
+  const auto found = missing_.find(hash);
+  if (found == missing_.end() || now < found->second.since + patience) return {};
+  return "the catalog of process " + detail::quoted(found->second.name) +
+         " is not stored, so its settings are not validated: look for the cause in the leader's log, and "
+         "check "
+         "that the map is not full";
 }
 
 }  // namespace confman::detail::control

@@ -223,14 +223,17 @@ class member_control::call : public std::enable_shared_from_this<call> {
 
   // Only the leader tries to store the catalogs of other processes, so only it knows why that fails.
   void add_catalog_problems(const moment& m, std::vector<std::string>& problems) const {
-    std::set<fleet::catalog_hash> missing;
+    std::map<fleet::catalog_hash, std::string> missing;
     home_.rows_.for_each([&](const fleet::known_process& process) {
       const fleet::catalog_hash hash = process.row->catalog;
-      if (process.state == fleet::presence::live && home_.rejected_.contains(hash) && !m.catalogs->find(hash))
-        missing.insert(hash);
+      const auto rejected = home_.rejected_.find(hash);
+      std::string why = rejected != home_.rejected_.end() ? rejected->second.why
+                                                          : home_.missing_.problem_of(hash, m.at.now);
+      if (!why.empty() && process.state == fleet::presence::live && !m.catalogs->find(hash))
+        missing.emplace(hash, std::move(why));
       return missing.size() < max_names;
     });
-    for (const fleet::catalog_hash hash : missing) problems.push_back(home_.rejected_.at(hash).why);
+    for (auto& [hash, why] : missing) problems.push_back(std::move(why));
   }
 
   outcome handle(const list_processes& r, const moment& m) const {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -12,11 +13,13 @@
 
 namespace confman::detail::control {
 
-// A field is checked together with the other fields, so the caller must be allowed to read all of them.
+// A field is checked together with the other fields, so the caller must be allowed to read all of them. An
+// undeclared key in a closed directory is also compared with its stored value.
 [[nodiscard]] inline bool sees_all_of(const rights& who, const catalog::catalog_set& catalogs,
                                       std::string_view key) {
   if (!who.reads) return true;
   const auto over = catalogs.settings_over(key);
+  if (over.empty()) return catalogs.closed_over(key) == nullptr || who.reads(key);
   return std::all_of(over.begin(), over.end(), [&who](const auto* one) { return who.reads(one->first); });
 }
 
@@ -59,10 +62,17 @@ namespace confman::detail::control {
     }
   }
   catalog::verdict all;
+  std::set<std::string> declared;
   for (const auto& changes : branches) {
-    all = check_without_values(catalogs, changes, options);
-    if (!all.refusals.empty()) break;
+    catalog::verdict next = check_without_values(catalogs, changes, options);
+    declared.insert(next.declared.begin(), next.declared.end());
+    all.needs_trial = all.needs_trial || next.needs_trial;
+    if (all.warnings.empty()) all.warnings = std::move(next.warnings);
+    if (!all.refusals.empty()) continue;
+    all.refusals = std::move(next.refusals);
+    all.unlisted = next.unlisted;
   }
+  all.declared.assign(declared.begin(), declared.end());
   return all;
 }
 
