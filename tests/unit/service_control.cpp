@@ -54,10 +54,10 @@ void name_program(options& o) {
   o.process.program = "billing";
 }
 
-void publish_own_catalog(served_world& w) {
+void publish_own_catalog(served_world& w, std::uint64_t sequence = 1) {
   const auto json = std::make_shared<const std::string>(catalog_of_billing());
-  w.front->control->on_own_row({.id = 1, .sequence = 1, .member = 1, .catalog = hash_of_catalog(*json)},
-                               json);
+  w.front->control->on_own_row(
+      {.id = 1, .sequence = sequence, .member = 1, .catalog = hash_of_catalog(*json)}, json);
 }
 
 TEST_CASE("service: a bad write or commit is refused in every protocol version, unless it is forced") {
@@ -149,6 +149,38 @@ TEST_CASE("service: writes wait for a missing catalog only once, and never in a 
     CHECK_FALSE(peer.ask(put_of("/b")).error);
     CHECK(w.loop.now() - began < (upgraded ? service::control_host::longest_hold : 0s) + 50ms);
   }
+}
+
+TEST_CASE("service: a member that is not ready lets no write pass without validation") {
+  served_world w(name_program);
+  raise_to_system_keys(w);
+  w.backend.is_ready = false;
+  test_peer& peer = w.connect();
+  CHECK(peer.ask(workers_of("5oo")).error.code == errc::no_leader);
+
+  const std::uint64_t bad = peer.send(workers_of("5oo"));
+  w.loop.run_for(service::control_host::longest_hold - 100ms);
+  w.backend.is_ready = true;
+  CHECK_FALSE(peer.await(bad, 500ms));
+  CHECK(w.backend.written.empty());
+  publish_own_catalog(w);
+  CHECK(peer.await(bad, 500ms).value().error.code == errc::bad_value);
+}
+
+TEST_CASE("service: a follower reports a catalog that stays unstored") {
+  served_world w(name_program);
+  raise_to_system_keys(w);
+  w.backend.shown.leader = node_id(2);
+  w.front->control->on_own_row({.id = 1, .sequence = 1, .name = "host-7", .member = 1, .catalog = 5},
+                               nullptr);
+  w.loop.run_for(5s);
+  CHECK(ask_control(w.connect(), control::summarize_fleet{})->problems.empty());
+  w.loop.run_for(control::missing_catalogs::patience);
+  const control::fleet_summary late = *ask_control(w.connect(), control::summarize_fleet{});
+  REQUIRE(late.problems.size() == 1);
+  CHECK(late.problems[0].find("'host-7' is not stored") != std::string::npos);
+  publish_own_catalog(w, 2);
+  CHECK(ask_control(w.connect(), control::summarize_fleet{})->problems.empty());
 }
 
 TEST_CASE("service: the control's work continues while clients have used up their share") {

@@ -233,7 +233,7 @@ class fake_member final : public service::served_map {
   }
 
   map_reader& state() override { return map; }
-  bool ready() const override { return true; }
+  bool ready() const override { return is_ready; }
   node_status status() const override { return shown; }
   void report(event what) override { events.push_back(std::move(what)); }
   timeline_id timeline() const override { return map.timeline(); }
@@ -329,6 +329,7 @@ class fake_member final : public service::served_map {
   std::size_t renewal_batches = 0;
   bool busy = false;
   bool lacks_majority = false;
+  bool is_ready = true;
   bool has_leases = true;
 
  private:

@@ -22,7 +22,7 @@ namespace confman::detail::service {
 // use it, and it must outlive the loop's last handler.
 class control_host final : private control::control_owner {
  public:
-  // Clients' first writes wait for the member's own catalog for at most this long.
+  // Clients' first writes wait this long for the member to become ready, and this long for its own catalog.
   static constexpr std::chrono::seconds longest_hold{2};
 
   // `reports` says that the member names its program.
@@ -45,7 +45,8 @@ class control_host final : private control::control_owner {
   // Returns whether a client's write must go through hold(). The member could not validate it against its
   // own catalog yet.
   [[nodiscard]] CONFMAN_DECL bool holds_writes();
-  // Runs `write` after the writes that were held before it.
+  // Runs `write` after the writes that were held before it. If holds_writes() is still true then, the member
+  // has not become ready in time.
   CONFMAN_DECL void hold(std::function<void()> write);
 
   // Releases the held writes. Further operations on the map fail with stopped.
@@ -73,6 +74,7 @@ class control_host final : private control::control_owner {
   [[nodiscard]] CONFMAN_DECL bool upgraded() const;
   CONFMAN_DECL void check_catalog();
   CONFMAN_DECL void on_time();
+  CONFMAN_DECL void on_hold_time();
   // Sets the timer, and ends the waits that are over. It follows every call of control_.
   CONFMAN_DECL void proceed();
   CONFMAN_DECL void release_writes();
@@ -89,6 +91,7 @@ class control_host final : private control::control_owner {
   bool has_own_row_ = false;
   bool ended_ = false;
   bool finished_ = false;
+  bool was_ready_ = false;           // The member was ready when hold_timer_ began to wait.
   control::member_control control_;  // It comes last, because it calls this object.
 };
 

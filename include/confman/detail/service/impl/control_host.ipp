@@ -20,11 +20,7 @@ CONFMAN_DECL control_host::control_host(event_loop& loop, served_map& map, sched
       map_(map),
       share_(share),
       timer_(loop.make_timer([this] { on_time(); })),
-      hold_timer_(loop.make_timer([this] {
-        // A member that is not ready has had no chance to store its catalog, so later writes wait again.
-        if (map_.ready()) awaits_catalog_ = false;
-        release_writes();
-      })),
+      hold_timer_(loop.make_timer([this] { on_hold_time(); })),
       awaits_catalog_(reports),
       control_(*this, self, loop.random()) {}
 
@@ -72,6 +68,7 @@ CONFMAN_DECL void control_host::on_time() {
   if (upgraded() && measure_at_ <= now()) {
     measure_at_ = now() + std::chrono::seconds(1);
     map_.show(control_.measure());
+    control_.note_missing_catalogs();
   }
   proceed();
 }
@@ -108,9 +105,22 @@ CONFMAN_DECL bool control_host::holds_writes() {
 }
 
 CONFMAN_DECL void control_host::hold(std::function<void()> write) {
-  if (held_.empty()) hold_timer_->set(loop_.now() + longest_hold);
+  if (held_.empty()) {
+    was_ready_ = map_.ready();
+    hold_timer_->set(loop_.now() + longest_hold);
+  }
   held_.push_back(std::move(write));
   proceed();
+}
+
+// A member can store its catalog only when it is ready, so the time before that does not count.
+CONFMAN_DECL void control_host::on_hold_time() {
+  if (map_.ready()) {
+    if (awaits_catalog_ && !awaits_upgrade(map_) && !std::exchange(was_ready_, true))
+      return hold_timer_->set(loop_.now() + longest_hold);
+    awaits_catalog_ = false;
+  }
+  release_writes();
 }
 
 CONFMAN_DECL void control_host::release_writes() {

@@ -257,6 +257,11 @@ void submit_write(const call_pointer& waiting, Write r) {
   host.hold([waiting, asked = std::move(r)]() mutable {
     waiting->finish([&] {
       if (waiting->client->home.ended()) return refuse_write(*waiting, failure(errc::stopped));
+      if (waiting->client->home.control->holds_writes())
+        return refuse_write(*waiting,
+                            {errc::no_leader,
+                             "this member has not caught up with a leader since its start, so it cannot "
+                             "validate the write: check that a majority of the members is running"});
       propose_if_valid(waiting, std::move(asked));
     });
   });
