@@ -69,6 +69,9 @@ TEST_CASE("first format: an old member keeps it down, and does not hold up write
   CHECK(c.write(leader, raise) == errc::format_unsupported);
   CHECK(c.why.find("upgrade member 4 to confman 0.3.0") != std::string::npos);
 
+  c.tick(50);
+  CHECK(c[leader].map.format() == oldest_format);  // The way back to 0.1.0 stays open.
+
   c.start(4, system_keys_format);
   c.tick(200);
   CHECK(c[leader].map.format() < system_keys_format);

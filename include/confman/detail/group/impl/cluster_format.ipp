@@ -34,7 +34,9 @@ CONFMAN_DECL shared_bytes cluster_format::proposal(const raft_core& core, format
                                                    tick_count now) {
   if (written >= reads_ || raising(written, now)) return {};
   if (!core.committed_in_term() || core.change_under_way()) return {};
-  const format_number all = std::min(common(core.members(), core.options().self, now), wanted_);
+  // A format below the wanted one would help nobody, but would prevent a downgrade.
+  const format_number readable = common(core.members(), core.options().self, now);
+  const format_number all = readable >= wanted_ ? wanted_ : std::min(readable, unasked());
   if (all <= written) return {};
   proposed_ = all;
   next_ = now + timeout_;
