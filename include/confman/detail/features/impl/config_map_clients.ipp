@@ -144,24 +144,15 @@ class client_service final : public member_service,
     return check(*self.validator_, map.map_->snapshot());
   }
 
+  // Of two calls, at most one has begun, so the other one will see this change.
   void on_change() noexcept override {
-    if (change_posted_.exchange(true)) return;
-    if (post_control([this](service::control_host& host) {
-          change_posted_ = false;
-          host.on_change();
-        }))
-      return;
-    change_posted_ = false;
+    post_limited(queued_changes_, 2, [](service::control_host& host) { host.on_change(); });
   }
   // Messages may be lost, so the Raft thread drops them instead of queueing them without a limit.
   void on_peer(node_id from, shared_bytes bytes) noexcept override {
-    if (queued_messages_++ < max_queued_messages &&
-        post_control([this, from, body = std::move(bytes)](service::control_host& host) {
-          --queued_messages_;
-          host.on_peer(from, body.view());
-        }))
-      return;
-    --queued_messages_;
+    post_limited(
+        queued_messages_, max_queued_messages,
+        [from, body = std::move(bytes)](service::control_host& host) { host.on_peer(from, body.view()); });
   }
   void on_leaving() noexcept override {
     const auto leave = [this](service::control_host& host) {
@@ -174,6 +165,10 @@ class client_service final : public member_service,
 
  private:
   static constexpr std::size_t max_queued_messages = 256;
+
+  struct count_down {
+    void operator()(std::atomic<std::size_t>* count) const noexcept { --*count; }
+  };
 
   // Posts a request's answer to the application once. Without an answer, the destructor posts `stopped`.
   class pending_reply {
@@ -259,6 +254,16 @@ class client_service final : public member_service,
     } catch (const std::exception&) {  // Memory or threads ran out. The next input causes another attempt.
       return false;
     }
+  }
+
+  // Works like post_control(), but drops `work` if `queued` has reached `most`. The count also falls if the
+  // work never runs, such as when there is no descriptor for the server.
+  template <class Work>
+  void post_limited(std::atomic<std::size_t>& queued, std::size_t most, Work work) noexcept {
+    std::unique_ptr<std::atomic<std::size_t>, count_down> place(&queued);
+    if (queued++ >= most) return;
+    post_control(
+        [kept = std::move(place), job = std::move(work)](service::control_host& host) { job(host); });
   }
 
   [[nodiscard]] bool post_connection(native_socket descriptor, service::connection_ticket& ticket) {
@@ -462,8 +467,7 @@ class client_service final : public member_service,
   any_config_map& map_;
   const std::string directory_;
   service::connection_limiter limiter_;
-  std::atomic<bool> change_posted_{false};
-  std::atomic<std::size_t> queued_messages_{0};
+  std::atomic<std::size_t> queued_changes_{0}, queued_messages_{0};
   std::atomic<std::uint64_t> refused_writes_{0};
   mutable std::mutex shown_mutex_;  // guards shown_
   control::figures shown_;
