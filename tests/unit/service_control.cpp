@@ -167,6 +167,21 @@ TEST_CASE("service: a member that is not ready lets no write pass without valida
   CHECK(peer.await(bad, 500ms).value().error.code == errc::bad_value);
 }
 
+TEST_CASE("service: the list of catalogs waits for the member's own, and an early request is not logged") {
+  served_world w(name_program);
+  raise_to_system_keys(w);
+  test_peer& peer = w.connect();
+  const std::uint64_t asked = peer.send(p::control_call{control::encode(control::list_catalogs{})});
+  CHECK_FALSE(peer.await(asked, 500ms));
+  publish_own_catalog(w);
+  const auto list = control::decode_answer(peer.next<p::control_answer>(asked).bytes);
+  CHECK(control::answer_to<control::list_catalogs>(list)->catalogs.size() == 1);
+
+  w.backend.events.clear();
+  CHECK(ask_control(peer, control::summarize_fleet{.revision = 1}).error().code == errc::busy);
+  CHECK(w.backend.events.empty());
+}
+
 TEST_CASE("service: a follower reports a catalog that stays unstored") {
   served_world w(name_program);
   raise_to_system_keys(w);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <variant>
 
 #include "confman/detail/map/system_state.hpp"
 #include "confman/detail/service/control_host.hpp"
@@ -50,8 +51,18 @@ CONFMAN_DECL void control_host::on_own_row(fleet::process_row row,
 CONFMAN_DECL void control_host::handle(control::request asked, control::rights who,
                                        control::member_control::handler done) {
   if (ended_) return done(failure(errc::stopped));
-  control_.handle(std::move(asked), std::move(who), std::move(done));
-  proceed();
+  // The command line decides by these answers whether a write needs a trial. A member that has data but no
+  // leader answers at once, because an operator may be examining it.
+  const bool precedes_write = std::holds_alternative<control::list_catalogs>(asked) ||
+                              std::holds_alternative<control::check_change>(asked);
+  const bool waits =
+      precedes_write && holds_writes() && (map_.ready() || !has_had_writes(map_.state().read()));
+  auto run = [this, what = std::move(asked), caller = std::move(who), then = std::move(done)]() mutable {
+    if (ended_) return then(failure(errc::stopped));
+    control_.handle(std::move(what), std::move(caller), std::move(then));
+    proceed();
+  };
+  waits ? hold(std::move(run)) : run();
 }
 
 CONFMAN_DECL void control_host::when_flushed(std::function<void()> done) {
