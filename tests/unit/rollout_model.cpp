@@ -53,7 +53,7 @@ class rollout_model {
     const started next{keys[random_.below(5)], values[std::min<std::uint64_t>(random_.below(6), 2)]};
     transaction t;
     for (const std::string& key : next.keys) t.put(key, next.value);
-    const result<start> made = w_.try_start(t, plan_of("1,50%", bake));
+    const result<rollout::start> made = w_.try_start(t, plan_of("1,50%", bake));
     if (!made) return;
     REQUIRE_FALSE(w_.commit_some(made->write));
     started_[made->id] = next;

@@ -153,7 +153,7 @@ class world {
     view_ = map.snapshot();
     return {view_, *rows_, catalogs, cluster, now, now.count()};
   }
-  result<start> try_start(const transaction& t, const plan& planned, std::uint64_t token = 0) {
+  result<rollout::start> try_start(const transaction& t, const plan& planned, std::uint64_t token = 0) {
     refresh();
     return start_rollout(at(), t.encoded(), planned, token);
   }
@@ -162,7 +162,7 @@ class world {
     return commit(write.value_or(transaction()));
   }
   std::uint64_t begin(const transaction& t, const plan& planned) {
-    const result<start> started = try_start(t, planned);
+    const result<rollout::start> started = try_start(t, planned);
     REQUIRE_MESSAGE(static_cast<bool>(started), started.error().what);
     REQUIRE_FALSE(commit_some(started->write));
     return started->id;
