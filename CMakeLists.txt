@@ -63,10 +63,12 @@ set(confman_asio_sources client config_map lock own_policies partitioned_map rea
                          transport)
 list(TRANSFORM confman_asio_sources REPLACE ".+" "${PROJECT_SOURCE_DIR}/src/\\0.cpp")
 if(CONFMAN_LIBRARY_BATCHES)
-  # Two batches, with and without Asio. The simulation's suite replaces the core, so that stays apart.
+  # The simulation's suite replaces the core, so that stays apart from the batches.
   set_target_properties(confman PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   set_source_files_properties(${confman_sources} PROPERTIES UNITY_GROUP plain)
   set_source_files_properties(${confman_asio_sources} PROPERTIES UNITY_GROUP asio)
+  set_source_files_properties(src/catalog.cpp src/control.cpp src/process.cpp src/rollout.cpp
+                              PROPERTIES UNITY_GROUP changes)
   set_source_files_properties(src/core.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 
