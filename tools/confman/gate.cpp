@@ -85,6 +85,11 @@ std::string without_period(std::string text) {
   throw command_error(exit_code::no, fmt::format("nothing was changed. {}", force_remedy));
 }
 
+// The plan has been checked, so bad_option is about the state of the cluster.
+exit_code start_exit_code(const failure& why) {
+  return why.code == errc::bad_option ? exit_code::no : exit_code_of(why.code);
+}
+
 // A catalog may outlast the deployment that has replaced its version, and then still refuses values.
 void mention_replaced_versions(cluster& in, const std::vector<control::finding>& refusals) {
   const std::vector<control::catalog_summary> all = catalog_summaries(in);
@@ -173,7 +178,14 @@ void gate::check_parts(const std::vector<transaction>& parts) {
   // A rollout begins with a trial of its own.
   if (!asked_.has("force") && (!planned_ || asked_.has("dry-run")))
     for (const auto& [t, settings] : to_try) try_values(*t, settings);
-  if (!planned_) mention_rollouts(parts);
+  if (!planned_) return mention_rollouts(parts);
+  if (!asked_.has("dry-run")) return;
+  for (const transaction& t : parts) {
+    const failure why = to_.ask(control::start_rollout{t.encoded(), *planned_, 0, true}).error();
+    // A dry run does not test the expectations.
+    if (why && why.code != errc::compare_failed)
+      throw command_error(start_exit_code(why), "the rollout would not start: " + without_period(why.what));
+  }
 }
 
 // The writer may not know of the rollout, which somebody else may have started.
@@ -264,8 +276,7 @@ void gate::roll_out(const transaction& t, const std::function<void()>& promoted)
   if (const failure& why = started.error()) {
     if (why.code == errc::bad_value) refuse_value(why.what);
     const bool unknown = exit_code_of(why.code) == exit_code::unknown;
-    // The plan has been checked, so bad_option is about the state of the cluster.
-    throw command_error(why.code == errc::bad_option ? exit_code::no : exit_code_of(why.code),
+    throw command_error(start_exit_code(why),
                         unknown ? why.what + ". `confman rollout` shows whether the rollout has started"
                                 : "the rollout was not started: " + without_period(why.what));
   }

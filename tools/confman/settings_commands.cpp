@@ -199,6 +199,10 @@ void run_upgrade(const invocation& asked) {
             "This will enable catalogs, rollouts and durable history. It can't be undone: no member can be "
             "downgraded to release 0.2.0 afterwards, and that release can't restore new backups. Continue?");
     revision = value_of(in.ask(control::upgrade{})).revision;
+    // This answer waits until the member has heard from all processes. The leader stores their catalogs
+    // meanwhile, so the next write is validated.
+    if (!in.ask(control::summarize_fleet{.keys = {"/"}, .revision = *revision}))
+      tell("confman: warning: some catalogs may not be stored yet: see `confman settings catalogs`");
   }
   if (asked.has("json")) return print(json_line().number("revision", revision).finish());
   if (!revision) return tell("there is nothing to change: the cluster is upgraded already");

@@ -23,6 +23,8 @@ def case_a_good_value_is_promoted(c):
         require(done.err.startswith("confman: 1 process cannot take part"), done.err)
         written = c("get", "/billing/quota", "--json").json()
         equal((written["value"], written["comment"]), ('{"rate": 9}', "ticket 7"))
+        c("put", "/billing/timeout", "9s", "--stages", "zone=eu", "--dry-run")
+        c("put", "/billing/timeout", "9s", "--stages", "zone=mars", "--dry-run", code=1).says("would not start")
         refused = c("put", "/billing/timeout", "9s", "--stages", "zone=mars", code=1).says("not started")
         require("untested" not in refused.err, refused.err)
     wait_for_fleet(c, 3)

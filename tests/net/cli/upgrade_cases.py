@@ -75,8 +75,9 @@ def case_check_finds_a_held_rollout_and_too_many_catalogs(c):
 
     with c.another("bounds", (1,)) as one:
         one.start().wait_healthy("disk,spare")
-        one("upgrade", "--yes")
         with reader(one, "only"):
+            one("upgrade", "--yes")
+            one("put", "/billing/timeout", "5oo", code=1).says("refused")
             wait_for_fleet(one, 1)
             held = one("put", "/billing/timeout", "1s", "--stages", "--detach", "--json").json()["id"]
             eventually(lambda: one("rollout", held, "--json").json()["stage"] == 1, "the trial ends")

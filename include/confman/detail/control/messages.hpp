@@ -274,10 +274,11 @@ struct start_rollout {
   std::string items;
   rollout::plan planned{};
   std::uint64_t token = 0;  // It is random. A repeated request gets the rollout that the first one started.
+  bool dry_run = false;     // The request fails as a start would, and otherwise answers with no rollout.
 
   template <class Archive>
   void serialize(Archive& archive) {
-    archive(items, planned, token);
+    archive(items, planned, token, dry_run);
   }
 };
 

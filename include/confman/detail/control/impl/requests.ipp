@@ -296,6 +296,7 @@ class member_control::call : public std::enable_shared_from_this<call> {
         return refused;
     if (!m.cluster.complete) return incomplete();
     if (!start) return start.error();
+    if (r.dry_run) return answer(rollout_list());
     started_ = start->id;
     return std::move(start->write).value_or(transaction());
   }
