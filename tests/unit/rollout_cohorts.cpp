@@ -21,6 +21,19 @@ TEST_CASE("rollout trial: one process of each catalog checks the value, and none
   CHECK(w.value("/a") == "(absent)");
 }
 
+TEST_CASE("rollout cohort: harm counts in a process that the table lacked when the stage began") {
+  world w(3, 5);
+  w.add(0, billing, {{"zone", "eu"}}).immune = true;
+  process& late = w.add(0, billing, {{"zone", "eu"}});
+  late.forgotten = true;
+  const std::uint64_t id = w.begin("/a", "harm", plan_of("zone=eu"));
+  w.reach(id, 1);
+  late.forgotten = false;
+  const status ended = w.finish(id);
+  CHECK((ended.state == phase::rolled_back && ended.stage_index == 1));
+  CHECK(w.reached(id) == 2);
+}
+
 TEST_CASE("rollout trial: a refusal ends a trial and a rollout") {
   for (const plan& planned : {trial_plan(), plan_of("1")}) {
     world w(3, 1);

@@ -17,6 +17,7 @@ class cohort_counter {
       if (p.row->member != 0 && p.binding && p.state == fleet::presence::live)
         members_.push_back(p.row.get());
       if (made_.refusal.empty()) look_for_refusal(p);
+      if (has_failed(p)) failed_.push_back(&p);
       return true;
     });
     for (const cohort_group& group : one_.stored.current.groups) {
@@ -30,6 +31,7 @@ class cohort_counter {
         if (member != 0 && sum.open() == open_before) made_.member_open = true;
       }
     }
+    for (const fleet::known_process* const p : failed_) count_unlisted(*p);
     return std::move(made_);
   }
 
@@ -54,6 +56,28 @@ class cohort_counter {
       for (const stored_change& next : one_.payload.candidates)
         if (p.speaks_for(next.key)) made_.refusal = name_of(&p, p.row->member) + " refused it: " + r.reason;
     }
+  }
+
+  [[nodiscard]] bool has_failed(const fleet::known_process& p) const {
+    const fleet::candidate_report* const r = report_of(&p);
+    if (!r || (r->state != state::in_use && r->state != state::applying)) return false;
+    const auto& keys = one_.payload.candidates;
+    return (p.state == fleet::presence::lost || (r->healthy_before && !r->reason.empty())) &&
+           std::any_of(keys.begin(), keys.end(),
+                       [&p](const stored_change& c) { return p.speaks_for(c.key); });
+  }
+
+  // Such a process's failure counts in the group of its catalog, or else in the first.
+  void count_unlisted(const fleet::known_process& p) {
+    const std::vector<cohort_group>& groups = one_.stored.current.groups;
+    std::size_t own = 0;
+    for (std::size_t i = 0; i < groups.size(); ++i) {
+      if (std::binary_search(groups[i].processes.begin(), groups[i].processes.end(), p.row->id)) return;
+      if (groups[i].catalog == p.row->catalog) own = i;
+    }
+    if (groups.empty()) return;
+    ++made_.groups[own].counts.size;
+    count(made_.groups[own], p.row->id, 0);
   }
 
   [[nodiscard]] const fleet::candidate_report* report_of(const fleet::known_process* p) const noexcept {
@@ -106,6 +130,7 @@ class cohort_counter {
   const surroundings& at_;
   const running_rollout& one_;
   std::vector<const fleet::process_row*> members_;
+  std::vector<const fleet::known_process*> failed_;
   tally made_;
 };
 

@@ -209,7 +209,7 @@ class starter {
     if (!first.chosen.groups.empty() || first.returning != 0 || awaits_a_voter()) return {};
     return refusal(
         "no canary is safe, because only the leader or voters that the majority needs have these "
-        "settings. Add a reader or more members, or use --force to begin at 100%");
+        "settings. Add a reader or more members, or use --now instead of --stages");
   }
 
   template <class Test>
