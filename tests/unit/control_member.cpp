@@ -72,6 +72,7 @@ class two_members {
       s.leader = node_id(1);
       s.term = term_t(1);
       s.members.incoming = {{node_id(1), {}}, {node_id(2), {}}};
+      s.members.incoming.resize(all_.size);
       return s;
     }
     [[nodiscard]] cluster_id cluster() const override { return cluster_id(7); }
@@ -159,6 +160,7 @@ class two_members {
   const std::string json = billing_catalog();
   const fleet::catalog_hash hash = hash_of_catalog(json);
   map_state map;
+  std::size_t size = 2;  // The membership has the first members.
   instant time = 1h;
   int commits = 0;
   bool commits_fail = false;
@@ -322,6 +324,14 @@ TEST_CASE("control: a wait for an erase counts the processes that have not handl
   c.map.publish();
   const key_usage usage = c.ask(summarize_fleet{.keys = {"/billing/pin"}, .revision = erased})->keys[0];
   CHECK(group_in(usage, value_source::pending).processes == 2);
+}
+
+TEST_CASE("control: a member that is removed has left, and is not lost") {
+  two_members c;
+  c.size = 1;
+  c.pass(20s);
+  const fleet_summary summary = *c.ask(summarize_fleet{});
+  CHECK((summary.left == 1 && summary.lost == 0 && summary.live == 0));
 }
 
 TEST_CASE("control: the list of processes has pages") {
