@@ -116,6 +116,18 @@ TEST_CASE_FIXTURE(one_process, "later declarations are published after 5 s of qu
   CHECK(row().handled == written);
 }
 
+TEST_CASE("a closed directory without the directory of attach() is reported") {
+  for (const std::string closed : {"/billing/", "/stage/billing/", "/other/"}) {
+    map_with_a_write cluster;
+    test_process process(cluster.map, {.program = "p", .closed = {closed}});
+    const setting<int> workers{process.attach("/stage/"), "/billing/workers", 1};
+    process.start();
+    process.pass(1min);
+    REQUIRE(process.problems.size() == (closed == "/billing/" ? 1 : 0));
+    for (const std::string& problem : process.problems) CHECK(problem.ends_with("'/stage/billing/'"));
+  }
+}
+
 TEST_CASE("a catalog beyond its limits is reported once, and the row goes without it") {
   map_with_a_write cluster;
   test_process process(cluster.map, {.program = "p", .closed = [] {

@@ -123,6 +123,23 @@ CONFMAN_DECL void process_reporter::plan_next_step(const situation& at) {
 
 // --- the catalog ---
 
+// Returns a warning if a closed directory lacks the directory of attach(), as the settings' own keys do.
+[[nodiscard]] inline std::string misplaced_directory(const program_catalog& catalog) {
+  for (const std::string& closed : catalog.closed) {
+    std::string meant;
+    bool has_settings = false;
+    for (const setting_declaration& one : catalog.settings) {
+      const std::size_t at = one.key.find(closed);
+      has_settings = has_settings || at == 0;
+      if (at != std::string::npos) meant = one.key.substr(0, at + closed.size());
+    }
+    if (!has_settings && !meant.empty())
+      return "process.closed has " + detail::quoted(closed) + ", which contains none of this program's " +
+             "settings: include the directory of attach(), as in " + detail::quoted(meant);
+  }
+  return {};
+}
+
 CONFMAN_DECL void process_reporter::update_catalog(fleet::instant now, fleet::process_row& next,
                                                    outcome& out) {
   std::uint64_t declarations = 0;
@@ -148,6 +165,7 @@ CONFMAN_DECL void process_reporter::update_catalog(fleet::instant now, fleet::pr
   } else if (const std::uint64_t hash = hash_of_catalog(json); hash != next.catalog) {
     catalog_ = std::make_shared<const std::string>(std::move(json));
     next.catalog = hash;
+    out.problem = misplaced_directory(whole);
   }
 }
 
