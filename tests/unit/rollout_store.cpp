@@ -70,12 +70,12 @@ TEST_CASE("rollout store: an abort ends the candidates, and says who has asked")
 
 TEST_CASE("rollout store: a repeated start finds the first rollout, and concurrent starts conflict") {
   world w(3, 2);
-  const start first = *w.try_start(put_of("/a", "2"), plan_of("1"), 77);
-  const start rival = *w.try_start(put_of("/b", "2"), plan_of("1"), 78);
+  const rollout::start first = *w.try_start(put_of("/a", "2"), plan_of("1"), 77);
+  const rollout::start rival = *w.try_start(put_of("/b", "2"), plan_of("1"), 78);
   REQUIRE_FALSE(w.commit_some(first.write));
   CHECK(w.commit_some(rival.write) == errc::compare_failed);
   for (int round = 0; round < 2; ++round) {
-    const start again = *w.try_start(put_of("/a", "2"), plan_of("1"), 77);
+    const rollout::start again = *w.try_start(put_of("/a", "2"), plan_of("1"), 77);
     CHECK(again.id == first.id);
     CHECK_FALSE(again.write);
     w.finish(first.id);

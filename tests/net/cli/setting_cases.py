@@ -164,6 +164,8 @@ def case_a_deployment_that_tightens_a_limit(c):
     c.put("/billing/timeout", "5s")
     with reader(c, "next", settings=2):
         eventually(lambda: "splits: the fleet is split" in problems(c), "the versions disagree")
+        # A refusal is reported before the catalog of its process is stored.
+        eventually(lambda: "2.0" in c("settings", "catalogs").out, "the new catalog is stored")
         require("forget" not in c("put", "/billing/timeout", "6s", code=1).says("billing 2.0").err)
     remedy = "no process runs billing 2.0. If none will, run `confman settings forget billing 2.0`"
     eventually(lambda: remedy in c("put", "/billing/timeout", "6s", code=1).err, "the reader has left")
@@ -275,7 +277,7 @@ def case_roles_see_only_their_settings(c):
         for flags in (["--dry-run"], []):
             s("put", "/up/a", "1", *flags, *role("service"))
         equal(s("settings", "--json", *role("service")).json()["settings"], [])
-        s("put", "/billing/mode", "x", "--stages", code=1).says("not started", "--force")
+        s("put", "/billing/mode", "x", "--stages", code=1).says("not started", "--now")
 
 
 def case_a_trial_without_an_answer(c):
