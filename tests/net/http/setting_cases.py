@@ -1,4 +1,5 @@
 """Cases about declared settings: validation, the fleet, rollouts and durable history."""
+
 import json
 
 from cluster import GUESTS, equal, eventually, require
@@ -33,6 +34,7 @@ def reaches(c, started, state):
     def ended():
         now = c.ask(1, "GET", target).expect(200).json()
         return now["ended"] and now
+
     outcome = eventually(ended, f"{target} ends", seconds=40)
     equal(outcome["state"], state, f"the outcome ({outcome['reason']})")
     return outcome
@@ -42,27 +44,52 @@ def reaches(c, started, state):
 def settings_are_listed_and_writes_are_validated(c):
     with c.shops():
         listed = c.ask(1, "GET", "/v1/settings?prefix=/shop/t").expect(200).json()
-        equal([s["declarations"] for s in listed["settings"]],
-              [[{"type": "duration", "description": "How long to wait for the bank", "default": "250ms",
-                 "min": "1ms", "max": "1min", "has_check": False, "programs": ["shop 2.4.1"]}]], "timeout")
+        equal(
+            [s["declarations"] for s in listed["settings"]],
+            [
+                [
+                    {
+                        "type": "duration",
+                        "description": "How long to wait for the bank",
+                        "default": "250ms",
+                        "min": "1ms",
+                        "max": "1min",
+                        "has_check": False,
+                        "programs": ["shop 2.4.1"],
+                    }
+                ]
+            ],
+            "timeout",
+        )
         page = c.ask(1, "GET", "/v1/settings?limit=2&start_after=/shop/banner").json()
-        equal(([s["key"] for s in page["settings"]], page["more"], page["next_start_after"]),
-              (["/shop/password", "/shop/quota"], True, "/shop/quota"), "a page of settings")
+        equal(
+            ([s["key"] for s in page["settings"]], page["more"], page["next_start_after"]),
+            (["/shop/password", "/shop/quota"], True, "/shop/quota"),
+            "a page of settings",
+        )
         schema = c.ask(1, "GET", "/v1/schema?prefix=/shop/")
         schema.expect(200, Content_Type="application/schema+json")
         require("timeout" in json.loads(schema.body)["properties"], "the schema is", schema.body)
 
         good = c.ask(1, "PUT", "/v1/kv/shop/timeout", b"5s").json()["revision"]
         session = c.ask(1, "POST", "/v1/sessions").json()["session"]
-        for query, headers in (("", {}), ("?actor=ann", {}), ("?dry_run=1", {}), ("", {"If_Match": "*"}),
-                               ("", {"Idempotency_Key": f"{session}-1"})):
+        for query, headers in (
+            ("", {}),
+            ("?actor=ann", {}),
+            ("?dry_run=1", {}),
+            ("", {"If_Match": "*"}),
+            ("", {"Idempotency_Key": f"{session}-1"}),
+        ):
             kind, message = refusal(c.ask(2, "PUT", "/v1/kv/shop/timeout" + query, b"5oo", **headers))
             require(kind == "bad_value" and "shop 2.4.1" in message, kind, message)
         refusal(c.ask(2, "PUT", "/v1/kv/shop/timeout", b"9" * (1 << 20)))
         kind, message = refusal(c.ask(1, "PUT", "/v1/kv/shop/timeuot", b"5s"))
         require(kind == "unknown_key" and "/shop/timeout" in message, kind, message)
-        equal(c.ask(1, "PUT", "/v1/kv/shop/timeout?dry_run=1", b"6s").expect(200).json(),
-              {"dry_run": True, "settings": ["/shop/timeout"], "needs_trial": False}, "a dry run")
+        equal(
+            c.ask(1, "PUT", "/v1/kv/shop/timeout?dry_run=1", b"6s").expect(200).json(),
+            {"dry_run": True, "settings": ["/shop/timeout"], "needs_trial": False},
+            "a dry run",
+        )
         c.ask(1, "PUT", "/v1/kv/shop/timeout?dry_run=1", b"6s", If_Match='"1"').expect(412)
         c.ask(1, "DELETE", "/v1/kv/shop/timeout?dry_run=1").expect(200)
         for query in ("force=1", "skip_trial=1", "now=yes", "dry_run=1&actor="):
@@ -76,10 +103,14 @@ def settings_are_listed_and_writes_are_validated(c):
         def groups():
             usage = c.ask(1, "GET", "/v1/fleet?key=/shop/timeout").expect(200).json()["keys"][0]
             return [(g["source"], g["processes"], g["revision"], g.get("value")) for g in usage["groups"]]
+
         eventually(lambda: groups() == [("refused", 3, good, "5s")], "all processes refuse the value")
         processes = c.ask(1, "GET", "/v1/processes?key=/shop/timeout").expect(200).json()["processes"]
-        equal(sorted((p["name"], p["usage"]["source"]) for p in processes if p["state"] == "live"),
-              [(f"host-{n}", "refused") for n in (1, 2, 3)], "the processes")
+        equal(
+            sorted((p["name"], p["usage"]["source"]) for p in processes if p["state"] == "live"),
+            [(f"host-{n}", "refused") for n in (1, 2, 3)],
+            "the processes",
+        )
         back = "/v1/rollback?key=/shop/timeout&actor=ann&to="
         c.ask(1, "POST", f"{back}{good}&dry_run=1", If_Match=f'"{bad["revision"]}"').expect(200)
         done = c.ask(1, "POST", f"{back}{good}", If_Match=f'"{bad["revision"]}"').expect(200).json()
@@ -100,8 +131,15 @@ def settings_are_listed_and_writes_are_validated(c):
             c.ask(1, "PUT", "/v1/kv/shop/password?actor=ann", value)
         started = start(c, "actor=ann&bake=1h", {"key": "/shop/password", "value": "third-secret"})
         started.expect(201)
-        for target in ("settings", "schema", "fleet", "processes?key=/shop/password", "rollouts",
-                       "history/shop/password", "history/shop/password?truncate=100"):
+        for target in (
+            "settings",
+            "schema",
+            "fleet",
+            "processes?key=/shop/password",
+            "rollouts",
+            "history/shop/password",
+            "history/shop/password?truncate=100",
+        ):
             body = c.ask(1, "GET", "/v1/" + target).expect(200).body
             require(b"-secret" not in body + started.body, target, "shows a secret:", body)
         c.ask(1, "POST", started.headers["Location"] + "/abort").expect(200)
@@ -119,8 +157,10 @@ def rollouts_end_by_themselves_or_by_request(c):
         refusal(start(c, "actor=ann&dry_run=1", {"key": "/shop/quota", "value": '{"burst": 1}'}))
         start(c, "actor=ann", {**quota, "revision": 1}).expect_problem(412, "compare_failed")
 
-        both = ({"key": "/shop/quota", "value": '{"rate": 7}', "revision": 0},
-                {"key": "/shop/timeout", "value_base64": "N3M="})
+        both = (
+            {"key": "/shop/quota", "value": '{"rate": 7}', "revision": 0},
+            {"key": "/shop/timeout", "value_base64": "N3M="},
+        )
         outcome = reaches(c, start(c, "actor=ann&comment=more&stages=1&bake=100ms", *both), "promoted")
         equal(outcome["stages"], ["trial", "1", "100%"], "the stages")
         equal((stored(c, "/shop/quota"), stored(c, "/shop/timeout")), ('{"rate": 7}', "7s"), "both keys")
@@ -140,9 +180,16 @@ def rollouts_end_by_themselves_or_by_request(c):
         c.ask(1, method, "/v1/rollouts" + target).expect_problem(404, "not_found")
     for query in ("", "actor=a&stages=x%25", "actor=a&bake=5", "actor=a&bake=-1s", "actor=a&tolerate=200%25"):
         start(c, query, quota).expect_problem(400, "bad_request")
-    for changes in ((), (quota, quota), ({"key": "/a"},), ({"key": "/a", "value": 1},), (1,),
-                    ({**quota, "rev": 1},), ({**quota, "erase": True},),
-                    ({"key": "/a", "value_base64": "!"},)):
+    for changes in (
+        (),
+        (quota, quota),
+        ({"key": "/a"},),
+        ({"key": "/a", "value": 1},),
+        (1,),
+        ({**quota, "rev": 1},),
+        ({**quota, "erase": True},),
+        ({"key": "/a", "value_base64": "!"},),
+    ):
         start(c, "actor=a", *changes).expect_problem(400, "bad_request")
     for body in (b"", b"[" * 1000000, b'{"changes": "\xff"}'):
         c.ask(1, "POST", "/v1/rollouts?actor=a", body).expect_problem(400, "bad_request")
@@ -175,9 +222,11 @@ def a_new_cluster_has_durable_history_unless_it_keeps_the_format(c):
 def only_a_role_that_may_declare_binds_writes(c):
     for rights, status in (("read:/,declare", 422), ("read:/", 201)):
         with c.alone("--plain-clients", rights), c.shop(LONE):
+
             def has_catalog():
                 listed = c.ask(LONE, "GET", "/v1/processes").json()["processes"]
                 return any(process["program"] == "shop" for process in listed)
+
             eventually(has_catalog, "the catalog is stored")
             c.ask(LONE, "PUT", "/v1/kv/shop/timeout", b"5oo").expect(status)
 
@@ -188,7 +237,10 @@ def keys_are_found_by_a_part(c):
         c.ask(1, "PUT", "/v1/kv/hay/" + key, b"needle")
     target = "/v1/kv?prefix=/hay/&contains=nEEdle&limit=2&consistency=linearizable"
     page = c.ask(1, "GET", target).expect(200).json()
-    equal(([e["key"] for e in page["entries"]], page["more"]),
-          (["/hay/a/Needle", "/hay/c/needles/x"], True), "found")
+    equal(
+        ([e["key"] for e in page["entries"]], page["more"]),
+        (["/hay/a/Needle", "/hay/c/needles/x"], True),
+        "found",
+    )
     rest = c.ask(1, "GET", f"{target}&start_after={page['next_start_after']}").json()
     equal(([e["key"] for e in rest["entries"]], rest["more"]), (["/hay/d/needle"], False), "the rest")
