@@ -66,7 +66,7 @@ class http_api final : private http_handler {
                 std::function<void(const shared_transaction&)> next);
   // Asks this member about the fleet or its rollouts, and calls `next` with the answer.
   template <class Request, class Next>
-  void ask(const call& c, Request asked, Next next) {
+  void ask(const call& c, Request asked, const Next& next) {
     using answer = confman::result<typename Request::answer>;
     confman::detail::control_access::ask(map_, std::move(asked), {},
                                          guarded<const answer&>(c, [next](const answer& got) {

@@ -55,7 +55,7 @@ catalog::verdict accepted(catalog::verdict found) {
              (only_staged ? "start a rollout with POST /v1/rollouts, or add now=1"
                           : "correct the request, or add force=1 to skip the checks");
   p.refusals = findings_json(found.refusals);
-  throw p;
+  throw problem(std::move(p));
 }
 
 catalog::check_options options_for(const check_wishes& wishes) {

@@ -52,7 +52,7 @@ void member::publish(const fleet::process_row& latest, std::shared_ptr<const std
 void member::begin_fleet() {
   rows = std::make_unique<fleet::table>(home.dice.next());
   peers = std::make_unique<fleet::peer_links>(
-      *rows, [this](node_id to, std::string bytes) { home.send_to_member(*this, to, std::move(bytes)); },
+      *rows, [this](node_id to, const std::string& bytes) { home.send_to_member(*this, to, bytes); },
       home.dice.next());
   std::vector<node_id> others;
   for (const auto& m : home.members)
@@ -72,7 +72,7 @@ void member::check() {
   }
 }
 
-void world::send_to_member(member& from, node_id to, std::string bytes) {
+void world::send_to_member(member& from, node_id to, const std::string& bytes) {
   member& peer = *members.at(to.value() - 1);
   if (cheat == sabotage::members_keep_their_rows && healing) return;
   for (int copies = dice.chance(stalls_per_mille) ? 2 : 1; copies > 0; --copies) {

@@ -88,7 +88,7 @@ struct hosting_member final : member, host, control::control_owner {
   void commit(const transaction& t, completion then) override;
   void barrier(std::uint64_t revision, completion then) override;
   void raise_format(completion then) override { commit(format_raise(), std::move(then)); }
-  void send(node_id peer, std::string bytes) override { home.send_to_member(*this, peer, std::move(bytes)); }
+  void send(node_id peer, std::string bytes) override { home.send_to_member(*this, peer, bytes); }
   void report(event) override {}
 
   // Calls `then` with `outcome` when the member has applied the revision, or fails at the deadline.

@@ -239,7 +239,7 @@ class world {
   void close_at_source(std::shared_ptr<connection> c);
   void send_gossip(process& from, process& to, gossip::message m, bool is_answer);
   // The message may be lost, duplicated or overtaken.
-  void send_to_member(member& from, node_id to, std::string bytes);
+  void send_to_member(member& from, node_id to, const std::string& bytes);
   [[nodiscard]] process& find(const std::string& address) { return *by_address_.at(address); }
 
   // --- the invariants of the whole: readers_checks.cpp

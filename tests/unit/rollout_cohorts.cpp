@@ -151,6 +151,7 @@ TEST_CASE("rollout cohorts: a voter that is down uses up the spare one") {
 TEST_CASE("rollout cohorts: rollouts side by side share the spare voters") {
   world w(3, 0);
   std::vector<std::uint64_t> ids;
+  ids.reserve(6);
   for (int i = 0; i < 6; ++i) ids.push_back(w.begin("/m/" + std::to_string(i), "2", plan_of("2", 20s)));
   w.run(10s);
   for (const std::uint64_t id : ids) CHECK(&w.only_user(id) == &w.only_user(ids.front()));

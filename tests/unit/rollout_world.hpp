@@ -249,7 +249,7 @@ class world {
   std::size_t writes = 0;  // The controllers have proposed this many transactions.
 
  private:
-  void publish(process& p) {
+  void publish(process& p) const {
     if (!p.known.row || *p.known.row != p.row)
       p.known.row = std::make_shared<const fleet::process_row>(p.row);
     p.known.state = presence::live;

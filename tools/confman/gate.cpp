@@ -315,7 +315,7 @@ result<control::fleet_summary> gate::wait_for_processes(std::uint64_t revision, 
     result<control::fleet_summary> now = summarize(to_, request);
     if (now && uptake_of(*now) != uptake::pending) return now;
     if (!now && exit_code_of(now.error().code) != exit_code::not_done) return now;
-    if (now) known = *std::move(now);
+    if (now) known = *now;
     if (std::chrono::steady_clock::now() - began >= wait_limit_) {
       if (known) return *std::move(known);
       return now.error();

@@ -86,6 +86,7 @@ class described_value final : public value_target {
 
  private:
   [[nodiscard]] static const type_description& element_of(const type_description& type) noexcept {
+    // NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): the catalog owns the description
     return type.shape.kind == type_kind::list ? type.parts.front() : type;
   }
   [[nodiscard]] static type_kind innermost_of(const type_description& type) noexcept {

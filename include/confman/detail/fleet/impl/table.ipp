@@ -101,7 +101,7 @@ CONFMAN_DECL std::optional<known_process> table::merge(const std::vector<claim>&
   std::optional<known_process> bound, unbound;
   for (const claim& c : claims) {
     if (c.peer && !with_peers) continue;
-    known_process seen = c;
+    known_process seen = static_cast<const known_process&>(c);
     seen.silent = seen.state == presence::live && (c.silent || c.quiet);
     if (std::optional<known_process>& into = c.binding ? bound : unbound)
       table_rules::combine(*into, seen);

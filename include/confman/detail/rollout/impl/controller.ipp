@@ -23,7 +23,7 @@ class controller::turn {
       : at_(at), all_(all), one_(std::move(one)), kept_(kept) {}
 
   decision run() && {
-    if (auto reason = reason_to_abort(at_, one_)) return end(phase::aborted, std::move(*reason));
+    if (const auto reason = reason_to_abort(at_, one_)) return end(phase::aborted, *reason);
     if (stored_.term > at_.cluster.term) return {};
     if (kept_.stage_revision != one_.stage_revision) kept_ = {one_.stage_revision, at_.now, {}, 0, {}};
     if (stored_.current.groups.empty()) return begin(0, false);
