@@ -87,7 +87,6 @@ struct hosting_member final : member, host, control::control_owner {
   [[nodiscard]] bool sends_rows(node_id) const override { return true; }
   void commit(const transaction& t, completion then) override;
   void barrier(std::uint64_t revision, completion then) override;
-  void raise_format(completion then) override { commit(format_raise(), std::move(then)); }
   void send(node_id peer, std::string bytes) override { home.send_to_member(*this, peer, bytes); }
   void report(event) override {}
 

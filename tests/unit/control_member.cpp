@@ -90,13 +90,6 @@ class two_members {
     void barrier(std::uint64_t, completion done) override {
       all_.later.emplace_back([done] { done({}, 0); });
     }
-    void raise_format(completion done) override {
-      all_.later.emplace_back([this, done] {
-        map_test::commit_published(all_.map, format_raise());
-        for (member& each : all_.members) each.control.on_change();
-        done({}, all_.map.snapshot().revision());
-      });
-    }
     void send(node_id peer, std::string bytes) override {
       all_.later.emplace_back([this, peer, bytes] { all_.at(peer.value()).on_peer(id_, bytes); });
     }

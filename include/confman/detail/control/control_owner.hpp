@@ -36,8 +36,6 @@ class control_owner {
   virtual void commit(const transaction& t, completion done) = 0;
   // Waits until snapshot() has `revision`, or for a linearizable read if that is 0.
   virtual void barrier(std::uint64_t revision, completion done) = 0;
-  // Raises the cluster's format to system_keys_format.
-  virtual void raise_format(completion done) = 0;
   // The message may be lost. It has at most 64 KiB.
   virtual void send(node_id peer, std::string bytes) = 0;
   virtual void report(event what) = 0;

@@ -64,7 +64,6 @@ class control_host final : private control::control_owner {
   [[nodiscard]] bool sends_rows(node_id peer) const override { return !map_.is_old(peer); }
   CONFMAN_DECL void commit(const transaction& t, completion done) override;
   CONFMAN_DECL void barrier(std::uint64_t revision, completion done) override;
-  CONFMAN_DECL void raise_format(completion done) override;
   void send(node_id peer, std::string bytes) override { map_.send_control(peer, std::move(bytes)); }
   CONFMAN_DECL void report(event what) override;
 

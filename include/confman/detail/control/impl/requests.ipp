@@ -43,8 +43,7 @@ class member_control::call : public std::enable_shared_from_this<call> {
   }
 
  private:
-  struct format_raise {};
-  using outcome = std::variant<failure, answer, transaction, format_raise>;
+  using outcome = std::variant<failure, answer, transaction>;
   static constexpr int max_conflicts = 16;
 
   template <class Request>
@@ -64,9 +63,7 @@ class member_control::call : public std::enable_shared_from_this<call> {
         return self->done_(failure(errc::busy, "other changes kept interfering with the request: try again"));
       self->run();
     });
-    if (const auto* const write = std::get_if<transaction>(&next))
-      return home_.owner_.commit(*write, std::move(then));
-    home_.owner_.raise_format(std::move(then));
+    home_.owner_.commit(std::get<transaction>(next), std::move(then));
   }
 
   [[nodiscard]] failure denied(const std::string& what, const std::string& permission) const {

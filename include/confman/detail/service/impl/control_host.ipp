@@ -186,10 +186,6 @@ CONFMAN_DECL void control_host::barrier(std::uint64_t revision, completion done)
                     });
 }
 
-CONFMAN_DECL void control_host::raise_format(completion done) {
-  commit(format_raise(), std::move(done));
-}
-
 // Everything fails on a member that has stopped, which is no news.
 CONFMAN_DECL void control_host::report(event what) {
   if (!ended_ && map_.status().running) map_.report(std::move(what));
