@@ -28,7 +28,7 @@ struct problem {
 // The same with the library's own sentence, where it has one.
 [[nodiscard]] problem problem_with_text(const confman::failure& error);
 
-// The same for a request about rollouts or the fleet, where format_unsupported is no fault of the member.
+// Converts the error of a request about rollouts or the fleet. There, format_unsupported is no server error.
 [[nodiscard]] problem problem_of_control(const confman::failure& error);
 
 // Ones that this program finds itself.

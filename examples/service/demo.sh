@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A day in the life of a small service of three processes: settings from a file; typing errors that are
 # refused; a harmful value that is rolled back by itself; TLS and roles; a nightly job whose process is
-# paused, then killed; an upgrade while clients go on; metrics; a status page.
+# paused, then killed; an upgrade while clients continue; metrics; a status page.
 #
 #   examples/service/demo.sh          on a bare Debian 12 this is all it takes
 #   examples/service/demo.sh --keep   leaves the service running, with lines to try

@@ -190,7 +190,7 @@ TEST_CASE("service: a follower reports a catalog that stays unstored") {
                                nullptr);
   w.loop.run_for(5s);
   CHECK(ask_control(w.connect(), control::summarize_fleet{})->problems.empty());
-  w.loop.run_for(control::missing_catalogs::patience);
+  w.loop.run_for(control::missing_catalogs::grace_period);
   const control::fleet_summary late = *ask_control(w.connect(), control::summarize_fleet{});
   REQUIRE(late.problems.size() == 1);
   CHECK(late.problems[0].find("'host-7' is not stored") != std::string::npos);

@@ -18,7 +18,7 @@
 
 namespace confman::detail::catalog {
 
-// One change may need this many bytes to be parsed; a larger one is refused. String settings do not
+// The check of a change parses at most this many bytes, and refuses a larger change. String settings do not
 // count, and deeply nested JSON counts several times.
 inline constexpr std::size_t max_checked_bytes = std::size_t{4} << 20;
 // A verdict lists at most this many refusals, and as many warnings.

@@ -36,11 +36,11 @@ CONFMAN_DECL void describe_keys(const rollout::surroundings& at, const summarize
 // does not try to store them.
 class missing_catalogs {
  public:
-  static constexpr std::chrono::seconds patience{20};
+  static constexpr std::chrono::seconds grace_period{20};
 
   CONFMAN_DECL void update(const fleet::table& rows, const catalog::catalog_set& catalogs,
                            fleet::instant now);
-  // Returns a message if the catalog has been missing for longer than `patience`, and otherwise "".
+  // Returns a message if the catalog has been missing for longer than `grace_period`, and otherwise "".
   [[nodiscard]] CONFMAN_DECL std::string problem_of(fleet::catalog_hash hash, fleet::instant now) const;
 
  private:

@@ -179,7 +179,7 @@ class table {
   [[nodiscard]] CONFMAN_DECL const catalog_body* catalog_of(process_id process) const noexcept;
 
  private:
-  // One origin says this about a process.
+  // A claim is what a single origin reports about a process.
   struct claim : known_process {
     origin_id from = 0;  // It is 0 after the origin has ended.
     bool peer = false;

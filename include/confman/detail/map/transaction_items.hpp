@@ -42,7 +42,7 @@ inline constexpr std::size_t item_header_bytes = 8;
 
 // A transaction too large for one entry arrives as an upload of this key.
 inline constexpr std::string_view transaction_upload_key = "/";
-// One that names system keys has this key instead, because the command must show that it needs format 3.
+// An uploaded transaction that names system keys uses this key, so that its command requires format 3.
 inline constexpr std::string_view system_upload_key = "/\xffs";
 
 [[nodiscard]] CONFMAN_DECL bool names_system_keys(std::string_view items) noexcept;

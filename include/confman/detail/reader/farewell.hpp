@@ -33,7 +33,7 @@ class farewell {
  public:
   static constexpr duration limit = std::chrono::seconds(1);
   // A source may hold the pending request for a heartbeat.
-  static constexpr duration patience = std::chrono::milliseconds(250);
+  static constexpr duration dial_interval = std::chrono::milliseconds(250);
 
   // A request with this number is pending on the link.
   struct open_link {

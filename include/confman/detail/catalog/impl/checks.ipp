@@ -308,7 +308,7 @@ class change_checker {
     return nearest.name().empty() ? "" : "; the nearest is " + detail::quoted(nearest.name());
   }
 
-  // Of a key below a struct or map, it compares only as many parts as that setting has.
+  // Returns the declared key nearest to `key`. For a struct or map, the comparison ignores the field's path.
   [[nodiscard]] std::string nearest_key(std::string_view key, bool only_near) {
     const auto search = [&](std::string_view given, std::size_t most, bool only_structs) {
       nearest_name nearest(given, most);

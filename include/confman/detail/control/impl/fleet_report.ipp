@@ -361,7 +361,7 @@ CONFMAN_DECL void missing_catalogs::update(const fleet::table& rows, const catal
 
 CONFMAN_DECL std::string missing_catalogs::problem_of(fleet::catalog_hash hash, fleet::instant now) const {
   const auto found = missing_.find(hash);
-  if (found == missing_.end() || now < found->second.since + patience) return {};
+  if (found == missing_.end() || now < found->second.since + grace_period) return {};
   return "the catalog of process " + detail::quoted(found->second.name) +
          " is not stored, so its settings are not validated: look for the cause in the leader's log, and "
          "check "

@@ -54,7 +54,7 @@ namespace confman::detail::control {
     } else if (item.kind == item_kind::erase) {
       branches.back().push_back({item.key});
     } else if (item.kind == item_kind::erase_below) {
-      // One staged setting is enough for a refusal, and the others have nothing to check.
+      // An erase is refused only if it changes a staged setting, so the first such setting decides.
       const auto staged = std::find_if(
           catalogs.keys().begin(), catalogs.keys().end(),
           [&item](const auto& one) { return one.second.staged && one.first.starts_with(item.key); });

@@ -14,7 +14,7 @@ CONFMAN_DECL farewell::farewell(link_owner& owner, fleet::table& rows, feed_requ
       pattern_(std::move(pattern)),
       others_(std::move(others)),
       ends_(now + limit),
-      next_dial_(now + patience) {
+      next_dial_(now + dial_interval) {
   if (source)
     links_.push_back(*std::move(source));
   else
@@ -30,7 +30,7 @@ CONFMAN_DECL void farewell::ask(open_link& to, instant now) {
 }
 
 CONFMAN_DECL void farewell::dial_another(instant now) {
-  next_dial_ = now + patience;
+  next_dial_ = now + dial_interval;
   if (others_.empty()) return;
   links_.push_back({++pattern_.number, 0, fleet::sender(rows_)});
   owner_.dial(links_.back().id, others_.back());
@@ -52,7 +52,7 @@ CONFMAN_DECL void farewell::on_answer(link_id source, const feed_answer& answer,
     return on_lost(source, now);
   }
   from->rows.take(*answer.rows, now);
-  next_dial_ = now + patience;
+  next_dial_ = now + dial_interval;
   from->rows.flushed() ? close_all() : ask(*from, now);
 }
 
