@@ -180,6 +180,45 @@ TEST_CASE("rollout controller: it holds while processes are unknown, and resumes
   CHECK(w.finish(id).state == phase::promoted);
 }
 
+TEST_CASE("rollout controller: a hold says that the canary's source is gone, and takes no other canary") {
+  world w(3, 6);
+  const std::uint64_t id = w.begin("/a", "2", plan_of("1", 5min));
+  w.reach(id, 1);
+  process& canary_process = w.only_user(id);
+  canary_process.orphan = true;
+  world::crash(canary_process);
+  w.run(7s);
+  CHECK(mentions(w.of(id).reason, "its connection has ended or is silent"));
+  w.run(10s);
+  CHECK(mentions(w.of(id).reason, canary_process.row.name + ": its relay or member is gone"));
+  const std::size_t writes = w.writes;
+  w.tick = 5s;
+  w.run(9min);
+  CHECK(w.writes == writes);
+  CHECK(w.finish(id, 2min).state == phase::rolled_back);
+  CHECK(w.reached(id) == 1);
+}
+
+TEST_CASE("rollout controller: only binding rows that had no room prevent a rollout") {
+  world w(3, 2);
+  const auto with_dropped_rows = [&w](bool binding) {
+    w.rows().describe(w.rows().open(false, w.now), {0, binding, true});
+    return w.at();
+  };
+  transaction t;
+  t.put("/a", "2");
+  CHECK_FALSE(start_rollout(with_dropped_rows(true), t.encoded(), plan_of("1"), 0));
+  w.refresh();
+  CHECK(start_rollout(with_dropped_rows(false), t.encoded(), plan_of("1"), 0));
+  const std::uint64_t id = w.begin(t, plan_of("1"));
+  for (int i = 0; i < 100; ++i) {
+    w.step_processes();
+    for (const proposal& next : w.controllers[1].step(with_dropped_rows(false)))
+      CHECK_FALSE(w.commit(next.write));
+  }
+  CHECK(w.of(id).state == phase::promoted);
+}
+
 TEST_CASE("rollout controller: a forgotten row is no evidence, unless its departure was recorded") {
   for (const bool orderly : {false, true}) {
     world w(3, 6);

@@ -231,6 +231,8 @@ class world {
     return std::count_if(all.begin(), all.end(), [id](const process& p) { return p.checked.contains(id); });
   }
 
+  // The next step replaces this table.
+  fleet::table& rows() { return *rows_; }
   void refresh() {
     rows_ = std::make_unique<fleet::table>(1);
     const fleet::origin_id origin = rows_->open(true, now);

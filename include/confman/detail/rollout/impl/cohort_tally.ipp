@@ -114,13 +114,20 @@ class cohort_counter {
     if (r && r->state != state::refused && r->healthy_before && !r->reason.empty())
       return add(sum.counts.unhealthy, sum.first_unhealthy, r->reason);
     if (restarted || seen == fleet::presence::lost) return add(sum.counts.lost, sum.first_lost, {});
-    if (seen == fleet::presence::unknown) return add(sum.counts.unknown, sum.first_silent, {});
+    if (seen == fleet::presence::unknown)
+      return add(sum.counts.unknown, sum.first_silent,
+                 p ? "its relay or member is gone, so it may be dead or reconnecting"
+                   : "the leader has no report from it, so it may be dead or reconnecting");
     if (seen == fleet::presence::left) {
       made_.departed.push_back(id);
       ++sum.counts.left;
       return void(++sum.gone);
     }
-    if (!r || p->silent || r->state == state::applying) return add(sum.counts.pending, sum.first_silent, {});
+    if (!r || p->silent || r->state == state::applying)
+      return add(sum.counts.pending, sum.first_silent,
+                 p && p->silent ? "its connection has ended or is silent"
+                 : r            ? "its callbacks have not returned"
+                                : "it has not reported this stage");
     if (r->state == state::in_use) ++sum.counts.in_use;
     if (r->state == state::in_use && r->baked) ++sum.done;
     if (r->state == state::dropped && r->baked) ++sum.gone;

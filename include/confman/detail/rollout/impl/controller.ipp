@@ -119,9 +119,13 @@ class controller::turn {
     kept_.stuck_since = since;
     if (shown_.planned.trial_only && at_.now - since >= trial_timeout) return end(phase::unanswered, reason);
     if (at_.now - since >= hold_limit) return end(phase::rolled_back, "it held for 10 minutes: " + reason);
-    if (at_.now - since < hold_delay || shown_.state == phase::holding) return {};
+    if (at_.now - since < hold_delay) return {};
+    // The cause may change, as when a silent process becomes unknown. Each update costs a log entry.
+    const std::string text = one_line(reason, 1024);
+    const bool changed = std::exchange(shown_.reason, text) != text;
+    if (shown_.state == phase::holding && (!changed || at_.now - kept_.proposed_at < fleet::lost_after))
+      return {};
     shown_.state = phase::holding;
-    shown_.reason = one_line(reason, 1024);
     return rewrite();
   }
 
@@ -146,7 +150,7 @@ class controller::turn {
   decision begin(std::size_t index, bool repeated) {
     const plan& planned = shown_.planned;
     const bool proven = !in_trial() && !repeated;
-    const bool complete = at_.cluster.complete && !at_.rows.summary().exceeded;
+    const bool complete = at_.cluster.complete;
     voters_at_risk risk{{}, absent_voters(at_)};
     for (const running_rollout& other : all_)
       if (other.stored.shown.id != shown_.id) add_voters(risk.exposed, other.stored.current, at_.cluster);

@@ -195,7 +195,8 @@ class starter {
         "no running process follows a key that would change, so a rollout would test "
         "nothing. Write the change without stages";
     if (payload_.candidates.empty()) return refusal(undeclared);
-    if (at_.rows.summary().exceeded)
+    // Rows that do not bind never count, so it does not matter whether they had room.
+    if (const fleet::subtree_summary rows = at_.rows.summary(); rows.exceeded && rows.partial)
       return refusal("the fleet has more processes than a member can track, so a rollout cannot watch them");
     if (!at_.cluster.complete) return {};
     const std::vector<stage>& stages = shown_.planned.stages;
