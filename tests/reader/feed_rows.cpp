@@ -20,6 +20,12 @@ std::string presence_at(const process& member, fleet::process_id id) {
   return known == nullptr ? "absent" : known->silent ? "silent" : words[static_cast<int>(known->state)];
 }
 
+std::string upgrade_warning(const process& reader) {
+  for (const auto& [what, why] : reader.events)
+    if (what == reader_event::not_upgraded) return why.what;
+  return {};
+}
+
 // A member, two relays in a row, and a reader that can reach only the lower one.
 struct chain_of_three {
   chain_of_three() {
@@ -204,6 +210,41 @@ TEST_CASE("rows: a catalog goes up once, and only if the member lacks it") {
   for (const process* p : all) sent += p->catalog_bytes;
   CHECK(sent == body.size());
   CHECK(c.upper.catalog_bytes == body.size());
+}
+
+TEST_CASE("rows: a reader that has one warns once if its cluster is not upgraded") {
+  world w;
+  w.put("/a", "1");
+  w.add_member("m:1");
+  process& relay = w.add_relay("relay:1", from({"m:1"}));
+  process& leaf = w.add_reader("leaf:1", from({"relay:1"}));
+  leaf.cannot_reach = "m:1";
+  publish_row(w, leaf, 7);
+  w.run(15s);
+  REQUIRE(leaf.told(reader_event::not_upgraded) == 1);
+  CHECK(upgrade_warning(leaf).find("Run `confman upgrade`") != std::string::npos);
+  CHECK(relay.told(reader_event::not_upgraded) == 0);
+
+  command_view raise;
+  raise.kind = command_kind::raise_format;
+  raise.format = system_keys_format;
+  w.write(raise);
+  w.run(1s);
+  publish_row(w, relay, 6);
+  w.run(1s);
+  CHECK(relay.told(reader_event::not_upgraded) == 0);
+}
+
+TEST_CASE("rows: a reader that has one warns once if it finds only sources of 0.2.0") {
+  chain_of_three c;
+  publish_row(c.w, c.leaf, 7);
+  c.upper.old_release = true;
+  c.w.run(9s);
+  CHECK(c.leaf.told(reader_event::not_upgraded) == 0);
+  c.w.run(20s);
+  REQUIRE(c.leaf.told(reader_event::not_upgraded) == 1);
+  CHECK(upgrade_warning(c.leaf).find("runs release 0.2.0") != std::string::npos);
+  CHECK(c.lower.told(reader_event::not_upgraded) == 0);
 }
 
 TEST_CASE("system keys: a reader gets those of its prefix, together with the plain keys") {

@@ -163,9 +163,10 @@ struct feed_answer {
   std::vector<std::uint64_t> path;      // the relays from the member down to the source; none: it is a member
   std::vector<gossip::source> others;   // members have depth 0
   feed_page page;
-  // These two fields are appended. Release 0.2.0 neither takes rows nor has system keys.
+  // These three fields are appended. Release 0.2.0 neither takes rows nor has system keys.
   std::optional<fleet::receipt> rows{};  // It is set if the source takes rows.
   bool has_system_keys = false;          // It is false for a relay below a source of release 0.2.0.
+  bool awaits_upgrade = false;           // The cluster has data, and its format cannot store system keys.
 
   template <class Archive>
   void serialize(Archive& archive) {

@@ -60,6 +60,7 @@ struct source_standing {
   bool adrift = false;
   bool outlived = false;  // the cluster of this state is gone: newcomers must not begin with it
   bool has_system_keys = false;
+  bool awaits_upgrade = false;
   std::vector<std::uint64_t> path;
 };
 

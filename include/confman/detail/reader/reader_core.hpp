@@ -51,6 +51,7 @@ enum class reader_event : std::uint8_t {
   followed,       // warning: the reader has taken the state of its cluster's declared successor
   save_failed,    // warning, once until a save succeeds
   not_from_disk,  // warning: the saved state is obsolete, so the reader waits for a fresh source
+  not_upgraded,   // warning, once for each cause: the reader has a row, but its cluster or source is too old
 };
 
 // No function may call back before it returns. Only a relay calls those of source_owner, and gossip().
@@ -175,6 +176,7 @@ class reader_core {
     bool crowded = false;
     bool adrift = false;
     bool old = false;  // The source, or one above it, runs release 0.2.0.
+    bool awaits_upgrade = false;
   };
   // Another history has taken the place of the reader's, so its watches must fail.
   struct history_end {
@@ -207,6 +209,7 @@ class reader_core {
   CONFMAN_DECL void expect_rows(const feed_page& page, instant now) noexcept;
   CONFMAN_DECL void add_rows(feed_request& request, instant now);
   CONFMAN_DECL void take_receipt(const feed_answer& answer, instant now);
+  CONFMAN_DECL void warn_if_not_upgraded(const std::string& address, instant now);
   // The cluster and its members.
   [[nodiscard]] const cluster_identity& wanted_cluster() const noexcept {
     return successor_ ? *successor_ : cluster_;
@@ -267,7 +270,8 @@ class reader_core {
   fleet::table rows_;  // The relay refers to it.
   std::unique_ptr<relay_part> relay_;
   std::optional<fleet::sender> uplink_;  // It is set if the current source takes rows.
-  bool has_reported_ = false;
+  bool has_reported_ = false, told_old_format_ = false, told_old_source_ = false;
+  instant old_source_since_ = instant::max();
   instant hurries_until_ = instant::min();  // Requests are short until then.
   std::unique_ptr<farewell> farewell_;
 

@@ -39,12 +39,15 @@ template <class Message>
   bool for_fleet = m.rows.has_value();
   if constexpr (std::is_same_v<Message, feed_answer>) {
     appends = appends || !m.cluster.replaces.empty() || !m.page.erasures.empty();
-    for_fleet = for_fleet || m.has_system_keys || m.page.system;
+    for_fleet = for_fleet || m.has_system_keys || m.page.system || m.awaits_upgrade;
   } else {
     for_fleet = for_fleet || m.system_hash || m.closing;
   }
   if (appends || for_fleet) appended(out, m);
   if (for_fleet) appended_for_fleet(out(fleet_tag), m);
+  if constexpr (std::is_same_v<Message, feed_answer>) {
+    if (m.awaits_upgrade) out(m.awaits_upgrade);
+  }
   return bytes;
 }
 
@@ -67,6 +70,9 @@ template <class Message, class Check>
   std::uint8_t tag = 0;
   if (in.remaining() != 0) in(tag);
   if (tag == fleet_tag) appended_for_fleet(in, m);
+  if constexpr (std::is_same_v<Message, feed_answer>) {
+    if (tag == fleet_tag && in.remaining() != 0) in(m.awaits_upgrade);
+  }
   if (std::max(m.cluster.name.size(), m.cluster.replaces.size()) > max_cluster_name)
     in.fail("the cluster's name is too long");
   if (const char* const reason = wrong(m)) in.fail(reason);

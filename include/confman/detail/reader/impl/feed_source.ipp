@@ -389,6 +389,7 @@ CONFMAN_DECL feed_answer feed_source::compose(const feed_request& request, verdi
   answer.adrift = standing_.adrift;
   answer.path = standing_.path;
   answer.has_system_keys = request.system_hash && standing_.has_system_keys;
+  answer.awaits_upgrade = request.system_hash && standing_.awaits_upgrade;
   if (with_others) answer.others = others_for(request.prefix);
   return answer;
 }

@@ -98,7 +98,12 @@ CONFMAN_DECL void member_feed::on_proof(bool succeeded, instant now) {
   now_ = now;
   const std::optional<instant> began = std::exchange(proof_began_, std::nullopt);
   source_standing& standing = source_.standing();
-  if (succeeded && began) standing.fresh_as_of = began;
+  if (succeeded && began) {
+    standing.fresh_as_of = began;
+    // Before a proof, the member may still be replaying entries from before the upgrade.
+    const read_guard state = map_.read();
+    standing.awaits_upgrade = written_format(state) < system_keys_format && has_had_writes(state);
+  }
   if (std::exchange(standing.proving, false)) source_.notify_all_readers(now);
   watch_while_needed();
   prove_if_due(now);

@@ -158,6 +158,8 @@ CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant no
   news_.crowded = answer.crowded;
   news_.adrift = answer.adrift;
   news_.old = !answer.has_system_keys;
+  news_.awaits_upgrade = answer.awaits_upgrade && !stale;
+  warn_if_not_upgraded(from.address, now);
   take_receipt(answer, now);
   ask(from, false, now);
 }
@@ -476,6 +478,7 @@ CONFMAN_DECL void reader_core::run_relay(instant now) {
   standing.cluster = cluster_;
   standing.fresh_as_of = fresh_as_of_;
   standing.has_system_keys = mirror_.has_system_keys();
+  standing.awaits_upgrade = news_.awaits_upgrade;
   standing.outlived = told_other_history_ || successor_;
   if (!same_path) {
     standing.path = news_.path;

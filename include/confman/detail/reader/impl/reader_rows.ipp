@@ -45,6 +45,25 @@ CONFMAN_DECL void reader_core::take_receipt(const feed_answer& answer, instant n
   uplink_->take(*answer.rows, now);
 }
 
+CONFMAN_DECL void reader_core::warn_if_not_upgraded(const std::string& address, instant now) {
+  if (rows_.own_id() == 0) return;
+  const auto warn = [this](const std::string& why) {
+    owner_.report(reader_event::not_upgraded, severity::warning,
+                  {errc::format_unsupported, "reader_options.process.program is set, but " + why});
+  };
+  if (news_.awaits_upgrade && !std::exchange(told_old_format_, true))
+    warn(
+        "the cluster has data in a format that release 0.2.0 can read, so it has no catalogs, validation, "
+        "fleet status, rollouts or durable history yet. Run `confman upgrade` when all members run 0.3 or "
+        "later; they cannot be downgraded afterwards");
+  // The reader first has time to find a newer source.
+  old_source_since_ = news_.old ? std::min(old_source_since_, now) : instant::max();
+  if (news_.old && now - old_source_since_ >= fleet::lost_after && !std::exchange(told_old_source_, true))
+    warn("the source " + address +
+         ", or one above it, runs release 0.2.0, so this reader cannot report its settings or take part in "
+         "rollouts. Upgrade the members and relays to 0.3 or later, and then run `confman upgrade`");
+}
+
 CONFMAN_DECL std::optional<state_to_save> reader_core::leave(instant now) {
   rows_.set_own_left(now);
   if (!running_ || !has_reported_ || (uplink_ && uplink_->flushed())) return stop();

@@ -381,6 +381,7 @@ CONFMAN_DECL void reader_node::report(readers::reader_event what, severity level
   using kind = readers::reader_event;
   const bool of_disk = what == kind::from_disk || what == kind::save_failed;
   if (!why) return report({level, of_disk ? event_kind::disk : event_kind::peer, {}, why.what});
+  if (what == kind::not_upgraded) return report_failure(event_source::application, why);
   report_failure(level == severity::error ? event_source::end
                  : of_disk                ? event_source::disk
                                           : event_source::transport,
