@@ -366,6 +366,21 @@ struct three_members {
   std::map<std::uint64_t, std::unique_ptr<one>> up;
 };
 
+TEST_CASE("peer links: a removed peer has left, unless it was silent before") {
+  three_members all(1);
+  all.up[2]->readers.send({about(7, 1)}, all.now);
+  all.run(1s);
+  const process_id running = all.up[2]->process, dead = all.up[3]->process;
+  all.up.erase(3);
+  all.run(4s);
+  all.up[1]->links.set_peers({}, all.now);
+  all.run(11s);
+  const table& rows = all.up[1]->rows;
+  CHECK(in_table(rows, running).state == presence::left);
+  CHECK(in_table(rows, dead).state == presence::lost);
+  CHECK(in_table(rows, 7).state == presence::unknown);
+}
+
 TEST_CASE("peer links: all members agree after loss, duplicates, reordering and restarts") {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);

@@ -124,6 +124,8 @@ class receiver {
   // Takes any content. Returns false, and does nothing, if the report is a duplicate or has been overtaken.
   CONFMAN_DECL bool take(report&& got, instant now);
   [[nodiscard]] CONFMAN_DECL receipt confirm() const;
+  // Marks the sender's own row as `left`, unless it is silent already, because that sender may have died.
+  CONFMAN_DECL void dismiss(instant now);
   // Returns whether all of the sender's rows have arrived at least once.
   [[nodiscard]] bool caught_up() const noexcept { return caught_up_; }
   [[nodiscard]] instant heard() const noexcept { return heard_; }
@@ -159,6 +161,7 @@ class peer_links {
 
   // Names the other members that can send rows. Nothing is sent or taken before the first call, which starts
   // the warm-up: make it when the format allows the messages and the member knows a leader.
+  // A peer that is no longer named cannot report its orderly stop, so it counts as having left.
   CONFMAN_DECL void set_peers(const std::vector<node_id>& peers, instant now);
   // Ignores malformed bytes, and senders that are not peers.
   CONFMAN_DECL void on_message(node_id from, std::string_view bytes, instant now);

@@ -111,32 +111,12 @@ CONFMAN_DECL void member_control::on_time() {
   if (leads) drive_rollouts(m);
 }
 
-// A removed member cannot say goodbye, and would count as lost. One that is silent already may have died.
-inline void mark_as_left(fleet::table& rows, node_id removed, instant now) {
-  std::optional<fleet::known_process> last;
-  rows.for_each([&](const fleet::known_process& p) {
-    if (p.row->member == removed.value() && p.state == fleet::presence::live && !p.silent) last = p;
-    return !last;
-  });
-  if (!last) return;
-  fleet::process_row row = *last->row;
-  ++row.sequence;
-  row.left = true;
-  last->row = std::make_shared<const fleet::process_row>(std::move(row));
-  last->absent_since = now;
-  const fleet::origin_id origin = rows.open(true, now);
-  rows.take(origin, std::move(*last), true);
-  rows.disconnect(origin);
-}
-
 CONFMAN_DECL void member_control::follow_members(instant now) {
   const node_status status = owner_.status();
   // A member that has just started may have an outdated membership, and nobody to hear from.
   if (!status.leader && heard_.empty()) return;
   std::vector<node_id> peers = status.members.ids();
   std::erase_if(peers, [this](node_id id) { return id == self_ || !owner_.sends_rows(id); });
-  for (const auto& peer : heard_)
-    if (!status.members.contains(peer.first)) mark_as_left(rows_, peer.first, now);
   std::erase_if(heard_, [&peers](const auto& one) {
     return !std::binary_search(peers.begin(), peers.end(), one.first);
   });

@@ -149,6 +149,18 @@ CONFMAN_DECL receipt receiver::confirm() const {
   return {number_, through_, rows_.wishes(origin_)};
 }
 
+CONFMAN_DECL void receiver::dismiss(instant now) {
+  const known_process* const known = rows_.find(own_);
+  if (known == nullptr || known->state != presence::live || known->silent) return;
+  known_process last = *known;
+  process_row row = *last.row;
+  ++row.sequence;
+  row.left = true;
+  last.row = std::make_shared<const process_row>(std::move(row));
+  last.absent_since = now;
+  rows_.take(origin_, std::move(last), true);
+}
+
 // --- between members
 
 struct peer_message {
@@ -172,8 +184,16 @@ CONFMAN_DECL peer_links::peer_links(table& rows, send_function send, std::uint64
 
 CONFMAN_DECL void peer_links::set_peers(const std::vector<node_id>& peers, instant now) {
   if (!started_) started_ = now;
-  std::erase_if(peers_,
-                [&](const auto& p) { return std::find(peers.begin(), peers.end(), p.first) == peers.end(); });
+  for (auto at = peers_.begin(); at != peers_.end();) {
+    if (std::find(peers.begin(), peers.end(), at->first) != peers.end()) {
+      ++at;
+      continue;
+    }
+    peer& removed = at->second;
+    if (const auto link = removed.in.find(removed.latest); link != removed.in.end())
+      link->second.dismiss(now);
+    at = peers_.erase(at);
+  }
   for (const node_id id : peers)
     if (!peers_.contains(id)) peers_.try_emplace(id, rows_, next_epoch_++, now);
 }
