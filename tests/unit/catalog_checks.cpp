@@ -79,6 +79,41 @@ TEST_CASE_FIXTURE(checked_cluster,
   CHECK(warning("/biling/timeout").empty());
 }
 
+TEST_CASE_FIXTURE(checked_cluster, "a refusal suggests only names that resemble the given one") {
+  for (const char* const key :
+       {"/billing/time", "/billing/timeoutMs", "/billing/bank/timeout", "/billing/timeout/x"})
+    CHECK_MESSAGE(has_text(refusal(key, "5"), "the nearest is '/billing/timeout'"), key);
+  for (const char* const key :
+       {"/billing/currency", "/billing/t", "/billing/coworkers_x", "/billing/level", "/billing/_"}) {
+    const std::string message = refusal(key, "5");
+    CHECK_MESSAGE((!has_text(message, "nearest") && has_text(message, "`confman settings`")), message);
+  }
+  CHECK(has_text(refusal("/billing/quota/max_rate", "1"), "the nearest is 'rate'"));
+  CHECK(refusal("/billing/quota/primary/zone", "1").ends_with("; the known fields are 'name', 'port'"));
+  CHECK(refusal("/billing/quota", R"({"primary": {"zone": 1}})").ends_with("are 'name', 'port'"));
+
+  options.may_read = [](std::string_view) { return false; };
+  CHECK(!has_text(refusal("/billing/time", "5"), "/billing/timeout"));
+  CHECK(!has_text(refusal("/billing/quota/primary/zone", "1"), "port"));
+}
+
+TEST_CASE_FIXTURE(checked_cluster, "without the stored values, each put and erase counts as a change") {
+  catalogs = set_of({billing(), {"p", "", {}, {declared("/p/server", host{}, {.staged = true})}}});
+  const auto refused = [&](const confman::transaction& t) {
+    std::string keys;
+    for (const auto& one : check_transaction(catalogs, t.encoded(), catalog::unknown_values()).refusals)
+      keys += one.key;
+    return keys;
+  };
+  confman::transaction erasing, pruning, fields, branching, other, undone;
+  CHECK(refused(erasing.erase("/billing/workers")) == "/billing/workers");
+  CHECK(refused(pruning.erase_below("/billing/")) == "/billing/workers");
+  CHECK(refused(fields.erase_below("/p/server/")) == "/p/server");
+  branching.expect("/a", 0).erase("/billing/quota/rate").otherwise(other.put("/billing/quota/window", "1s"));
+  CHECK(refused(branching).empty());
+  CHECK(refused(undone.put("/billing/quota/rate", "x").erase_below("/billing/quota/")).empty());
+}
+
 TEST_CASE_FIXTURE(checked_cluster, "keys of leases and layouts are no typing errors") {
   catalogs = set_of({billing(), {"all", "", {"/"}, {}}});
   CHECK(!refusal("/x", "1").empty());

@@ -71,16 +71,24 @@ struct change {
 // These are keys with their values. Leave out the keys that leases own.
 using value_map = std::map<std::string, std::string, std::less<>>;
 
+// Pass this in place of the current values to get a verdict that depends on none of them. Every put and erase
+// then counts as a change, and a struct has only the fields that the change writes.
+struct unknown_values {};
+
 // Checks every branch of transaction::encoded() against the values in `now`. It ignores system keys, and
 // whatever follows a malformed item.
 [[nodiscard]] CONFMAN_DECL verdict check_transaction(const catalog_set& catalogs, std::string_view items,
                                                      const map_view& now, const check_options& options = {});
+[[nodiscard]] CONFMAN_DECL verdict check_transaction(const catalog_set& catalogs, std::string_view items,
+                                                     unknown_values now, const check_options& options = {});
 // Checks changes that are made together, such as one put. To check a file without a cluster, pass an empty
 // value_map.
 [[nodiscard]] CONFMAN_DECL verdict check_changes(const catalog_set& catalogs, std::span<const change> changes,
                                                  const map_view& now, const check_options& options = {});
 [[nodiscard]] CONFMAN_DECL verdict check_changes(const catalog_set& catalogs, std::span<const change> changes,
                                                  const value_map& now, const check_options& options = {});
+[[nodiscard]] CONFMAN_DECL verdict check_changes(const catalog_set& catalogs, std::span<const change> changes,
+                                                 unknown_values now, const check_options& options = {});
 
 // Checks values that are stored already. The refusals are the values that a catalog cannot read. The warnings
 // are the stray keys and fields: unknown and hidden fields, and undeclared keys in closed directories.

@@ -13,18 +13,22 @@
 #include "confman/detail/map/layout_keys.hpp"
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/settings/value_names.hpp"
+#include "confman/detail/settings/value_spellings.hpp"
 
 namespace confman::detail::catalog {
 
-// A current_values reads the keys from either kind of map.
+// A current_values reads the keys from either kind of map. If the values are unknown, it has no keys.
 class current_values {
  public:
   using visitor = std::function<bool(std::string_view key, std::string_view value)>;
 
   explicit current_values(const map_view& view) noexcept : view_(&view) {}
   explicit current_values(const value_map& values) noexcept : values_(&values) {}
+  explicit current_values(unknown_values) noexcept {}
 
+  [[nodiscard]] bool known() const noexcept { return view_ != nullptr || values_ != nullptr; }
   [[nodiscard]] std::optional<std::string_view> find(std::string_view key) const {
+    if (!known()) return std::nullopt;
     if (view_ != nullptr) {
       if (const record* const found = view_->find(key)) return found->value();
     } else if (const auto found = values_->find(key); found != values_->end()) {
@@ -33,6 +37,7 @@ class current_values {
     return std::nullopt;
   }
   void scan(std::string_view prefix, const visitor& visit) const {
+    if (!known()) return;
     if (view_ != nullptr)
       return view_->for_each_prefix(prefix, [&](const record& one) { return visit(one.key(), one.value()); });
     for (auto one = values_->lower_bound(prefix); one != values_->end() && one->first.starts_with(prefix);
@@ -67,6 +72,7 @@ class change_checker {
   void erase_below(std::string_view prefix) {
     for (auto one = changes_.lower_bound(prefix); one != changes_.end() && one->first.starts_with(prefix);)
       one = changes_.erase(one);
+    if (!now_.known()) return assume_staged_erased(prefix);
     const auto next = catalogs_.keys().lower_bound(prefix);
     const bool has_settings = next != catalogs_.keys().end() && next->first.starts_with(prefix);
     if (!has_settings && catalogs_.settings_over(prefix).empty()) return;
@@ -81,7 +87,7 @@ class change_checker {
     std::map<std::string_view, affected> settings;
     std::vector<std::pair<const change*, readers>> written;
     for (const auto& [key, one] : changes_) {
-      if (now_.find(key) == one.value) continue;
+      if (now_.known() && now_.find(key) == one.value) continue;
       readers found = readers_of(key);
       for (const setting* const reader : found.settings) {
         affected& what = settings[reader->first];
@@ -136,6 +142,19 @@ class change_checker {
   static constexpr std::size_t max_name_work = 20'000'000;  // After that, messages suggest no names.
 
   [[nodiscard]] static std::string shown(std::string_view key) { return detail::quoted(key, max_key_bytes); }
+
+  // Without stored values, only a staged setting can refuse the erase of a directory, and one is enough.
+  void assume_staged_erased(std::string_view prefix) {
+    const auto assume = [this](const setting& one) {
+      if (one.second.staged) changes_.try_emplace(one.first, change{one.first});
+      return one.second.staged;
+    };
+    for (const setting* const above : catalogs_.settings_over(prefix))
+      if (assume(*above)) return;
+    const catalog_set::key_index& keys = catalogs_.keys();
+    for (auto one = keys.lower_bound(prefix); one != keys.end() && one->first.starts_with(prefix); ++one)
+      if (assume(*one)) return;
+  }
 
   // The message is built only if it will be listed.
   template <class Message>
@@ -298,25 +317,87 @@ class change_checker {
 
   // --- Names
 
-  [[nodiscard]] std::string nearest_field(std::string_view name, const type_list& owners) {
-    nearest_name nearest(name.substr(0, max_key_bytes));
-    for (const type_description* const owner : owners)
-      for (const type_description& field : owner->parts)
-        if (name_work_ + nearest.work() < max_name_work)
-          nearest.consider(std::string_view(field.field).substr(0, max_key_bytes));
-    name_work_ += nearest.work();
-    return nearest.name().empty() ? "" : "; the nearest is " + detail::quoted(nearest.name());
+  // Returns the words of a name in lower case, each between two spaces: "db/maxRate" becomes " db max rate ".
+  [[nodiscard]] static std::string words_of(std::string_view name) {
+    std::string words = " ";
+    bool after_lower = false;
+    for (const char c : name.substr(0, max_key_bytes)) {
+      const bool separates = std::string_view("/_-. ").find(c) != std::string_view::npos;
+      const char lower = in_lower_case(c);
+      if ((separates || (after_lower && lower != c)) && words.back() != ' ') words += ' ';
+      if (!separates) words += lower;
+      after_lower = lower == c;
+    }
+    return words.back() == ' ' ? words : words + ' ';
   }
 
-  // Returns the declared key nearest to `key`. For a struct or map, the comparison ignores the field's path.
-  [[nodiscard]] std::string nearest_key(std::string_view key, bool only_near) {
+  // Returns whether one name has all words of the other, as "number_of_workers" has "workers". The last of
+  // the `given` words may be abbreviated to three letters.
+  [[nodiscard]] bool is_related(std::string_view given, std::string_view name) {
+    const std::string known = words_of(name);
+    name_work_ += given.size() + known.size();
+    if (given.size() == 1 || known.size() == 1) return false;
+    const bool abbreviates = given.size() - given.rfind(' ', given.size() - 2) >= 5;
+    return given.find(known) != given.npos ||
+           known.find(given.substr(0, given.size() - (abbreviates ? 1 : 0))) != known.npos;
+  }
+
+  // Returns the end of a message about the unknown field `name`, which `key` has or is.
+  [[nodiscard]] std::string field_advice(std::string_view key, std::string_view name,
+                                         const type_list& owners) {
+    constexpr std::size_t most_listed = 8;
+    name = name.substr(0, max_key_bytes);
+    nearest_name misspelt(name, typing_errors_in(name)), related(name);
+    const std::string words = words_of(name);
+    std::vector<std::string_view> fields;
+    for (const type_description* const owner : owners) {
+      for (const type_description& field : owner->parts) {
+        if (name_work_ + misspelt.work() + related.work() >= max_name_work) break;
+        const std::string_view known = std::string_view(field.field).substr(0, max_key_bytes);
+        misspelt.consider(known);
+        if (is_related(words, known)) related.consider(known);
+        if (fields.size() <= most_listed && std::find(fields.begin(), fields.end(), known) == fields.end())
+          fields.push_back(known);
+      }
+    }
+    name_work_ += misspelt.work() + related.work();
+    const std::string& nearest = misspelt.name().empty() ? related.name() : misspelt.name();
+    if (!nearest.empty()) return "; the nearest is " + detail::quoted(nearest);
+    std::string text;
+    for (std::size_t i = 0; i < fields.size() && may_suggest(key); ++i)
+      text += i == most_listed ? " and others"
+                               : (i == 0 ? "; the known fields are " : ", ") + detail::quoted(fields[i]);
+    return text;
+  }
+
+  [[nodiscard]] bool may_suggest(std::string_view key) const {
+    return !options_.may_read || options_.may_read(key);
+  }
+
+  // Returns a declared key in `directory` whose name is related to that of `key`, or "".
+  [[nodiscard]] std::string related_key(std::string_view key, std::string_view directory) {
+    const std::string words = words_of(key.substr(directory.size()));
+    const catalog_set::key_index& keys = catalogs_.keys();
+    nearest_name nearest(key);
+    for (auto one = keys.lower_bound(directory); one != keys.end() && one->first.starts_with(directory) &&
+                                                 name_work_ + nearest.work() < max_name_work;
+         ++one)
+      if (is_related(words, one->first.substr(directory.size())) && may_suggest(one->first))
+        nearest.consider(one->first);
+    name_work_ += nearest.work();
+    return nearest.name();
+  }
+
+  // Returns the declared key of which `key` may be a misspelling, or "". For a struct or map, the comparison
+  // ignores the field's path.
+  [[nodiscard]] std::string nearest_key(std::string_view key) {
     const auto search = [&](std::string_view given, std::size_t most, bool only_structs) {
       nearest_name nearest(given, most);
       for (const auto& [known, declared] : catalogs_.keys()) {
         if (name_work_ + nearest.work() >= max_name_work) break;
         if (only_structs && !declared.takes_keys)
           ++name_work_;
-        else if (!options_.may_read || options_.may_read(known))
+        else if (may_suggest(known))
           nearest.consider(known);
       }
       name_work_ += nearest.work();
@@ -328,7 +409,7 @@ class change_checker {
       if (const std::string similar = search(given, most, end != key.size()); !similar.empty())
         return similar + std::string(key.substr(end));
     }
-    return only_near ? "" : search(key, nearest_name::any_edits, false);
+    return {};
   }
 
   void check_members(std::string_view key, std::string_view text, const type_list& types) {
@@ -345,7 +426,7 @@ class change_checker {
         if (catalogs_.is_secret(key))
           return shown(key) + " has a field that no program knows. Its name is hidden, because it is secret";
         return shown(key) + " has the field " + detail::quoted(member.path) + ", which no program knows" +
-               nearest_field(member.name, member.owners);
+               field_advice(key, member.name, member.owners);
       });
     }).run(text, types);
     is_too_large(key);
@@ -360,17 +441,21 @@ class change_checker {
     if (found.above != nullptr)
       return report(is_write_, finding_kind::unknown_field, key, [&] {
         return shown(key) + ": the setting " + shown(found.above->first) + " has no such field" +
-               nearest_field(found.missing, found.owners);
+               field_advice(found.above->first, found.missing, found.owners);
       });
     const bool is_new = is_write_ && !now_.find(key);
     if (const auto* const closed = catalogs_.closed_over(key))
       return report(is_new, finding_kind::unknown_key, key, [&] {
-        const std::string nearest = nearest_key(key, false);
+        std::string nearest = nearest_key(key);
+        if (nearest.empty()) nearest = related_key(key, closed->first);
+        const char* const remedy =
+            ": choose a key that `confman settings` lists, or first deploy a program that declares this one";
         return shown(key) + ": no such setting" +
                (nearest.empty() ? "" : "; the nearest is " + shown(nearest)) + " (" +
-               closed->second->title() + " allows only declared keys in " + shown(closed->first) + ')';
+               closed->second->title() + " allows only declared keys in " + shown(closed->first) + ')' +
+               (is_new && nearest.empty() ? remedy : "");
       });
-    if (const std::string similar = is_new ? nearest_key(key, true) : ""; !similar.empty())
+    if (const std::string similar = is_new ? nearest_key(key) : ""; !similar.empty())
       report(false, finding_kind::unknown_key, key,
              [&] { return shown(key) + " is not a declared setting, but resembles " + shown(similar); });
   }
@@ -396,10 +481,10 @@ CONFMAN_DECL failure verdict::as_failure() const {
               (others == 0 ? "" : " (and " + count + (others == 1 ? " more problem)" : " more problems)"))};
 }
 
-CONFMAN_DECL verdict check_transaction(const catalog_set& catalogs, std::string_view items,
-                                       const map_view& now, const check_options& options) {
+[[nodiscard]] inline verdict check_branches(const catalog_set& catalogs, std::string_view items,
+                                            const current_values& now, const check_options& options) {
   if (catalogs.entries().empty()) return {};
-  change_checker checker(catalogs, current_values(now), options);
+  change_checker checker(catalogs, now, options);
   transaction_reader reader(items);
   bool owned = false, first_owned = false;  // The first branch's lease also applies to the others.
   std::size_t branches = 1;
@@ -417,6 +502,16 @@ CONFMAN_DECL verdict check_transaction(const catalog_set& catalogs, std::string_
   return checker.finish();
 }
 
+CONFMAN_DECL verdict check_transaction(const catalog_set& catalogs, std::string_view items,
+                                       const map_view& now, const check_options& options) {
+  return check_branches(catalogs, items, current_values(now), options);
+}
+
+CONFMAN_DECL verdict check_transaction(const catalog_set& catalogs, std::string_view items,
+                                       unknown_values now, const check_options& options) {
+  return check_branches(catalogs, items, current_values(now), options);
+}
+
 [[nodiscard]] inline verdict check_together(const catalog_set& catalogs, std::span<const change> changes,
                                             const current_values& now, const check_options& options) {
   change_checker checker(catalogs, now, options);
@@ -431,6 +526,11 @@ CONFMAN_DECL verdict check_changes(const catalog_set& catalogs, std::span<const 
 
 CONFMAN_DECL verdict check_changes(const catalog_set& catalogs, std::span<const change> changes,
                                    const value_map& now, const check_options& options) {
+  return check_together(catalogs, changes, current_values(now), options);
+}
+
+CONFMAN_DECL verdict check_changes(const catalog_set& catalogs, std::span<const change> changes,
+                                   unknown_values now, const check_options& options) {
   return check_together(catalogs, changes, current_values(now), options);
 }
 
