@@ -1,6 +1,7 @@
 // The fleet report and the verdicts stay correct when processes die, catalogs differ and roles are limited.
 #include <doctest/doctest.h>
 
+#include <cereal/cereal.hpp>
 #include <chrono>
 #include <memory>
 #include <string>
@@ -26,6 +27,15 @@ catalog::entry shop_catalog(bool secret) {
   return *catalog::parse_entry(group.catalog({.program = "shop", .closed = {"/shop/"}}));
 }
 
+struct worker_range {
+  int least = 1, most = 2;
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(CEREAL_NVP(least), CEREAL_NVP(most));
+  }
+};
+
 // The older of the two versions does not know that the pin is secret.
 struct shop_fleet {
   void add(fleet::process_row row, fleet::known_process known = {}) {
@@ -50,7 +60,7 @@ struct shop_fleet {
   }
 
   const catalog::entry older = shop_catalog(false), newer = shop_catalog(true);
-  const catalog::catalog_set catalogs{{older, newer}};
+  catalog::catalog_set catalogs{{older, newer}};
   const fleet::instant now = 1h;
   map_state map;
   fleet::table rows{1};
@@ -75,6 +85,63 @@ TEST_CASE("control report: a wait for several transactions needs only each key's
   f.add({.id = 1, .catalog = f.newer.hash, .handled = f.put("/shop/workers", "9")});
   const std::uint64_t last = f.put("/other/key", "1");
   CHECK(f.groups({.keys = {"/shop/workers"}, .revision = last}).at(0).source == value_source::key);
+}
+
+TEST_CASE("control report: a wait for a field does not include the versions that have no such struct") {
+  shop_fleet f;
+  settings group;
+  const setting<worker_range> workers{group, "/shop/workers", {}};
+  const catalog::entry ranged = *catalog::parse_entry(group.catalog({.program = "shop"}));
+  f.catalogs = catalog::catalog_set({f.older, ranged});
+  const auto commit = [&f](transaction& t) {
+    return map_test::commit_published(f.map, t.note("ann", "")).revision;
+  };
+  const auto sources = [&f](const std::string& key, std::uint64_t revision) {
+    std::vector<std::pair<value_source, std::uint64_t>> all;
+    for (const process_group& one : f.groups({.keys = {key}, .revision = revision}))
+      all.emplace_back(one.source, one.revision);
+    return all;
+  };
+  using groups = decltype(sources("", 0));
+  transaction raising = format_raise(), whole, erasing, field;
+  commit(raising);
+  commit(whole.put("/shop/workers", "3"));
+  const std::uint64_t erased = commit(erasing.erase("/shop/workers"));
+  f.add({.id = 1, .catalog = f.older.hash, .handled = erased - 1});
+  f.add({.id = 2, .catalog = f.older.hash, .handled = erased});
+  CHECK(sources("/shop/workers", erased) == groups{{value_source::pending, 0}, {value_source::key, 0}});
+
+  const std::uint64_t written = commit(field.put("/shop/workers/most", "9"));
+  f.add({.id = 3, .catalog = ranged.hash, .handled = erased});
+  f.add({.id = 4, .catalog = ranged.hash, .handled = written});
+  CHECK(sources("/shop/workers/most", written) ==
+        groups{{value_source::key, 0}, {value_source::pending, 0}, {value_source::key, written}});
+
+  // An import may write its layout after the keys, and then waits for that later revision.
+  transaction layout, last_field, second_layout;
+  CHECK(sources("/shop/workers/most", commit(layout.put("/layout", "1"))) ==
+        groups{{value_source::key, 0}, {value_source::pending, 0}, {value_source::key, written}});
+  f.add({.id = 5, .catalog = ranged.hash, .handled = commit(last_field.erase("/shop/workers/most"))});
+  const auto after_erase =
+      f.groups({.keys = {"/shop/workers/most"}, .revision = commit(second_layout.put("/layout", "2"))});
+  CHECK((after_erase.at(0).source == value_source::key && after_erase.at(0).processes == 3));
+  CHECK((after_erase.at(1).source == value_source::pending && after_erase.at(1).processes == 2));
+}
+
+TEST_CASE("control report: a catalog is missed also while no row changes") {
+  shop_fleet f;
+  missing_catalogs missing;
+  const auto reports = [&](const catalog::catalog_set& stored, fleet::duration later) {
+    missing.update(f.rows, stored, f.now + later);
+    return !missing.problem_of(f.newer.hash, f.now + later).empty();
+  };
+  f.add({.id = 1, .catalog = f.newer.hash});
+  CHECK_FALSE(reports(f.catalogs, 0s));
+  CHECK_FALSE(reports({}, 30s));
+  f.add({.id = 2, .catalog = f.older.hash});
+  CHECK_FALSE(reports({}, 49s));
+  CHECK(reports({}, 50s));
+  CHECK_FALSE(reports(f.catalogs, 51s));
 }
 
 TEST_CASE("control report: a refusal counts although the process's catalog is not stored") {

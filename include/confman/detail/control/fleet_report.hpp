@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "confman/api/map/map_view.hpp"
@@ -38,6 +39,7 @@ class missing_catalogs {
  public:
   static constexpr std::chrono::seconds grace_period{20};
 
+  // Scans the rows only if they have changed. Pass the same table each time.
   CONFMAN_DECL void update(const fleet::table& rows, const catalog::catalog_set& catalogs,
                            fleet::instant now);
   // Returns a message if the catalog has been missing for longer than `grace_period`, and otherwise "".
@@ -46,9 +48,10 @@ class missing_catalogs {
  private:
   struct user {
     std::string name;
-    fleet::instant since;
+    std::optional<fleet::instant> missing_since{};
   };
-  std::map<fleet::catalog_hash, user> missing_;
+  std::map<fleet::catalog_hash, user> used_;  // It has one live process for each catalog.
+  std::optional<std::uint64_t> scanned_;      // used_ describes the table after this many changes.
 };
 
 }  // namespace confman::detail::control

@@ -1,7 +1,9 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <chrono>
+#include <initializer_list>
 #include <map>
 #include <optional>
 #include <set>
@@ -13,6 +15,7 @@
 
 #include "confman/detail/base/error_text.hpp"
 #include "confman/detail/control/fleet_report.hpp"
+#include "confman/detail/map/kept_record.hpp"
 #include "confman/detail/map/system_state.hpp"
 #include "confman/detail/rollout/store.hpp"
 #include "confman/detail/wire/archive.hpp"
@@ -43,30 +46,41 @@ class key_state {
  public:
   using rollout_map = std::map<std::uint64_t, rollout::status>;
 
-  // An erased key has no revision, so the caller names `erased_at` if it may have erased one. Otherwise it is
-  // 0.
+  // `awaited` is the last revision of a change that the caller waits for, or 0. That change may have erased
+  // keys, also at an earlier revision, so their revisions are then taken from the history.
   key_state(const rollout::surroundings& at, const catalog::catalog_set::key_index::value_type& declared,
-            const rollout_map& running, std::uint64_t erased_at)
+            const rollout_map& running, std::uint64_t awaited)
       : map_(at.view),
         catalogs_(at.catalogs),
         key_(declared.first),
+        below_(std::string(key_) + '/'),
         declared_(declared.second),
         running_(running) {
     if (const record* const own = map_.find(key_)) {
-      changed_ = current_ = own->modify_revision();
+      with_fields_ = without_fields_ = {own->modify_revision(), own->modify_revision()};
       return;
     }
     if (declared_.takes_keys) {
-      map_.for_each_prefix(std::string(key_) + "/", [this](const record& field) {
-        current_ = std::max(current_, field.modify_revision());
+      map_.for_each_prefix(below_, [this](const record& field) {
+        with_fields_.current = std::max(with_fields_.current, field.modify_revision());
         return true;
       });
     }
-    changed_ = std::max(current_, erased_at);
+    with_fields_.changed = with_fields_.current;
+    if (awaited == 0) return;
+    const std::uint64_t erased = last_replaced('\0');
+    with_fields_.changed =
+        std::max({with_fields_.current, erased, declared_.takes_keys ? last_replaced('/') : 0});
+    if (with_fields_.changed == 0) with_fields_.changed = awaited;  // The history may have been purged.
+    if (!declared_.takes_keys || erased == with_fields_.changed)
+      without_fields_.changed = with_fields_.changed;
   }
 
   [[nodiscard]] std::string_view key() const noexcept { return key_; }
-  [[nodiscard]] std::uint64_t changed() const noexcept { return changed_; }
+  // Returns the revisions with which group_of() compares a row's `handled`.
+  [[nodiscard]] std::array<std::uint64_t, 2> changes() const noexcept {
+    return {with_fields_.changed, without_fields_.changed};
+  }
 
   // Returns the process's group without its value and its names. Precondition: it declares the key.
   [[nodiscard]] process_group group_of(const fleet::known_process& process) const {
@@ -76,20 +90,22 @@ class key_state {
     if (local) return {.source = value_source::overridden};
     if (const auto* const variable = exception(row, fleet::exception_kind::environment))
       return {.source = value_source::environment, .reason = variable->reason};
+    const bool takes_fields = reads_fields(row);
+    const auto [current, changed] = takes_fields ? with_fields_ : without_fields_;
     const auto* const failed = exception(row, fleet::exception_kind::callback_failed);
     // A callback that hangs keeps `handled` back, but an earlier failure says nothing about this change.
-    if (failed && (row.handled >= changed_ || failed->revision >= changed_))
+    if (failed && (row.handled >= changed || failed->revision >= changed))
       return {.source = value_source::failed,
               .revision = failed->revision,
               .reason = shown_reason(catalogs_, row, *failed)};
-    if (row.handled < changed_) return {.source = value_source::pending};
-    if (std::optional<process_group> trying = candidate(row)) return std::move(*trying);
+    if (row.handled < changed) return {.source = value_source::pending};
+    if (std::optional<process_group> trying = candidate(row, takes_fields)) return std::move(*trying);
     if (const auto* const refused = exception(row, fleet::exception_kind::refused))
       return {.source = value_source::refused,
               .revision = refused->revision,
               .reason = shown_reason(catalogs_, row, *refused)};
     if (may_be_unlisted(row)) return {.source = value_source::unlisted};
-    return {.source = value_source::key, .revision = current_};
+    return {.source = value_source::key, .revision = current};
   }
 
   void add_value(process_group& group) const {
@@ -107,6 +123,30 @@ class key_state {
   }
 
  private:
+  struct revisions {
+    std::uint64_t current = 0;  // The map's value has this revision, or 0 if there is none.
+    std::uint64_t changed = 0;  // A process is pending until it has handled this revision.
+  };
+
+  // Returns the last revision that has ended a kept version of the key (`end` is NUL) or of a field ('/').
+  [[nodiscard]] std::uint64_t last_replaced(char end) const {
+    std::uint64_t last = 0;
+    for (const key_tag tag : {key_tag::history, key_tag::last_good})
+      scan_system(map_, system_key(tag, key_) + end, [&last](const record& version) {
+        if (const std::optional<kept_record> kept = decode_kept(version))
+          last = std::max(last, kept->replaced.index.value());
+        return true;
+      });
+    return last;
+  }
+
+  // One version of a program may declare a struct where another has a single value, and ignores the fields.
+  [[nodiscard]] bool reads_fields(const fleet::process_row& row) const {
+    if (!declared_.takes_keys) return false;
+    const catalog::entry* const own = catalogs_.find(row.catalog);
+    return own == nullptr || own->content->declares(below_);
+  }
+
   [[nodiscard]] static std::string shortened(std::string_view value) {
     if (value.size() <= max_shown_value) return std::string(value);
     std::size_t size = max_shown_value;
@@ -130,12 +170,13 @@ class key_state {
                        [](const catalog::declarer& d) { return !d.setting->environment.empty(); });
   }
 
-  [[nodiscard]] std::optional<process_group> candidate(const fleet::process_row& row) const {
+  [[nodiscard]] std::optional<process_group> candidate(const fleet::process_row& row,
+                                                       bool takes_fields) const {
     for (const fleet::candidate_report& report : row.candidates) {
       const auto found = running_.find(report.rollout);
       if (report.state != fleet::candidate_state::in_use || found == running_.end()) continue;
       for (const rollout::key_change& change : found->second.changes) {
-        const bool below = declared_.takes_keys && change.key.starts_with(std::string(key_) + "/");
+        const bool below = takes_fields && change.key.starts_with(below_);
         if (change.key != key_ && !below) continue;
         return process_group{.source = value_source::candidate,
                              .value = below ? std::nullopt : change.value,
@@ -148,9 +189,10 @@ class key_state {
   const map_view& map_;
   const catalog::catalog_set& catalogs_;
   std::string_view key_;
+  std::string below_;  // The keys of fields begin with this.
   const catalog::declared_key& declared_;
   const rollout_map& running_;
-  std::uint64_t current_ = 0, changed_ = 0;
+  revisions with_fields_, without_fields_;
 };
 
 [[nodiscard]] inline key_state::rollout_map running_rollouts(const rollout::surroundings& at) {
@@ -174,8 +216,9 @@ struct process_class {
                                                          const std::vector<key_state>& keys,
                                                          std::optional<std::uint64_t> absent_ms) {
   std::vector<std::uint64_t> changes;
-  changes.reserve(keys.size());
-  for (const key_state& key : keys) changes.push_back(key.changed());
+  changes.reserve(2 * keys.size());
+  for (const key_state& key : keys)
+    for (const std::uint64_t revision : key.changes()) changes.push_back(revision);
   std::sort(changes.begin(), changes.end());
   std::vector<process_class> classes;
   std::map<std::string, std::size_t> positions;
@@ -345,23 +388,25 @@ CONFMAN_DECL process_page describe_processes(const rollout::surroundings& at, co
 
 CONFMAN_DECL void missing_catalogs::update(const fleet::table& rows, const catalog::catalog_set& catalogs,
                                            fleet::instant now) {
-  std::map<fleet::catalog_hash, user> used;
-  rows.for_each([&](const fleet::known_process& process) {
-    const fleet::process_row& row = *process.row;
-    if (process.binding && process.state == fleet::presence::live && row.catalog != 0 &&
-        !used.contains(row.catalog))
-      used.emplace(row.catalog, user{row.name, now});
-    return true;
-  });
-  std::erase_if(used, [&catalogs](const auto& one) { return catalogs.find(one.first) != nullptr; });
-  for (auto& [hash, one] : used)
-    if (const auto known = missing_.find(hash); known != missing_.end()) one.since = known->second.since;
-  missing_ = std::move(used);
+  if (std::exchange(scanned_, rows.changes()) != rows.changes()) {
+    std::map<fleet::catalog_hash, user> used;
+    rows.for_each([&](const fleet::known_process& process) {
+      const fleet::process_row& row = *process.row;
+      if (process.binding && process.state == fleet::presence::live && row.catalog != 0 &&
+          !used.contains(row.catalog))
+        used.emplace(row.catalog, user{row.name, used_[row.catalog].missing_since});
+      return true;
+    });
+    used_ = std::move(used);
+  }
+  for (auto& [hash, one] : used_)
+    one.missing_since =
+        catalogs.find(hash) != nullptr ? std::nullopt : std::optional(one.missing_since.value_or(now));
 }
 
 CONFMAN_DECL std::string missing_catalogs::problem_of(fleet::catalog_hash hash, fleet::instant now) const {
-  const auto found = missing_.find(hash);
-  if (found == missing_.end() || now < found->second.since + grace_period) return {};
+  const auto found = used_.find(hash);
+  if (found == used_.end() || now < found->second.missing_since.value_or(now) + grace_period) return {};
   return "the catalog of process " + detail::quoted(found->second.name) +
          " is not stored, so its settings are not validated: look for the cause in the leader's log, and "
          "check "
