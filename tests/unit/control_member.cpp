@@ -198,6 +198,36 @@ TEST_CASE(
   CHECK(c.ask(summarize_fleet{.revision = 1})->unreported == 1);
 }
 
+TEST_CASE("control: answers say when processes may be missing, and no catalog is forgotten meanwhile") {
+  two_members c(false);
+  CHECK(c.ask(summarize_fleet{})->complete);
+  REQUIRE(c.ask(upgrade{}));
+  REQUIRE(c.ask(add_catalog{billing_catalog("2")}));
+  for (const bool complete : {false, true}) {
+    CHECK(c.ask(summarize_fleet{})->complete == complete);
+    CHECK(c.ask(list_processes{})->complete == complete);
+    CHECK(c.ask(list_catalogs{})->complete == complete);
+    CHECK((c.ask(forget_catalogs{"billing", "2"}).error().code == errc::busy) == !complete);
+    c.pass(5s);
+  }
+}
+
+TEST_CASE("control: a secret outlasts its catalog, unless another catalog declares the key as plain") {
+  two_members c;
+  const auto vault = [](bool secret) {
+    settings group;
+    const setting<int> code{group, "/vault/code", 0, {.secret = secret}};
+    return group.catalog({.program = "vault"});
+  };
+  REQUIRE(c.ask(add_catalog{vault(true)}));
+  c.put("/vault/code", "1234");
+  REQUIRE(c.ask(forget_catalogs{"vault"}));
+  CHECK(c.ask(list_secrets{"/vault/"})->keys == std::vector<std::string>{"/vault/code"});
+  CHECK(c.ask(list_secrets{"/vault/"}, role_for("/other/", "/"))->keys.empty());
+  REQUIRE(c.ask(add_catalog{vault(false)}));
+  CHECK(c.ask(list_secrets{"/vault/"})->keys.empty());
+}
+
 TEST_CASE("control: catalogs are added and forgotten by those who may declare their keys") {
   two_members c;
   const std::string next = billing_catalog("2");

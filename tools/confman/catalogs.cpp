@@ -110,8 +110,15 @@ result<control::fleet_summary> summarize(cluster& in, control::summarize_fleet r
   return all;
 }
 
-std::shared_ptr<const fleet_report> report_on_fleet(cluster& in) {
-  result<control::fleet_summary> fleet = summarize(in, {.only_problems = true});
+// A member that has just started waits up to 10 s for a peer that is down. More time would rarely help.
+std::chrono::milliseconds fleet_wait_of(const invocation& asked) {
+  constexpr std::chrono::milliseconds longest{11'000};
+  return std::min(asked.time("timeout").value_or(longest), longest);
+}
+
+std::shared_ptr<const fleet_report> report_on_fleet(cluster& in, std::chrono::milliseconds wait) {
+  result<control::fleet_summary> fleet =
+      when_complete(wait, [&] { return summarize(in, {.only_problems = true}); });
   // Each further request would wait for the same timeout.
   if (const failure& why = fleet.error(); why && exit_code_of(why.code) == exit_code::not_done)
     return std::make_shared<const fleet_report>(fleet_report{why, why, why});

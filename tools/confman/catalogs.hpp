@@ -2,9 +2,11 @@
 // the calls of `cluster` do.
 #pragma once
 
+#include <chrono>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 #include "cluster.hpp"
@@ -32,7 +34,22 @@ void require_upgrade(cluster& in, std::string_view what);
 
 // Returns all pages of the summary.
 [[nodiscard]] result<control::fleet_summary> summarize(cluster& in, control::summarize_fleet request);
-// A part that cannot be read has an error; nothing is thrown.
-[[nodiscard]] std::shared_ptr<const fleet_report> report_on_fleet(cluster& in);
+
+// Returns how long a command waits for a member that has not heard from all processes yet.
+[[nodiscard]] std::chrono::milliseconds fleet_wait_of(const invocation& asked);
+
+// Repeats ask() until it fails or its answer is `complete`, but for at most `limit`. Returns the last result.
+template <class Ask>
+[[nodiscard]] auto when_complete(std::chrono::milliseconds limit, const Ask& ask) {
+  const auto deadline = std::chrono::steady_clock::now() + limit;
+  for (;; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
+    auto got = ask();
+    if (!got || got->complete || std::chrono::steady_clock::now() >= deadline) return got;
+  }
+}
+
+// A part that cannot be read has an error; nothing is thrown. `wait` is the limit of when_complete().
+[[nodiscard]] std::shared_ptr<const fleet_report> report_on_fleet(cluster& in,
+                                                                  std::chrono::milliseconds wait);
 
 }  // namespace confman::cli

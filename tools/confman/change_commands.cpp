@@ -6,6 +6,7 @@
 #include <iterator>
 #include <limits>
 #include <mutex>
+#include <set>
 
 #include "amounts.hpp"
 #include "catalogs.hpp"
@@ -91,6 +92,22 @@ void keep_newest(std::vector<key_change>& changes, std::optional<std::uint64_t> 
     changes.erase(changes.begin(), changes.end() - static_cast<std::ptrdiff_t>(*limit));
 }
 
+// Hides the secrets in `changes`, which are sorted by revision. The history also omits the current value of a
+// key that is no longer a secret, so that value is read from the map.
+std::vector<key_change> history_to_show(cluster& in, const std::string& prefix,
+                                        std::vector<key_change> changes) {
+  changes = read_secrets(in, prefix).marked(std::move(changes));
+  std::set<std::string_view> seen;
+  for (auto c = changes.rbegin(); c != changes.rend(); ++c) {
+    if (!seen.insert(c->key).second || !c->value_lost || c->secret) continue;
+    const std::optional<item> now = in.get(c->key);
+    if (!now || now->written.revision != c->made.revision) continue;
+    c->after = now->value;
+    c->value_lost = false;
+  }
+  return changes;
+}
+
 // An import stores a struct as one key for each field, so the history of that setting is a directory's.
 void show_directory_history(cluster& in, const invocation& asked, const std::string& directory) {
   constexpr std::size_t most_keys = 1000;  // Each costs a request.
@@ -113,7 +130,7 @@ void show_directory_history(cluster& in, const invocation& asked, const std::str
   }
   std::ranges::stable_sort(changes, {}, [](const key_change& c) { return c.made.revision; });
   keep_newest(changes, asked.number("limit"));
-  print(history_view(read_secrets(in, directory).marked(std::move(changes)), in.oldest_revision(),
+  print(history_view(history_to_show(in, directory, std::move(changes)), in.oldest_revision(),
                      asked.has("json"), true));
   if (!asked.has("json"))
     tell(fmt::format("these are the keys that exist below {}. For an erased key, name that key",
@@ -224,7 +241,7 @@ void run_history(const invocation& asked) {
   }
   if (!changes.back().after && !asked.has("json")) mention_directory(in, key);
   keep_newest(changes, limit);
-  print(history_view(read_secrets(in, key).marked(std::move(changes)), oldest, asked.has("json")));
+  print(history_view(history_to_show(in, key, std::move(changes)), oldest, asked.has("json")));
   if (oldest > 1 && !durable && !asked.has("json"))
     tell(fmt::format("the member's history holds only the changes after revision {}", oldest));
 }

@@ -66,6 +66,8 @@ class fleet_examination {
       for (const control::key_usage& usage : fleet->keys)
         for (const control::process_group& group : usage.groups)
           if (add_refusal(usage.key, group)) named.insert(usage.key);
+    // A process that is missing from the answer may be the one that refuses.
+    if (fleet && !fleet->complete) problems_.emplace_back(incomplete_fleet);
     if (!fleet && figures_.refusing_processes != 0)
       problems_.push_back(counted(figures_.refusing_processes, "process has", "processes have") +
                           " refused a value: see `confman fleet`");
@@ -98,6 +100,7 @@ class fleet_examination {
 
   void splits() {
     if (const control::fleet_summary* const fleet = part(&fleet_report::fleet)) {
+      if (!fleet->complete) skipped_ = incomplete_fleet;
       for (const control::key_usage& usage : fleet->keys)
         if (usage.split)
           problems_.push_back(fmt::format(
@@ -132,7 +135,10 @@ class fleet_examination {
   }
 
   void limits() {
-    if (const control::fleet_summary* const fleet = part(&fleet_report::fleet)) problems_ = fleet->problems;
+    if (const control::fleet_summary* const fleet = part(&fleet_report::fleet)) {
+      if (!fleet->complete) skipped_ = incomplete_fleet;
+      problems_ = fleet->problems;
+    }
   }
 
   const survey& all_;

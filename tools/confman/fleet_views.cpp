@@ -182,6 +182,7 @@ std::string fleet_view(const control::fleet_summary& fleet, bool json) {
     json_line line;
     line.number("live", fleet.live).number("left", fleet.left).number("lost", fleet.lost);
     line.number("unknown", fleet.unknown).number("unhealthy", fleet.unhealthy);
+    line.boolean("complete", fleet.complete);
     add_usage(line.texts("problems", fleet.problems), fleet);
     return line.finish();
   }
@@ -234,7 +235,7 @@ std::string names_in_words(const control::process_group& group) {
 }
 
 uptake uptake_of(const control::fleet_summary& fleet) {
-  uptake worst = uptake::complete;
+  uptake worst = fleet.complete ? uptake::complete : uptake::pending;
   for (const control::key_usage& usage : fleet.keys) {
     for (const control::process_group& group : usage.groups) {
       if (group.source == value_source::refused || group.source == value_source::failed)

@@ -3,12 +3,18 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "confman/detail/control/messages.hpp"
 #include "json.hpp"
 
 namespace confman::cli {
+
+// This explains an answer that is not `complete`.
+inline constexpr std::string_view incomplete_fleet =
+    "the member that answered has not heard from all processes, so some may be missing: it has probably just "
+    "started, so try again in a few seconds";
 
 namespace control = detail::control;
 

@@ -92,7 +92,9 @@ exit_code start_exit_code(const failure& why) {
 
 // A catalog may outlast the deployment that has replaced its version, and then still refuses values.
 void mention_replaced_versions(cluster& in, const std::vector<control::finding>& refusals) {
-  const std::vector<control::catalog_summary> all = catalog_summaries(in);
+  const control::catalog_list list = value_of(in.ask(control::list_catalogs{}));
+  if (!list.complete) return;  // That version may well be running.
+  const std::vector<control::catalog_summary>& all = list.catalogs;
   for (const control::catalog_summary& old : all) {
     const auto runs = [&](const control::catalog_summary& other, bool same_version) {
       return other.program == old.program && (other.version == old.version) == same_version &&
@@ -271,7 +273,8 @@ void gate::try_values(const transaction& t, const std::vector<std::string>& sett
 
 void gate::roll_out(const transaction& t, const std::function<void()>& promoted) {
   // Any one key keeps the answer small.
-  const std::uint32_t silent = value_of(to_.ask(control::summarize_fleet{.keys = {"/"}})).unreported;
+  const auto count = [this] { return to_.ask(control::summarize_fleet{.keys = {"/"}}); };
+  const std::uint32_t silent = value_of(when_complete(fleet_wait_of(asked_), count)).unreported;
   result<rollout::status> started = start_rollout(to_, t, planned_.value_or(rollout::plan()));
   if (const failure& why = started.error()) {
     if (why.code == errc::bad_value) refuse_value(why.what);

@@ -199,6 +199,7 @@ void run_check(const invocation& asked) {
   const auto is_problem = [&](const finding& f) {
     return f.is == finding::result::problem && !is_skipped(f.check);
   };
+  const auto fleet_wait = is_skipped("values") && is_skipped("splits") ? 0ms : fleet_wait_of(asked);
   standby_observer holders;
   for (;; std::this_thread::sleep_for(250ms)) {
     const bool last = std::chrono::steady_clock::now() >= deadline;
@@ -207,7 +208,7 @@ void run_check(const invocation& asked) {
       cluster in(asked);
       all = in.ask_all();
       if (asked.has("rotation")) all.rotated_to = in.authority_id();
-      if (is_upgraded(all) && all.leader_id()) all.fleet = report_on_fleet(in);
+      if (is_upgraded(all) && all.leader_id()) all.fleet = report_on_fleet(in, fleet_wait);
     } catch (const command_error& error) {
       if (last || error.code() != exit_code::not_done) throw;
       holders = {};

@@ -143,6 +143,14 @@ void forget_settings(const invocation& asked) {
   print_done(asked, "erased the catalogs of " + title, done->revision);
 }
 
+// Returns the answer of ask() once it covers all processes, or else with a warning.
+template <class Ask>
+auto about_all_processes(const invocation& asked, const Ask& ask) {
+  auto got = value_of(when_complete(fleet_wait_of(asked), ask));
+  if (!got.complete) tell(fmt::format("confman: warning: {}", incomplete_fleet));
+  return got;
+}
+
 key_processes processes_of(cluster& in, const std::string& key) {
   key_processes all{key};
   for (bool more = true; more;) {
@@ -163,7 +171,8 @@ void run_settings(const invocation& asked) {
   if (asked.is("settings forget")) return forget_settings(asked);
   cluster in(asked);
   require_upgrade(in, "`confman settings catalogs`");
-  print(catalogs_view(catalog_summaries(in), asked.has("json")));
+  const auto list = [&] { return in.ask(control::list_catalogs{}); };
+  print(catalogs_view(about_all_processes(asked, list).catalogs, asked.has("json")));
 }
 
 void run_fleet(const invocation& asked) {
@@ -171,8 +180,9 @@ void run_fleet(const invocation& asked) {
   const bool json = asked.has("json");
   cluster in(asked);
   require_upgrade(in, "`confman fleet`");
+  control::fleet_summary fleet =
+      about_all_processes(asked, [&] { return summarize(in, {.prefix = prefix}); });
   if (asked.has("all") && asked.arguments.empty()) return print(processes_view({processes_of(in, "")}, json));
-  control::fleet_summary fleet = value_of(summarize(in, {.prefix = prefix}));
   if (fleet.keys.empty() && prefix != "/") no_such_setting(prefix);
   if (std::ranges::count(fleet.keys, prefix, &control::key_usage::key) != 0)
     std::erase_if(fleet.keys, [&](const control::key_usage& usage) { return usage.key != prefix; });

@@ -101,6 +101,11 @@ TEST_CASE("cli: --wait says who uses the value") {
   CHECK(uptake_text(fleet, 6).starts_with("9,999 processes use a later value"));
   CHECK(uptake_of(fleet) == uptake::complete);
 
+  fleet.complete = false;
+  CHECK(uptake_of(fleet) == uptake::pending);
+  check_contains(fleet_view(fleet, true), R"("complete":false)");
+  fleet.complete = true;
+
   fleet.unreported = 3;
   fleet.keys.push_back({"/b", false, {{value_source::unreachable, 0, {}, "", 5, {"a", "b", "c", "d"}}}});
   CHECK(uptake_of(fleet) == uptake::pending);
@@ -222,6 +227,14 @@ TEST_CASE("cli: check and status know of refusals, splits, strays, rollouts and 
   SUBCASE("a member counts its refusals without a catalog") {
     all.reports[1].figures.refused_settings = 2;
     CHECK(problems().starts_with("values: node 2 has refused the stored value of 2 settings"));
+  }
+  SUBCASE("a member that has not heard from all processes proves nothing") {
+    for (member_report& r : all.reports) r.figures.format = 3;
+    all.fleet = std::make_shared<const fleet_report>(
+        fleet_report{control::fleet_summary{.complete = false}, control::rollout_list(), catalog::verdict()});
+    CHECK(problems() == "values: " + std::string(incomplete_fleet) + '\n');
+    for (const finding& f : examine_fleet(all))
+      CHECK((f.is == finding::result::skipped) == (f.check == "splits" || f.check == "limits"));
   }
   SUBCASE("an upgraded cluster names the keys") {
     for (member_report& r : all.reports) r.figures.format = 3;

@@ -1,5 +1,7 @@
 """A cluster before and after `confman upgrade`, whose members have settings but do not name their program."""
 
+import json
+
 from fleets import catalog_file, reader, wait_for_fleet
 from harness import equal, eventually, require
 
@@ -66,6 +68,37 @@ def case_upgrade_makes_history_durable(c):
         one("history", "/a/rate", "--purge", "--yes").prints("purged")
         equal(len(one("history", "/a/rate", "--json").json()["changes"]), 1)
         require(one("rollback", "/a/rate", first, "--yes", code=1).err)
+
+
+def case_a_restarted_member_and_a_former_secret(c):
+    key = "/billing/password"
+    with c.another("former", (1,)) as one:
+        one.start().wait_healthy("disk,spare")
+        one("upgrade", "--yes")
+        build = catalog_file(one, "secret.json")
+        one("settings", "add", build)
+        one.put(key, "old-value")
+        one.put(key, "new-value")
+
+        with reader(one, "strict", settings=2):
+            one.put("/billing/timeout", "5s", "--force")
+            eventually(lambda: "2.0" in one("settings", "catalogs").out, "the reader's catalog is stored")
+            one.restart(1)
+            eventually(lambda: one("get", key, code=None).code == 0, "the member answers")
+            # The member has no row of the reader yet, and these commands must not take that for the truth.
+            one("check", "--skip", "disk,spare", code=1).prints("(strict) refused")
+            equal(one("fleet", "--json").json()["complete"], True)
+
+        eventually(lambda: one("settings", "forget", "billing", code=None).code == 0, "the reader has left")
+        for words in (["history", key], ["history", "/billing/"], ["tree", "/billing/"]):
+            shown = one(*words).prints("(secret)").out
+            require("-value" not in shown and "not-kept" not in shown, words, shown)
+        plain = json.loads(one.read(build))
+        for setting in plain["settings"]:
+            setting.pop("secret", None)
+        one("settings", "add", one.file("plain.json", json.dumps(plain)))
+        equal([row[4] for row in one("history", key).rows()[1:]], ["(not-kept)", "new-value"])
+        one("history", "/billing/").prints("new-value")
 
 
 def case_check_finds_a_held_rollout_and_too_many_catalogs(c):

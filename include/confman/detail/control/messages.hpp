@@ -49,11 +49,12 @@ struct catalog_summary {
 
 struct catalog_list {
   bool upgraded = false;  // The cluster's format can store catalogs, rollouts and durable history.
+  bool complete = true;   // See fleet_summary.
   std::vector<catalog_summary> catalogs{};
 
   template <class Archive>
   void serialize(Archive& archive) {
-    archive(upgraded, catalogs);
+    archive(upgraded, complete, catalogs);
   }
 };
 
@@ -134,12 +135,14 @@ struct fleet_summary {
   std::uint32_t unreported =
       0;  // This many known readers and members send no row: they are old or anonymous.
   std::vector<key_usage> keys{};
-  bool truncated = false;               // Ask again with the last key as `start_after`.
+  bool truncated = false;  // Ask again with the last key as `start_after`.
+  // It is false while the member may lack the rows of running processes, as in the seconds after its start.
+  bool complete = true;
   std::vector<std::string> problems{};  // These limits are exceeded.
 
   template <class Archive>
   void serialize(Archive& archive) {
-    archive(upgraded, live, left, lost, unknown, unhealthy, unreported, keys, truncated, problems);
+    archive(upgraded, live, left, lost, unknown, unhealthy, unreported, keys, truncated, complete, problems);
   }
 };
 
@@ -157,10 +160,11 @@ struct listed_process {
 struct process_page {
   std::vector<listed_process> processes{};  // They are sorted by id.
   bool truncated = false;
+  bool complete = true;  // See fleet_summary.
 
   template <class Archive>
   void serialize(Archive& archive) {
-    archive(processes, truncated);
+    archive(processes, truncated, complete);
   }
 };
 
@@ -325,7 +329,8 @@ struct purge_history {
   }
 };
 
-// Lists the secret settings that begin with `prefix` or lie above it.
+// Lists the secret settings that begin with `prefix` or lie above it. That includes the secrets that no
+// catalog declares any more, while they have a value.
 struct list_secrets {
   using answer = key_names;
   std::string prefix{};

@@ -77,6 +77,9 @@ class member_control::call : public std::enable_shared_from_this<call> {
   [[nodiscard]] static failure incomplete() {
     return {errc::busy, "this member has not heard from all processes yet: try again in a few seconds"};
   }
+  [[nodiscard]] static bool knows_fleet(const moment& m) noexcept {
+    return !m.upgraded || m.cluster.complete;
+  }
 
   // --- Catalogs
 
@@ -102,7 +105,7 @@ class member_control::call : public std::enable_shared_from_this<call> {
   }
 
   outcome handle(const list_catalogs&, const moment& m) const {
-    catalog_list list{m.upgraded};
+    catalog_list list{.upgraded = m.upgraded, .complete = knows_fleet(m)};
     std::map<fleet::catalog_hash, std::uint32_t> counts = live_processes();
     for (const catalog::entry& one : m.catalogs->entries())
       list.catalogs.push_back(
@@ -124,11 +127,18 @@ class member_control::call : public std::enable_shared_from_this<call> {
 
   outcome handle(const list_secrets& r, const moment& m) const {
     key_names names;
-    for (const auto& [key, declared] : m.catalogs->keys()) {
+    const auto add = [&](std::string_view key) {
       const bool above = r.prefix.starts_with(key) && r.prefix[key.size()] == '/';
-      if (declared.secret && (above || (key.starts_with(r.prefix) && who_.may_read(key))))
-        names.keys.emplace_back(key);
-    }
+      if (above || (key.starts_with(r.prefix) && who_.may_read(key))) names.keys.emplace_back(key);
+    };
+    for (const auto& [key, declared] : m.catalogs->keys())
+      if (declared.secret) add(key);
+    // A password does not become public because its program has been retired.
+    scan_system(m.map, system_key(key_tag::declared, "/"), [&](const record& mark) {
+      if (mark.value() != declared_secret) return true;
+      if (const std::string key = plain_key(mark.key()); !m.catalogs->keys().contains(key)) add(key);
+      return true;
+    });
     return answer(std::move(names));
   }
 
@@ -162,6 +172,7 @@ class member_control::call : public std::enable_shared_from_this<call> {
                            "processes first, or name another version");
       next = one.hash;
     }
+    if (next != 0 && !knows_fleet(m)) return incomplete();
     if (std::optional<transaction> write = home_.store_.erase(m.map, next)) return std::move(*write);
     return answer(control::done{written_});
   }
@@ -200,8 +211,8 @@ class member_control::call : public std::enable_shared_from_this<call> {
 
   outcome handle(const summarize_fleet& r, const moment& m) const {
     // The caller waits for every process, so a missing row would pass for a success.
-    if (r.revision != 0 && m.upgraded && !m.cluster.complete) return incomplete();
-    fleet_summary summary{m.upgraded};
+    if (r.revision != 0 && !knows_fleet(m)) return incomplete();
+    fleet_summary summary{.upgraded = m.upgraded, .complete = knows_fleet(m)};
     count_processes(home_.rows_, *m.catalogs, summary);
     std::set<std::uint64_t> reporting;
     home_.rows_.for_each([&reporting](const fleet::known_process& process) {
@@ -235,7 +246,9 @@ class member_control::call : public std::enable_shared_from_this<call> {
 
   outcome handle(const list_processes& r, const moment& m) const {
     if (!r.key.empty() && !who_.may_read(r.key)) return denied("read " + detail::quoted(r.key), "read");
-    return answer(describe_processes(m.at, r, who_));
+    process_page page = describe_processes(m.at, r, who_);
+    page.complete = knows_fleet(m);
+    return answer(std::move(page));
   }
 
   // --- Rollouts
