@@ -233,7 +233,7 @@ void http_api::require_ready() const {
 }
 
 void http_api::validate(const call& c, const check_wishes& wishes, std::function<confman::transaction()> make,
-                        std::function<void(const shared_transaction&)> next) {
+                        std::function<void(const shared_transaction&, const catalog::verdict&)> next) {
   struct checked {
     confman::transaction t;
     catalog::verdict found;
@@ -243,8 +243,8 @@ void http_api::validate(const call& c, const check_wishes& wishes, std::function
     made->t = make();
     if (made->t.size() != 0) made->found = checks_.check(made->t, wishes);
   };
-  const auto passed = [c, made, wishes, next = std::move(next)](const catalog::verdict& found) {
-    wishes.dry_run ? send_dry_run(c, found) : next(shared_transaction(made, &made->t));
+  const auto passed = [made, next = std::move(next)](const catalog::verdict& found) {
+    next(shared_transaction(made, &made->t), found);
   };
   const auto try_out = [this, c, made, wishes, passed] {
     if (!made->found.needs_trial || wishes.skip_trial) return passed(made->found);

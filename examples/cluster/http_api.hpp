@@ -60,10 +60,10 @@ class http_api final : private http_handler {
   [[nodiscard]] bool leader_known() const { return static_cast<bool>(map_.status().leader); }
   // Throws on a node that hasn't caught up since it was started.
   void require_ready() const;
-  // Makes a transaction on a worker, and validates it. Calls `next` if it passes, unless this is a dry run.
+  // Makes a transaction on a worker, and validates it. Calls `next` if it passes, also in a dry run.
   using shared_transaction = std::shared_ptr<const confman::transaction>;
   void validate(const call& c, const check_wishes& wishes, std::function<confman::transaction()> make,
-                std::function<void(const shared_transaction&)> next);
+                std::function<void(const shared_transaction&, const catalog::verdict&)> next);
   // Asks this member about the fleet or its rollouts, and calls `next` with the answer.
   template <class Request, class Next>
   void ask(const call& c, Request asked, const Next& next) {

@@ -209,7 +209,8 @@ void http_api::rollback(const call& c) {
   const auto make = [this, way = wanted_way_back(c->req)] { return plan(map_, way); };
   check_wishes wishes = wanted_checks(c->req);
   wishes.now = true;
-  validate(c, wishes, make, [this, c, wishes](const shared_transaction& t) {
+  validate(c, wishes, make, [this, c, wishes](const shared_transaction& t, const catalog::verdict& found) {
+    if (wishes.dry_run) return send_dry_run(c, found);
     if (t->size() == 0) return send_rolled_back(c, 0, map_.read().at());
     const auto committed = [c, keys = t->size() / 2](std::error_code error,
                                                      const confman::commit_result& done) {

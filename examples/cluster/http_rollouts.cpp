@@ -11,6 +11,8 @@ namespace demo {
 
 namespace {
 
+using rollout_answer = confman::result<control::rollout_list>;
+
 template <class T>
 T parsed_parameter(const char* name, confman::result<T> parsed) {
   if (!parsed) throw bad_request(std::string(name) + "=: " + parsed.error().what);
@@ -63,6 +65,7 @@ json_writer& rollout_in_json(json_writer& json, const rollout::status& one) {
       .string("actor", one.actor)
       .string("comment", one.comment)
       .raw("changes", changes.finish())
+      .number("more_changes", std::uint64_t{one.more_changes})
       .raw("stages", stages.finish())
       .number("stage", std::uint64_t{one.stage_index})
       .number("bake_ms", one.planned.bake_ms)
@@ -82,6 +85,14 @@ void send_rollout(const call& c, const rollout::status& one) {
 problem no_such_rollout(std::uint64_t id) {
   return problem_of_status(404, "there is no rollout " + std::to_string(id) +
                                     ": GET /v1/rollouts lists the running and recent ones");
+}
+
+// The request is well-formed by now, so bad_option means that the fleet or another rollout prevents the
+// start.
+problem not_started(const confman::failure& error) {
+  problem p = problem_of_control(error);
+  if (error.code != confman::errc::bad_option) return p;
+  return own_problem(409, "rollout_not_started", "The rollout cannot start", std::move(p.detail));
 }
 
 }  // namespace
@@ -115,13 +126,20 @@ void http_api::start_rollout(const call& c) {
     t.note(by.actor, by.comment);
     return t;
   };
-  validate(c, wishes, make, [this, c, planned](const shared_transaction& t) {
-    ask(c, control::start_rollout{t->encoded(), planned}, [c](const control::rollout_list& started) {
+  const auto start = [this, c, planned, dry_run = wishes.dry_run](const shared_transaction& t,
+                                                                  const catalog::verdict& found) {
+    const auto started = [c, dry_run, found](const rollout_answer& got) {
+      if (!got) throw not_started(got.error());
+      if (dry_run) return send_dry_run(c, found);
       c->res.status = 201;
-      c->res.headers["Location"] = "/v1/rollouts/" + std::to_string(started.rollouts.at(0).id);
-      send_rollout(c, started.rollouts.at(0));
-    });
-  });
+      c->res.headers["Location"] = "/v1/rollouts/" + std::to_string(got->rollouts.at(0).id);
+      send_rollout(c, got->rollouts.at(0));
+    };
+    confman::detail::control_access::ask(
+        map_, control::start_rollout{.items = t->encoded(), .planned = planned, .dry_run = dry_run}, {},
+        guarded<const rollout_answer&>(c, started));
+  };
+  validate(c, wishes, make, start);
 }
 
 void http_api::use_rollout(const route& r, const call& c) {
@@ -141,8 +159,7 @@ void http_api::use_rollout(const route& r, const call& c) {
       send_rollout(c, one);
     });
   };
-  using answer = confman::result<control::rollout_list>;
-  const auto found = [c, reads, end, id = r.id](const answer& got) {
+  const auto found = [c, reads, end, id = r.id](const rollout_answer& got) {
     if (got.error().code == confman::errc::bad_option) throw no_such_rollout(id);
     if (!got) throw problem_of_control(got.error());
     reads ? send_rollout(c, got->rollouts.at(0)) : end(id);
@@ -150,7 +167,7 @@ void http_api::use_rollout(const route& r, const call& c) {
   // Another member may have started the rollout a moment ago.
   when_fresh(c, {!reads, std::nullopt}, [this, c, found, id = r.id] {
     confman::detail::control_access::ask(map_, control::list_rollouts{id}, {},
-                                         guarded<const answer&>(c, found));
+                                         guarded<const rollout_answer&>(c, found));
   });
 }
 

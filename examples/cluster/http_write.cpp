@@ -30,6 +30,7 @@ struct http_api::write_job {
   std::optional<note> noted;
   check_wishes wishes;
   catalog::verdict found{};
+  std::optional<problem> refusal{};
   int attempts = 0;
 
   [[nodiscard]] bool puts() const { return c->req.method == "PUT"; }
@@ -66,9 +67,14 @@ void http_api::validate_write(const job& w) {
   const auto check = [this, w] {
     catalog::change one{w->key};
     if (w->puts()) one.value = w->c->req.body;
-    w->found = checks_.check(one, w->wishes);
+    try {
+      w->found = checks_.check(one, w->wishes);
+    } catch (const problem& refusal) {
+      w->refusal = refusal;
+    }
   };
   const auto try_out = [this, w] {
+    if (w->refusal) throw problem(*w->refusal);
     if (!w->found.needs_trial || w->wishes.skip_trial) return write_validated(w);
     confman::transaction t;
     checks_.trial(w->c, w->add_to(t), w->found, [this, w](const catalog::verdict& found) {
@@ -76,9 +82,16 @@ void http_api::validate_write(const job& w) {
       write_validated(w);
     });
   };
-  if (w->c->req.body.size() > quick_bytes) return workers_.run(w->c, check, try_out);
+  // The write may be the retry of one that was applied before a catalog or another key changed. Submitting it
+  // again then only repeats the first answer.
+  const auto checked = [this, w, try_out] {
+    if (!w->token || w->wishes.dry_run || !(w->refusal || w->found.needs_trial)) return try_out();
+    const auto next = [this, w, try_out](bool decided) { decided ? write_validated(w) : try_out(); };
+    confman::detail::control_access::is_decided(map_, *w->token, guarded<bool>(w->c, next));
+  };
+  if (w->c->req.body.size() > quick_bytes) return workers_.run(w->c, check, checked);
   check();
-  try_out();
+  checked();
 }
 
 void http_api::write_validated(const job& w) {

@@ -51,6 +51,8 @@ constexpr term terms[] = {
     {"status()", "GET /v1/status"},
     {"diff()", "GET /v1/diff"},
     {"last_failure()", "the log"},
+    {"use --now instead of --stages", "write the key without a rollout (now=1)"},
+    {"checks with --force", "checks with force=1"},
     {"note(", "actor or comment ("},
     {"revert(", "roll back ("},
 };

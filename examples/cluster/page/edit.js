@@ -62,6 +62,7 @@ function onValue() {
 
 function wordsFor(error) {
   if (error.refusals) return 'Nothing was written, because the value is refused.';
+  if (error.code === 'trial_unanswered') return 'Nothing was written. Try again, or skip the checks.';
   if (error.code === 'compare_failed')
     return 'The key has changed since you opened it, so this request was not applied. Cancel and review it.';
   if (error.code === 'outcome_unknown' || error.code === 'no_answer')
@@ -102,6 +103,8 @@ async function onSubmit(event) {
     dialog.close();
   } catch (error) {
     if (error.refusals) showVerdict('bad', messagesOf(error.refusals));
+    // The change may be the cure for processes that hang, so the user must be able to force it.
+    if (error.code === 'trial_unanswered') showVerdict('bad', ['No process has checked the value in time.']);
     byId('edit-problem').replaceChildren(shown(wordsFor(error)));
   }
   q.sending = false;

@@ -18,6 +18,11 @@ function wordsFor(error) {
     return 'The key has changed since you opened it, so this request was not applied. Cancel and review it.';
   if (error.code === 'outcome_unknown' || error.code === 'no_answer')
     return 'No clear answer: the key may or may not have been rolled back. It is safe to try again.';
+  if (error.code === 'trial_unanswered')
+    return (
+      'Nothing was rolled back, because no process has checked the value in time. ' +
+      'Try again, or use Edit to enter the value and skip the checks.'
+    );
   return `Nothing was rolled back. ${error.refusals?.map(one => one.message).join('; ') ?? error.message}`;
 }
 

@@ -50,8 +50,8 @@ function newCard(rollout) {
     const link = element('a', {href: fragmentOf(key)}, shownKey(key));
     return element('p', {}, link, ...(value ? [' → ', shownShort(value)] : [' is erased']));
   });
-  if (rollout.changes.length > mostChanges)
-    changes.push(element('p', {}, `and ${counted(rollout.changes.length - mostChanges, 'more key')}`));
+  const more = rollout.changes.length + rollout.more_changes - changes.length;
+  if (more) changes.push(element('p', {}, `and ${counted(more, 'more key')}`));
   const origin = [
     shownTime(rollout.started),
     ' · ',

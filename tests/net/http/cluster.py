@@ -207,7 +207,7 @@ class Cluster:
                 ["setpriv", "--pdeathsig", "KILL", program, f"127.0.0.1:{self.peers[i]}", f"host-{i}"],
                 stdin=subprocess.PIPE, env=os.environ | ({"SHOP_BANNER": "Hi"} if i == 3 else {})) as shop:
             try:
-                yield
+                yield shop
             finally:  # An orderly stop keeps it from counting as lost in later cases.
                 with contextlib.suppress(subprocess.TimeoutExpired):
                     shop.communicate(timeout=20)

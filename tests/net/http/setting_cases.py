@@ -6,6 +6,7 @@ from cluster import GUESTS, equal, eventually, require
 
 CASES = []
 LONE = GUESTS[1]
+MANY_CHANGES = [{"key": f"/many/{n}", "value": "1"} for n in range(70)]
 
 
 def case(function):
@@ -127,6 +128,20 @@ def settings_are_listed_and_writes_are_validated(c):
         c.ask(3, "PUT", quota + "?now=1", b'{"rate": 9}').expect(201)
         c.ask(3, "DELETE", quota + "?now=1").expect(200)
 
+        # A retry gets the first answer, although the trial and then the catalog would now refuse it.
+        def put_rate(i, sequence):
+            return c.ask(i, "PUT", quota + "/rate?now=1", b"7", Idempotency_Key=f"{session}-{sequence}")
+
+        first = put_rate(1, 1).expect(201).json()
+        for changes in ((("/rate", b"5"), ("/burst", b"6")), (("", b'{"rate": 9}'),)):
+            for field, value in changes:
+                c.ask(2, "PUT", f"{quota}{field}?force=1&actor=ann", value)
+            equal(put_rate(2, 1).expect(201).json(), first, "the answer to a retry")
+            refusal(put_rate(2, 2))
+        equal(stored(c, "/shop/quota/rate"), "5", "after the retries")
+        for field in ("/rate", "/burst", ""):
+            c.ask(2, "DELETE", f"{quota}{field}?force=1&actor=ann").expect(200)
+
         for value in (b"first-secret", b"second-secret"):
             c.ask(1, "PUT", "/v1/kv/shop/password?actor=ann", value)
         started = start(c, "actor=ann&bake=1h", {"key": "/shop/password", "value": "third-secret"})
@@ -155,7 +170,21 @@ def rollouts_end_by_themselves_or_by_request(c):
         equal(stored(c, "/shop/quota"), None, "after a rollback")
         refusal(start(c, "actor=ann", {"key": "/shop/quota", "value": "{"}))
         refusal(start(c, "actor=ann&dry_run=1", {"key": "/shop/quota", "value": '{"burst": 1}'}))
-        start(c, "actor=ann", {**quota, "revision": 1}).expect_problem(412, "compare_failed")
+        for query in ("actor=ann", "actor=ann&dry_run=1"):
+            start(c, query, {**quota, "revision": 1}).expect_problem(412, "compare_failed")
+            start(c, query, {"key": "/undeclared", "value": "1"}).expect_problem(409, "rollout_not_started")
+            start(c, query + "&stages=zone=mars", quota).expect_problem(409, "rollout_not_started")
+        passed = start(c, "actor=ann&dry_run=1", quota).expect(200).json()
+        equal(passed["settings"], ["/shop/quota"], "a dry run")
+
+        started = start(c, "actor=ann&bake=1h", {"key": "/shop/timeout", "value": "8s"}, *MANY_CHANGES)
+        large = started.expect(201).json()
+        equal((len(large["changes"]), large["more_changes"]), (64, 7), "the listed and the other keys")
+        for query in ("actor=ann", "actor=ann&dry_run=1"):
+            second = start(c, query, {"key": "/shop/timeout", "value": "9s"})
+            detail = second.expect_problem(409, "rollout_not_started")["detail"]
+            require("is in rollout" in detail, detail)
+        c.ask(1, "POST", started.headers["Location"] + "/abort").expect(200)
 
         both = (
             {"key": "/shop/quota", "value": '{"rate": 7}', "revision": 0},

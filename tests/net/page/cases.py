@@ -552,3 +552,30 @@ def a_rollout_shows_its_progress_and_can_be_aborted(c, b):
         b.sees(setting_row(b, "/shop/quota"), "3 up to date")
         equal(stored(c, "/shop/quota").body, b'{"rate": 150}', "the key after an abort")
         equal(b.look("return document.querySelectorAll('main b, main h1').length"), 0, "elements")
+
+
+@case
+def a_value_can_be_forced_when_no_process_answers_the_trial(c, b):
+    lone = GUESTS[1]
+    with c.alone(), c.shop(lone) as shop:
+        b.open(c.http[lone], "#/shop/quota")
+        b.sees(setting_row(b, "/shop/quota"), "1 up to date")
+        c.ask(lone, "PUT", "/v1/kv/shop/quota?now=1", b'{"rate": 1}').expect(201)
+        b.lists("#value", ['{"rate": 1}'])
+        edit(b, '{"rate": 2}')
+        b.sees("#edit-verdict", "Valid so far")
+        b.tab_to("#edit-staged")
+        b.press(UP)
+        b.tab_to("#edit-value", backwards=True)
+        shop.send_signal(signal.SIGSTOP)
+        try:
+            save(b, "")
+            b.sees("#edit-problem", "Try again, or skip the checks")
+        finally:
+            shop.send_signal(signal.SIGCONT)
+        b.tab_to("#edit-force", backwards=True)
+        b.press(" ")
+        save(b, "")
+        b.lists("#history tr:first-child td:last-child", ["ann (forced)"])
+        b.driver.get("about:blank")
+    return "status of 503"

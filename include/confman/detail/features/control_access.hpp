@@ -13,6 +13,7 @@
 
 namespace confman {
 class any_config_map;
+struct once;
 }  // namespace confman
 
 namespace confman::detail {
@@ -45,6 +46,10 @@ struct control_access {
   // Returns `t` with a note that records that it was forced, as a member does for a client's forced write.
   // Errors: those of transaction::decoded().
   [[nodiscard]] CONFMAN_DECL static result<transaction> forced(const transaction& t);
+
+  // Posts done(true) to the map's executor if a linearizable read shows that a write with this token can have
+  // no further effect, and done(false) otherwise. Precondition: the map is a member.
+  CONFMAN_DECL static void is_decided(any_config_map& map, const once& token, std::function<void(bool)> done);
 
   // Returns the map's state, for the functions of map/system_state.hpp.
   [[nodiscard]] CONFMAN_DECL static const map_reader& state(const any_config_map& map) noexcept;

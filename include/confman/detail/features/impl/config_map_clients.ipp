@@ -130,6 +130,12 @@ class client_service final : public member_service,
     });
   }
 
+  template <class Done>
+  static void read_decided(any_config_map& map, const once& token, Done done) {
+    initiate_read<any_node>(map.node_that_calls())(std::move(done), read_mode::read_index, {},
+                                                   finish_decided{map.node_.get(), token});
+  }
+
   // Returns check(validator, state).
   template <class Check>
   [[nodiscard]] static failure validate(const any_config_map& map, Check check) {
@@ -449,8 +455,7 @@ class client_service final : public member_service,
     shown_ = figures;
   }
   void is_decided(const once& token, std::function<void(bool)> done) override {
-    initiate_read<any_node>(map_.node_that_calls())(on_service_thread(std::move(done)), read_mode::read_index,
-                                                    {}, finish_decided{map_.node_.get(), token});
+    read_decided(map_, token, on_service_thread(std::move(done)));
   }
 
   void change_members(std::vector<member_change> changes, bool by_force, cluster_done done) override {
@@ -507,6 +512,11 @@ CONFMAN_DECL failure control_access::check(const any_config_map& map, std::strin
 
 CONFMAN_DECL result<transaction> control_access::forced(const transaction& t) {
   return control::with_forced_note(t);
+}
+
+CONFMAN_DECL void control_access::is_decided(any_config_map& map, const once& token,
+                                             std::function<void(bool)> done) {
+  client_service::read_decided(map, token, std::move(done));
 }
 
 CONFMAN_DECL const map_reader& control_access::state(const any_config_map& map) noexcept {
