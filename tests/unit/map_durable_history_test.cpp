@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "confman/detail/map/history_quotas.hpp"
 #include "confman/detail/map/revision_skip.hpp"
 #include "lib/from_environment.hpp"
 #include "unit/map_system.hpp"
@@ -30,6 +31,17 @@ bool snapshot_contains(const map_state& map, std::string_view text) {
   std::string all;
   for (const std::string& block : save(map)) all += block;
   return all.find(text) != std::string::npos;
+}
+
+// Gives 1,200 keys below `directory` two kept versions each, and erases the first key.
+void fill_with_versions(map_state& map, const std::string& directory) {
+  for (const char* const value : {"old-1", "old-2", "current"})
+    for (int first = 1000; first < 2200; first += 400) {
+      transaction t;
+      for (int i = first; i < first + 400; ++i) t.put(directory + std::to_string(i), value);
+      commit_published(map, t.note("alice", ""));
+    }
+  erase_noted(map, directory + "1000");
 }
 
 using durable_model = std::map<std::string, std::string>;
@@ -177,6 +189,73 @@ TEST_CASE("durable history: a secret keeps no value, and marking or purging a ke
   CHECK(map.at(first).error().code == errc::compacted);
   commit_published(map, purge_history(below, "/t/"));
   CHECK((!snapshot_contains(map, "leak/t/a;") && snapshot_contains(map, "leak/tt;")));
+}
+
+TEST_CASE(
+    "durable history: a key is recognized as declared whatever else is declared, also after a restart") {
+  const std::string deep = "/" + std::string(40, 'x');
+  const std::vector<std::string> keys{deep + "/a", deep + "/b", "/shop/limit", "/s\xc3\xa4ge", "/b"};
+  map_state map;
+  for (std::size_t declared = 1; declared <= keys.size(); ++declared) {
+    declare_key(map, keys[declared - 1]);
+    map_state restarted;
+    adopt(restarted, save(map));
+    for (map_state* const each : {&map, &restarted})
+      for (std::size_t i = 0; i < keys.size(); ++i)
+        for (const char* const end : {"", "/field", "s"}) {
+          for (const char* const value : {"1", "2"}) write_plain(*each, keys[i] + end, value);
+          CHECK(kept_versions(each->read(), keys[i] + end).empty() == (i >= declared || *end == 's'));
+        }
+  }
+}
+
+TEST_CASE("durable history: thousands of versions are purged or moved at once, and no others") {
+  map_state map({0, 0, 0});
+  declare_key(map, "/d/own");
+  for (const char* const key : {"/d", "/d.", "/d0", "/d/own", "/d/own/field"})
+    for (const char* const value : {"1", "2"}) write_noted(map, key, value);
+  fill_with_versions(map, "/d/");
+  const blocks full = save(map);
+  const map_snapshot pinned = map.snapshot();
+  transaction t;
+
+  SUBCASE("a purge") {
+    commit_published(map, purge_history(t, "/d/"));
+    CHECK_FALSE(snapshot_contains(map, "old-"));
+    CHECK(system_hash(map.read(), key_tag::last_good) == 0);
+    CHECK(names_in_error(revert_durably(map, "/d/1000", pinned.revision() - 1).error(), "/d/1000"));
+    CHECK(map.memory().backlog > 2400);  // The entry does not free them.
+  }
+  SUBCASE("a declaration keeps the newest that fit") {
+    commit_published(map, put_system(t, "Dd", declared_plain));
+    CHECK(kept_text(kept_versions(map.read(), "/d/1000")) == "current");
+    CHECK(kept_text(last_good(map.read(), "/d/2199")) == "old-2");
+    CHECK(kept_text(last_good(map.read(), "/d/own/field")) == "1");
+    std::size_t bytes = 0;
+    scan_system(map.read(), "Pd/", [&bytes](const record& r) {
+      if (!r.key().starts_with("Pd/own")) bytes += history_quotas::cost_of(r);
+      return true;
+    });
+    CHECK((bytes <= field_keys_quota && bytes > field_keys_quota - 240));
+  }
+  SUBCASE("a secret") {
+    commit_published(map, put_system(t, "Dd", declared_secret));
+    CHECK_FALSE(snapshot_contains(map, "old-"));
+    CHECK(kept_text(kept_versions(map.read(), "/d/2199")) == "?");
+  }
+  for (const char* const key : {"/d", "/d.", "/d0"}) CHECK(kept_versions(map.read(), key).size() == 1);
+  while (map.collect(4096) != 0) {
+  }
+  CHECK(kept_text(kept_versions(pinned, "/d/2199")) == "old-1 old-2");
+
+  // A member that has loaded its quotas, before or after the entry, continues with the same bytes.
+  map_state before, after;
+  adopt(before, full);
+  commit_published(before, t);
+  adopt(after, save(map));
+  for (map_state* const each : {&map, &before, &after})
+    for (const char* const key : {"/d/2199", "/d/own/field", "/d0"}) write_noted(*each, key, "later");
+  CHECK((save(before) == save(map) && save(after) == save(map)));
 }
 
 TEST_CASE("durable history: a watch cannot resume from before a purged value") {

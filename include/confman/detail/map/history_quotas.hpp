@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <set>
 #include <string>
@@ -40,6 +41,20 @@ class history_quotas {
     q->second.bytes -= cost_of(r);
     if (q->second.items.empty()) quotas_.erase(q);
   }
+  // Removes the versions of all keys that begin with `prefix`, in one pass over each quota that may have any.
+  void remove_below(std::string_view prefix) {
+    for (auto q = quotas_.begin(); q != quotas_.end();) {
+      const std::string_view declared = std::string_view(q->first).substr(0, q->first.find('\0'));
+      quota& one = q->second;
+      if (declared.starts_with(prefix) || prefix.starts_with(declared))
+        std::erase_if(one.items, [&one, prefix](const item& each) {
+          const bool is_below = each.kept->key().substr(1).starts_with(prefix.substr(1));
+          if (is_below) one.bytes -= cost_of(*each.kept);
+          return is_below;
+        });
+      q = one.items.empty() ? quotas_.erase(q) : std::next(q);
+    }
+  }
   // Returns the version to evict if the quota of this key is exceeded, or nullptr.
   [[nodiscard]] const record* excess(std::string_view plain, const key_coverage& declared) const {
     const std::size_t limit = declared.key_bytes == 0              ? shared_history_quota
@@ -47,6 +62,9 @@ class history_quotas {
                                                                    : field_keys_quota;
     const auto q = quotas_.find(name_of(plain, declared));
     return q == quotas_.end() || q->second.bytes <= limit ? nullptr : q->second.items.begin()->kept;
+  }
+  [[nodiscard]] static std::size_t cost_of(const record& r) noexcept {
+    return r.key().size() + r.value().size() + kept_version_overhead;
   }
 
  private:
@@ -69,9 +87,6 @@ class history_quotas {
   [[nodiscard]] static bool is_exempt(const record& r, std::string_view plain,
                                       const key_coverage& declared) noexcept {
     return declared.key_bytes == plain.size() && tag_of(r.key()) == key_tag::last_good;
-  }
-  [[nodiscard]] static std::size_t cost_of(const record& r) noexcept {
-    return r.key().size() + r.value().size() + kept_version_overhead;
   }
   [[nodiscard]] static std::string name_of(std::string_view plain, const key_coverage& declared) {
     std::string name(plain.substr(0, declared.key_bytes));

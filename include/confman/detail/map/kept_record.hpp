@@ -32,7 +32,8 @@ struct kept_record {
 [[nodiscard]] CONFMAN_DECL std::string encode_kept(const kept_record& kept);
 // Returns nothing if the record is malformed. Precondition: it has a valid `history` or `last_good` key.
 [[nodiscard]] CONFMAN_DECL std::optional<kept_record> decode_kept(const record& r) noexcept;
-// Returns kept_record::rewritten alone. Precondition: the record is well-formed.
+// These two return one flag of the kept_record. Precondition: the record is well-formed.
+[[nodiscard]] CONFMAN_DECL bool was_erased(const record& r) noexcept;
 [[nodiscard]] CONFMAN_DECL bool was_rewritten(const record& r) noexcept;
 
 // Returns the prefix of the versions of one plain key.

@@ -9,6 +9,7 @@
 
 #include "confman/api/map/change.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/map/declaration_filter.hpp"
 #include "confman/detail/map/history_quotas.hpp"
 #include "confman/detail/map/kept_record.hpp"
 #include "confman/detail/map/published_state.hpp"
@@ -33,11 +34,9 @@ class system_table {
   }
   // Keeps the plain record `before` if the rule says so. `by` replaces it, or is an erasure without a key.
   void replaced(const record& before, const record& by) {
-    if (before.owner() != 0) return;
-    const bool noted = !before.actor().empty() || !by.actor().empty();
-    if (by.owner() == 0 && (noted || is_declared(before.key()))) return keep(before, by);
-    // A key that a lease takes over will end without a trace, too.
-    if (by.key().empty() || by.owner() != 0) forget_erase(before.key(), by.modify_revision());
+    // Most writes are plain puts of undeclared keys, and end here.
+    const bool is_plain = before.actor().empty() && by.actor().empty() && by.owner() == 0;
+    if (!is_plain || by.key().empty() || filter_.may_cover(by.key())) keep_or_forget(before, by);
   }
   // Puts or erases a key that is_valid_system_item() accepts.
   CONFMAN_DECL void write(std::string_view key, std::optional<std::string_view> value,
@@ -60,8 +59,7 @@ class system_table {
 
  private:
   [[nodiscard]] bool is_declared(std::string_view key) const noexcept {
-    constexpr std::size_t place = place_of(key_tag::declared);
-    return next_.hashes[place] != 0 && find_declaration(tree_.root(), key).key_bytes != 0;
+    return filter_.may_cover(key) && find_declaration(tree_.root(), key).key_bytes != 0;
   }
   void forget_erase(std::string_view key, std::uint64_t revision) noexcept {
     next_.forgotten.add(key, revision);
@@ -72,18 +70,26 @@ class system_table {
   // These two change only the trie. link() takes over one reference.
   CONFMAN_DECL void link(const record* added);
   CONFMAN_DECL void unlink(std::string_view key);
+  CONFMAN_DECL void keep_or_forget(const record& before, const record& by);
   CONFMAN_DECL void keep(const record& before, const record& by);
-  // Adds the newest version of a key, and evicts what then exceeds a bound. It can be a last known good value
-  // only if it `is_recent`, which means that no gap follows it.
-  CONFMAN_DECL void add_version(std::string_view plain, kept_record kept, const record::origin& now,
-                                bool is_recent);
+  // Adds the newest version of a key, and evicts what then exceeds a bound.
+  CONFMAN_DECL void add_version(std::string_view plain, kept_record kept, const record::origin& now);
   // These two change the trie and the quotas. remove_version() returns views into `r`, which stays valid
   // until the next publication.
   CONFMAN_DECL const record* store_version(key_tag tag, std::string_view plain, const kept_record& kept,
                                            const record::origin& now);
   CONFMAN_DECL kept_record remove_version(const record& r);
   CONFMAN_DECL void evict(const record& r);
-  // Appends the `history` and `last_good` records of the key `plain`, or of all keys that begin with it.
+  // Removes the versions of the key `plain`, or of all keys that begin with it, and appends them to `into` as
+  // find_versions() does. They stay valid until the next publication.
+  CONFMAN_DECL void remove_versions(std::string_view plain, bool is_prefix, std::vector<const record*>& into);
+  // Keeps the removed `versions` again, after the declaration of `plain` has changed.
+  CONFMAN_DECL void move_versions(std::string_view plain, const std::vector<const record*>& versions,
+                                  const record::origin& now, trie_ref plain_root);
+  // Records the loss of a removed version.
+  CONFMAN_DECL void forget(const record& r);
+  // Appends the `history` and `last_good` records of the key `plain`, or of all keys that begin with it. They
+  // are sorted by their plain keys, and then from the oldest to the newest.
   CONFMAN_DECL void find_versions(std::string_view plain, bool is_prefix,
                                   std::vector<const record*>& into) const;
 
@@ -94,6 +100,7 @@ class system_table {
   std::uint64_t records_created_ = 0;
   std::shared_ptr<const system_version> published_;
   system_version next_;
+  declaration_filter filter_;
   std::unique_ptr<history_quotas> quotas_ = std::make_unique<history_quotas>();
   mutable system_change_log changes_;
 };

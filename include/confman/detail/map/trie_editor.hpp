@@ -85,40 +85,27 @@ class trie_editor {
   }
 
   // Removes the record found. Precondition: seek() returned one. The record is left to the caller.
-  void erase() {
-    if (height_ == 0) {
-      root_ = {};
-      return;
-    }
-    const step last = path_[--height_];
-    const std::uint64_t gone = fingerprint_of(*near_);
-    own_path(height_, -gone);
-    if (last.node->count() == 2) {
-      link(height_, last.node->child(1 - last.place));
-    } else {
-      gathered all(*last.node);
-      all.remove(last.place);
-      link(height_, trie_ref(make(last.node->depth(), all, *last.node, -gone)));
-    }
-    drop(last.node);
+  void erase() { cut(fingerprint_of(*near_)); }
+
+  // Removes all records whose keys begin with `prefix`, and returns whether there were any. It needs no
+  // seek(). The records are left to the caller. Precondition: the prefix has no NUL.
+  bool erase_prefix(std::string_view prefix) {
+    seek(prefix);
+    if (!near_ || !near_->key().starts_with(prefix)) return false;
+    trie_ref below(near_);
+    while (height_ != 0 && path_[height_ - 1].node->depth() >= prefix.size())
+      below = trie_ref(path_[--height_].node);
+    cut(fingerprint_of(below));
+    walk_post_order(
+        below, [](const record*) {}, [this](trie_node* node) { drop(node); });
+    return true;
   }
 
   // Frees all nodes and gives up the tree's reference to each record. Precondition: no reader.
   void clear() noexcept {
-    if (root_ && root_.is_record()) root_.as_record()->release();
-    height_ = 0;
-    if (root_ && !root_.is_record()) path_[height_++] = {root_.as_node(), 0};
-    while (height_ != 0) {
-      step& top = path_[height_ - 1];
-      if (top.place == top.node->count()) {
-        pool_->free(top.node, top.node->allocated_bytes());
-        --height_;
-      } else if (const trie_ref next = top.node->child(top.place++); next.is_record()) {
-        next.as_record()->release();
-      } else {
-        path_[height_++] = {next.as_node(), 0};
-      }
-    }
+    walk_post_order(
+        root_, [](const record* r) { r->release(); },
+        [this](trie_node* node) { pool_->free(node, node->allocated_bytes()); });
     root_ = {};
     near_ = nullptr;
     node_bytes_ = 0;
@@ -149,6 +136,43 @@ class trie_editor {
     unsigned char labels[257];
     trie_ref refs[257];
   };
+
+  // Visits everything at and below `from`, and each node after its children. It overwrites the path.
+  template <class OnRecord, class OnNode>
+  void walk_post_order(trie_ref from, OnRecord on_record, OnNode on_node) {
+    if (from && from.is_record()) on_record(from.as_record());
+    height_ = 0;
+    if (from && !from.is_record()) path_[height_++] = {from.as_node(), 0};
+    while (height_ != 0) {
+      step& top = path_[height_ - 1];
+      if (top.place == top.node->count()) {
+        on_node(top.node);
+        --height_;
+      } else if (const trie_ref next = top.node->child(top.place++); next.is_record()) {
+        on_record(next.as_record());
+      } else {
+        path_[height_++] = {next.as_node(), 0};
+      }
+    }
+  }
+
+  // Removes the child at the end of the path, whose fingerprint is `gone`.
+  void cut(std::uint64_t gone) {
+    if (height_ == 0) {
+      root_ = {};
+      return;
+    }
+    const step last = path_[--height_];
+    own_path(height_, -gone);
+    if (last.node->count() == 2) {
+      link(height_, last.node->child(1 - last.place));
+    } else {
+      gathered all(*last.node);
+      all.remove(last.place);
+      link(height_, trie_ref(make(last.node->depth(), all, *last.node, -gone)));
+    }
+    drop(last.node);
+  }
 
   [[nodiscard]] trie_node* allocate(std::size_t bytes) {
     auto* const node = static_cast<trie_node*>(pool_->allocate(bytes));

@@ -52,7 +52,7 @@ inline constexpr std::size_t hash_digits = 16, index_line_bytes = hash_digits + 
 // secret is always marked at once.
 inline void mark_keys(transaction& t, const map_view& now, const catalog_set& next) {
   const auto has_room = [&] { return t.size() + 1 < max_transaction_items; };
-  // A member sends no heartbeat while it applies an entry, and moving one version takes about 5 microseconds.
+  // A member sends no heartbeat while it applies an entry, and moving one version takes about 2 microseconds.
   constexpr std::size_t max_moved_versions = 8192;
   std::size_t moved = 0;
   const auto has_time_for = [&](std::string_view key) {

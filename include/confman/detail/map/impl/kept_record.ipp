@@ -84,6 +84,10 @@ CONFMAN_DECL std::optional<kept_record> decode_kept(const record& r) noexcept {
   return kept;
 }
 
+CONFMAN_DECL bool was_erased(const record& r) noexcept {
+  return (static_cast<unsigned char>(r.value().front()) & kept_format::erased) != 0;
+}
+
 CONFMAN_DECL bool was_rewritten(const record& r) noexcept {
   return (static_cast<unsigned char>(r.value().front()) & kept_format::rewritten) != 0;
 }

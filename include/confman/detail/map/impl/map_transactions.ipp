@@ -99,6 +99,7 @@ CONFMAN_DECL void map_state::commit_items(std::string_view items, const command_
   one.author = command.author;
   map_entry note, erasure;  // of all changes
   if (!plan.actor.empty()) note = map_entry::adopt(core_->records.create(plan.actor, plan.comment, {}, 1));
+  const std::size_t retired = core_->garbage.waiting();
   // System keys sort last, but go first: a declaration already covers the writes beside it.
   for (auto last = plan.changes.rbegin(); last != plan.changes.rend() && is_system_key(last->first); ++last) {
     if (tag_of(last->first) == key_tag::history) {
@@ -106,6 +107,12 @@ CONFMAN_DECL void map_state::commit_items(std::string_view items, const command_
       watches_.purge(plain_key(last->first), next_.at.index.value());
     }
     system_.write(last->first, last->second, origin_of(one, nullptr, note), core_->tree.root());
+  }
+  // publish() would free a whole purged history at once. Later publications and collect() do it in portions.
+  constexpr std::size_t freed_at_once = 4096;
+  if (const std::size_t more = core_->garbage.waiting() - retired; more > freed_at_once) {
+    retired_before_ += more - freed_at_once;
+    collect_at_ += more - freed_at_once;
   }
   for (const auto& [key, value] : plan.changes) {
     if (is_system_key(key)) break;

@@ -3,42 +3,99 @@
 #include <algorithm>
 #include <initializer_list>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "confman/detail/map/system_table.hpp"
+#include "confman/detail/platform/prefetch.hpp"
 
 namespace confman::detail {
 
-// Sorts `history` and `last_good` records by their plain keys, and then from the oldest to the newest.
-inline void sort_versions(std::vector<const record*>& versions) {
-  std::sort(versions.begin(), versions.end(),
-            [](const record* a, const record* b) { return a->key().substr(1) < b->key().substr(1); });
+// Starts to load a record that a loop will reach soon. Kept versions are scattered over the heap.
+inline void prefetch_version(const std::vector<const record*>& versions, std::size_t index) noexcept {
+  if (index >= versions.size()) return;
+  for (std::size_t line = 0; line < 3; ++line)
+    prefetch(reinterpret_cast<const char*>(versions[index]) + line * 64);
+}
+inline constexpr std::size_t prefetch_distance = 8;
+
+inline void hide_value(kept_record& kept) noexcept {
+  kept.value = {};
+  kept.has_value = kept.rewritten = false;
 }
 
-// Returns, for each of the sorted versions, whether it is `last_good` or all later changes of its key are
-// known. A setting must not fall back across a gap, because a better value may have been lost in it.
-[[nodiscard]] inline std::vector<bool> find_recent(const std::vector<const record*>& versions,
-                                                   trie_ref plain_root) {
-  std::vector<bool> recent(versions.size());
-  std::string key;
+// A moved_version describes a kept version after its declaration has changed.
+struct moved_version {
+  bool is_good = false;
+  bool is_evicted = false;
+};
+
+// A field_version competes for the quota of the keys below the changed declaration.
+struct field_version {
+  bool is_good;
+  std::uint64_t replaced;
+  std::size_t index;  // It orders the versions by key.
+  std::size_t cost;
+};
+
+// Marks the versions that exceed the quota, in the order of history_quotas.
+inline void evict_excess(std::vector<field_version> fields, std::vector<moved_version>& moved) {
+  const auto stays_longer = [](const field_version& a, const field_version& b) {
+    return std::tie(a.is_good, a.replaced, a.index) > std::tie(b.is_good, b.replaced, b.index);
+  };
+  // No more than these can fit, so the others need no order.
+  const auto rest = fields.begin() + static_cast<std::ptrdiff_t>(
+                                         std::min(fields.size(), field_keys_quota / kept_version_overhead));
+  std::nth_element(fields.begin(), rest, fields.end(), stays_longer);
+  std::sort(fields.begin(), rest, stays_longer);
+  std::size_t bytes = 0;
+  for (const field_version& one : fields)
+    moved[one.index].is_evicted = (bytes += one.cost) > field_keys_quota;
+}
+
+// Decides about the sorted `versions` of the key `changed` and of the keys below it, so that only those that
+// fit are stored again. `system_root` has the new declaration.
+[[nodiscard]] inline std::vector<moved_version> plan_move(std::string_view changed,
+                                                          const std::vector<const record*>& versions,
+                                                          trie_ref system_root, trie_ref plain_root) {
+  std::vector<moved_version> moved(versions.size());
+  std::vector<field_version> fields;
+  fields.reserve(versions.size());
+  std::string key = "/";
+  key_coverage declared;
   bool unbroken = true;
   std::uint64_t next_revision = 0, next_key_version = 1;
+  std::size_t newer = 0;
   for (std::size_t i = versions.size(); i-- != 0;) {
-    if (std::string its_key = plain_key(versions[i]->key()); its_key != key) {
-      key = std::move(its_key);
+    prefetch_version(versions, i - prefetch_distance);
+    const record& r = *versions[i];
+    const std::string_view name = r.key().substr(1, r.key().size() - 1 - key_number_bytes);
+    if (i + 1 == versions.size() || !same_key(name, std::string_view(key).substr(1))) {
+      key.resize(1);
+      key += name;
       const record* const current = find_record(plain_root, key);
+      declared = find_declaration(system_root, key);
       unbroken = true;
       next_revision = current ? current->modify_revision() : 0;
       next_key_version = current ? current->key_version() : 1;
+      newer = 0;
     }
-    const kept_record kept = decode_kept(*versions[i]).value_or(kept_record{});
+    const kept_record kept = decode_kept(r).value_or(kept_record{});
     unbroken =
         unbroken && (kept.erased ? next_key_version == 1 : next_revision == kept.replaced.index.value());
-    recent[i] = unbroken || tag_of(versions[i]->key()) == key_tag::last_good;
     next_revision = kept.origin.at.index.value();
     next_key_version = kept.origin.key_version;
+    // A setting must not fall back across a gap, because a better value may have been lost in it.
+    const bool is_recent = unbroken || tag_of(r.key()) == key_tag::last_good;
+    const bool is_newest = !kept.rewritten && ++newer <= max_last_good_values;
+    moved[i].is_good =
+        is_newest && is_recent && kept.has_value && declared.key_bytes != 0 && !declared.secret;
+    if (declared.key_bytes != changed.size() || key.size() == changed.size()) continue;
+    fields.push_back({moved[i].is_good, kept.replaced.index.value(), i,
+                      history_quotas::cost_of(r) - (declared.secret ? kept.value.size() : 0)});
   }
-  return recent;
+  evict_excess(std::move(fields), moved);
+  return moved;
 }
 
 CONFMAN_DECL void system_table::make_version() {
@@ -52,6 +109,9 @@ CONFMAN_DECL std::shared_ptr<const void> system_table::adopt(const system_versio
   changed_ = published_ || loaded.count != 0 || loaded.hash() != 0;
   next_ = loaded;
   records_created_ += loaded.count;
+  filter_ = {};
+  scan(tree_.root(), system_key(key_tag::declared, "/"), {},
+       [this](const record& r) { return filter_.add(r.key()), true; });
   changes_.stage_all();
   return std::exchange(quotas_, std::move(quotas));
 }
@@ -61,6 +121,7 @@ CONFMAN_DECL void system_table::link(const record* added) {
   tree_.put(added);
   ++records_created_;
   next_.enter(*added);
+  if (tag_of(added->key()) == key_tag::declared) filter_.add(added->key());
   changed_ = true;
   changes_.stage(tag_of(added->key()));
   if (existing == nullptr) return;
@@ -89,21 +150,16 @@ CONFMAN_DECL void system_table::write(std::string_view key, std::optional<std::s
   const std::string plain = plain_key(key);
   std::vector<const record*> versions;
   if (tag_of(key) == key_tag::history) {
-    find_versions(plain, plain.ends_with('/'), versions);
-    for (const record* const r : versions) evict(*r);
+    remove_versions(plain, plain.ends_with('/'), versions);
+    for (const record* const r : versions) forget(*r);
     return;
   }
   const record* const existing = find_record(tree_.root(), key);
   // A changed declaration moves the versions that it covers to other quotas, and may purge their values.
   if (tag_of(key) == key_tag::declared && (!existing || value != existing->value())) {
-    find_versions(plain, false, versions);
-    find_versions(plain + '/', true, versions);
+    remove_versions(plain, false, versions);
+    remove_versions(plain + '/', true, versions);
   }
-  sort_versions(versions);
-  const std::vector<bool> recent = find_recent(versions, plain_root);
-  std::vector<std::pair<std::string, kept_record>> moved;
-  moved.reserve(versions.size());
-  for (const record* const r : versions) moved.emplace_back(plain_key(r->key()), remove_version(*r));
   if (value) {
     record::origin from = now;
     from.create_revision = existing ? existing->create_revision() : now.at.index.value();
@@ -112,7 +168,35 @@ CONFMAN_DECL void system_table::write(std::string_view key, std::optional<std::s
   } else {
     unlink(key);
   }
-  for (std::size_t i = 0; i < moved.size(); ++i) add_version(moved[i].first, moved[i].second, now, recent[i]);
+  move_versions(plain, versions, now, plain_root);
+}
+
+CONFMAN_DECL void system_table::move_versions(std::string_view plain,
+                                              const std::vector<const record*>& versions,
+                                              const record::origin& now, trie_ref plain_root) {
+  const std::vector<moved_version> moved = plan_move(plain, versions, tree_.root(), plain_root);
+  for (std::size_t i = 0; i < versions.size(); ++i) {
+    prefetch_version(versions, i + prefetch_distance);
+    const record& r = *versions[i];
+    if (moved[i].is_evicted) {
+      forget(r);
+      continue;
+    }
+    const std::string key = plain_key(r.key());
+    const key_coverage declared = find_declaration(tree_.root(), key);
+    kept_record kept = decode_kept(r).value_or(kept_record{});
+    if (declared.secret) hide_value(kept);
+    store_version(moved[i].is_good ? key_tag::last_good : key_tag::history, key, kept, now);
+    while (const record* const oldest = quotas_->excess(key, declared)) evict(*oldest);
+  }
+}
+
+CONFMAN_DECL void system_table::keep_or_forget(const record& before, const record& by) {
+  if (before.owner() != 0) return;
+  const bool noted = !before.actor().empty() || !by.actor().empty();
+  if (by.owner() == 0 && (noted || is_declared(before.key()))) return keep(before, by);
+  // A key that a lease takes over will end without a trace, too.
+  if (by.key().empty() || by.owner() != 0) forget_erase(before.key(), by.modify_revision());
 }
 
 CONFMAN_DECL void system_table::keep(const record& before, const record& by) {
@@ -132,22 +216,18 @@ CONFMAN_DECL void system_table::keep(const record& before, const record& by) {
     kept.erase_actor = by.actor();
     kept.erase_comment = by.comment();
   }
-  add_version(before.key(), kept, {0, by.at(), 1, by.timestamp(), by.author()}, true);
+  add_version(before.key(), kept, {0, by.at(), 1, by.timestamp(), by.author()});
 }
 
 CONFMAN_DECL void system_table::add_version(std::string_view plain, kept_record kept,
-                                            const record::origin& now, bool is_recent) {
+                                            const record::origin& now) {
   const key_coverage declared = find_declaration(tree_.root(), plain);
-  if (declared.secret) {
-    kept.value = {};
-    kept.has_value = kept.rewritten = false;
-  }
-  const bool may_be_good = is_recent && declared.key_bytes != 0 && kept.has_value && !kept.rewritten;
+  if (declared.secret) hide_value(kept);
+  const bool may_be_good = declared.key_bytes != 0 && kept.has_value && !kept.rewritten;
   store_version(may_be_good ? key_tag::last_good : key_tag::history, plain, kept, now);
 
   std::vector<const record*> versions;
   find_versions(plain, false, versions);
-  sort_versions(versions);
   // A value that is too large to keep counts as one of the newest, so that older ones do not stay for ever.
   std::size_t newer = 0;
   for (auto r = versions.rbegin(); r != versions.rend(); ++r) {
@@ -183,15 +263,48 @@ CONFMAN_DECL kept_record system_table::remove_version(const record& r) {
 }
 
 CONFMAN_DECL void system_table::evict(const record& r) {
-  const kept_record kept = remove_version(r);
-  if (kept.erased) forget_erase(plain_key(r.key()), kept.replaced.index.value());
+  (void)remove_version(r);
+  forget(r);
+}
+
+CONFMAN_DECL void system_table::forget(const record& r) {
+  if (!was_erased(r)) return;
+  forget_erase(plain_key(r.key()), decode_kept(r).value_or(kept_record{}).replaced.index.value());
+}
+
+CONFMAN_DECL void system_table::remove_versions(std::string_view plain, bool is_prefix,
+                                                std::vector<const record*>& into) {
+  // One pass over the whole shared quota costs about as much as this many single removals.
+  constexpr std::size_t few = 2048;
+  const std::size_t first = into.size();
+  find_versions(plain, is_prefix, into);
+  if (!is_prefix || into.size() - first <= few) {
+    for (std::size_t i = first; i < into.size(); ++i) (void)remove_version(*into[i]);
+    return;
+  }
+  quotas_->remove_below(plain);
+  for (const key_tag tag : {key_tag::history, key_tag::last_good})
+    if (tree_.erase_prefix(system_key(tag, plain))) changes_.stage(tag);
+  changed_ = true;
+  for (std::size_t i = first; i < into.size(); ++i) {
+    prefetch_version(into, i + prefetch_distance);
+    next_.leave(*into[i]);
+    garbage_.retire(trie_ref(into[i]));
+  }
 }
 
 CONFMAN_DECL void system_table::find_versions(std::string_view plain, bool is_prefix,
                                               std::vector<const record*>& into) const {
-  for (const key_tag tag : {key_tag::history, key_tag::last_good})
+  const auto append = [&](key_tag tag) {
+    const auto first = static_cast<std::ptrdiff_t>(into.size());
     scan(tree_.root(), is_prefix ? system_key(tag, plain) : versions_prefix(tag, plain), {},
          [&into](const record& r) { return into.push_back(&r), true; });
+    return first;
+  };
+  const std::ptrdiff_t history = append(key_tag::history), good = append(key_tag::last_good);
+  std::inplace_merge(
+      into.begin() + history, into.begin() + good, into.end(),
+      [](const record* a, const record* b) { return a->key().substr(1) < b->key().substr(1); });
 }
 
 }  // namespace confman::detail
