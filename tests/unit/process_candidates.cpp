@@ -83,6 +83,31 @@ TEST_CASE_FIXTURE(process_with_address, "a plain put ends the whole candidate in
   CHECK(calls() == "a1 b2 a3 ");
 }
 
+TEST_CASE_FIXTURE(one_process, "a put and an erase between two reports do not pass for a bake") {
+  const setting<int> limit{all, "/limit", 1};
+  start();
+  const test_rollout change{map, {{"/limit", "2"}}};
+  const auto put_and_erase = [this] {
+    REQUIRE(report().state == candidate_state::in_use);
+    write_plain(map, "/limit", "3");
+    deliver();
+    erase_noted(map, "/limit");
+  };
+  change.begin_stage();
+  settle();
+  put_and_erase();
+  settle();
+  pass(61s);
+  CHECK((*limit == 1 && report().state == candidate_state::dropped));
+  change.begin_stage();
+  settle();
+  CHECK(*limit == 2);
+  put_and_erase();
+  change.begin_stage();
+  settle();
+  CHECK((*limit == 2 && report().state == candidate_state::in_use));
+}
+
 TEST_CASE_FIXTURE(process_with_address, "a candidate never becomes the last valid value") {
   change.begin_stage();
   settle();

@@ -69,6 +69,8 @@ class canary {
   // Records that a value is invalid, or that a callback has thrown or hangs. It may follow confirm(). The
   // process never gets this rollout's candidate again. `reason` must not contain a secret.
   CONFMAN_DECL void refuse(std::uint64_t rollout, std::string_view reason);
+  // Records that the process has stopped using the values. It gets them again in the next stage.
+  CONFMAN_DECL void drop(std::uint64_t rollout) noexcept;
 
   [[nodiscard]] CONFMAN_DECL std::vector<fleet::candidate_report> reports() const;
   // Returns whether the last update() found the process in a cohort.

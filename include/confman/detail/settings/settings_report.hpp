@@ -22,7 +22,8 @@ struct settings_report {
   // This candidate is not simply in use.
   struct obstacle {
     std::uint64_t rollout = 0;
-    std::string failure{};  // If it is empty, the candidate only waits for callbacks.
+    std::string failure{};    // If it is empty, the candidate has not failed.
+    bool superseded = false;  // The settings have given it up, because a write has changed one of its keys.
   };
 
   bool follows = false;  // The settings have taken the map's values. Otherwise the other fields are empty.

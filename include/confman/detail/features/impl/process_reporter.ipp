@@ -215,6 +215,13 @@ CONFMAN_DECL void process_reporter::update_candidates(const situation& at, const
   facts.unhealthy = next.unhealthy;
   facts.health_at = options_.health ? at.health.answered_from() : at.now;
   facts.use_of = use_of;
+  // The settings may have seen a put that the view does not show, because an erase has followed it.
+  bool any_superseded = false;
+  for (const group& one : groups_)
+    for (const settings_report::obstacle& obstacle : one.report.obstacles) {
+      if (obstacle.superseded) canary_.drop(obstacle.rollout);
+      any_superseded = any_superseded || obstacle.superseded;
+    }
   std::vector<rollout::candidate> offers = canary_.update(view, facts, at.now);
 
   // All groups check a candidate before any of them uses it.
@@ -231,7 +238,7 @@ CONFMAN_DECL void process_reporter::update_candidates(const situation& at, const
     else if (!offer.trial)
       wanted.push_back(std::move(candidate));
   }
-  if (must_look_back(view) || wanted != used_ || (has_new_group && !wanted.empty())) {
+  if (must_look_back(view) || any_superseded || wanted != used_ || (has_new_group && !wanted.empty())) {
     for (const group& one : groups_) {
       const setting_calls due = one.binding->use(wanted);
       out.due.insert(out.due.end(), due.begin(), due.end());

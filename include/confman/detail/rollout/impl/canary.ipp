@@ -129,6 +129,14 @@ CONFMAN_DECL void canary::refuse(std::uint64_t rollout, std::string_view reason)
   found->second.report.reason = one_line(std::string(reason), fleet::max_reason_bytes);
 }
 
+CONFMAN_DECL void canary::drop(std::uint64_t rollout) noexcept {
+  const auto found = taken_.find(rollout);
+  if (found == taken_.end()) return;
+  fleet::candidate_state& state = found->second.report.state;
+  if (state == fleet::candidate_state::applying || state == fleet::candidate_state::in_use)
+    state = fleet::candidate_state::dropped;
+}
+
 CONFMAN_DECL std::vector<fleet::candidate_report> canary::reports() const {
   std::vector<fleet::candidate_report> all;
   all.reserve(taken_.size());

@@ -19,6 +19,8 @@ struct local_candidate {
   std::uint64_t rollout = 0;
   std::vector<candidate_key> keys;
   std::string refusal;  // If it is set, no setting uses the candidate.
+  // It stays set when an erase returns an absent key to its base revision 0.
+  bool superseded = false;
 
   // `below` is the directory without its last slash.
   local_candidate(const setting_candidate& whole, const std::string& below) : rollout(whole.rollout) {
@@ -29,6 +31,7 @@ struct local_candidate {
 
   // Returns whether a promotion or another write has changed one of the keys.
   [[nodiscard]] bool is_superseded(const settings_source::moment& now) const {
+    if (superseded) return true;
     return std::any_of(keys.begin(), keys.end(), [&](const candidate_key& one) {
       std::string_view text;
       std::uint64_t revision = 0;

@@ -93,12 +93,12 @@ CONFMAN_DECL void settings_registry::put_candidate(kept_value& value, candidate_
 
 CONFMAN_DECL void settings_registry::take_candidates(const moment& now, calls& to_call) {
   if (candidates_.empty() && with_candidate_.empty()) return;
-  std::erase_if(candidates_, [&](const local_candidate& candidate) { return candidate.is_superseded(now); });
   candidate_layers next;
   for (const std::shared_ptr<kept_value>& value : with_candidate_) next[value] = {};
   candidate_moment changed(now);
   for (local_candidate& candidate : candidates_) {
-    if (!candidate.refusal.empty()) continue;
+    candidate.superseded = candidate.is_superseded(now);
+    if (candidate.superseded || !candidate.refusal.empty()) continue;
     changed.add(candidate);
     candidate_layers read;
     if (std::string why = read_candidate(now, changed, candidate, false, read); !why.empty())

@@ -222,7 +222,10 @@ CONFMAN_DECL settings_report settings_registry::report(const settings_source* so
         if (const std::uint64_t rollout = value->shown_rollout()) all.obstacles.push_back({rollout});
       }
   for (const local_candidate& candidate : candidates_)
-    if (!candidate.refusal.empty()) all.obstacles.push_back({candidate.rollout, candidate.refusal});
+    if (candidate.superseded)
+      all.obstacles.push_back({.rollout = candidate.rollout, .superseded = true});
+    else if (!candidate.refusal.empty())
+      all.obstacles.push_back({candidate.rollout, candidate.refusal});
   for (const std::shared_ptr<kept_value>& value : with_candidate_)
     for (const failed_call& failed : failed_calls(*value))
       // A callback that hung before the rollout cannot take the candidate either.
