@@ -67,14 +67,18 @@ struct agent_without_node : process_test::map_with_a_write {
   } clock;
   process_test::attached_group group{map, "/", &clock};
   const setting<int> port{group.all, "/port", 1};
-  std::atomic<int> age_s{0};
+  std::atomic<int> age_s{0}, rows_to_drop{0}, problems{0};
+  std::atomic<bool> stopped{false};
   std::mutex mutex;
   fleet::process_row last;
   setting_calls due;
   std::shared_ptr<process_agent> agent;
 
   void start(std::function<std::string()> health) {
-    const auto publish = [this](fleet::process_row row, const std::shared_ptr<const std::string>&) {
+    const auto publish = [this](fleet::process_row row, const std::shared_ptr<const std::string>&,
+                                row_delivery delivery) {
+      if (rows_to_drop-- > 0) return;
+      delivery.confirm();
       const std::lock_guard lock(mutex);
       last = std::move(row);
     };
@@ -86,7 +90,8 @@ struct agent_without_node : process_test::map_with_a_write {
     agent = std::make_shared<process_agent>(
         process_options{.program = "billing", .health = std::move(health)},
         process_host{.member = 1, .publish = publish, .age = [this] { return std::chrono::seconds(age_s); }},
-        process_agent::outlets{call, [](const std::string&) {}},
+        process_agent::outlets{call, [this](const std::string&) { ++problems; },
+                               [this] { return stopped.load(); }},
         std::shared_ptr<const map_reader>(unowned, &map));
     group.on_change = [this] { agent->on_settings_change(); };
     group.binding.begin_reports();
@@ -156,6 +161,42 @@ TEST_CASE_FIXTURE(agent_without_node, "a process that leaves says so at once, an
   CHECK(eventually([&] { return *port == 1; }));
   agent->leave();
   CHECK(row() == goodbye);
+}
+
+TEST_CASE_FIXTURE(agent_without_node, "a row that the node drops is published again, with one warning") {
+  rows_to_drop = 2;
+  start({});
+  CHECK(row().sequence == 0);
+  CHECK(eventually([&] { return row().sequence != 0; }));
+  CHECK(problems == 1);
+}
+
+TEST_CASE_FIXTURE(agent_without_node, "a process whose node has stopped drops its candidate") {
+  start({});
+  process_test::test_rollout{map, {{"/port", "2"}}}.begin_stage();
+  REQUIRE(eventually([&] { return *port == 2; }));
+  stopped = true;
+  CHECK(eventually([&] { return *port == 1; }));
+}
+
+TEST_CASE_FIXTURE(reporting_member, "after stop(), neither a member nor a reader calls its health function") {
+  std::atomic<int> of_member{0}, of_reader{0};
+  start([&] { return ++of_member, ""; });
+  {
+    reader other({.addresses = {cluster.address(1)},
+                  .process = {.program = "billing", .health = [&] { return ++of_reader, ""; }}});
+    REQUIRE_FALSE(other.start());
+    CHECK(eventually([&] { return of_member != 0 && of_reader != 0; }));
+    other.stop();
+    map->stop();
+    CHECK_FALSE(other.wait());
+    CHECK_FALSE(map->wait());
+    std::this_thread::sleep_for(100ms);  // A call may be under way.
+    const int settled = of_member + of_reader;
+    std::this_thread::sleep_for(health_interval + 200ms);
+    CHECK(of_member + of_reader == settled);
+  }
+  map.reset();
 }
 
 TEST_CASE_FIXTURE(reporting_member, "a member reports a refusal, and counts it in its metrics") {

@@ -25,8 +25,9 @@ struct process_options {
   // and includes the directory of attach(). A reader's directories must be within its prefix.
   std::vector<std::string> closed{};
   // This function returns why the process is unhealthy, or "" if it is healthy. Once the map is ready, a
-  // thread of the library calls it once a second, never concurrently. The map's destructor waits for a
-  // running call. A call that throws or lasts longer than 2 s counts as unhealthy.
+  // thread of the library calls it once a second, never concurrently, until stop() or a failure stops the
+  // map. The map's destructor waits for a call that is under way. A call that throws or lasts longer than 2 s
+  // counts as unhealthy.
   std::function<std::string()> health{};
 };
 

@@ -23,6 +23,23 @@
 
 namespace confman::detail {
 
+class process_agent;
+
+// A row travels to the node with this object. If it is destroyed without confirm(), for example because no
+// thread could be started, the agent publishes its row again. Any thread may destroy it.
+class row_delivery {
+ public:
+  explicit row_delivery(std::weak_ptr<process_agent> from) noexcept : from_(std::move(from)) {}
+  row_delivery(row_delivery&&) noexcept = default;
+  row_delivery& operator=(row_delivery&&) = delete;
+  CONFMAN_DECL ~row_delivery();
+
+  void confirm() noexcept { from_.reset(); }
+
+ private:
+  std::weak_ptr<process_agent> from_;
+};
+
 // A node gives these to its agent through settings_of_map::report_process(). The agent calls the functions on
 // any thread, one at a time, and only between the map's start and the return of settings_of_map::leave().
 // They must not block, and must not call the map's settings.
@@ -31,7 +48,9 @@ struct process_host {
   // This function takes each new state of the row. The first one comes when the node is ready.
   // `catalog` is never null. It is the JSON of row.catalog, and the same pointer until that hash changes.
   // It is empty if the hash is 0, because the catalog exceeds its limits.
-  std::function<void(fleet::process_row row, std::shared_ptr<const std::string> catalog)> publish{};
+  std::function<void(fleet::process_row row, std::shared_ptr<const std::string> catalog,
+                     row_delivery delivery)>
+      publish{};
   // This function works like reader::age(). A member returns the time since it last heard from a leader and
   // had applied what was committed, or since a majority last answered it as the leader.
   std::function<std::optional<std::chrono::milliseconds>()> age{};
@@ -47,6 +66,8 @@ class process_agent : public std::enable_shared_from_this<process_agent> {
   struct outlets {
     std::function<void(const setting_calls&)> call{};
     std::function<void(std::string problem)> report{};
+    // This function returns whether the node was told to stop, or has failed. The agent then leaves.
+    std::function<bool()> stopped = [] { return false; };
   };
 
   CONFMAN_DECL process_agent(process_options options, process_host host, outlets out,
@@ -69,14 +90,16 @@ class process_agent : public std::enable_shared_from_this<process_agent> {
   CONFMAN_DECL void finish();
 
  private:
+  friend row_delivery;
   using clock = std::chrono::steady_clock;
 
   [[nodiscard]] static fleet::instant now() noexcept {
     return std::chrono::duration_cast<fleet::instant>(clock::now().time_since_epoch());
   }
   CONFMAN_DECL void wake() noexcept;
+  CONFMAN_DECL void on_row_dropped() noexcept;
   CONFMAN_DECL void step();
-  CONFMAN_DECL void publish(const process_reporter& from);
+  CONFMAN_DECL void publish(const process_reporter& from, bool again);
   CONFMAN_DECL void run_reports();
   CONFMAN_DECL void run_health();
 
@@ -86,7 +109,8 @@ class process_agent : public std::enable_shared_from_this<process_agent> {
   std::atomic<bool> begun_{false}, published_{false};
   fork_mark process_;  // It is written once, before begun_ is set.
 
-  std::mutex step_mutex_;  // It guards the next two fields, and is taken before the registry's lock.
+  std::mutex step_mutex_;  // It guards the next three fields, and is taken before the registry's lock.
+  bool told_dropped_ = false;
   std::size_t added_ = 0;  // The reporter has this many of bindings_.
   std::optional<process_reporter> reporter_;
 
@@ -101,6 +125,7 @@ class process_agent : public std::enable_shared_from_this<process_agent> {
   process_reporter::identity identity_;
   health_record health_;
   fleet::instant next_step_{};
+  fleet::instant publish_again_at_ = fleet::instant::max();
   bool ready_ = false, woken_ = false, settings_changed_ = false, left_ = false, ended_ = false;
   system_change_log::subscription candidates_;
   std::thread reports_thread_, health_thread_;

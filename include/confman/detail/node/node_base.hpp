@@ -103,6 +103,8 @@ class node_base : public std::enable_shared_from_this<node_base> {
   // Stops the node and waits for it; the owner's destructor calls this. Afterwards the address and the data
   // directory are free, every operation is complete, and no event is delivered.
   CONFMAN_DECL void close();
+  // Returns whether stop() has been called on a node that was run, or the node has stopped by itself.
+  [[nodiscard]] bool stops() const noexcept { return stop_requested_ || state_ == state::stopped; }
   [[nodiscard]] bool closing() const noexcept { return closing_; }
 
   [[nodiscard]] bool ready() const noexcept { return ready_.ready() && !forked(); }

@@ -110,14 +110,17 @@ class client_service final : public member_service,
 
   // The agent stops using the result when the map's settings end, which precedes finish().
   [[nodiscard]] process_host as_process_host() {
-    return {map_.options_.self,
-            [this](fleet::process_row row, std::shared_ptr<const std::string> catalog) {
-              post_control([own = std::move(row), body = std::move(catalog)](service::control_host& host) {
-                host.on_own_row(own, body);
-              });
-            },
-            [this] { return ready() ? std::optional(bridge().age()) : std::nullopt; },
-            [this] { return status().role == role::leader; }};
+    return {
+        map_.options_.self,
+        [this](fleet::process_row row, std::shared_ptr<const std::string> catalog, row_delivery delivery) {
+          const auto sent = std::make_shared<row_delivery>(std::move(delivery));
+          post_control([own = std::move(row), body = std::move(catalog), sent](service::control_host& host) {
+            host.on_own_row(own, body);
+            sent->confirm();
+          });
+        },
+        [this] { return ready() ? std::optional(bridge().age()) : std::nullopt; },
+        [this] { return status().role == role::leader; }};
   }
 
   void ask(control::request asked, std::string actor, control_access::handler done) {

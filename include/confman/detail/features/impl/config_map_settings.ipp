@@ -22,7 +22,8 @@ CONFMAN_DECL void settings_of_map::report_process(const process_options& options
   const auto both = std::make_shared<std::pair<std::shared_ptr<void>, std::shared_ptr<setting_threads>>>(
       std::move(context), threads_);
   process_agent::outlets out{[both](const setting_calls& due) { both->second->call(due); },
-                             [both](std::string problem) { both->second->report(std::move(problem)); }};
+                             [both](std::string problem) { both->second->report(std::move(problem)); },
+                             [node] { return node->stops(); }};
   agent_ = std::make_shared<process_agent>(options, std::move(host), std::move(out),
                                            std::shared_ptr<const map_reader>(node, &node->map()));
   reports_.store(true, std::memory_order_release);

@@ -15,6 +15,10 @@
 
 namespace confman::detail {
 
+CONFMAN_DECL row_delivery::~row_delivery() {
+  if (const auto agent = from_.lock()) agent->on_row_dropped();
+}
+
 CONFMAN_DECL process_agent::process_agent(process_options options, process_host host, outlets out,
                                           std::shared_ptr<const map_reader> map)
     : options_(std::move(options)), out_(std::move(out)), map_(std::move(map)), host_(std::move(host)) {
@@ -38,6 +42,12 @@ CONFMAN_DECL void process_agent::on_settings_change() noexcept {
 CONFMAN_DECL void process_agent::wake() noexcept {
   const std::lock_guard lock(mutex_);
   if (!std::exchange(woken_, true)) reports_wake_.notify_one();
+}
+
+CONFMAN_DECL void process_agent::on_row_dropped() noexcept {
+  const std::lock_guard lock(mutex_);
+  publish_again_at_ = std::min<fleet::instant>(publish_again_at_, now() + std::chrono::seconds(1));
+  reports_wake_.notify_one();
 }
 
 // --- the life cycle ---
@@ -88,7 +98,8 @@ CONFMAN_DECL void process_agent::leave() noexcept {
     const std::lock_guard lock(host_mutex_);
     gone = std::exchange(host_, {});
     try {
-      if (gone.publish && row_.sequence != 0) gone.publish(last_row(row_), catalog_);
+      if (gone.publish && row_.sequence != 0)
+        gone.publish(last_row(row_), catalog_, row_delivery(weak_from_this()));
     } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): the process then counts as lost
     }
   }
@@ -130,23 +141,34 @@ CONFMAN_DECL void process_agent::step() {
   at.now = now();
   at.health = health_;
   at.settings_changed = std::exchange(settings_changed_, false);
+  const bool again = !left_ && at.now >= publish_again_at_;
   lock.unlock();
 
   process_reporter::outcome done = reporter.step(at);
   out_.call(done.due);
   if (!done.problem.empty()) out_.report(std::move(done.problem));
-  if (done.row_changed) publish(reporter);
+  if (again && !std::exchange(told_dropped_, true))
+    out_.report(
+        "this process is missing from the fleet's status or outdated in it, because it has run out of "
+        "threads, "
+        "file descriptors or memory. It retries every second; raise the limits of the process");
+  publish(reporter, again);
   lock.lock();
   next_step_ = reporter.next_time();
   reports_wake_.notify_one();
 }
 
-CONFMAN_DECL void process_agent::publish(const process_reporter& from) {
+CONFMAN_DECL void process_agent::publish(const process_reporter& from, bool again) {
+  if (again) {
+    const std::lock_guard lock(mutex_);
+    publish_again_at_ = fleet::instant::max();
+  }
   const std::lock_guard lock(host_mutex_);
-  if (!host_.publish) return;
+  if (!host_.publish || (!again && from.row().sequence == row_.sequence)) return;
+  row_delivery delivery(weak_from_this());
   row_ = from.row();
   catalog_ = from.catalog();
-  host_.publish(row_, catalog_);
+  host_.publish(row_, catalog_, std::move(delivery));
   published_ = true;
 }
 
@@ -157,13 +179,15 @@ CONFMAN_DECL void process_agent::run_reports() {
   std::unique_lock lock(mutex_);
   reports_wake_.wait(lock, [this] { return ready_ || ended_; });
   for (bool was_last = false; !ended_ && !was_last;) {
-    if (const fleet::instant time = now(); !woken_ && time < next_step_) {
-      (void)reports_wake_.wait_for(lock, std::min<fleet::duration>(next_step_ - time, std::chrono::hours(1)));
+    const fleet::instant due = std::min(next_step_, publish_again_at_);
+    if (const fleet::instant time = now(); !woken_ && time < due) {
+      (void)reports_wake_.wait_for(lock, std::min<fleet::duration>(due - time, std::chrono::hours(1)));
       continue;
     }
     woken_ = false;
     was_last = left_;  // Without the host the age is unknown, so this step drops all candidates.
     lock.unlock();
+    if (!was_last && out_.stopped()) leave();
     try {
       step();
     } catch (const std::exception&) {  // Memory has run out, so try again.
@@ -192,6 +216,7 @@ CONFMAN_DECL void process_agent::run_health() {
     const clock::time_point next = clock::now() + health_interval;
     health_.begin_call(now());
     lock.unlock();
+    if (out_.stopped()) return leave();
     try {
       std::string reason = ask();
       lock.lock();

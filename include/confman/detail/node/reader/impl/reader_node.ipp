@@ -130,9 +130,11 @@ CONFMAN_DECL void reader_node::when_fresh(read_operation& who, std::chrono::mill
 
 CONFMAN_DECL process_host reader_node::as_process_host() {
   process_host host;
-  host.publish = [this](fleet::process_row row, std::shared_ptr<const std::string> catalog) {
-    post([this, latest = std::move(row), body = std::move(catalog)]() mutable {
+  host.publish = [this](fleet::process_row row, std::shared_ptr<const std::string> catalog,
+                        row_delivery delivery) {
+    post([this, latest = std::move(row), body = std::move(catalog), sent = std::move(delivery)]() mutable {
       runtime_.set_row(std::move(latest), std::move(body));
+      sent.confirm();
     });
   };
   host.age = [this] { return age(); };
