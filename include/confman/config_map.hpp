@@ -346,7 +346,8 @@ class any_config_map : public past_reads<any_config_map>,
   // Call it before you commit a user's input: this map's own writes are not validated. It does not wait for
   // the cluster, and calls no setting's `check` function. Before `confman upgrade` there are no catalogs.
   // Errors: bad_value, those of t.problem(), process_forked; not_a_member on a reader, which has no catalogs,
-  // and whose writes the members validate.
+  // and whose writes the members validate; busy if the program's own catalog is not stored yet, which lasts
+  // for at most a second after the member has become ready.
   [[nodiscard]] CONFMAN_DECL failure check(const transaction& t) const;
 
   // Updates `key` based on its current value. The operation reads the key, calls

@@ -98,6 +98,19 @@ TEST_CASE("safe changes: every member refuses a typing error from its first mome
   CHECK(eventually([&] { return command_line::ask(asking, control::summarize_fleet{})->left == 1; }));
 }
 
+TEST_CASE("safe changes: check() accepts nothing before the member's own catalog is stored") {
+  billing_cluster c;
+  transaction good, bad;
+  good.put("/billing/workers", "5");
+  bad.put("/billing/workers", "5oo");
+  c.start(c.files.options_of(1));
+  CHECK_ENDS(c.maps[1]->check(bad), errc::busy);
+  c.start(c.files.options_of(2));
+  c.start(c.files.options_of(3));
+  CHECK(eventually([&] { return c.maps[1]->check(bad).code == errc::bad_value; }, 40s));
+  CHECK_FALSE(c.maps[1]->check(good));
+}
+
 TEST_CASE("safe changes: a cluster has none until it opts in, and then waits for its upgrade") {
   collected<failure> events;
   billing_cluster c([&](options& o) {

@@ -29,6 +29,9 @@ class write_validator {
   // Checks transaction::encoded().
   [[nodiscard]] CONFMAN_DECL failure check_items(const map_view& map, std::string_view items,
                                                  skipped_checks skipped, const rights& who);
+  // Returns whether `map` has a catalog of this version of the program.
+  [[nodiscard]] CONFMAN_DECL bool knows(const map_view& map, std::string_view program,
+                                        std::string_view version);
 
  private:
   catalog::store catalogs_;

@@ -42,6 +42,8 @@ class control_bridge final : private read_operation {
   // --- Any thread may call these functions.
 
   [[nodiscard]] bool awaits_upgrade() const noexcept { return awaits_upgrade_; }
+  // Returns whether the host's writes still wait for the member's own catalog; see work().
+  [[nodiscard]] bool holds_writes() const noexcept { return holds_writes_; }
   // Returns the time since the start of the last linearizable read that has confirmed the member's state.
   // Precondition: the member names its program, and is ready.
   [[nodiscard]] CONFMAN_DECL std::chrono::milliseconds age() const noexcept;
@@ -82,7 +84,7 @@ class control_bridge final : private read_operation {
   std::optional<boot_time> asked_at_;  // The pending read began at this time.
   tick_count ask_at_ = 0;
   tick_count goodbye_until_ = 0;
-  bool holds_writes_ = reports_;
+  std::atomic<bool> holds_writes_{reports_};
   std::optional<tick_count> hold_until_;
   std::atomic<bool> catalog_settled_{false};
   std::atomic<bool> awaits_upgrade_{false};

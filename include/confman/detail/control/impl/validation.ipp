@@ -56,4 +56,12 @@ CONFMAN_DECL failure write_validator::check_items(const map_view& map, std::stri
       .as_failure();
 }
 
+CONFMAN_DECL bool write_validator::knows(const map_view& map, std::string_view program,
+                                         std::string_view version) {
+  const auto& all = catalogs_.refresh(map)->entries();
+  return std::any_of(all.begin(), all.end(), [&](const catalog::entry& one) {
+    return one.content->program == program && one.content->version == version;
+  });
+}
+
 }  // namespace confman::detail::control

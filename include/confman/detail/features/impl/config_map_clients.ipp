@@ -150,7 +150,15 @@ class client_service final : public member_service,
     auto& self = static_cast<client_service&>(*map.clients_);
     const std::lock_guard lock(self.validator_mutex_);
     if (!self.validator_) self.validator_.emplace();
-    return check(*self.validator_, map.map_->snapshot());
+    // The flag is read first, so that the snapshot has the catalog whose arrival has cleared it.
+    const bool starting = self.bridge().holds_writes();
+    const map_snapshot now = map.map_->snapshot();
+    if (failure refused = check(*self.validator_, now)) return refused;
+    const process_options& own = map.options_.process;
+    if (!starting || self.validator_->knows(now, own.program, own.version)) return {};
+    return {errc::busy,
+            "the change cannot be checked yet, because this member has not stored its program's catalog: "
+            "try again once the member has been ready for a second"};
   }
 
   // Of two calls, at most one has begun, so the other one will see this change.
