@@ -9,9 +9,16 @@ if(NOT TARGET doctest::doctest)
   target_include_directories(doctest::doctest INTERFACE "${DOCTEST_INCLUDE_DIR}")
 endif()
 
+# With the standard headers doctest can print what has an operator<<, such as std::error_code. Its fast
+# assertions compile to one call each; an exception in one fails the test case and ends it.
+add_library(confman_doctest INTERFACE)
+target_link_libraries(confman_doctest INTERFACE doctest::doctest)
+target_compile_definitions(confman_doctest INTERFACE DOCTEST_CONFIG_USE_STD_HEADERS
+                                                     DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
+
 # doctest's own body and main, compiled once for all suites.
 add_library(confman_test_main OBJECT unit/main.cpp)
-target_link_libraries(confman_test_main PUBLIC doctest::doctest)
+target_link_libraries(confman_test_main PUBLIC confman_doctest)
 target_compile_features(confman_test_main PUBLIC cxx_std_20)
 confman_own_target(confman_test_main)
 
@@ -24,7 +31,7 @@ function(confman_suite name folder timeout_s)
   if(folder STREQUAL "unit")
     list(REMOVE_ITEM sources "${main_source}")
   elseif(main_source IN_LIST sources)
-    set(link_main doctest::doctest)
+    set(link_main confman_doctest)
   endif()
   if(NOT sources)
     return()
@@ -32,8 +39,6 @@ function(confman_suite name folder timeout_s)
   add_executable(${name} ${sources})
   target_include_directories(${name} PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
   target_link_libraries(${name} PRIVATE confman::confman ${link_main})
-  # With the standard headers doctest can print what has an operator<<, such as std::error_code.
-  target_compile_definitions(${name} PRIVATE DOCTEST_CONFIG_USE_STD_HEADERS)
   confman_own_target(${name})
   # The library is compiled as it is shipped; of the tests themselves most of the time would go into code that
   # runs once. Only suites with long loops of their own gain from a little optimisation.
@@ -197,7 +202,6 @@ foreach(source IN LISTS candidates)
 endforeach()
 target_include_directories(confman_threads PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(confman_threads PRIVATE confman::confman confman_test_main)
-target_compile_definitions(confman_threads PRIVATE DOCTEST_CONFIG_USE_STD_HEADERS)
 confman_own_target(confman_threads)
 
 # The runner of data-driven scripts. It needs nothing but core: header-only, it is built without the library.

@@ -79,7 +79,7 @@ void read_request(std::string_view body) {
   check_rights(asked->body);
 }
 
-void read_answer(frame_kind kind, std::string_view body) {
+void read_member_frame(frame_kind kind, std::string_view body) {
   const result<protocol::answer> got = protocol::decode_answer({kind, body, {}});
   if (!got) return fuzz::expect(got.error().code == errc::bad_frame, "the error is bad_frame");
   fuzz::expect(got->error.what.find('\x1b') == std::string::npos, "a sentence does nothing to a terminal");
@@ -99,7 +99,7 @@ FUZZ_TARGET(clients) {
   fuzz::input in(bytes);
   const std::size_t how = in.below(4);
   if (how == 0) return read_request(in.rest());
-  if (how != 3) return read_answer(how == 1 ? frame_kind::message : frame_kind::refusal, in.rest());
+  if (how != 3) return read_member_frame(how == 1 ? frame_kind::message : frame_kind::refusal, in.rest());
   const std::size_t piece = 1 + in.below(40);
   std::string stream;
   while (!in.empty()) stream += in.byte() < 240 ? framed(in.bytes()) : std::string(in.bytes());

@@ -213,7 +213,7 @@ TEST_CASE("rollout controller: only binding rows that had no room prevent a roll
   const std::uint64_t id = w.begin(t, plan_of("1"));
   for (int i = 0; i < 100; ++i) {
     w.step_processes();
-    for (const proposal& next : w.controllers[1].step(with_dropped_rows(false)))
+    for (const rollout::proposal& next : w.controllers[1].step(with_dropped_rows(false)))
       CHECK_FALSE(w.commit(next.write));
   }
   CHECK(w.of(id).state == phase::promoted);
@@ -254,7 +254,7 @@ TEST_CASE("rollout controller: a new leader fences the old one, and starts the b
   world w(3, 4);
   const std::uint64_t id = w.begin("/a", "2", plan_of("1", 5s));
   w.reach(id, 1);
-  std::vector<proposal> stale;
+  std::vector<rollout::proposal> stale;
   for (int i = 0; i < 40 && stale.empty(); ++i) {
     w.step_processes();
     stale = w.decide();
@@ -319,7 +319,7 @@ TEST_CASE("rollout controller: a stage of 10,000 processes is one small transact
   const std::uint64_t id = w.begin("/a", "2", plan_of("100%", 0s));
   REQUIRE_FALSE(w.commit(w.decide().at(0).write));
   w.step_processes();
-  const std::vector<proposal> whole = w.decide();
+  const std::vector<rollout::proposal> whole = w.decide();
   CHECK(whole.at(0).write.bytes() < 81'000);
   REQUIRE_FALSE(w.commit(whole.at(0).write));
   CHECK(w.of(id).cohort.pending == 10'000);

@@ -91,7 +91,7 @@ class rollout_model {
     // A transaction may be delayed beyond an election, or lost.
     if (!w_.member(w_.cluster.leader).running) w_.elect(1 + random_.below(w_.cluster.voters.size()));
     if (w_.member(w_.cluster.leader).running)
-      for (proposal& next : w_.decide())
+      for (rollout::proposal& next : w_.decide())
         if (random_.below(20) != 0) delayed_.push_back(std::move(next.write));
     for (; !delayed_.empty() && random_.below(4) != 0; delayed_.pop_front())
       if (!w_.commit(delayed_.front())) check_rollouts();

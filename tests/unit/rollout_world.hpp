@@ -190,10 +190,10 @@ class world {
     }
     refresh();
   }
-  std::vector<proposal> decide() { return controllers[cluster.leader].step(at()); }
+  std::vector<rollout::proposal> decide() { return controllers[cluster.leader].step(at()); }
   void step() {
     step_processes();
-    for (const proposal& next : decide()) {
+    for (const rollout::proposal& next : decide()) {
       ++writes;
       if (commit(next.write)) controllers[cluster.leader].failed(next.rollout);
     }

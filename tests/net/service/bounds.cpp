@@ -26,7 +26,7 @@ bool has_clients(config_map& map, std::uint64_t count) {
 }  // namespace
 
 TEST_CASE("bytes that are no requests end their connection with a reason") {
-  served_cluster c;
+  raw_cluster c;
   greeted_client good(c.address());
   const std::string hello = raw_client::frame_of(0, p::hello{}), get = raw_client::frame_of(1, p::get{"/a"});
   const std::string watch = raw_client::frame_of(1, p::watch{{{"/a"}}});
@@ -69,7 +69,7 @@ TEST_CASE("bytes that are no requests end their connection with a reason") {
 }
 
 TEST_CASE("silent, stalled and idle clients are closed, each by its own deadline") {
-  served_cluster c([](options& o) {
+  raw_cluster c([](options& o) {
     o.clients.hello_timeout = 1500ms;
     o.clients.stall_timeout = 500ms;
     o.clients.idle_timeout = 2s;
@@ -95,7 +95,7 @@ TEST_CASE("silent, stalled and idle clients are closed, each by its own deadline
 }
 
 TEST_CASE("a client that never reads is not listened to, and gives way when others need the room") {
-  served_cluster c([](options& o) {
+  raw_cluster c([](options& o) {
     o.clients.max_answer_bytes = 2 << 20;
     o.clients.stall_timeout = 10min;
   });
@@ -114,7 +114,7 @@ TEST_CASE("a client that never reads is not listened to, and gives way when othe
 }
 
 TEST_CASE("answers that wait for room don't take it themselves") {
-  served_cluster c([](options& o) { o.clients.max_answer_bytes = 4096; });
+  raw_cluster c([](options& o) { o.clients.max_answer_bytes = 4096; });
   const std::string value(20'000, 'x');
   c.map().put("/large", value);
   greeted_client client(c.address());
@@ -128,7 +128,7 @@ TEST_CASE("answers that wait for room don't take it themselves") {
 }
 
 TEST_CASE("requests that wait are bounded, and leave the host its share of the map's queues") {
-  served_cluster c([](options& o) {
+  raw_cluster c([](options& o) {
     o.max_pending_requests = 24;
     o.clients.max_requests_per_connection = 4;
   });
@@ -151,7 +151,7 @@ TEST_CASE("requests that wait are bounded, and leave the host its share of the m
 }
 
 TEST_CASE("watches, locks and listings are bounded, and come free with their connection") {
-  served_cluster c([](options& o) {
+  raw_cluster c([](options& o) {
     client_access& a = o.clients;
     a.max_watches_per_connection = a.max_watches = 6;
     a.max_watch_combinations = a.max_locks = a.max_listings = 1;
@@ -177,7 +177,7 @@ TEST_CASE("watches, locks and listings are bounded, and come free with their con
 }
 
 TEST_CASE("a connection at its own bounds leaves the others theirs") {
-  served_cluster c([](options& o) {
+  raw_cluster c([](options& o) {
     client_access& a = o.clients;
     a.max_watches_per_connection = 2;
     a.max_locks_per_connection = a.max_listings_per_connection = 1;
@@ -207,7 +207,7 @@ TEST_CASE("a connection at its own bounds leaves the others theirs") {
 }
 
 TEST_CASE("one connection too many is told so") {
-  served_cluster c([](options& o) { o.clients.max_connections = 2; });
+  raw_cluster c([](options& o) { o.clients.max_connections = 2; });
   greeted_client first(c.address()), second(c.address());
   CHECK(says(raw_client(c.address()).greet(), errc::busy, "max_connections"));
   // Also when more come than the service would tell.
@@ -223,7 +223,7 @@ TEST_CASE("one connection too many is told so") {
 
 #if !defined(_WIN32)  // which has no limit to lower
 TEST_CASE("clients leave the process descriptors of its own") {
-  served_cluster c;
+  raw_cluster c;
   struct lowered {
     lowered() {
       ::getrlimit(RLIMIT_NOFILE, &before);
@@ -245,12 +245,12 @@ TEST_CASE("clients leave the process descriptors of its own") {
 
 TEST_CASE("a member may serve no clients, or plain ones in part") {
   SUBCASE("none") {
-    served_cluster c([](options& o) { o.clients.enabled = false; });
+    raw_cluster c([](options& o) { o.clients.enabled = false; });
     CHECK(says(raw_client(c.address()).greet(), errc::not_allowed, "options.clients.enabled"));
     CHECK(refused_as(c.map(), "not_allowed") == 1);
   }
   SUBCASE("readers") {
-    served_cluster c([](options& o) { o.clients.plain = client_role{{"/"}}; });
+    raw_cluster c([](options& o) { o.clients.plain = client_role{{"/"}}; });
     greeted_client client(c.address());
     CHECK_FALSE(client.must(p::get{"/a"}).entry);
     CHECK(says(client.ask(put("/a", "")), errc::not_allowed, "options.clients.plain"));

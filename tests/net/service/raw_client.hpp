@@ -182,11 +182,11 @@ struct bulk_client : greeted_client {
 };
 
 // A cluster that is ready, and remembers what its members have logged.
-class served_cluster {
+class raw_cluster {
  public:
   // The last `absent` members do not start.
-  explicit served_cluster(const std::function<void(options&)>& change = {}, std::uint64_t count = 1,
-                          std::uint64_t absent = 0)
+  explicit raw_cluster(const std::function<void(options&)>& change = {}, std::uint64_t count = 1,
+                       std::uint64_t absent = 0)
       : members(count, [this, change, count, absent](options& o) {
           o.first_election_by_majority = absent != 0;
           if (count == 1) o.election_timeout = std::min(o.election_timeout, 300ms);  // it has no rival

@@ -11,7 +11,7 @@ using namespace confman::testing;
 
 TEST_CASE("a client reads and writes at any member, and a session's write happens once") {
   // The leader must stay, and a transfer must end within one election timeout.
-  served_cluster c([](options& o) { o.election_timeout = std::max(o.election_timeout, 600ms); }, 3);
+  raw_cluster c([](options& o) { o.election_timeout = std::max(o.election_timeout, 600ms); }, 3);
   const std::uint64_t leader = c.members.leader(), follower = c.members.follower();
   greeted_client one(c.members.address(follower)), other(c.members.address(leader));
   CHECK(one.welcome.member == node_id(follower));
@@ -62,7 +62,7 @@ TEST_CASE("a client reads and writes at any member, and a session's write happen
 }
 
 TEST_CASE("a member without a majority answers no kind of linearizable read") {
-  served_cluster c([](options& o) { o.request_timeout = 3 * o.election_timeout; }, 3);
+  raw_cluster c([](options& o) { o.request_timeout = 3 * o.election_timeout; }, 3);
   greeted_client client(c.address());
   const std::uint64_t revision = c.map().read().revision();
   REQUIRE_FALSE(c.members.stop(2));
@@ -84,7 +84,7 @@ TEST_CASE("a member without a majority answers no kind of linearizable read") {
 }
 
 TEST_CASE("a list's pages are of one revision, and a tree is told level by level") {
-  served_cluster c;
+  raw_cluster c;
   greeted_client client(c.address());
   transaction t;
   for (int i = 1000; i < 3000; ++i) t.put("/many/" + std::to_string(i), std::string(500, 'x'));
@@ -134,7 +134,7 @@ TEST_CASE("a list's pages are of one revision, and a tree is told level by level
 }
 
 TEST_CASE("a watch misses nothing and repeats nothing, however slowly its client asks") {
-  served_cluster c([](options& o) { o.watch_buffer_changes = 8; });
+  raw_cluster c([](options& o) { o.watch_buffer_changes = 8; });
   greeted_client client(c.address());
   const std::uint64_t start = c.map().put("/w/0", "before").revision;
   CHECK(client.must(p::watch{{{"/key"}, {"/w/"}}}).batch.through == start);
@@ -165,7 +165,7 @@ TEST_CASE("a watch misses nothing and repeats nothing, however slowly its client
 }
 
 TEST_CASE("a watch whose changes are forgotten begins anew in parts, or ends if it wants each") {
-  served_cluster c([](options& o) {
+  raw_cluster c([](options& o) {
     o.watch_history_changes = 4;
     o.history_bytes = 0;
     o.clients.max_listings = 1;
@@ -200,7 +200,7 @@ TEST_CASE("a watch whose changes are forgotten begins anew in parts, or ends if 
 }
 
 TEST_CASE("a value larger than all bounds of bytes passes alone, and a backup comes in pieces") {
-  served_cluster c([](options& o) {
+  raw_cluster c([](options& o) {
     o.max_value_bytes = 3 << 20;
     o.clients.max_request_bytes = o.clients.max_request_bytes_per_connection = 1 << 16;
     o.clients.max_answer_bytes = o.clients.max_answer_bytes_per_connection = 1 << 20;
@@ -243,7 +243,7 @@ TEST_CASE("a value larger than all bounds of bytes passes alone, and a backup co
 }
 
 TEST_CASE("nobody gets a client's lock before its lease is over, whatever becomes of connection and member") {
-  served_cluster c(
+  raw_cluster c(
       [](options& o) {
         o.heartbeat_interval = 40ms;
         o.election_timeout = 300ms;
@@ -282,7 +282,7 @@ TEST_CASE("nobody gets a client's lock before its lease is over, whatever become
 
 TEST_CASE("a member that stops takes its own keys along at once, and leaves a client its lease") {
   // A member that stops has one election timeout to remove its keys.
-  served_cluster c([](options& o) { o.election_timeout = std::max(o.election_timeout, 500ms); }, 3);
+  raw_cluster c([](options& o) { o.election_timeout = std::max(o.election_timeout, 500ms); }, 3);
   const std::uint64_t at = c.members.follower();
   config_map& stays = c.members[at % 3 + 1];
   CHECK_FALSE(c.members[at].announce("/here", "1", 10min));
@@ -313,7 +313,7 @@ TEST_CASE("clients are served while the host's executor stands still") {
 }
 
 TEST_CASE("a map ends under its clients, and tells them") {
-  served_cluster c;
+  raw_cluster c;
   greeted_client idle(c.address()), busy(c.address());
   raw_client silent(c.address());
   (void)busy.must(p::lock{"/lock"});
@@ -346,7 +346,7 @@ TEST_CASE("a map ends under its clients, and tells them") {
 
 #if CONFMAN_THREADS_AFTER_FORK
 TEST_CASE("a child of a fork drops its map, and the parent's clients go on") {
-  served_cluster c;
+  raw_cluster c;
   greeted_client client(c.address());
   (void)client.must(put("/a", "1"));
   const pid_t child = fork_when_quiet();

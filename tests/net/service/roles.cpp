@@ -33,7 +33,7 @@ void with_roles(options& o) {
 }  // namespace
 
 TEST_CASE("a certificate's role decides what its client may do") {
-  served_cluster c(
+  raw_cluster c(
       [](options& o) {
         with_roles(o);
         o.election_timeout = std::max(o.election_timeout, 600ms);  // an election would raise the revision
@@ -82,7 +82,7 @@ TEST_CASE("a certificate's role decides what its client may do") {
 
 TEST_CASE(
     "what a client with a certificate changes bears its name, and its answers are those of plain writes") {
-  served_cluster c(with_roles);
+  raw_cluster c(with_roles);
   greeted_client ann(c.address(), certificate_of("client-admin-ann").get());
   const apply_result first = ann.must(put("/a", "1")).result;
   CHECK_FALSE(first.existed);
@@ -131,7 +131,7 @@ TEST_CASE(
 }
 
 TEST_CASE("where not all members are known to support transactions, a write goes without its name") {
-  served_cluster c(with_roles, 3, 1);
+  raw_cluster c(with_roles, 3, 1);
   greeted_client ann(c.address(), certificate_of("client-admin-ann").get());
   (void)ann.must(put("/a", "1"));
   CHECK(c.map().get("/a").value().actor().empty());
@@ -139,7 +139,7 @@ TEST_CASE("where not all members are known to support transactions, a write goes
 }
 
 TEST_CASE("a write has its name while a member is down whose release is remembered") {
-  served_cluster c(with_roles, 3);
+  raw_cluster c(with_roles, 3);
   const std::uint64_t leader = c.members.leader(), follower = c.members.follower();
   // The new leader never hears from the third.
   REQUIRE_FALSE(c.members.stop(6 - leader - follower));
@@ -154,7 +154,7 @@ TEST_CASE("a write has its name while a member is down whose release is remember
 }
 
 TEST_CASE("no request and no session of its own opens another role's session to a client") {
-  served_cluster c(with_roles, 3);
+  raw_cluster c(with_roles, 3);
   greeted_client billing(c.address(), certificate_of("client-billing").get());
   greeted_client admin(c.address(), certificate_of("client-admin-ann").get());
   const p::session_name own = billing.must(p::open_session{60'000}).session;
@@ -177,7 +177,7 @@ TEST_CASE("no request and no session of its own opens another role's session to 
 }
 
 TEST_CASE("handshakes take turns, and a slow one gives way") {
-  served_cluster c([](options& o) {
+  raw_cluster c([](options& o) {
     with_roles(o);
     o.clients.max_handshakes = 1;
     o.clients.hello_timeout = 6s;

@@ -11,7 +11,7 @@ using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("bytes of a slow request count as they arrive, until it ends or gives way") {
-  served_cluster c([](options& o) {
+  raw_cluster c([](options& o) {
     o.clients.max_request_bytes = 100'000;
     o.clients.stall_timeout = 10min;
   });
@@ -42,7 +42,7 @@ TEST_CASE("bytes of a slow request count as they arrive, until it ends or gives 
 }
 
 TEST_CASE("clients that may not write leave the writers room") {
-  served_cluster c([](options& o) {
+  raw_cluster c([](options& o) {
     o.clients.plain = client_role{{"/"}};
     o.clients.max_request_bytes = 100'000;
   });
@@ -65,7 +65,7 @@ TEST_CASE("clients that may not write leave the writers room") {
 }
 
 TEST_CASE("a ping overtakes the requests that wait for CPU time, and those are served afterwards") {
-  served_cluster c([](options& o) { o.clients.time_percent = 5; });
+  raw_cluster c([](options& o) { o.clients.time_percent = 5; });
   greeted_client client(c.address());
   constexpr std::uint64_t gets = 60'000;
   const std::string get = raw_client::frame_of(1, p::get{"/a"});
@@ -79,7 +79,7 @@ TEST_CASE("a ping overtakes the requests that wait for CPU time, and those are s
 }
 
 TEST_CASE("the log hears of every request of an administrator") {
-  served_cluster c;
+  raw_cluster c;
   greeted_client admin(c.address());
   for (int i = 0; i < 8; ++i)
     CHECK(says(admin.ask(p::transfer_leadership{node_id(9)}), errc::not_a_member, "node 9"));
@@ -91,7 +91,7 @@ TEST_CASE("the log hears of every request of an administrator") {
 }
 
 TEST_CASE("a session or sequence that can't be is named") {
-  served_cluster c;
+  raw_cluster c;
   greeted_client client(c.address());
   for (const p::once_token& wrong : {p::once_token{{}, 1, 0}, {{5, 0}, 0, 0}, {{5, 0}, 1, 2}})
     CHECK(says(client.ask(put("/a", "", wrong)), errc::bad_option, "sequence"));
@@ -99,7 +99,7 @@ TEST_CASE("a session or sequence that can't be is named") {
 }
 
 TEST_CASE("a session of another cluster doesn't get the answers of one with its id") {
-  served_cluster c, other;
+  raw_cluster c, other;
   greeted_client here(c.address()), there(other.address());
   const p::session_name mine = here.must(p::open_session{60'000}).session;
   const p::session_name foreign{mine.id, there.must(p::open_session{60'000}).session.proof};
@@ -109,8 +109,8 @@ TEST_CASE("a session of another cluster doesn't get the answers of one with its 
 
 TEST_CASE("any role can tell by the welcome whether the cluster is still the same") {
   const auto no_rights = [](options& o) { o.clients.plain = client_role{}; };
-  served_cluster c(no_rights), other(no_rights);
-  const auto digest_of = [](served_cluster& at) {
+  raw_cluster c(no_rights), other(no_rights);
+  const auto digest_of = [](raw_cluster& at) {
     REQUIRE(eventually([&] { return static_cast<bool>(at.map().members().incoming.at(0).incarnation); }));
     return greeted_client(at.address()).welcome.members.incoming.at(0).incarnation;
   };
@@ -143,7 +143,7 @@ void with_ann(options& o) {
 TEST_CASE("a write that is repeated late tells the revision that it replaced, or that nobody knows it") {
   for (const bool remembers : {true, false}) {
     CAPTURE(remembers);
-    served_cluster c([remembers](options& o) {
+    raw_cluster c([remembers](options& o) {
       with_ann(o);
       o.watch_history_changes = 4;
       if (!remembers) o.history_bytes = 0;
@@ -170,7 +170,7 @@ TEST_CASE("a write that is repeated late tells the revision that it replaced, or
 }
 
 TEST_CASE("a lock's holder is whom the certificate names") {
-  served_cluster c(with_ann);
+  raw_cluster c(with_ann);
   greeted_client ann(c.address(), tls_for("client-admin-ann").get());
   const auto holder = [&](const std::string& key, const std::string& who) {
     p::lock asked{key};

@@ -2,7 +2,6 @@
 function(confman_platform_suite name)
   add_executable(${name} ${ARGN} net/latch.cpp net/platform_threads.cpp)
   target_link_libraries(${name} PRIVATE confman::header_only confman_test_main)
-  target_compile_definitions(${name} PRIVATE DOCTEST_CONFIG_USE_STD_HEADERS)
   confman_own_target(${name})
   # Unoptimised code is too slow for the processor to reorder anything.
   target_compile_options(${name} PRIVATE -O1)
