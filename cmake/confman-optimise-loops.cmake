@@ -1,5 +1,6 @@
 # CONFMAN_OPTIMISE_LOOPS: in an unoptimised build, -O1 for the code that the tests run for longer than it
-# takes to optimise. That is the library without its Asio parts, the simulator, and confmand's JSON.
+# takes to optimise. That is the library without its Asio parts, the simulator, the checkers, and
+# confmand's JSON.
 
 function(confman_optimise_sources target)  # source...
   set_source_files_properties(${ARGN} TARGET_DIRECTORY ${target}
@@ -18,7 +19,7 @@ endif()
 if(TARGET confmand)
   confman_optimise_sources(confmand "${PROJECT_SOURCE_DIR}/examples/cluster/json.cpp")
 endif()
-foreach(target confman_simulator confman_marked_core)
+foreach(target confman_simulator confman_checker confman_marked_core)
   if(TARGET ${target})
     target_compile_options(${target} PRIVATE -O1)
   endif()
@@ -34,6 +35,9 @@ foreach(suite IN LISTS confman_suites)
   get_target_property(libraries ${suite} LINK_LIBRARIES)
   if("confman::sim" IN_LIST libraries)
     target_link_options(${suite} PRIVATE "$<TARGET_OBJECTS:confman_simulator>")
+  endif()
+  if("confman::check" IN_LIST libraries)
+    target_link_options(${suite} PRIVATE "$<TARGET_OBJECTS:confman_checker>")
   endif()
   if("confman::confman" IN_LIST libraries)
     target_link_options(${suite} PRIVATE "$<FILTER:$<TARGET_OBJECTS:confman>,INCLUDE,unity_plain>")

@@ -2,6 +2,7 @@
 // what the members do for it.
 #include <doctest/doctest.h>
 
+#include "lib/effort.hpp"
 #include "scale/readers_seeds.hpp"
 #include "scale/readers_world.hpp"
 
@@ -134,7 +135,7 @@ TEST_CASE(
     world few(seed), many(seed);
     populate(few, {1000, 25, seed % 2 == 1});
     const load of_few = measure_load(few);
-    populate(many, {10'000, 25, seed % 2 == 1});
+    populate(many, {confman_test::every_nth == 1 ? 10'000U : 2000U, 25, seed % 2 == 1});
     CHECK(no_more_work(measure_load(many), of_few));
     // The second of that measurement is enough for every member to learn that all have the change.
     CHECK(many.what_tables_have_wrong() == "");
