@@ -152,7 +152,7 @@ struct usage {
   double processor = 0, sent = 0, entries = 0;
 };
 
-usage ask_usage(child& of) {
+usage ask_totals(child& of) {
   usage u;
   std::istringstream(of.ask("usage")) >> u.processor >> u.sent >> u.entries;
   return u;
@@ -171,14 +171,14 @@ std::vector<double> ask_etcd(const std::unique_ptr<child>& etcd) {
 usage measure_quiet(bench::members& c, const std::unique_ptr<child>& etcd, const std::string& name,
                     double seconds) {
   std::vector<usage> before;
-  for (auto& m : c.all()) before.push_back(ask_usage(*m));
+  for (auto& m : c.all()) before.push_back(ask_totals(*m));
   const std::vector<double> etcd_before = ask_etcd(etcd);
   std::this_thread::sleep_for(std::chrono::duration<double>(seconds));
   const std::vector<double> etcd_after = ask_etcd(etcd);
   usage all;
   const char* const who[] = {"leader", "follower with the sessions", "other follower"};
   for (std::size_t i = 0; i < before.size(); ++i) {
-    const usage after = ask_usage(*c.all()[i]);
+    const usage after = ask_totals(*c.all()[i]);
     figure(fmt::format("{}: processor time, {}", name, who[i]),
            (after.processor - before[i].processor) * 1000 / seconds, "ms/s");
     all.sent += (after.sent - before[i].sent) / seconds;

@@ -8,7 +8,7 @@
 #include "confman/detail/locks/holder_watch.hpp"
 #include "fleet/client_side.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 namespace {
 
 // No small call may take longer beside bulk traffic, which needs 700 ms for its largest value.
@@ -266,4 +266,4 @@ std::unique_ptr<site> make_client(world& w, machine& on) {
   return std::make_unique<client_site>(w, on);
 }
 
-}  // namespace fleet
+}  // namespace fleet_sim

@@ -13,7 +13,7 @@
 #include "confman/detail/client/lock_router.hpp"
 #include "fleet/users.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 
 [[nodiscard]] inline apply_result outcome_of(const protocol::answer& of_write) {
   const auto* const body = std::get_if<protocol::write_answer>(&of_write.body);
@@ -85,4 +85,4 @@ class client_side final : private client_owner {
   std::vector<std::pair<std::weak_ptr<member_link>, client_time>> planned_;
 };
 
-}  // namespace fleet
+}  // namespace fleet_sim

@@ -5,7 +5,7 @@
 #include "fleet/replica.hpp"
 #include "fleet/world.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 
 void world::cause_fault() {
   if (leader() && (!backup_ || random.chance(100))) backup_ = make_backup(*current);
@@ -326,4 +326,4 @@ void world::heal() {
   for (const std::unique_ptr<site>& each : others_) each->start();
 }
 
-}  // namespace fleet
+}  // namespace fleet_sim

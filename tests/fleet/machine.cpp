@@ -7,7 +7,7 @@
 #include "confman/detail/protocol/protocol.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 namespace {
 
 constexpr micros handshake_cost = 3 * ms;
@@ -480,4 +480,4 @@ void network::print(const machine& on, const std::string& text) const {
   fmt::print("{:10.6f} {:<14} {}\n", static_cast<double>(now()) / second, on.address, text);
 }
 
-}  // namespace fleet
+}  // namespace fleet_sim

@@ -18,7 +18,7 @@
 #include "confman/sim/detail/dice.hpp"
 #include "confman/sim/timeline.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 
 using namespace confman;
 using namespace confman::detail;
@@ -148,4 +148,4 @@ class loop final : public event_loop {
 // Returns a certificate for the simulated handshake, which costs CPU time and compares the clusters' names.
 [[nodiscard]] std::shared_ptr<security> certificate_of(tls_identity who);
 
-}  // namespace fleet
+}  // namespace fleet_sim

@@ -13,7 +13,7 @@
 #include "fleet/replica.hpp"
 #include "fleet/users.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 namespace {
 
 // Returns a handler that posts `done` to `thread`.
@@ -347,4 +347,4 @@ std::unique_ptr<process> member_site::launch() {
   return std::make_unique<member_process>(*this);
 }
 
-}  // namespace fleet
+}  // namespace fleet_sim

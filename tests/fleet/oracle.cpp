@@ -8,7 +8,7 @@
 #include "confman/detail/map/state_loader.hpp"
 #include "confman/detail/map/timeline_label.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 namespace {
 
 constexpr const char* invariant_names[] = {"progress",     "one holder", "believed lease", "lease kept",
@@ -285,4 +285,4 @@ void oracle::refused(const std::string& tag) {
       fail(invariant::write_order, tag + " was applied, but its writer was told otherwise");
 }
 
-}  // namespace fleet
+}  // namespace fleet_sim

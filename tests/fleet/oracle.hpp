@@ -19,7 +19,7 @@
 #include "confman/detail/map/map_state.hpp"
 #include "fleet/machine.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 
 enum class invariant {
   progress,
@@ -148,4 +148,4 @@ class oracle {
   std::map<std::pair<const history*, std::string>, std::map<std::uint64_t, std::uint64_t>> acknowledged_;
 };
 
-}  // namespace fleet
+}  // namespace fleet_sim

@@ -15,7 +15,7 @@
 #include "confman/storage/memory_file_system.hpp"
 #include "fleet/client_side.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 namespace {
 
 struct reader_site final : site {
@@ -311,4 +311,4 @@ std::unique_ptr<site> make_reader(world& w, machine& on, bool relay, std::vector
   return std::make_unique<reader_site>(w, on, relay, std::move(sources));
 }
 
-}  // namespace fleet
+}  // namespace fleet_sim

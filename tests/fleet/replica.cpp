@@ -9,7 +9,7 @@
 #include "confman/detail/node/raft_runtime.hpp"
 #include "confman/wire/message_codec.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 namespace {
 
 constexpr format_number format_of_old_members = 2;
@@ -356,4 +356,4 @@ void replica::on_metadata(const cluster_metadata& known, bool) {
   });
 }
 
-}  // namespace fleet
+}  // namespace fleet_sim

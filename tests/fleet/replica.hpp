@@ -23,7 +23,7 @@
 #include "confman/storage/log.hpp"
 #include "fleet/world.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 
 class replica;
 
@@ -149,4 +149,4 @@ class replica final : private group_owner,
   std::optional<group> group_;
 };
 
-}  // namespace fleet
+}  // namespace fleet_sim

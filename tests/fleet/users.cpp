@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace fleet {
+namespace fleet_sim {
 
 // --- locks
 
@@ -160,4 +160,4 @@ shortfall watched_copy::lacks(const world& w) const {
   return {invariant::watch_copy, fmt::format("the watch is silent at revision {}", through_)};
 }
 
-}  // namespace fleet
+}  // namespace fleet_sim

@@ -14,7 +14,7 @@
 #include "confman/detail/locks/lock_backend.hpp"
 #include "fleet/world.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 
 inline constexpr std::array<const char*, 2> shared_locks = {"/locks/a", "/locks/b"};
 inline constexpr const char* watched_prefix = "/k/";
@@ -76,4 +76,4 @@ class watched_copy {
   bool every_change_ = false;
 };
 
-}  // namespace fleet
+}  // namespace fleet_sim

@@ -5,7 +5,7 @@
 
 #include "fleet/replica.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 
 // --- sites
 
@@ -196,4 +196,4 @@ void world::run() {
   judge.fail(left.which, "40 s after the last fault, " + left.what);
 }
 
-}  // namespace fleet
+}  // namespace fleet_sim

@@ -16,7 +16,7 @@
 #include "fleet/machine.hpp"
 #include "fleet/oracle.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 
 class world;
 class member_site;
@@ -181,4 +181,4 @@ class world {
   std::uint64_t last_number_ = 0;
 };
 
-}  // namespace fleet
+}  // namespace fleet_sim

@@ -10,7 +10,7 @@
 #include "fleet/world.hpp"
 #include "lib/effort.hpp"
 
-namespace fleet {
+namespace fleet_sim {
 namespace {
 
 constexpr std::uint64_t usual_seeds = 50;
@@ -156,4 +156,4 @@ TEST_CASE("a seed gives the same fleet again") {
 }
 
 }  // namespace
-}  // namespace fleet
+}  // namespace fleet_sim

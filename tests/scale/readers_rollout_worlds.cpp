@@ -82,10 +82,10 @@ class operated_world {
       if (w_.now() >= end) throw broken(invariant, "long after the healing " + what_is_wrong());
   }
 
-  // It ignores rollouts that have held for `patience`.
-  [[nodiscard]] std::string what_runs(micros patience = ~micros{0}) const {
+  // It ignores rollouts that have held for `hold_limit`.
+  [[nodiscard]] std::string what_runs(micros hold_limit = ~micros{0}) const {
     for (const intended_change& one : w_.oracle.changes)
-      if (one.is_running() && w_.now() - one.holding_since.value_or(w_.now()) < patience)
+      if (one.is_running() && w_.now() - one.holding_since.value_or(w_.now()) < hold_limit)
         return fmt::format("rollout {} runs", one.id);
     return "";
   }

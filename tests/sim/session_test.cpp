@@ -16,6 +16,7 @@ using confman::node_id;
 using confman::term_t;
 using namespace confman::sim;
 using namespace confman::sim::detail;
+using confman::sim::detail::call_kind;
 using verdict = session_model::verdict;
 
 const node_id one{1};
