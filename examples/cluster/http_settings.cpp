@@ -113,7 +113,8 @@ void set_fleet(response& res, const control::fleet_summary& summary) {
         std::pair("left", summary.left), std::pair("lost", summary.lost),
         std::pair("unknown", summary.unknown), std::pair("unreported", summary.unreported)})
     counts.number(name, std::uint64_t{count});
-  json.boolean("upgraded", summary.upgraded).raw("processes", counts.finish());
+  json.boolean("upgraded", summary.upgraded).boolean("complete", summary.complete);
+  json.raw("processes", counts.finish());
   json.raw("problems", strings_json(summary.problems)).boolean("more", summary.truncated);
   if (summary.truncated && !summary.keys.empty()) json.bytes("next_start_after", summary.keys.back().key);
   set_json(res, json.raw("keys", keys.finish()));
@@ -201,7 +202,7 @@ void http_api::list_processes(const call& c) {
     answer_by_worker(c, [c, page] {
       json_writer list('['), json;
       for (const control::listed_process& one : page.processes) list.raw({}, process_json(one));
-      json.boolean("more", page.truncated);
+      json.boolean("complete", page.complete).boolean("more", page.truncated);
       if (page.truncated && !page.processes.empty())
         json.string("next_start_after", std::to_string(page.processes.back().status.row.id));
       set_json(c->res, json.raw("processes", list.finish()));

@@ -67,7 +67,7 @@ const sources = {
 };
 
 function shownSummary(usage) {
-  if (!usage?.groups.length) return [quiet('no running process')];
+  if (!usage?.groups.length) return [quiet(fleet.complete ? 'no running process' : 'not known yet')];
   const counts = new Map();
   for (const {source, processes} of usage.groups) counts.set(source, (counts.get(source) ?? 0) + processes);
   const lines = [...counts].map(([source, n]) => [
@@ -108,6 +108,7 @@ function showTable() {
   byId('settings').hidden = !all.length;
   byId('settings-box').hidden = !found.length;
   const notes = [...fleet.problems];
+  if (fleet.complete === false) notes.push('This member has not heard from all processes yet.');
   if (!found.length) notes.push('No setting contains that text.');
   if (found.length > mostRows)
     notes.push(`The first ${mostRows} of ${counted(found.length, 'setting')}: use the filter.`);

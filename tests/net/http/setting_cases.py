@@ -248,6 +248,22 @@ def a_new_cluster_has_durable_history_unless_it_keeps_the_format(c):
 
 
 @case
+def a_restarted_member_says_when_it_knows_the_whole_fleet(c):
+    def complete():
+        return [c.ask(LONE, "GET", "/v1/" + route).json().get("complete") for route in ("fleet", "processes")]
+
+    with c.alone() as restart:
+        eventually(lambda: c.ask(LONE, "GET", "/v1/settings").json()["upgraded"], "the format is raised")
+        c.stop(LONE)
+        restart()
+        at_first = complete()
+        # On a busy machine the member's wait may be over. A rollout gets 503 for as long as it lasts.
+        if start(c, "actor=a&dry_run=1", {"key": "/a", "value": "1"}, i=LONE).status == 503:
+            equal(at_first, [False, False], "after the start")
+        eventually(lambda: complete() == [True, True], "the member has waited for all processes")
+
+
+@case
 def only_a_role_that_may_declare_binds_writes(c):
     for rights, status in (("read:/,declare", 422), ("read:/", 201)):
         with c.alone("--plain-clients", rights), c.shop(LONE):
