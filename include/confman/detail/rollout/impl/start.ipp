@@ -133,9 +133,10 @@ class starter {
     used.keys += changes.size();
     for (const stored_change& one : changes) used.bytes += one.key.size() + one.value.value_or("").size();
     if (used.keys <= limit.keys && used.bytes <= limit.bytes) return {};
-    return refusal("the change has " + std::to_string(used.keys) + " " + std::string(what) + " with " +
-                   std::to_string(used.bytes) + " bytes, but the limit is " + std::to_string(limit.keys) +
-                   " with " + std::to_string(limit.bytes >> 10) + " KiB. Split it" +
+    const std::string count = used.keys == 1 ? "1 key" : std::to_string(used.keys) + " " + std::string(what);
+    return refusal("the change has " + count + " with " + std::to_string(used.bytes) +
+                   " bytes, but the limit is " + std::to_string(limit.keys) + " with " +
+                   std::to_string(limit.bytes >> 10) + " KiB. Split it" +
                    (shown_.planned.trial_only ? ", or skip the checks with --force" : ""));
   }
 
