@@ -4,8 +4,6 @@
 namespace feed_test {
 namespace {
 
-using fleet::presence;
-
 void publish_row(world& w, process& p, fleet::process_id id, std::uint64_t handled = 0,
                  const std::string& catalog = "") {
   w.act(p, [&] {

@@ -295,7 +295,7 @@ TEST_CASE("link: a catalog that is too large or changes on its way is dropped, a
   rows.fetch_catalogs(lacks, 0s);
   CHECK(process.in.confirm().wishes == std::vector<catalog_wish>{{7, 0}});
   SUBCASE("too large") {
-    offer({7, 5, max_catalog_bytes + 1, 0, "ab"});
+    offer({7, 5, fleet::max_catalog_bytes + 1, 0, "ab"});
   }
   SUBCASE("longer than it says") {
     offer({7, 5, 1, 0, "ab"});
