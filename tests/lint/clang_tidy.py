@@ -26,9 +26,10 @@ from units import Database, Unit, plan_units
 CLANG_TIDY, CLANG = 'clang-tidy-22', 'clang++-22'
 CPP = ('.cpp', '.hpp', '.ipp')
 LIBRARY = ('src/', 'include/')
-BOUNDED_ANALYSIS = 'mode=shallow,max-nodes=1000'
+# With its default of 225,000 nodes for each function, the analyzer takes three hours on two cores.
+SHALLOW_ANALYSIS, DEEP_ANALYSIS = 'mode=shallow,max-nodes=1000', 'mode=deep,max-nodes=15000'
 SHIMS = Path(__file__).resolve().parent / 'shims'
-UNIT_TIMEOUT_S = 3 * 3600
+UNIT_TIMEOUT_S = 3600
 
 # Every other selected file must compile in some unit.
 NOT_CHECKED = {
@@ -141,8 +142,8 @@ class Linter:
         main.write_text(text)
         command = [CLANG_TIDY, '--quiet', f'--config-file={self.root}/.clang-tidy', '--warnings-as-errors=-*']
         command += ['--use-color=false', f'--vfsoverlay={overlay}', str(main), '--', *self.flags(unit)]
-        if not self.deep:
-            command += ['-Xclang', '-analyzer-config', '-Xclang', BOUNDED_ANALYSIS]
+        analysis = DEEP_ANALYSIS if self.deep else SHALLOW_ANALYSIS
+        command += ['-Xclang', '-analyzer-config', '-Xclang', analysis]
         run = subprocess.run(command, capture_output=True, text=True, check=False, timeout=UNIT_TIMEOUT_S)
         diagnostics = self.parse(run.stdout, str(main), origins)
         if run.returncode != 0 and not any(diagnostic.is_error for diagnostic in diagnostics):
@@ -217,7 +218,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('build', metavar='BUILD', type=Path, help='the directory of compile_commands.json')
     parser.add_argument('paths', metavar='PATH', nargs='*', type=Path, help='check only files at these paths')
-    parser.add_argument('--deep', action='store_true', help='run the static analyzer at its full depth')
+    parser.add_argument('--deep', action='store_true', help='let the static analyzer follow longer paths')
     parser.add_argument('--since', default=BASE, metavar='COMMIT', help='compare with this commit instead')
     arguments = parser.parse_intermixed_args()
     selected = select(ROOT, arguments.since)
