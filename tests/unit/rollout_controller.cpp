@@ -272,6 +272,18 @@ TEST_CASE("rollout controller: a new leader fences the old one, and starts the b
   CHECK(w.of(id).stage_index == 2);
 }
 
+TEST_CASE("rollout controller: a deposed leader does not even abort a rollout") {
+  world w(3, 4);
+  w.elect(2);
+  const std::uint64_t id = w.begin("/a", "2", plan_of("1"));
+  w.reach(id, 1);
+  w.put("/a", "3");
+  --w.cluster.term;
+  CHECK(controller().step(w.at()).empty());
+  ++w.cluster.term;
+  CHECK(w.finish(id, 250ms).state == phase::aborted);
+}
+
 TEST_CASE("rollout controller: a proposal that is lost is made again") {
   world w(3, 1);
   const std::uint64_t id = w.begin("/a", "2", plan_of("1"));

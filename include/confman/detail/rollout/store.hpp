@@ -52,6 +52,8 @@ struct start {
                                                                       std::string_view actor);
 
 struct running_rollout;
+// Returns whether the cluster has been restored from a backup since the start of the rollout.
+[[nodiscard]] CONFMAN_DECL bool predates_restore(const surroundings& at, const running_rollout& one);
 // Returns why a rollout must not be promoted whatever its processes say, if there is such a reason.
 [[nodiscard]] CONFMAN_DECL std::optional<std::string> reason_to_abort(const surroundings& at,
                                                                       const running_rollout& one);

@@ -23,8 +23,9 @@ class controller::turn {
       : at_(at), all_(all), one_(std::move(one)), kept_(kept) {}
 
   decision run() && {
+    // A deposed leader decides nothing. A term from before a restore says nothing about this leader.
+    if (stored_.term > at_.cluster.term && !predates_restore(at_, one_)) return {};
     if (const auto reason = reason_to_abort(at_, one_)) return end(phase::aborted, *reason);
-    if (stored_.term > at_.cluster.term) return {};
     if (kept_.stage_revision != one_.stage_revision) kept_ = {one_.stage_revision, at_.now, {}, 0, {}};
     if (stored_.current.groups.empty()) return begin(0, false);
     // This write fails every transaction that an earlier leader has in flight.

@@ -71,11 +71,14 @@ CONFMAN_DECL std::vector<std::string> keys_of(const map_view& view, std::uint64_
   return keys;
 }
 
+CONFMAN_DECL bool predates_restore(const surroundings& at, const running_rollout& one) {
+  const auto differs = [](std::uint64_t a, std::uint64_t b) { return a != 0 && b != 0 && a != b; };
+  return differs(one.stored.cluster, at.cluster.cluster) || differs(one.stored.timeline, at.cluster.timeline);
+}
+
 CONFMAN_DECL std::optional<std::string> reason_to_abort(const surroundings& at, const running_rollout& one) {
   if (one.damaged) return "its records are damaged";
-  const auto differs = [](std::uint64_t a, std::uint64_t b) { return a != 0 && b != 0 && a != b; };
-  if (differs(one.stored.cluster, at.cluster.cluster) || differs(one.stored.timeline, at.cluster.timeline))
-    return "the cluster has been restored from a backup since the start";
+  if (predates_restore(at, one)) return "the cluster has been restored from a backup since the start";
   if (one.stored.shown.planned.trial_only) return {};
   if (const auto key = changed_key(at.view, one.payload))
     return "a later write has changed " + detail::quoted(*key, max_key_bytes);
