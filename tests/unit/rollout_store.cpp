@@ -118,6 +118,30 @@ TEST_CASE("rollout store: values that the keys have already need no stage") {
   CHECK(w.of(w.begin("/a", "1", trial_plan())).state == phase::accepted);
 }
 
+TEST_CASE("rollout store: a start conflicts with a write of a key that it has left out") {
+  transaction erases, repeats, changes_nothing, only_expects;
+  erases.put("/a", "2").erase("/b");
+  repeats.put("/a", "2").put("/c", "1");
+  changes_nothing.put("/c", "1");
+  only_expects.expect("/b", 0).put("/a", "1");
+  for (const transaction* const t : {&erases, &repeats, &changes_nothing, &only_expects}) {
+    world w(3, 1);
+    w.put("/a", "1");
+    w.put("/c", "1");
+    const rollout::start overtaken = *w.try_start(*t, plan_of("1"));
+    w.put("/b", "3");
+    w.put("/c", "3");
+    CHECK(w.commit_some(overtaken.write) == errc::compare_failed);
+  }
+}
+
+TEST_CASE("rollout store: keys that are left out never make a start too large") {
+  world w(3, 1);
+  transaction t = put_of("/a", "2");
+  while (t.size() < max_transaction_items) t.erase("/absent/" + std::to_string(t.size()));
+  CHECK(w.of(w.begin(t, plan_of("1"))).changes.size() == 1);
+}
+
 TEST_CASE("rollout store: the largest rollout is promoted, and a larger one is refused") {
   world w(3, 1);
   transaction t;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "confman/detail/fleet/table.hpp"
 #include "confman/detail/map/system_state.hpp"
@@ -45,8 +46,10 @@ class starter {
     const bool trial = shown_.planned.trial_only;
     list_changes();
     if (payload_.candidates.empty() && trial) return finish(phase::accepted, "");
-    if (payload_.candidates.empty() && payload_.undeclared.empty())
+    if (payload_.candidates.empty() && payload_.undeclared.empty()) {
+      add_expectations(write_, payload_);
       return finish(phase::promoted, "the keys have these values already");
+    }
     if (failure bad = check_others()) return bad;
     if (trial && at_.cluster.complete) {
       const choice first = choose_cohort(at_, made_, 0, {});
@@ -61,8 +64,7 @@ class starter {
     add_candidates(write_, made_.stored, payload_);
     put_system(write_, record_key(running_prefix, shown_.id), encode_record(made_.stored));
     put_system(write_, record_key(payload_prefix, shown_.id), encode_record(payload_));
-    if (failure bad = write_.problem()) return bad;
-    return start{shown_.id, std::move(write_)};
+    return seal();
   }
 
  private:
@@ -73,6 +75,18 @@ class starter {
     shown_.state = state;
     shown_.reason = reason;
     add_outcome(write_, at_.view, made_.stored);
+    return seal();
+  }
+
+  // A key may be left out only if it still has its new value when the start commits. These expectations come
+  // last and take only the remaining room, so that unchanged keys never make a change too large.
+  result<start> seal() {
+    for (const stored_change& one : left_out_) {
+      if (write_.size() >= max_transaction_items) break;
+      if (write_.bytes() + 2 * max_key_bytes > max_transaction_bytes) break;
+      write_.expect(one.key, one.base_revision);
+    }
+    if (failure bad = write_.problem()) return bad;
     return start{shown_.id, std::move(write_)};
   }
 
@@ -95,10 +109,13 @@ class starter {
     shown_.comment = planned.comment;
     for (const auto& [key, value] : planned.changes) {
       const record* const found = at_.view.find(key);
-      if (found ? value == found->value() : !value) continue;
+      const stored_change next{key, value, found ? found->modify_revision() : 0};
+      if (found ? value == found->value() : !value) {
+        if (!shown_.planned.trial_only) left_out_.push_back(next);
+        continue;
+      }
       if (found && found->owner() != 0)
         return {errc::key_owned, name(key) + " belongs to a lease, so a rollout cannot change it"};
-      const stored_change next{key, value, found ? found->modify_revision() : 0};
       if (!at_.catalogs.settings_over(key).empty())
         payload_.candidates.push_back(next);
       else if (!shown_.planned.trial_only)
@@ -245,6 +262,7 @@ class starter {
   running_rollout made_;
   status& shown_ = made_.stored.shown;
   payload_record& payload_ = made_.payload;
+  std::vector<stored_change> left_out_;  // These keys have their new values already.
   std::string expectations_;
   std::size_t expectation_count_ = 0;
   transaction write_;
