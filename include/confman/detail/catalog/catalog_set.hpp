@@ -11,6 +11,7 @@
 
 #include "confman/config.hpp"
 #include "confman/detail/fleet/process_row.hpp"
+#include "confman/detail/map/declaration_filter.hpp"
 #include "confman/detail/settings/catalog.hpp"
 #include "confman/error.hpp"
 
@@ -72,11 +73,14 @@ class catalog_set {
   // Returns the outermost closed directory that contains `key` with a program that closes it, or null.
   using closed_index = std::map<std::string_view, const program_catalog*, std::less<>>;
   [[nodiscard]] CONFMAN_DECL const closed_index::value_type* closed_over(std::string_view key) const;
+  // Returns false only if no setting and no closed directory is over `key`. It needs no lookup.
+  [[nodiscard]] bool may_cover(std::string_view key) const noexcept { return filter_.may_cover(key); }
 
  private:
   std::vector<entry> entries_;
   key_index keys_;
   closed_index closed_;
+  declaration_filter filter_;
 };
 
 }  // namespace confman::detail::catalog

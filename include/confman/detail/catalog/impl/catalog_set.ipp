@@ -41,6 +41,8 @@ CONFMAN_DECL catalog_set::catalog_set(std::vector<entry> oldest_first) : entries
       key.has_check = key.has_check || setting.has_check;
     }
   }
+  for (const auto& one : keys_) filter_.add(one.first);
+  for (const auto& one : closed_) filter_.add(one.first);
 }
 
 CONFMAN_DECL const entry* catalog_set::find(catalog_hash hash) const noexcept {

@@ -65,6 +65,7 @@ class change_checker {
 
   void add(const change& one) {
     if (!one.key.starts_with('/')) return;
+    if (!options_.warnings && !catalogs_.may_cover(one.key)) return;
     if (options_.warnings || catalogs_.closed_over(one.key) || !catalogs_.settings_over(one.key).empty())
       changes_.insert_or_assign(one.key, one);
   }

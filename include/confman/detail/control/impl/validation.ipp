@@ -39,7 +39,7 @@ CONFMAN_DECL failure write_validator::check(const map_view& map, std::string_vie
                                             std::optional<std::string_view> value, skipped_checks skipped,
                                             const rights& who) {
   const catalog::catalog_set& catalogs = *catalogs_.refresh(map);
-  if (skipped == skipped_checks::all || catalogs.entries().empty()) return {};
+  if (skipped == skipped_checks::all || !catalogs.may_cover(key)) return {};
   catalog::check_options options{.allow_staged = skipped == skipped_checks::staging};
   if (who.reads) options.may_read = std::cref(who.reads);
   const catalog::change one[] = {{key, value}};
