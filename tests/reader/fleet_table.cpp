@@ -314,6 +314,32 @@ TEST_CASE("link: a catalog that is too large or changes on its way is dropped, a
   CHECK(*got[0].bytes == "ab");
 }
 
+TEST_CASE("link: a wish follows a process that moves, and goes to another one if the process leaves") {
+  table rows(1);
+  const auto lacks = [](catalog_hash, bool, std::string_view) { return true; };
+  const auto with_catalog = [](reported_row row) {
+    row.row.catalog = 5;
+    return row;
+  };
+  feeder relay(rows, of_relay);
+  {
+    feeder process(rows, of_reader);
+    process.send({with_catalog(own_row(7))});
+    rows.fetch_catalogs(lacks, 0s);
+    CHECK(process.in.confirm().wishes == std::vector<catalog_wish>{{7, 0}});
+  }
+  relay.send({with_catalog(about(7, 1, 2)), with_catalog(about(8))});
+  rows.fetch_catalogs(lacks, 1s);
+  CHECK(relay.in.confirm().wishes == std::vector<catalog_wish>{{7, 0}});
+
+  reported_row last = with_catalog(about(7, 2, 2));
+  last.row.left = true;
+  relay.send({last});
+  rows.fetch_catalogs(lacks, 2s);
+  const std::vector<catalog_wish> wishes = relay.in.confirm().wishes;
+  CHECK(std::count(wishes.begin(), wishes.end(), catalog_wish{8, 0}) == 1);
+}
+
 // Three members on a network that loses, duplicates and reorders.
 struct three_members {
   struct one {

@@ -11,6 +11,17 @@ namespace confman::detail::fleet {
 
 CONFMAN_DECL void table::fetch_catalogs(const catalog_filter& lacks, instant now) {
   for (auto& [key, users] : catalogs_) {
+    // A wish follows a process that has moved, and another process replaces one that has gone. Otherwise the
+    // program's settings would be unknown to validation and to rollouts for the whole pause.
+    if (const auto open = transfers_.find(users.asked);
+        now < users.next_attempt && open != transfers_.end() && open->second.for_owner) {
+      const instant expires = open->second.expires;
+      if (users.live.contains(users.asked))
+        begin_transfer(users.asked, true, now);
+      else
+        users.next_attempt = now;
+      open->second.expires = expires;
+    }
     if (now < users.next_attempt || !std::apply(lacks, key)) continue;
     const auto next = users.live.upper_bound(users.asked);
     users.asked = next == users.live.end() ? *users.live.begin() : *next;
