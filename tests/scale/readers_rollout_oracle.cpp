@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "confman/detail/rollout/plan.hpp"
+#include "scale/readers_rollout_hosts.hpp"
 
 namespace readers_sim {
 
@@ -54,6 +55,24 @@ testimony testimony_of(const process_life& life, const intended_change& one, mic
   if (life.left) return testimony::excused;
   const bool survived = !exposed || life.ended.value_or(now) - *exposed >= shortest_bake(one);
   return life.revision >= attempt.revision && survived ? testimony::excused : testimony::against;
+}
+
+// A reader takes a candidate by its label or share, and may die of it before its first row has reached any
+// member. If the value spares the other builds, the stage then passes, because nothing shows the death.
+// Returns whether this describes all earlier deaths of the process.
+bool has_died_unseen(const rollout_world& w, const process_life& life, const intended_change& by) {
+  if (!by.only || by.does != effect::kills) return false;
+  for (const auto& [id, earlier] : w.oracle.lives) {
+    const auto fatal = [&by](const episode& e) { return e.serial == by.serial && e.harmed; };
+    if (earlier.of != life.of || id == life.id ||
+        std::none_of(earlier.episodes.begin(), earlier.episodes.end(), fatal))
+      continue;
+    const stage_attempt* const attempt = attempt_at(by, earlier.revision);
+    if (lists(*attempt, id) || attempt == attempt_at(by, life.revision)) return false;
+    for (const hosting_member* const m : w.voters)
+      if (m->logic && m->logic->rows().find(id) != nullptr) return false;
+  }
+  return true;
 }
 
 }  // namespace
@@ -305,7 +324,7 @@ void rollout_oracle::check_coverage(const intended_change& one, bool whole_fleet
 void rollout_oracle::on_death(const process_life& life, intended_change& by) {
   const stage_attempt* const attempt = attempt_at(by, life.revision);
   if (attempt == nullptr) violate("containment", by, "has killed a process before its trial");
-  if (!by.victims.insert(life.of).second)
+  if (!by.victims.insert(life.of).second && !has_died_unseen(static_cast<rollout_world&>(w_), life, by))
     violate("containment", by, "has killed " + life.of->address + " twice");
   ++w_.met[life.is_member ? "value kills a member" : "value kills a reader"];
   if (by.only) return;
