@@ -62,6 +62,24 @@ TEST_CASE("rollout trial: a process that leaves before it answers is replaced") 
   CHECK(w.checkers(id) == 1);
 }
 
+TEST_CASE("rollout trial: a repeat waits up to 3 s for a catalog that is reconnecting") {
+  for (const bool returns : {true, false}) {
+    world w(3, 1);
+    process& first = w.all.back();
+    const std::uint64_t id = w.begin("/a", "2", trial_plan());
+    w.step();
+    first.cut = true;
+    w.run(4s);
+    process& other = w.add(0, search);
+    other.cut = true;
+    w.leave(first);
+    CHECK(w.finish(id, 2s).state == phase::running);
+    other.cut = !returns;
+    CHECK(w.finish(id, 2s).state == phase::accepted);
+    CHECK(other.checked.contains(id) == returns);
+  }
+}
+
 TEST_CASE("rollout trial: the leader checks a plain write only if nobody else can") {
   for (const std::uint64_t members : {1, 2, 3}) {
     world w(members, 0);

@@ -50,6 +50,7 @@ class controller {
     std::optional<fleet::instant> stuck_since{};
     std::uint64_t proposed_for = 0;  // The last proposal expects this revision of the rollout's record.
     fleet::instant proposed_at{};
+    std::optional<fleet::instant> awaiting_since{};  // The next trial has waited for a catalog since then.
   };
 
   std::uint64_t term_ = 0;

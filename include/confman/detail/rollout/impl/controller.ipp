@@ -26,7 +26,7 @@ class controller::turn {
     // A deposed leader decides nothing. A term from before a restore says nothing about this leader.
     if (stored_.term > at_.cluster.term && !predates_restore(at_, one_)) return {};
     if (const auto reason = reason_to_abort(at_, one_)) return end(phase::aborted, *reason);
-    if (kept_.stage_revision != one_.stage_revision) kept_ = {one_.stage_revision, at_.now, {}, 0, {}};
+    if (kept_.stage_revision != one_.stage_revision) kept_ = {one_.stage_revision, at_.now, {}, 0, {}, {}};
     if (stored_.current.groups.empty()) return begin(0, false);
     // This write fails every transaction that an earlier leader has in flight.
     if (stored_.term != at_.cluster.term) return rewrite();
@@ -147,6 +147,18 @@ class controller::turn {
     });
   }
 
+  // A trial waits briefly for a program that is reconnecting, because only that one has its checks. The time
+  // counts from when the trial could first begin, which is late after a hold and for a repeat.
+  [[nodiscard]] bool trial_waits(const choice& next) {
+    if (next.chosen.groups.empty() || !next.awaits_catalog) {
+      kept_.awaiting_since.reset();
+      return false;
+    }
+    const fleet::instant since = kept_.awaiting_since.value_or(at_.now);
+    kept_.awaiting_since = since;
+    return at_.now - since < fleet::silent_after;
+  }
+
   // Begins the first stage from `index` on that has something to show, or else promotes.
   decision begin(std::size_t index, bool repeated) {
     const plan& planned = shown_.planned;
@@ -158,9 +170,7 @@ class controller::turn {
     for (; index < planned.stages.size(); ++index) {
       choice next = choose_cohort(at_, one_, index, risk);
       const bool nobody = next.chosen.groups.empty();
-      // A trial waits briefly for a program that is reconnecting, because only that one has its checks.
-      if (index == 0 && !nobody && next.awaits_catalog && at_.now - kept_.stage_began < fleet::silent_after)
-        return {};
+      if (index == 0 && trial_waits(next)) return {};
       if (index == 0 && !nobody) return write_stage(index, std::move(next.chosen), repeated);
       // A cohort that is chosen now would leave out processes that are only reconnecting.
       if (!complete || next.returning > tolerated(next.available)) return hold("processes are out of reach");
