@@ -326,6 +326,34 @@ TEST_CASE("rollout controller: twenty good rollouts complete during a rolling re
   }
 }
 
+// The processes of this world react to the value of the lowest key.
+TEST_CASE("rollout controller: a key that is declared after the start is tested from the trial on") {
+  for (const std::uint32_t stage_index : {0U, 1U, 2U})
+    for (const std::string text : {"2", "bad"}) {
+      world w(3, 4);
+      transaction t;
+      const std::uint64_t id = w.begin(t.put("/a", "2").put("/0", text).put("/other", "2"), plan_of("1"));
+      w.reach(id, stage_index);
+      w.catalogs = catalog::catalog_set({catalog_of(billing, {"/a"}), catalog_of(search, {"/0"})});
+      const process& newcomer = w.add(0, search);
+      const bool good = text == "2";
+      CHECK(w.finish(id).state == (good ? phase::promoted : phase::refused));
+      CHECK(newcomer.used.contains(id) == good);
+      CHECK(w.value("/a") + w.value("/0") + w.value("/other") == (good ? "222" : "(absent)(absent)(absent)"));
+      CHECK(w.system_keys("S") == 0);
+    }
+}
+
+TEST_CASE("rollout controller: a rollout is aborted if newly declared keys exceed the limit") {
+  world w(3, 4);
+  transaction t;
+  t.put("/a", "2").put("/0", std::string(candidate_limit.bytes, 'x'));
+  const std::uint64_t id = w.begin(t, plan_of("1"));
+  w.catalogs = catalog::catalog_set({catalog_of(billing, {"/a", "/0"})});
+  CHECK(w.finish(id).state == phase::aborted);
+  CHECK(mentions(w.of(id).reason, "Split the change"));
+}
+
 TEST_CASE("rollout controller: a stage of 10,000 processes is one small transaction") {
   world w(3, 9997);
   const std::uint64_t id = w.begin("/a", "2", plan_of("100%", 0s));

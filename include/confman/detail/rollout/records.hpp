@@ -89,7 +89,8 @@ struct stored_change {
   }
 };
 
-// A payload is written once. Only a rollout that can be promoted has the last two fields.
+// A payload changes only when one of its keys becomes declared. Only a rollout that can be promoted has the
+// last two fields.
 struct payload_record {
   std::vector<stored_change> candidates{};
   std::vector<stored_change> undeclared{};

@@ -159,10 +159,35 @@ class controller::turn {
     return at_.now - since < fleet::silent_after;
   }
 
-  // Begins the first stage from `index` on that has something to show, or else promotes.
+  // Makes candidates of the keys that a catalog has declared since the start. Returns whether there are any.
+  bool adopt_declared_keys() {
+    payload_record& payload = one_.payload;
+    const std::size_t before = payload.candidates.size();
+    std::vector<stored_change> others;
+    for (const stored_change& one : payload.undeclared)
+      (at_.catalogs.settings_over(one.key).empty() ? others : payload.candidates).push_back(one);
+    payload.undeclared = std::move(others);
+    return payload.candidates.size() != before;
+  }
+
+  [[nodiscard]] bool candidates_fit() const {
+    std::size_t bytes = 0;
+    for (const stored_change& one : one_.payload.candidates)
+      bytes += one.key.size() + one.value.value_or("").size();
+    return one_.payload.candidates.size() <= candidate_limit.keys && bytes <= candidate_limit.bytes;
+  }
+
+  // Begins the first stage from `index` on that has something to show, or else promotes. If there are new
+  // candidates, it returns to the trial, because no process has tested the whole change.
   decision begin(std::size_t index, bool repeated) {
+    adopted_ = adopt_declared_keys();
+    if (adopted_ && !candidates_fit())
+      return end(phase::aborted,
+                 "programs have declared more of its keys since the start, so it exceeds the limit for the "
+                 "settings of one rollout. Split the change");
+    if (adopted_) index = 0;
     const plan& planned = shown_.planned;
-    const bool proven = !in_trial() && !repeated;
+    const bool proven = !in_trial() && !repeated && !adopted_;
     const bool complete = at_.cluster.complete;
     voters_at_risk risk{{}, absent_voters(at_)};
     for (const running_rollout& other : all_)
@@ -194,6 +219,7 @@ class controller::turn {
     shown_.changed_at = at_.wall_time;
     proposal made = rewrite();
     add_candidates(made.write, stored_, one_.payload);
+    if (adopted_) put_system(made.write, record_key(payload_prefix, shown_.id), encode_record(one_.payload));
     std::set<std::uint64_t> voters;
     add_voters(voters, stored_.current, at_.cluster);
     if (voters.empty()) return made;
@@ -241,6 +267,7 @@ class controller::turn {
   rollout_record& stored_ = one_.stored;
   status& shown_ = one_.stored.shown;
   tally seen_;
+  bool adopted_ = false;  // The payload has candidates that are not stored yet.
 };
 
 CONFMAN_DECL std::vector<proposal> controller::step(const surroundings& at) {
