@@ -212,11 +212,25 @@ class program final : map_source {
     suffer();
   }
 
+  // Returns whether the process uses a candidate for `key` that builds on the promotion of `earlier`.
+  [[nodiscard]] bool uses_successor(const intended_change& earlier, const std::string& key) const {
+    return std::any_of(life_.values.begin(), life_.values.end(), [&](int value) {
+      if (!w_.oracle.is_candidate(value, life_)) return false;
+      const intended_change& later = w_.oracle.change_of(value / 100);
+      const auto base = later.bases.find(key);
+      return base != later.bases.end() && base->second >= earlier.ended_revision;
+    });
+  }
+
+  // A process that lags may see a promotion together with a stage of the key's next rollout. It then goes
+  // directly from one candidate to the next, and check_values() decides whether it may have that one.
   void check_flap(const intended_change& one) const {
-    for (std::size_t slot = 0; slot < slots; ++slot)
+    for (std::size_t slot = 0; slot < slots; ++slot) {
+      const std::string key = key_of(life_.runs, slot);
       if (!(slot == 1 && life_.overrides) &&
-          w_.oracle.expected(life_.runs, key_of(life_.runs, slot), life_.revision) == one.value())
+          w_.oracle.expected(life_.runs, key, life_.revision) == one.value() && !uses_successor(one, key))
         throw broken("agreement", node_.address + " has given up a candidate at its promotion");
+    }
   }
 
   void suffer() {
