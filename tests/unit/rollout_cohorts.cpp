@@ -317,4 +317,47 @@ TEST_CASE("rollout canary: a bake ends with a health call that began after it") 
   CHECK(bird.update(view, facts, 21s).empty());
 }
 
+TEST_CASE("rollout cohort: a death counts although the leader lacks the catalog of the process") {
+  world w(3, 4);
+  for (process& p : w.all) p.immune = true;
+  process& stranger = w.add(0, 3);
+  const std::uint64_t id = w.begin("/a", "abort", plan_of("100%"));
+  w.reach(id, 1);
+  SUBCASE("it dies without a report") {
+    world::crash(stranger);
+    const status ended = w.finish(id);
+    CHECK(ended.state == phase::rolled_back);
+    CHECK(mentions(ended.reason, "1 of 1 lost (" + stranger.row.name));
+  }
+  SUBCASE("it lives") {
+    CHECK(w.finish(id).state == phase::promoted);
+  }
+  SUBCASE("it leaves") {
+    w.leave(stranger);
+    CHECK(w.finish(id).state == phase::promoted);
+  }
+}
+
+TEST_CASE("rollout cohort: a death outside the groups is ignored if the candidate cannot have caused it") {
+  world w(3, 4);
+  world::crash(w.add(0, 3));
+  w.run(11s);
+  process& unrelated = w.add(0, search);
+  const std::uint64_t id = w.begin("/b", "good", plan_of("100%"));
+  w.reach(id, 1);
+  world::crash(unrelated);
+  world::crash(w.add(0, 3));
+  CHECK(w.finish(id, 5s).state == phase::promoted);
+}
+
+TEST_CASE("rollout trial: it waits for a catalog that is on its way") {
+  world w(3, 4);
+  const process& late = w.add(0, 3);
+  const std::uint64_t id = w.begin("/a", "good", trial_plan());
+  w.run(2s);
+  w.catalogs = catalog::catalog_set({catalog_of(billing, {"/a"}), catalog_of(3, {"/a"})});
+  CHECK(w.finish(id).state == phase::accepted);
+  CHECK(late.checked.contains(id));
+}
+
 }  // namespace rollout_test

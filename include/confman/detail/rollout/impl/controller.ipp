@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -32,6 +33,7 @@ class controller::turn {
     if (stored_.term != at_.cluster.term) return rewrite();
     seen_ = count_cohort(at_, one_);
     shown_.cohort = seen_.total();
+    if (!in_trial()) count_ungrouped();
     if (decision over = check_failures()) return over;
     if (decision next = check_evidence()) return next;
     return record_departures();
@@ -56,6 +58,44 @@ class controller::turn {
     return text;
   }
 
+  // Returns whether the process may have taken this stage's candidate, although its catalog has no group.
+  [[nodiscard]] bool is_ungrouped_user(const fleet::known_process& p) const {
+    const fleet::process_row& row = *p.row;
+    const cohort& current = stored_.current;
+    for (const cohort_group& group : current.groups)
+      if (group.catalog == row.catalog) return false;
+    if (p.state == fleet::presence::left) return false;
+    if (p.state != fleet::presence::live && p.absent_since + fleet::silent_after < kept_.stage_began)
+      return false;
+    if (row.first_revision == 0 || row.first_revision >= one_.stage_revision) return false;
+    if (row.member != 0 && current.rule.share < whole_fleet) return false;
+    if (!current.rule.names(row.id) && !current.rule.matches(shown_.id, row.id, row.labels)) return false;
+    for (const fleet::candidate_report& r : row.candidates)
+      if (r.rollout == shown_.id && r.stage_revision == one_.stage_revision)
+        if (r.state == fleet::candidate_state::accepted) return false;
+    const bool known = at_.catalogs.find(row.catalog) != nullptr;
+    const std::vector<stored_change>& keys = one_.payload.candidates;
+    return std::any_of(keys.begin(), keys.end(), [&](const stored_change& c) {
+      return p.speaks_for(c.key) && (!known || at_.catalogs.declares(row.catalog, c.key));
+    });
+  }
+
+  // A process takes a candidate by its label or share even if the leader lacked its row or catalog when the
+  // stage began, and it may die before it reports that. No group shows what the value does to its program.
+  void count_ungrouped() {
+    at_.rows.for_each([this](const fleet::known_process& p) {
+      if (!is_ungrouped_user(p)) return true;
+      group_tally& sum = ungrouped_[p.row->catalog];
+      ++sum.counts.size;
+      if (p.state == fleet::presence::lost) {
+        if (sum.counts.lost++ == 0) sum.first_lost = p.row->name;
+      } else if (p.state == fleet::presence::unknown || p.silent) {
+        if (sum.counts.pending++ == 0) sum.first_silent = p.row->name + ": it may be dead or reconnecting";
+      }
+      return true;
+    });
+  }
+
   decision check_failures() {
     const phase outcome = in_trial() ? phase::unanswered : phase::rolled_back;
     if (!seen_.refusal.empty()) return end(in_trial() ? phase::refused : outcome, seen_.refusal);
@@ -65,6 +105,8 @@ class controller::turn {
       const bool nobody_unharmed = group.failed() != 0 && group.done + group.open() == 0;
       if (group.failed() > tolerated(group) || nobody_unharmed) return end(outcome, failure_text(group));
     }
+    for (const auto& [hash, group] : ungrouped_)
+      if (group.failed() > tolerated(group)) return end(outcome, failure_text(group));
     if (!seen_.lost_member.empty()) return end(outcome, seen_.lost_member);
     if (exposes_majority())
       return end(outcome, "after a membership change, the majority needs a canary's vote");
@@ -91,6 +133,11 @@ class controller::turn {
       if (group.done == 0) witnessed = false;
       if (group.failed() + group.silent() > tolerated(group)) silent = &group;
       gone += group.gone;
+    }
+    for (const auto& [hash, group] : ungrouped_) {
+      if (group.failed() + group.silent() <= tolerated(group)) continue;
+      settled = false;
+      silent = &group;
     }
     const fleet::duration elapsed = at_.now - kept_.stage_began;
     const bool baked = in_trial() || elapsed >= std::chrono::milliseconds(shown_.planned.bake_ms);
@@ -147,10 +194,22 @@ class controller::turn {
     });
   }
 
-  // A trial waits briefly for a program that is reconnecting, because only that one has its checks. The time
-  // counts from when the trial could first begin, which is late after a hold and for a repeat.
+  // Returns whether a live process has a catalog that is not stored yet, and may therefore declare a key.
+  [[nodiscard]] bool lacks_catalog() const {
+    bool lacks = false;
+    at_.rows.for_each([&](const fleet::known_process& p) {
+      lacks = p.binding && p.state == fleet::presence::live && !p.silent && p.row->catalog != 0 &&
+              at_.catalogs.find(p.row->catalog) == nullptr;
+      return !lacks;
+    });
+    return lacks;
+  }
+
+  // A trial waits briefly for a program that is reconnecting or still sending its catalog, because only that
+  // one has its checks. The time counts from when the trial could first begin, which is late after a hold and
+  // for a repeat.
   [[nodiscard]] bool trial_waits(const choice& next) {
-    if (next.chosen.groups.empty() || !next.awaits_catalog) {
+    if (next.chosen.groups.empty() || (!next.awaits_catalog && !lacks_catalog())) {
       kept_.awaiting_since.reset();
       return false;
     }
@@ -267,6 +326,7 @@ class controller::turn {
   rollout_record& stored_ = one_.stored;
   status& shown_ = one_.stored.shown;
   tally seen_;
+  std::map<fleet::catalog_hash, group_tally> ungrouped_;
   bool adopted_ = false;  // The payload has candidates that are not stored yet.
 };
 
