@@ -137,6 +137,41 @@ TEST_CASE("table: a process that has left does not return as lost when its rows 
   CHECK(rows.size() == 0);
 }
 
+TEST_CASE("table: a member passes on that its former reader has left through another member") {
+  table rows(1);
+  const origin_id reader = rows.open(false, 0s), peer = rows.open(true, 0s);
+  const known_process before{.row = std::make_shared<const process_row>(about(7).row)};
+  process_row last = about(7, 2).row;
+  last.left = true;
+  known_process after{.row = std::make_shared<const process_row>(last), .attachment = 2};
+  SUBCASE("the departure arrives last") {
+    rows.take(reader, before, true);
+    rows.disconnect(reader);
+    rows.take(peer, after, false);
+  }
+  SUBCASE("the departure arrives first") {
+    rows.take(peer, after, false);
+    CHECK(!rows.next_change(0));
+    rows.take(reader, before, true);
+  }
+  SUBCASE("the reader counts as lost already") {
+    rows.take(reader, before, true);
+    pass_time(rows, 11s);
+    rows.take(rows.open(true, 11s), after, false);
+  }
+  SUBCASE("the departure does not bind") {
+    after.binding = false;
+    rows.take(reader, before, true);
+    rows.take(peer, after, false);
+  }
+  pass_time(rows, 30s);
+  const known_process passed_on = rows.next_change(0).value_or(std::pair(0, before)).second;
+  CHECK(passed_on.state == (after.binding ? presence::left : presence::lost));
+  CHECK(passed_on.row->left == after.binding);
+  pass_time(rows, 601s);
+  CHECK(rows.size() == 0);
+}
+
 TEST_CASE("table: a row binds only if the whole path may declare, and only for the keys that it reads") {
   table rows(1);
   reported_row wide = own_row(1), below = about(2), outside = about(3), unbound = about(4);

@@ -176,6 +176,15 @@ CONFMAN_DECL bool table::add(claim made) {
   update(at, [&](std::vector<claim>& claims) {
     std::erase_if(claims, [&](const claim& c) { return displaces || c.from == made.from; });
     claims.push_back(std::move(made));
+    // A process may leave through another member, which forgets that when it restarts. What this table
+    // passes on must therefore say so too, or a member that starts later would take the process for dead.
+    for (const claim& departure : claims) {
+      if (!departure.peer || departure.state != presence::left) continue;
+      for (claim& c : claims)
+        if (!c.peer && c.from != table_rules::own_origin && c.binding == departure.binding &&
+            c.state != presence::left)
+          table_rules::combine(c, departure);
+    }
   });
   return true;
 }
