@@ -350,6 +350,27 @@ TEST_CASE("rollout cohort: a death outside the groups is ignored if the candidat
   CHECK(w.finish(id, 5s).state == phase::promoted);
 }
 
+TEST_CASE("rollout cohort: the unreported death of an unlisted process counts, also for a new leader") {
+  world w(3, 4);
+  for (process& p : w.all) p.immune = true;
+  world::crash(w.add(0));
+  w.run(11s);
+  const std::uint64_t id = w.begin("/a", "abort", plan_of("100%"));
+  process& late = w.add(0);
+  late.forgotten = true;
+  w.reach(id, 1);
+  REQUIRE(late.killed_by == id);
+  SUBCASE("its row reaches the leader") {}
+  SUBCASE("its row reaches only the next leader") {
+    w.now += 4s;
+    w.elect(2);
+  }
+  late.forgotten = false;
+  const status ended = w.finish(id);
+  CHECK(ended.state == phase::rolled_back);
+  CHECK(mentions(ended.reason, "1 of 8 lost (" + late.row.name));
+}
+
 TEST_CASE("rollout trial: it waits for a catalog that is on its way") {
   world w(3, 4);
   const process& late = w.add(0, 3);

@@ -51,6 +51,7 @@ class controller {
     std::uint64_t proposed_for = 0;  // The last proposal expects this revision of the rollout's record.
     fleet::instant proposed_at{};
     std::optional<fleet::instant> awaiting_since{};  // The next trial has waited for a catalog since then.
+    bool inherited = false;  // An earlier leader began the stage, at an unknown time before `stage_began`.
   };
 
   std::uint64_t term_ = 0;

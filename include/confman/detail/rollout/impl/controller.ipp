@@ -27,7 +27,8 @@ class controller::turn {
     // A deposed leader decides nothing. A term from before a restore says nothing about this leader.
     if (stored_.term > at_.cluster.term && !predates_restore(at_, one_)) return {};
     if (const auto reason = reason_to_abort(at_, one_)) return end(phase::aborted, *reason);
-    if (kept_.stage_revision != one_.stage_revision) kept_ = {one_.stage_revision, at_.now, {}, 0, {}, {}};
+    if (kept_.stage_revision != one_.stage_revision)
+      kept_ = {one_.stage_revision, at_.now, {}, 0, {}, {}, stored_.term != at_.cluster.term};
     if (stored_.current.groups.empty()) return begin(0, false);
     // This write fails every transaction that an earlier leader has in flight.
     if (stored_.term != at_.cluster.term) return rewrite();
@@ -58,15 +59,30 @@ class controller::turn {
     return text;
   }
 
-  // Returns whether the process may have taken this stage's candidate, although its catalog has no group.
+  // In a rolling restart, the last report of a member or of a reader below it may never arrive.
+  [[nodiscard]] static bool may_have_left(const fleet::known_process& p) noexcept {
+    return p.row->member != 0 || p.state == fleet::presence::unknown;
+  }
+
+  // Returns whether the process may still have run when the stage began. If the leader does not know when
+  // that was, it suspects each process that has started during the rollout.
+  [[nodiscard]] bool may_have_seen_stage(const fleet::known_process& p) const {
+    if (p.state == fleet::presence::live || p.absent_since + fleet::silent_after >= kept_.stage_began)
+      return true;
+    if (!kept_.inherited || may_have_left(p)) return false;
+    const record* const start = find_system(at_.view, record_key(payload_prefix, shown_.id));
+    return start != nullptr && p.row->first_revision >= start->modify_revision();
+  }
+
+  // Returns whether the process may have taken this stage's candidate, although no group lists it.
   [[nodiscard]] bool is_ungrouped_user(const fleet::known_process& p) const {
     const fleet::process_row& row = *p.row;
     const cohort& current = stored_.current;
-    for (const cohort_group& group : current.groups)
-      if (group.catalog == row.catalog) return false;
-    if (p.state == fleet::presence::left) return false;
-    if (p.state != fleet::presence::live && p.absent_since + fleet::silent_after < kept_.stage_began)
-      return false;
+    for (const cohort_group& group : current.groups) {
+      if (group.catalog == row.catalog && may_have_left(p)) return false;
+      if (std::binary_search(group.processes.begin(), group.processes.end(), row.id)) return false;
+    }
+    if (p.state == fleet::presence::left || !may_have_seen_stage(p)) return false;
     if (row.first_revision == 0 || row.first_revision >= one_.stage_revision) return false;
     if (row.member != 0 && current.rule.share < whole_fleet) return false;
     if (!current.rule.names(row.id) && !current.rule.matches(shown_.id, row.id, row.labels)) return false;
@@ -81,8 +97,10 @@ class controller::turn {
   }
 
   // A process takes a candidate by its label or share even if the leader lacked its row or catalog when the
-  // stage began, and it may die before it reports that. No group shows what the value does to its program.
+  // stage began, and it may die before it reports that. The tolerance is that of its whole catalog.
   void count_ungrouped() {
+    for (const cohort_group& group : stored_.current.groups)
+      ungrouped_[group.catalog].counts.size = static_cast<std::uint32_t>(group.processes.size()) + group.left;
     at_.rows.for_each([this](const fleet::known_process& p) {
       if (!is_ungrouped_user(p)) return true;
       group_tally& sum = ungrouped_[p.row->catalog];
