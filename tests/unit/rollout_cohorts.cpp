@@ -371,6 +371,25 @@ TEST_CASE("rollout cohort: the unreported death of an unlisted process counts, a
   CHECK(mentions(ended.reason, "1 of 8 lost (" + late.row.name));
 }
 
+TEST_CASE("rollout cohort: the tolerated failure of an unlisted process does not make up for a departure") {
+  world w(1, 0);
+  process& listed = w.add(0);
+  process& late = w.add(0);
+  late.forgotten = true;
+  plan lenient = plan_of("100%");
+  lenient.tolerance = whole_fleet * 2 / 5;
+  const std::uint64_t id = w.begin("/a", "2", lenient);
+  w.reach(id, 1);
+  REQUIRE(late.uses.contains(id));
+  w.leave(listed);
+  late.illness = "over 5% errors";
+  late.forgotten = false;
+  // Half of the cohort has left, so the stage is repeated, and then lists the unhealthy process.
+  const status ended = w.finish(id);
+  CHECK(ended.state == phase::rolled_back);
+  CHECK(mentions(ended.reason, "1 of 2 unhealthy (" + late.row.name));
+}
+
 TEST_CASE("rollout trial: it waits for a catalog that is on its way") {
   world w(3, 4);
   const process& late = w.add(0, 3);

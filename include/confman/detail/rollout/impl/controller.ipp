@@ -140,6 +140,13 @@ class controller::turn {
     return voters.size() > spare_voters(at_.cluster);
   }
 
+  // The tally's size also counts unlisted processes that have failed, which must not make up for departures.
+  [[nodiscard]] std::size_t chosen_size() const noexcept {
+    std::size_t size = 0;
+    for (const cohort_group& group : stored_.current.groups) size += group.processes.size() + group.left;
+    return size;
+  }
+
   decision check_evidence() {
     bool settled = !seen_.member_open;
     bool witnessed = true;
@@ -160,7 +167,7 @@ class controller::turn {
     const fleet::duration elapsed = at_.now - kept_.stage_began;
     const bool baked = in_trial() || elapsed >= std::chrono::milliseconds(shown_.planned.bake_ms);
     // A repeat takes new canaries, so it waits until the others have shown that they are unharmed.
-    if (settled && (!witnessed || 2 * gone >= shown_.cohort.size)) return repeat();
+    if (settled && (!witnessed || 2 * gone >= chosen_size())) return repeat();
     if (settled && baked) return begin(shown_.stage_index + 1, false);
     if (in_trial() && elapsed < trial_timeout) return {};
     if (in_trial()) return end(phase::unanswered, silence_text(silent) + " within 5 s");
