@@ -140,7 +140,8 @@ class key_state {
     return last;
   }
 
-  // One version of a program may declare a struct where another has a single value, and ignores the fields.
+  // Returns whether the process reads the keys below this key. It ignores them if its catalog declares the
+  // key as a single value, even if another catalog declares a struct.
   [[nodiscard]] bool reads_fields(const fleet::process_row& row) const {
     if (!declared_.takes_keys) return false;
     const catalog::entry* const own = catalogs_.find(row.catalog);

@@ -274,7 +274,7 @@ CONFMAN_DECL void system_table::forget(const record& r) {
 
 CONFMAN_DECL void system_table::remove_versions(std::string_view plain, bool is_prefix,
                                                 std::vector<const record*>& into) {
-  // One pass over the whole shared quota costs about as much as this many single removals.
+  // Removing up to `few` versions one by one is faster than scanning the whole shared quota.
   constexpr std::size_t few = 2048;
   const std::size_t first = into.size();
   find_versions(plain, is_prefix, into);
