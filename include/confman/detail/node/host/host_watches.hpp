@@ -1,7 +1,6 @@
 // These classes run a partitioned_map's watches on their own thread, and queue batches for the callbacks.
 #pragma once
 
-#include <algorithm>
 #include <asio/steady_timer.hpp>
 #include <atomic>
 #include <deque>
@@ -10,13 +9,13 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <utility>
 #include <vector>
 
 #include "confman/detail/async/application_post.hpp"
 #include "confman/detail/async/owned_context.hpp"
 #include "confman/detail/node/host/host_calls.hpp"
+#include "confman/detail/partition/watch_gate.hpp"
 #include "confman/detail/partition/watch_merger.hpp"
 #include "confman/detail/partition/watch_server.hpp"
 #include "confman/detail/watch/watch_delivery.hpp"
@@ -64,7 +63,7 @@ class watch_service {
   // The service calls these functions on its own thread.
   struct hooks {
     std::function<void(node_id to, shared_bytes&&)> send;
-    std::function<void()> begun;               // The value of oldest_beginning() has changed.
+    std::function<void()> begun;               // Held writes may proceed.
     std::function<void()> broke;               // This runs in the catch block of an exception.
     std::function<void(const failure&)> warn;  // A watch has failed, or may be missing changes.
   };
@@ -83,9 +82,12 @@ class watch_service {
         merger_(self, replicas, seed >> 1, timeout,
                 {[this](node_id host, watch_question&& question) { send(host, std::move(question)); },
                  [this](std::uint64_t id, partitioned_batch&& batch) { deliver(id, std::move(batch)); },
-                 [this](std::uint64_t id) { has_begun(id); }, to_.warn,
+                 [this](std::uint64_t id) {
+                   if (starts_.note_begun(id)) to_.begun();
+                 },
+                 to_.warn,
                  [this](std::uint64_t id, std::vector<partition_id> left) {
-                   note_unheard(id, std::move(left));
+                   starts_.note_unheard(id, std::move(left));
                  }}) {}
 
   // Starts the thread, which then handles the earlier requests.
@@ -117,19 +119,13 @@ class watch_service {
       last.error = stopped();
       return watcher->deliver(std::move(last));
     }
-    const std::uint64_t id = ++newest_;
-    watcher->begun_as(id);
-    version_vector here;
-    if (!what.after && !read_revisions(here)) {
-      beginning_.insert(id);
-      unheard_[id];
-      any_unheard_ = true;
-      oldest_beginning_ = *beginning_.begin();
-    }
-    post_open([this, id, weak = std::weak_ptr(watcher), what = std::move(what), here]() mutable {
-      watchers_[id] = weak;
-      merger_.add(id, std::move(what), here, now());
-    });
+    watch_starts::start start = starts_.add(replicas_, !what.after);
+    watcher->begun_as(start.id);
+    post_open(
+        [this, start = std::move(start), weak = std::weak_ptr(watcher), what = std::move(what)]() mutable {
+          watchers_[start.id] = weak;
+          merger_.add(start.id, std::move(what), start.here, now());
+        });
   }
   void remove(std::uint64_t id) {
     post([this, id] {
@@ -160,28 +156,14 @@ class watch_service {
     });
   }
 
-  // Watches have increasing ids. A watch without a start revision is "beginning" until a replica of each
-  // partition has registered it, and could miss a write until then. This returns 0 if no watch is beginning.
-  [[nodiscard]] std::uint64_t oldest_beginning() const noexcept { return oldest_beginning_; }
-  [[nodiscard]] std::uint64_t newest() const noexcept { return newest_; }
-  // Returns whether some watch is still beginning, also after stop_waiting().
-  [[nodiscard]] bool any_unheard() const noexcept { return any_unheard_; }
-  // Returns whether a watch up to this id would miss a write to one of these partitions.
+  [[nodiscard]] watch_starts& starts() noexcept { return starts_; }
+  [[nodiscard]] std::uint64_t oldest_beginning() const noexcept { return starts_.oldest_beginning(); }
+  [[nodiscard]] std::uint64_t newest() const noexcept { return starts_.newest(); }
+  [[nodiscard]] bool any_unheard() const noexcept { return starts_.any_unheard(); }
   [[nodiscard]] bool would_miss(std::uint64_t newest, const std::vector<partition_id>& written) {
-    const std::lock_guard lock(mutex_);
-    return std::any_of(unheard_.begin(), unheard_.upper_bound(newest), [&](const auto& watch) {
-      const auto& left = watch.second;
-      return !left || std::any_of(written.begin(), written.end(), [&](partition_id p) {
-        return std::binary_search(left->begin(), left->end(), p);
-      });
-    });
+    return starts_.would_miss(newest, written);
   }
-  // From now on, the watches up to this one delay only the writes that they would miss.
-  void stop_waiting(std::uint64_t id) {
-    const std::lock_guard lock(mutex_);
-    beginning_.erase(beginning_.begin(), beginning_.upper_bound(id));
-    oldest_beginning_ = beginning_.empty() ? 0 : *beginning_.begin();
-  }
+  void stop_waiting(std::uint64_t id) { starts_.stop_waiting(id); }
 
   // Runs work() on this object's thread. After close(), it only returns false.
   template <class Work>
@@ -228,29 +210,6 @@ class watch_service {
     });
   }
 
-  // Returns true if this host has a replica of every partition.
-  bool read_revisions(version_vector& here) const {
-    const std::uint32_t count = replicas_.partitions();
-    for (partition_id p = 0; p < count; ++p)
-      if (const auto map = replicas_.share(p))
-        here.raise(p, std::max(map->revision(), replicas_.floors().revision(p)));
-    return count != 0 && here.entries().size() == count;
-  }
-  void note_unheard(std::uint64_t id, std::vector<partition_id> left) {
-    const std::lock_guard lock(mutex_);
-    if (const auto at = unheard_.find(id); at != unheard_.end()) at->second = std::move(left);
-  }
-  void has_begun(std::uint64_t id) {
-    {
-      const std::lock_guard lock(mutex_);
-      unheard_.erase(id);
-      any_unheard_ = !unheard_.empty();
-      if (beginning_.erase(id) == 0) return;
-      oldest_beginning_ = beginning_.empty() ? 0 : *beginning_.begin();
-    }
-    to_.begun();
-  }
-
   void send(node_id to, watch_message&& m) {
     if (to != self_) return to_.send(to, encode_watch_message(m));
     post([this, m = std::move(m)]() mutable { open(self_, std::move(m)); });
@@ -271,14 +230,9 @@ class watch_service {
   const replica_table& replicas_;
   const hooks to_;
   std::atomic<bool> looks_{false};
-  std::atomic<std::uint64_t> newest_{0};
-  std::atomic<std::uint64_t> oldest_beginning_{0};
-  std::atomic<bool> any_unheard_{false};
-  std::mutex mutex_;  // It guards the next three members, and writes to the previous three.
+  watch_starts starts_;
+  std::mutex mutex_;  // It guards closed_.
   bool closed_ = false;
-  std::set<std::uint64_t> beginning_;
-  // For each watch, this lists the partitions that have not registered it, sorted. It is unset at first.
-  std::map<std::uint64_t, std::optional<std::vector<partition_id>>> unheard_;
   owned_context thread_;  // Only this thread accesses the members below.
   asio::steady_timer timer_;
   asio::steady_timer check_timer_;
