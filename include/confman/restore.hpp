@@ -1,10 +1,12 @@
-// These offline functions create a new cluster after a disaster, from a backup or from one surviving member.
+// These offline functions create a new cluster after a disaster, from a backup or from surviving members.
 #pragma once
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "confman/api/core/ids.hpp"
+#include "confman/api/partition/partitioned_results.hpp"
 #include "confman/error.hpp"
 #include "confman/options.hpp"
 
@@ -22,6 +24,9 @@ struct restore_options {
   // The skip starts at this revision if the backup's is lower. Set it to the old cluster's last known
   // revision if the backup was taken before that cluster's own restore.
   std::uint64_t above = 0;
+  // When a config_map's backup is restored as a partitioned cluster, the keys that begin with one of these
+  // prefixes go to the partitions. All other keys go to config(). Other restores refuse this option.
+  std::vector<std::string> partitioned_prefixes{};
 };
 
 // Creates the data directory o.directory for one member of a new cluster, from a file that async_backup()
@@ -42,6 +47,22 @@ struct restore_options {
 [[nodiscard]] CONFMAN_DECL failure restore(const std::string& backup, const options& o,
                                            const restore_options& how = {});
 
+// Creates the data directory o.directory for one founder of a new partitioned cluster. Call it for each host
+// in o.members, with the same file, o.cluster, o.members, `shape` and `how`, and then start them all. The
+// cluster bootstraps only when all founders run, and they stop with wrong_cluster if their arguments
+// differed. The call blocks, and needs memory for the config space and this host's partitions. Any thread may
+// call it.
+//
+// `backup` is a file of partitioned_map::backup() or of a config_map. The numbers of partitions, replicas and
+// hosts may differ from the old cluster's. Keys keep their values, notes, timestamps and revisions, and every
+// transaction is restored completely or not at all. All new revisions are far above the old ones, so
+// restore_options::keep_revisions is refused. o.cluster must be a new name, as for the other restore().
+//
+// Errors: those of the other restore(). Nothing has changed after state_full (the keys exceed the limit of
+// the config space or of a partition), or after bad_option for a key that cannot go where `how` sends it.
+[[nodiscard]] CONFMAN_DECL failure restore(const std::string& backup, const options& o,
+                                           const partitioning& shape, const restore_options& how = {});
+
 // recover_lost_majority() requires this confirmation, because it can lose acknowledged writes.
 enum class lost_writes : std::uint8_t {
   must_not_happen,
@@ -54,6 +75,26 @@ struct recovery_report {
   log_index known_committed;  // The log is known to be committed up to here; the rest may be unacknowledged.
   std::uint64_t keys = 0;     // The recovered state has this many keys.
   std::string what;           // This readable summary includes what may be lost.
+};
+
+// A recovered_partition says where the recovery of a partitioned cluster has found one old partition.
+struct recovered_partition {
+  node_id from;  // This host had the most recent log. It is 0 if no survivor has the partition: all keys are
+                 // lost.
+  version last;  // The new cluster has the partition's state after this entry.
+  log_index known_committed;     // The log is known to be committed up to here.
+  std::uint64_t keys = 0;        // The partition has this many keys.
+  bool complete = false;         // Every majority of its voters includes a survivor, so no write is lost.
+  std::vector<node_id> missing;  // The shard map names these hosts for it, but their replicas were not given.
+};
+
+// This report describes the recovery of a partitioned cluster. `last` and `known_committed` are those of the
+// config space, and `keys` counts both key spaces.
+struct partitioned_recovery_report : recovery_report {
+  recovered_partition config;
+  std::vector<recovered_partition> partitions;  // The index is the partition in the old cluster.
+  // Each element lists the known keys of an open transaction that may be partly applied.
+  std::vector<std::vector<std::string>> doubtful_transactions;
 };
 
 // Creates a new cluster from one surviving member, as a last resort when a majority of the voters is
@@ -73,6 +114,9 @@ struct recovery_report {
 // restore(). The call copies the survivor's files to o.directory + ".recovery", and removes that copy at the
 // end. It blocks, and any thread may call it.
 //
+// If `survivor` belongs to a partitioned_map, the call acts like the overload below with that one directory
+// and the old cluster's numbers of partitions and replicas.
+//
 // Errors: Nothing has changed after bad_option (also if `survivor` is not a data directory, or holds no
 // data), bad_address, directory_not_empty, directory_in_use (the survivor is running), log_damaged,
 // snapshot_damaged, format_unsupported, or storage_failed while reading. After sync_failed, or storage_failed
@@ -81,6 +125,20 @@ struct recovery_report {
                                                                          const options& o,
                                                                          lost_writes confirmation,
                                                                          const restore_options& how = {});
+
+// Creates a new partitioned cluster from the data directories of stopped hosts, as a last resort when the
+// shard map's group has permanently lost its majority. It takes the config space and each partition from the
+// survivor with the most recent log, completes or drops the open transactions, and continues like restore().
+// It does not modify the survivors. Pass all that are left, because a partition that none of them has is
+// lost.
+//
+// o.members lists the new founders. Usually that is only this host, and the others join later. Otherwise call
+// the function for each founder, with the same survivors. It needs memory for all keys of the old cluster,
+// and disk space for a copy of one survivor. The confirmation and the errors are those of the overload above,
+// and wrong_cluster means that the survivors belong to different clusters.
+[[nodiscard]] CONFMAN_DECL result<partitioned_recovery_report> recover_lost_majority(
+    const std::vector<std::string>& survivors, const options& o, const partitioning& shape,
+    lost_writes confirmation, const restore_options& how = {});
 
 }  // namespace confman
 
