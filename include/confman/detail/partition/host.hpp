@@ -79,6 +79,12 @@ class host {
   CONFMAN_DECL void submit(shard_operation& operation);
   // Of a shard_operation; its change may still happen.
   CONFMAN_DECL void cancel(std::uint64_t id, std::error_code code);
+  // Returns the directory group for any operation but a user's write, and wakes it. Valid until the next
+  // pump.
+  [[nodiscard]] CONFMAN_DECL group& wake_directory();
+  // Submits a user's write to the config space. Errors: those of a group's write, and of
+  // check_config_command(), whose message is in `operation.why`.
+  CONFMAN_DECL void submit_config(write_operation& operation);
   // To the listener of another host, on the ordinary lane; it may get lost. Precondition: service != 0.
   CONFMAN_DECL void send(node_id to, std::uint8_t service, shared_bytes bytes);
 
@@ -114,6 +120,8 @@ class host {
   // free. Each replica that the map assigned to it was a voter, and had applied what a leader had committed.
   // The cluster's time was known.
   [[nodiscard]] CONFMAN_DECL bool ready() const noexcept;
+  // Returns whether the cluster's time of day is known, or the owner has no clock.
+  [[nodiscard]] CONFMAN_DECL bool knows_time() const;
   // Nothing was heard of this host for a little more than an election timeout, or its link is broken.
   [[nodiscard]] CONFMAN_DECL bool silent(node_id peer) const noexcept;
 

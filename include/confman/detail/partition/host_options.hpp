@@ -1,11 +1,14 @@
 // This file declares a host's options, and the operation by which an operator changes the shard map.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "confman/api/map/change.hpp"
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/group/group.hpp"
+#include "confman/detail/partition/config_space.hpp"
 
 namespace confman::detail {
 
@@ -24,6 +27,26 @@ struct host_options {
   std::uint32_t max_moves = 4;    // replicas that this host fills at a time, as their leader
   tick_count quiesce_after = 20;  // a group quiesces after so long without work; 0: never
   history_limits history;         // of the state of each replica that the host makes
+  // The config space may use this much memory. The shard map does not count.
+  std::size_t max_config_bytes = std::size_t{64} << 20;
+  // If this is set, it replaces group.snapshots in the directory group.
+  std::optional<snapshot_policy> directory_snapshots;
+
+  // Returns the options of one group, except for its identity. Only the directory group joins, exchanges
+  // metadata, and raises its format for a program that names itself.
+  [[nodiscard]] group_options of_group(group_id which) const {
+    group_options own = group;
+    own.join.request.as_learner = true;
+    if (which == meta_group) {
+      own.max_state_bytes = max_config_bytes;
+      own.snapshots = directory_snapshots.value_or(group.snapshots);
+    } else {
+      own.join = {};
+      own.metadata.reset();
+      own.format_if_new = oldest_format;
+    }
+    return own;
+  }
 };
 
 // A change of the shard map, on any host. Same rules as write_operation.

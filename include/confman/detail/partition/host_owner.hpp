@@ -9,6 +9,7 @@
 
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/group/group_owner.hpp"
+#include "confman/detail/partition/config_space.hpp"
 #include "confman/detail/partition/host_disk_jobs.hpp"
 
 namespace confman::detail {
@@ -47,6 +48,17 @@ class host_owner {
   // boot_time() and add this: a clock that can be set would take the cluster's stamps along.
   virtual void on_time(std::chrono::microseconds /*correction*/) {}
   virtual void on_stamp(std::int64_t) {}
+
+  // --- the directory group; all but the first function are as in group_owner ---
+
+  // Returns the empty state for a directory replica that the disk does not have yet.
+  [[nodiscard]] virtual std::shared_ptr<map_state> directory_map() { return make_directory_map(); }
+  virtual void require_format(format_number) {}
+  // The owner stores the metadata for host_options::group of the next run.
+  virtual void on_metadata(const cluster_metadata&, bool /*offers_leases*/) {}
+  virtual void on_leases(const lease_view&) {}
+  virtual void on_control(node_id /*from*/, const shared_bytes&) {}
+  virtual void on_snapshot(const snapshot_meta&) {}
 
   // --- reports ---
 

@@ -103,6 +103,21 @@ CONFMAN_DECL void host::cancel(std::uint64_t id, std::error_code code) {
   controller_->cancel(id, code);
 }
 
+CONFMAN_DECL group& host::wake_directory() {
+  return groups_->busy(*groups_->find(meta_group));
+}
+
+// The group itself refuses a command that cannot be decoded, and makes the one that opens a lease.
+CONFMAN_DECL void host::submit_config(write_operation& operation) {
+  if (!groups_->running()) return operation.complete(errc::stopped, {});
+  const result<command_view> command = decode(operation.command);
+  if (failure refused = command ? check_config_command(*command) : failure()) {
+    operation.why = std::move(refused.what);
+    return operation.complete(refused.code, {});
+  }
+  wake_directory().submit(operation);
+}
+
 CONFMAN_DECL void host::send(node_id to, std::uint8_t service, shared_bytes bytes) {
   CONFMAN_ASSERT(service != 0, "service 0 is the host's own");
   groups_->send(to, service, std::move(bytes));
@@ -159,6 +174,10 @@ CONFMAN_DECL const shard_map& host::shards() const noexcept {
 
 CONFMAN_DECL bool host::ready() const noexcept {
   return controller_->ready();
+}
+
+CONFMAN_DECL bool host::knows_time() const {
+  return groups_->knows_time();
 }
 
 CONFMAN_DECL bool host::silent(node_id peer) const noexcept {
