@@ -53,7 +53,7 @@ struct shard_host {
 struct shard_replica {
   node_id host;
   std::uint32_t generation = 0;  // It distinguishes the replica from earlier ones on the same host.
-  bool leaving = false;          // It is dropped once the others are voters. This is never undone.
+  bool leaving = false;          // It is dropped once the others are voters, unless the move is cancelled.
 
   friend bool operator==(const shard_replica&, const shard_replica&) = default;
 };
@@ -64,6 +64,8 @@ struct shard {
   node_id leader;                       // This host is the preferred leader. Its replica is not leaving.
   std::uint32_t generations = 0;        // No higher generation has been assigned so far.
   bool moving = false;                  // This is true until the group is known to have these members.
+  // A recovery is restarting the group from the only replica that is not leaving. This implies `moving`.
+  bool restarting = false;
 
   // Returns the replica on `host`, or null. The pointer is valid until the shard changes.
   [[nodiscard]] const shard_replica* find(node_id host) const noexcept {
@@ -105,12 +107,18 @@ struct shard_change {
     resume,     // `host`, which was drained, gets its share of the replicas again.
     remove,     // `host`, running or dead, loses its replicas and leaves the cluster.
     rebalance,  // Replicas and leaders are spread about evenly over the active hosts.
+    cancel,     // The drain or removal of `host` ends, and the host keeps the replicas that it still has.
+    recover,    // The partitions that have no majority without `lost` restart, and those hosts are removed.
   };
 
   action what = action::rebalance;
   partition_id partition = 0;
   node_id host{};
   node_id to{};
+  // With drain and remove, this skips the safety checks. With recover, it confirms that acknowledged writes
+  // may be lost; without it, the operation only fills in its report.
+  bool force = false;
+  std::vector<node_id> lost{};
 };
 
 // Returns a cluster's first map, which assigns replicas and leaders to the founders round-robin.

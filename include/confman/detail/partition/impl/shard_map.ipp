@@ -277,6 +277,8 @@ CONFMAN_DECL bool change_is_done(const shard_map& map, const shard_change& chang
       return !host || host->state != host_state::leaving;
     case shard_change::action::resume:
     case shard_change::action::rebalance:
+    case shard_change::action::cancel:
+    case shard_change::action::recover:
       break;
   }
   return std::none_of(map.shards.begin(), map.shards.end(), [](const shard& s) { return s.moving; });

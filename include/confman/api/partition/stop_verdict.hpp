@@ -1,0 +1,18 @@
+// This value answers whether a host of a partitioned cluster can be stopped.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace confman {
+
+// A stop_verdict holds for one host at one moment: ask again after each stop or restart of another host.
+// Threads and lifetime: It is a value, like std::string.
+struct stop_verdict {
+  // Without the host, the shard map's group and each of the host's partitions keep a majority of voters that
+  // are live and caught up, and no move depends on the host. Unknown or stale knowledge is never safe.
+  bool safe = false;
+  std::vector<std::string> reasons;  // Each sentence names one obstacle and its remedy. It is empty if safe.
+};
+
+}  // namespace confman
