@@ -54,6 +54,9 @@ class shard_controller {
   CONFMAN_DECL void proceed();
   CONFMAN_DECL void submit(shard_operation& operation);
   CONFMAN_DECL void cancel(std::uint64_t id, std::error_code code);
+  // These return true if the input was for the controller.
+  [[nodiscard]] bool receive(const message&) { return false; }
+  [[nodiscard]] bool done(const snapshot_answer&) { return false; }
   CONFMAN_DECL void hand_over();
   // Call this after the groups have stopped.
   CONFMAN_DECL void stop();
