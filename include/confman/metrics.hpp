@@ -6,11 +6,13 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "confman/api/core/ids.hpp"
+#include "confman/api/monitor/cluster_summary.hpp"
 #include "confman/event.hpp"
 
 namespace confman {
@@ -226,6 +228,12 @@ struct metrics {
   std::uint64_t running_rollouts = 0;
   std::uint64_t holding_rollouts = 0;  // These rollouts wait for processes that do not answer.
   std::uint64_t rollbacks = 0;         // This member has seen this many rollouts being rolled back.
+
+  // --- a partitioned cluster ---
+  // Only a host of a partitioned_map has a summary. There, the fields above that describe Raft, the log's
+  // indexes and the map are those of the directory group, which holds the config space. `failure_tolerance`
+  // and the health and lag of `peers` cover all groups.
+  std::optional<cluster_summary> cluster;
 
   // --- shortcuts ---
 
