@@ -4,12 +4,11 @@
 #include <string>
 #include <utility>
 
+#include "confman/detail/partition/config_space.hpp"
+#include "confman/detail/partition/restore_seed.hpp"
 #include "confman/detail/partition/shard_controller.hpp"
 
 namespace confman::detail {
-
-// This is the meta group's only key. Each change is a compare_exchange of the whole map.
-inline constexpr std::string_view shard_map_key = "/shards";
 
 CONFMAN_DECL shard_controller::shard_controller(host_groups& groups, std::vector<recovered_replica> found)
     : groups_(groups) {
@@ -51,8 +50,13 @@ CONFMAN_DECL void shard_controller::proceed() {
 CONFMAN_DECL bool shard_controller::follow_map() {
   const raft_core& core = meta_->core();
   if (core.applied() < core.commit()) return false;
-  const std::optional<map_entry> stored = meta_->map->get(shard_map_key);
+  const std::optional<map_entry> stored = stored_shard_map(*meta_->map);
   if (!stored || stored->modify_revision() == revision_) return true;
+  if (const std::optional<restore_seed> seed = decode_restore_seed(stored->value())) {
+    const result<bool> agreed = founders_agree(*seed, core.members());
+    if (!agreed) groups_.fail(agreed.error());
+    return bool(agreed);
+  }
   if (meta_->raft.write_in_flight() || core.stable() < core.applied()) return false;
   result<shard_map> next = decode_shard_map(stored->value());
   if (next && !map_.shards.empty() && next->shards.size() != map_.shards.size())
@@ -187,9 +191,18 @@ CONFMAN_DECL void shard_controller::edit() {
   if (!updates_hosts && requests_.empty() && std::none_of(reconcilers_.begin(), reconcilers_.end(), proved))
     return;
   shard_map next = map_;
+  std::uint64_t expected = revision_;
   if (next.shards.empty()) {
     if (!updates_hosts) return;
-    next = found_shard_map(core.members().incoming, groups_.options().partitions, groups_.options().replicas);
+    restore_seed shape{groups_.options().partitions, groups_.options().replicas};
+    const std::optional<map_entry> stored = stored_shard_map(*meta_->map);
+    if (const std::optional<restore_seed> seed =
+            stored ? decode_restore_seed(stored->value()) : std::nullopt) {
+      if (const result<bool> agreed = founders_agree(*seed, core.members()); !agreed || !*agreed) return;
+      shape = *seed;
+      expected = stored->modify_revision();
+    }
+    next = found_shard_map(core.members().incoming, shape.partitions, shape.replicas);
   }
   for (partition_id p = 0; p < map_.shards.size(); ++p) {
     reconciler& s = reconciler_of(group_of(p));
@@ -205,13 +218,14 @@ CONFMAN_DECL void shard_controller::edit() {
   const std::string value = encode_shard_map(next);
   command_view command;
   command.kind = command_kind::compare_exchange;
-  command.key = shard_map_key;
+  command.key = reserved_config_key;
   command.value = value;
-  command.expected_revision = revision_;
+  command.expected_revision = expected;
   command.timestamp = groups_.owner().wall_time();
   command.author = self();
   edit_.command = encode(command);
   edit_.in_doubt = false;
+  edit_.client = true;  // It must not wait behind the writes that a starting program holds back.
   call(*meta_, edit_);
 }
 
