@@ -39,9 +39,15 @@ failure disk::effect(const char* operation, const std::string& path, Effect&& pe
   return {};
 }
 
-failure disk::take_room(const char* operation, const std::string& path, bool grows) {
-  if (full_left_ == 0 || !grows) return {};
-  --full_left_;
+std::uint64_t disk::used() const noexcept {
+  std::uint64_t bytes = 0;
+  for (const auto& name : names_) bytes += inodes_[name.second].size;
+  return bytes;
+}
+
+failure disk::take_room(const char* operation, const std::string& path, std::uint64_t size, std::uint64_t end) {
+  if (end <= size || (full_left_ == 0 && (capacity_ == unlimited || used() + end - size <= capacity_))) return {};
+  if (full_left_ != 0) --full_left_;
   ++counted_.errors;
   ++counted_.no_space;
   return refused(operation, path, "simulated: no space left");
@@ -132,7 +138,7 @@ result<disk::file> disk::open_file(const std::string& path, open_mode mode) {
     if (it == names_.end()) {
       if (mode == open_mode::existing) return refused("open", path, "no such file");
       if (bad) return {};
-      if (failure full = take_room("open", path, true)) return full;
+      if (failure full = take_room("open", path, 0, 1)) return full;
       inodes_.emplace_back();
       change_names(parent(path), {{path, static_cast<std::uint32_t>(inodes_.size() - 1)}});
       opened.inode_ = static_cast<std::uint32_t>(inodes_.size() - 1);
@@ -251,7 +257,7 @@ failure disk::write(file& f, std::uint64_t offset, std::span<const std::string_v
         inode& n = inodes_[f.inode_];
         std::uint64_t bytes = 0;
         for (const std::string_view piece : pieces) bytes += piece.size();
-        if (failure full = take_room("write", f.path(), offset + bytes > n.size)) return full;
+        if (failure full = take_room("write", f.path(), n.size, offset + bytes)) return full;
         touch(n, offset, bytes);
         for (const std::string_view piece : pieces) {
           if (piece.empty()) continue;
@@ -270,7 +276,7 @@ failure disk::zero_fill(file& f, std::uint64_t offset, std::uint64_t bytes) {
       "zero", f.path(),
       [&](bool) -> failure {
         inode& n = inodes_[f.inode_];
-        if (failure full = take_room("zero", f.path(), offset + bytes > n.size)) return full;
+        if (failure full = take_room("zero", f.path(), n.size, offset + bytes)) return full;
         touch(n, offset, bytes);
         if (bytes != 0) std::memset(n.bytes.data() + offset, 0, static_cast<std::size_t>(bytes));
         n.size = std::max(n.size, offset + bytes);

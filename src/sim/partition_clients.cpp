@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "partition_config.hpp"
+
 namespace confman::sim::detail::partitions {
 
 static std::string prefix_of(const std::string& key) {
@@ -57,6 +59,7 @@ host_clients::host_clients(stage& on, machines& hosts, std::function<bool(const 
   for (std::uint64_t id = 1; id <= on.p.clients; ++id) clients_.emplace_back().id = id;
   for (const std::string prefix : {"/a/", "/b/", "/c/", "/{together}/"})
     families_.push_back({prefix + "x", prefix + "y", prefix + "z"});
+  for (const char* const name : {"x", "y", "z"}) config_keys_.push_back(std::string(config_prefix) + name);
   for (std::uint64_t i = dice_.between(3, 8); i != 0; --i)
     accounts_.insert(accounts_.begin(), std::string(bank_prefix) + std::to_string(i));
 }
@@ -77,14 +80,20 @@ void host_clients::use_all_keys() {
   };
   for (const std::vector<std::string>& family : families_) {
     ask(draw_read(c, route_kind::get_many, family));
-    for (const std::string& key : family) {
-      call put;
-      put.kind = route_kind::put;
-      put.branches.push_back({{}, {{key, next_value(0)}}});
-      ask(std::move(put));
-    }
+    for (const std::string& key : family) ask(draw_put(key));
   }
+  ask(draw_read(c, route_kind::get_many, config_keys_));
+  ask(draw_put(config_keys_[0]));
   ask(draw_read(c, route_kind::get_many, accounts_));
+}
+
+void host_clients::put_through(machine& on, const std::string& key) {
+  if (working()) begin(extra_, on, draw_put(key));
+}
+
+machine* host_clients::any_host() {
+  extra_.host = node_id();
+  return choose_host(extra_);
 }
 
 void host_clients::think(client& c) {
@@ -120,6 +129,19 @@ std::string host_clients::next_value(std::size_t branch, std::int64_t number) {
   return value_of(stage_.referee.next_id(), branch, number, padding);
 }
 
+call host_clients::draw_put(const std::string& key) {
+  call put;
+  put.kind = route_kind::put;
+  put.branches.push_back({{}, {{key, next_value(0)}}});
+  return put;
+}
+
+call host_clients::draw_config_call(client& c) {
+  if (dice_.chance(300)) return draw_read(c, route_kind::get_many, config_keys_);
+  if (dice_.chance(400)) return draw_transaction(c, config_keys_);
+  return draw_single_write(c, config_keys_[dice_.below(config_keys_.size())]);
+}
+
 call host_clients::draw_call(client& c) {
   if (!c.just_written.empty())
     return draw_read(c, dice_.pick(route_kind::get, route_kind::get, route_kind::barrier),
@@ -132,15 +154,15 @@ call host_clients::draw_call(client& c) {
     c.accounts_read = 0;
   }
   if (!c.transfer.empty()) return continue_transfer(c);
-  const std::size_t family = dice_.below(families_.size());
-  const std::vector<std::string>& keys = families_[family];
+  if (stage_.p.uses_config && dice_.chance(300)) return draw_config_call(c);
+  const std::vector<std::string>& keys = families_[dice_.below(families_.size())];
   const std::string& key = keys[dice_.below(keys.size())];
   if (what < 23) return draw_read(c, route_kind::get_many, accounts_);
   if (what < 30) return draw_read(c, route_kind::get_many, keys);
   if (what < 35) return draw_read(c, route_kind::list, dice_.coin() ? keys : accounts_);
   if (what < 39) return draw_read(c, route_kind::barrier, keys);
   if (what < 55) return draw_read(c, route_kind::get, {key});
-  return what < 73 ? draw_transaction(c, family) : draw_single_write(c, key);
+  return what < 73 ? draw_transaction(c, keys) : draw_single_write(c, key);
 }
 
 call host_clients::draw_read(const client& c, route_kind kind, std::vector<std::string> keys) {
@@ -170,10 +192,9 @@ call host_clients::draw_single_write(client& c, const std::string& key) {
   return write;
 }
 
-call host_clients::draw_transaction(client& c, std::size_t family) {
+call host_clients::draw_transaction(client& c, const std::vector<std::string>& keys) {
   call commit;
   commit.kind = route_kind::commit;
-  const std::vector<std::string>& keys = families_[family];
   for (std::size_t b = 0, branches = dice_.pick<std::size_t>(1, 1, 2); b < branches; ++b) {
     call_branch& branch = commit.branches.emplace_back();
     if (dice_.chance(100)) branch.edits.push_back({prefix_of(keys[0])});
@@ -206,6 +227,10 @@ call host_clients::continue_transfer(client& c) {
 void host_clients::begin(client& c, machine& on, call asked) {
   if (dice_.coin() && !on.clock().observe(c.time))
     on.latest_time() = std::max(on.latest_time(), c.time.micros());
+  const bool config = asked.in_config();
+  for (call_branch& branch : asked.branches)  // The node sends large values in pieces, above the host.
+    for (key_edit& edit : branch.edits)
+      if (config && edit.value && edit.value->size() > 1000) edit.value->resize(1000);
   asked.id = stage_.referee.next_id();
   asked.client = c.id;
   asked.host = on.id();
@@ -220,11 +245,11 @@ void host_clients::begin(client& c, machine& on, call asked) {
   on.input([&] {
     op.deadline = on.own_router().now() +
                   (never_failing_ ? stage_.p.call_timeouts * timeout : dice_.skewed(1, 20 * timeout));
-    on.own_router().submit(op);
+    config ? submit_to_config(on.own_host(), op, stage_.p.host.partitions) : on.calls().submit(op);
   });
-  if (never_failing_ || !dice_.chance(30)) return;
+  if (never_failing_ || config || !dice_.chance(30)) return;
   on.later(dice_.skewed(0, stage_.p.timeout()),
-           [&on, id] { on.own_router().cancel(id, std::make_error_code(std::errc::operation_canceled)); });
+           [&on, id] { on.calls().cancel(id, std::make_error_code(std::errc::operation_canceled)); });
 }
 
 // --- what they are answered
@@ -257,7 +282,9 @@ void host_clients::finish(operation& op, const route_answer* answer) {
   if (stage_.traced()) stage_.say("ends {}", describe(c));
   stage_.judged([&] { stage_.referee.on_answer(c); });
   const bool failed = c.end == call::outcome::unknown || c.end == call::outcome::refused;
-  if (failed && op.never_failing && usable_(op.where)) stage_.fail(*op.never_failing, describe(c));
+  const bool full = c.error.code == errc::state_full && stage_.p.fills_config() && c.in_config();
+  if (c.in_config() && !failed) stage_.count("calls in the config space");
+  if (failed && !full && op.never_failing && usable_(op.where)) stage_.fail(*op.never_failing, describe(c));
   if (c.writes() && c.end == call::outcome::answered)
     op.where.latest_time() = std::max(op.where.latest_time(), c.time);
   if (c.writes())
@@ -296,17 +323,17 @@ void host_clients::take_answer(call& c, const route_answer& answer) {
 }
 
 void host_clients::learn(client& c, const call& ended) {
-  c.versions.merge(ended.versions);
+  if (!ended.in_config()) c.versions.merge(ended.versions);
   c.time = std::max(c.time, hybrid_time(ended.time));
   for (const seen_key& seen : ended.found) c.known[seen.key] = seen;
-  if (ended.writes() && dice_.coin()) {
+  if (ended.writes() && !ended.in_config() && dice_.coin()) {
     const std::string& key = ended.branches[ended.branch].edits.back().key;
     if (!key.ends_with('/')) c.just_written = key;
     c.host = node_id();
   }
   if (ended.kind >= route_kind::commit) return;
   const key_edit& edit = ended.branches[0].edits[0];
-  const std::uint64_t revision = ended.versions.changes_of(partition_of(edit.key, stage_.p.host.partitions));
+  const std::uint64_t revision = ended.versions.changes_of(stage_.referee.space_of(edit.key));
   c.known[edit.key] = edit.value ? seen_key{edit.key, revision, *edit.value} : seen_key{edit.key};
 }
 

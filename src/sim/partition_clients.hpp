@@ -22,6 +22,12 @@ class host_clients {
   void work(micros length, std::optional<promise> never_failing);
   // Writes each register once, through the hosts in turn, and reads all.
   void use_all_keys();
+  // Writes the key through this host, if the clients are at work.
+  void put_through(machine& on, const std::string& key);
+  [[nodiscard]] bool working() const noexcept { return stage_.now() < until_; }
+  [[nodiscard]] bool usable(const machine& m) const { return usable_(m); }
+  // Returns a usable host that takes calls, or null.
+  [[nodiscard]] machine* any_host();
   [[nodiscard]] bool waiting() const noexcept { return !under_way_.empty(); }
 
  private:
@@ -56,8 +62,10 @@ class host_clients {
   void act(client& c);
   [[nodiscard]] machine* choose_host(client& c);
   [[nodiscard]] call draw_call(client& c);
+  [[nodiscard]] call draw_config_call(client& c);
+  [[nodiscard]] call draw_put(const std::string& key);
   [[nodiscard]] call draw_single_write(client& c, const std::string& key);
-  [[nodiscard]] call draw_transaction(client& c, std::size_t family);
+  [[nodiscard]] call draw_transaction(client& c, const std::vector<std::string>& keys);
   [[nodiscard]] call draw_read(const client& c, route_kind kind, std::vector<std::string> keys);
   [[nodiscard]] call continue_transfer(client& c);
   [[nodiscard]] std::string next_value(std::size_t branch, std::int64_t number = 0);
@@ -73,6 +81,8 @@ class host_clients {
   std::deque<client> clients_;
   std::vector<std::vector<std::string>> families_;  // of registers: a transaction stays in one
   std::vector<std::string> accounts_;
+  std::vector<std::string> config_keys_;
+  client extra_;  // It makes the calls of put_through().
   std::map<std::uint64_t, std::unique_ptr<operation>> under_way_;
   micros until_ = 0;
   std::optional<promise> never_failing_;

@@ -11,12 +11,20 @@ const char* name_of(promise which) noexcept {
   constexpr const char* names[] = {
       "harness", "one_leader",  "same_state",   "one_effect",   "true_refusal", "no_lost_write",
       "atomic",  "true_answer", "constant_sum", "fresh",        "time_order",   "undisturbed",
-      "led",     "placed",      "spread",       "no_leftovers", "rest",         "served"};
+      "led",     "placed",      "spread",       "no_leftovers", "rest",         "served", "watch_order", "watch_gap", "watch_state", "watch_live", "exclusive", "progress"};
   return names[static_cast<std::size_t>(which)];
 }
 
 std::string value_of(std::uint64_t call_id, std::size_t branch, std::int64_t number, std::size_t padding) {
   return fmt::format("{}.{}={}", call_id, branch, number).append(padding, ' ');
+}
+
+std::uint64_t call_in(const std::string& value) {
+  return std::strtoull(value.c_str(), nullptr, 10);
+}
+
+bool call::in_config() const {
+  return (writes() ? branches[0].edits[0].key : keys[0]).starts_with(config_prefix);
 }
 
 std::int64_t number_in(const std::string& value) {
@@ -81,7 +89,7 @@ void judge::on_applied(node_id host, group_id group, const entry& e) {
   record.map.apply(e);
   record.map.publish();
   record.entries.push_back({e.hash, record.map.read().replica_hash()});
-  if (group != meta_group) note_changes(record, partition_of(group), index);
+  note_changes(record, group == meta_group ? partitions_ : partition_of(group), index);
 }
 
 void judge::on_state(node_id host, group_id group, const map_view& state) const {
@@ -106,12 +114,13 @@ void judge::note_changes(group_record& record, partition_id partition, std::uint
     return true;
   });
   const std::int64_t before = record.stamp;
-  state.for_each_prefix("", [&](const confman::record& r) {
+  const bool config = partition == partitions_;
+  state.for_each_prefix(config ? config_prefix : "", [&](const confman::record& r) {
     if (r.modify_revision() != index || is_reserved_key(r.key())) return true;
     const seen_key put{std::string(r.key()), index, std::string(r.value()), r.timestamp()};
-    if (partition_of(put.key, partitions_) != partition)
+    if (space_of(put.key) != partition)
       throw invariant_violation(promise::placed, fmt::format("{} is in partition {}", put.key, partition));
-    if (put.stamp <= before)
+    if (!config && put.stamp <= before)
       throw invariant_violation(promise::time_order, text_of(put) + " isn't later than the change before it");
     record.stamp = put.stamp;
     note_effect(put);
@@ -143,7 +152,7 @@ void judge::note_effect(const seen_key& put) {
   if (!record.effects.emplace(put.key, put.revision).second)
     fail(promise::one_effect, " is a second effect of ");
   record.branch = branch;
-  if (put.stamp <= c.after) fail(promise::time_order, " has a time from before ");
+  if (!c.in_config() && put.stamp <= c.after) fail(promise::time_order, " has a time from before ");
   for (const seen_key& e : c.branches[branch].expected)
     if (e.key == put.key && state_at(e.key, put.revision).to.revision != e.revision)
       fail(promise::true_answer, " has replaced what wasn't expected by ");
@@ -156,10 +165,38 @@ judge::key_change judge::state_at(const std::string& key, std::uint64_t index) c
   return {0, {key}};
 }
 
+partition_id judge::space_of(const std::string& key) const {
+  return key.starts_with(config_prefix) ? partitions_ : partition_of(key, partitions_);
+}
+
+std::map<std::string, seen_key> judge::keys_at(partition_id space, std::uint64_t index) const {
+  std::map<std::string, seen_key> all;
+  for (const auto& each : changes_)
+    if (space_of(each.first) == space)
+      if (key_change last = state_at(each.first, index); last.to.revision != 0) all[each.first] = std::move(last.to);
+  return all;
+}
+
+std::uint64_t judge::shown_on(node_id host, partition_id partition) const {
+  const auto found = shown_on_.find(host);
+  return found == shown_on_.end() || !found->second.contains(partition) ? 0 : found->second.at(partition);
+}
+
+void judge::on_shown(node_id host, partition_id partition, std::uint64_t revision) {
+  std::uint64_t& shown = shown_on_[host][partition];
+  shown = std::max(shown, revision);
+}
+
+std::string judge::config_value(std::string_view key) const {
+  const auto record = groups_.find(meta_group);
+  const std::optional<map_entry> found = record == groups_.end() ? std::nullopt : record->second.map.get(key);
+  return found ? std::string(found->value()) : std::string();
+}
+
 std::uint64_t judge::place_of(const call& c, const std::string& key) const {
-  const partition_id partition = partition_of(key, partitions_);
+  const partition_id partition = space_of(key);
   const std::uint64_t index = c.versions.changes_of(partition);
-  if (index > executed(group_of(partition)))
+  if (index > executed(group_at(partition)))
     throw invariant_violation(promise::true_answer, "no replica is at the version of " + describe(c));
   return index;
 }
@@ -180,7 +217,7 @@ void judge::on_call(call begun) {
                                                                        : 0;
   }
   for (const std::string& key : begun.keys) {
-    const partition_id partition = partition_of(key, partitions_);
+    const partition_id partition = space_of(key);
     if (begun.freshness == route_freshness::stale)
       record.floor[key] = std::max(record.floor[key], shown_on_[begun.host][partition]);
     for (const std::uint64_t commit : owed_[key])
@@ -217,7 +254,7 @@ void judge::check_whole(const call& c, promise which) const {
 void judge::check_write(const call& c) {
   if (c.branch >= c.branches.size())
     throw invariant_violation(promise::true_answer, "no such branch: " + describe(c));
-  if (c.time <= c.after)
+  if (!c.in_config() && c.time <= c.after)
     throw invariant_violation(promise::time_order, fmt::format("not after {}: {}", c.after, describe(c)));
   const told_keys& effects = records_[c.id - 1].effects;
   if (c.kind != route_kind::commit || c.versions.entries().size() < 2) check_whole(c, promise::no_lost_write);
@@ -232,7 +269,7 @@ void judge::check_write(const call& c) {
     if (c.kind != route_kind::commit && place_of(c, e.key) != index)
       throw invariant_violation(promise::true_answer,
                                 fmt::format("{} was written at {} by {}", e.key, index, describe(c)));
-    if (c.time < state_at(e.key, index).to.stamp)
+    if (!c.in_config() && c.time < state_at(e.key, index).to.stamp)
       throw invariant_violation(promise::time_order, e.key + " has a later time than " + describe(c));
     tell(c, e.key, index);
   }
@@ -247,7 +284,7 @@ void judge::check_write(const call& c) {
 std::uint64_t judge::floor_of(const call& read, const std::string& key) const {
   const call_record& record = records_[read.id - 1];
   std::uint64_t floor =
-      std::max(record.floor.at(key), read.at_least.changes_of(partition_of(key, partitions_)));
+      std::max(record.floor.at(key), read.at_least.changes_of(space_of(key)));
   for (const auto& [awaited, commit] : record.awaited) {
     if (awaited != key) continue;
     const told_keys& effects = records_[commit - 1].effects;
@@ -268,7 +305,7 @@ void judge::check_read(const call& c) {
     if (place < floor)
       throw invariant_violation(promise::fresh,
                                 fmt::format("{} is from before {} in {}", seen.key, floor, describe(c)));
-    if (c.time < seen.stamp)
+    if (!c.in_config() && c.time < seen.stamp)
       throw invariant_violation(promise::time_order, seen.key + " is later than " + describe(c));
     tell(c, seen.key, truth.index);
     sum += number_in(seen.value);
@@ -280,8 +317,7 @@ void judge::check_read(const call& c) {
 
 void judge::tell(const call& c, const std::string& key, std::uint64_t index) {
   for (told_keys* told : {&told_, &told_on_[c.host]}) (*told)[key] = std::max((*told)[key], index);
-  std::uint64_t& shown = shown_on_[c.host][partition_of(key, partitions_)];
-  shown = std::max(shown, index);
+  on_shown(c.host, space_of(key), index);
 }
 
 void judge::at_end() const {

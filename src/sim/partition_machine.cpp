@@ -15,7 +15,7 @@ static std::string address_of(node_id host) {
 machine::process::process(machine& on, tick_clock::time_point now)
     : ticks(std::chrono::microseconds(plan::tick), now), clock(std::chrono::milliseconds(500), [&on] {
         return std::chrono::duration_cast<std::chrono::microseconds>(on.boot_time());
-      }) {}
+      }), watches(on.stage_, on, replicas, on.dice_.next()) {}
 
 machine::machine(stage& on, host_network& net, node_id id, std::vector<node_id> contacts)
     : stage_(on),
@@ -56,6 +56,9 @@ host_disk_options machine::options_of_disk() {
   o.log.recycled_segments = dice_.below(3);
   o.log.prepare_ahead = dice_.coin();
   o.log.committed_bytes = stage_.p.host.group.raft.max_cached_bytes;
+  o.make_map = [&history = stage_.p.host.history](group_id group) {
+    return group == meta_group ? make_directory_map(history) : std::make_shared<map_state>(history);
+  };
   o.on_applied = [this](group_id group, const entry& e, const apply_result&) {
     stage_.judged([&] { stage_.referee.on_applied(id_, group, e); });
   };
@@ -81,9 +84,11 @@ void machine::start() {
   ++life_;
   stage_.say("host {} starts", id_.value());
   errors_before_ = disk_.counted().errors;
+  refusals_before_ = disk_.counted().no_space;
   recovered_host found;
   const std::shared_ptr<disk> system(std::shared_ptr<void>(), &disk_);
   auto opened = host_disk<disk>::open(system, hosts_directory, options_of_disk(), never_cancelled_, found);
+  count_refusals("full disks at a start");
   process_ = std::make_unique<process>(*this, steady());
   if (!opened || fuse_.blown()) {
     stage_.count("crashes in recovery");
@@ -102,6 +107,8 @@ void machine::start() {
   routing.abandoned_ticks = dice_.pick(1u, 5u, 5u) * options.group.raft.election_ticks;
   own.routes = std::make_unique<router>(routing, *own.groups, own.clock);
   own.routes->share_floors(own.replicas.floors());
+  own.routes->set_listener(this);
+  own.held = std::make_unique<held_writes>(own.watches.starts(), *own.groups, *own.routes, 1000);
   input([] {});
 }
 
@@ -120,6 +127,7 @@ void machine::crash(survival mode, micros down) {
       stage_.fail(promise::harness, "a router has refused another one's message");
   }
   const std::set<node_id> peers = process_->addresses;
+  process_->held.reset();
   process_->routes.reset();
   process_->groups.reset();
   process_.reset();
@@ -145,7 +153,7 @@ void machine::end_if_dead() {
   if (!runs() || (!fuse_.blown() && !process_->failed)) return;
   stage_.count(fuse_.blown() ? "crashes at an effect" : "hosts ended by their disk");
   crash(dice_.pick(survival::none, survival::some, survival::all, survival::cached),
-        down_after_effect_ + 1000);
+        down_after_effect_ + (stage_.now() < full_until_ ? stage_.p.timeout() : 1000));
 }
 
 void machine::stop(micros down) {
@@ -187,13 +195,28 @@ void machine::resume() {
     if (life == life_) input(waited);
 }
 
+void machine::fill_disk(std::uint64_t room, micros length) {
+  stage_.say("host {} has room for {} bytes, for {} us", id_.value(), room, length);
+  disk_.leave_room(room);
+  full_until_ = stage_.now() + length;
+  stage_.after(length, [this] {
+    if (stage_.now() >= full_until_) disk_.make_room();
+  });
+}
+
+void machine::count_refusals(const char* what) {
+  if (std::exchange(refusals_counted_, disk_.counted().no_space) != disk_.counted().no_space) stage_.count(what);
+}
+
 void machine::heal() {
   fuse_.disarm();
   disk_.stop_failing();
-  paused_until_ = stalled_until_ = down_after_effect_ = 0;
+  paused_until_ = stalled_until_ = full_until_ = down_after_effect_ = 0;
   resume();
-  // Files that a bad disk didn't let it remove go at the next start.
-  if (runs() && (process_->leaving || disk_.counted().errors != errors_before_)) crash(survival::cached, 0);
+  // Files that a bad disk didn't let it remove go at the next start. A host that has survived a full disk must
+  // recover without a restart.
+  const bool had_errors = disk_.counted().errors - errors_before_ != disk_.counted().no_space - refusals_before_;
+  if (runs() && (process_->leaving || had_errors)) crash(survival::cached, 0);
   start();
 }
 
@@ -218,6 +241,12 @@ void machine::later(micros delay, std::function<void()> what) {
   });
 }
 
+void machine::beside(micros delay, std::function<void()> what) {
+  stage_.after(delay, [this, life = life_, what = std::move(what)] {
+    if (life == life_) paused() ? input(what) : what();
+  });
+}
+
 // Inputs that come until then are pumped together.
 void machine::pump_in(micros delay) {
   if (process_->pump_at != process::never) return;
@@ -227,11 +256,12 @@ void machine::pump_in(micros delay) {
 
 void machine::pump() {
   process_->pump_at = process::never;
+  calls().release(!own_host().stopped());
   if (own_router().pump()) pump_in(1);
   check_readiness();
   show_states();
   read_locally();
-  if (!process_->ticks.plan(own_router().quiet_ticks())) return;
+  if (!process_->ticks.plan(calls().empty() ? own_router().quiet_ticks() : 1)) return;
   const tick_clock::time_point wake = process_->ticks.wake();
   const auto left = static_cast<std::uint64_t>(std::max<std::int64_t>((wake - steady()).count(), 0));
   later(left / clock_rate_ + 1, [this, alarm = ++process_->alarms] {
@@ -248,8 +278,8 @@ void machine::show_states() {
 }
 
 void machine::check_readiness() {
-  if (!own_host().ready() || std::exchange(process_->ready, true)) return;
-  was_ready_ = true;
+  if (process_->ready || !own_host().ready() || !process_->replicas.keep_reads_local()) return;
+  process_->ready = was_ready_ = true;
   const shard_map& map = own_host().shards();
   for (partition_id p = 0; p < map.shards.size(); ++p)
     if (const shard_replica* const place = map.shards[p].find(id_);
@@ -313,7 +343,9 @@ void machine::next_disk_job() {
     stage_.count("entries read back");
     return finish_disk_job(process_->storage->run(job));
   }
-  if (const failure f = process_->storage->append(*steps)) return finish_disk_job(disk_written{f});
+  const failure f = process_->storage->append(*steps);
+  count_refusals("full disks at a write");
+  if (f) return finish_disk_job(disk_written{f});
   on_disk(stage_.p.sync_time / 2 + dice_.below(stage_.p.sync_time), [this] {
     finish_disk_job(disk_written{stage_.p.forgetful_disks ? failure() : process_->storage->sync()});
   });
@@ -333,6 +365,7 @@ void machine::finish_disk_job(disk_answer&& answer) {
 void machine::maintain_log() {
   if (!process_->disk_jobs.empty() || stage_.p.forgetful_disks) return;
   const result<bool> more = process_->storage->maintain();
+  count_refusals("full disks at the log's maintenance");
   if (!more) return own_host().storage_failed(more.error());
   if (*more) on_disk(200, [this] { maintain_log(); });
 }
@@ -345,8 +378,10 @@ void machine::run(snapshot_job&& job) {
 void machine::next_snapshot_job() {
   on_disk(dice_.skewed(10, 8 * stage_.p.sync_time), [this] {
     snapshot_job& job = process_->snapshot_jobs.front();
-    if (std::holds_alternative<snapshot_job::take>(job.what)) stage_.count("snapshots taken");
+    const bool takes = std::holds_alternative<snapshot_job::take>(job.what);
+    if (takes) stage_.count("snapshots taken");
     const auto answer = std::make_shared<snapshot_answer>(process_->storage->run(std::move(job)));
+    count_refusals(takes ? "full disks at a snapshot" : "full disks at a received snapshot");
     later(dice_.below(stage_.p.sync_time), [this, answer] {
       process_->snapshot_jobs.pop_front();
       if (!process_->snapshot_jobs.empty()) next_snapshot_job();
@@ -372,6 +407,7 @@ void machine::on_dropped(replica_id replica, std::shared_ptr<map_state>&&) {
 
 void machine::on_shard_map(const shard_map& map) {
   process_->replicas.set_shards(map);
+  watches().look_again();
   if (!stage_.traced()) return;
   std::string text;
   for (const shard_host& h : map.hosts)
@@ -422,11 +458,15 @@ void machine::on_event(const failure& what) {
   stage_.say("host {} reports: {}", id_.value(), what.what);
 }
 
+void machine::on_message(node_id from, std::uint8_t service, shared_bytes&& bytes) {
+  if (service == watch_service_number) watches().receive(from, std::move(bytes));
+}
+
 host_picture machine::portray() {
   const host& here = own_host();
   host_picture seen;
   seen.shards = here.shards();
-  seen.ready = here.ready();
+  seen.ready = process_->ready;
   seen.waiting = own_router().waiting_reads() + own_router().waiting_writes();
   for (const replica_id replica : here.replicas()) {
     const raft_core& core = here.find(replica.group)->core();

@@ -16,6 +16,7 @@
 #include "confman/sim/detail/partition_picture.hpp"
 #include "confman/sim/disk.hpp"
 #include "partition_stage.hpp"
+#include "partition_watch_thread.hpp"
 
 namespace confman::sim::detail::partitions {
 
@@ -24,7 +25,7 @@ inline constexpr std::int64_t first_time_of_day = 1'800'000'000'000'000;
 
 // It drives host and router as the runtime does: it sleeps for as long as they say that nothing is due, so a
 // timer that they forget to name never fires.
-class machine final : private host_owner {
+class machine final : private host_owner, private host_listener {
  public:
   // `contacts`: whom it asks to join; none for a founder.
   machine(stage& on, host_network& net, node_id id, std::vector<node_id> contacts);
@@ -34,7 +35,12 @@ class machine final : private host_owner {
   [[nodiscard]] bool runs() const noexcept { return process_ != nullptr; }
   [[nodiscard]] bool takes_calls() const noexcept { return runs() && !process_->leaving && !paused(); }
   [[nodiscard]] bool was_ready() const noexcept { return was_ready_; }
+  // Returns a number that changes whenever a process starts or ends.
+  [[nodiscard]] std::uint64_t life() const noexcept { return life_; }
+  [[nodiscard]] confman::detail::boot_time boot_time() const override;
   // These need a process.
+  [[nodiscard]] watch_thread& watches() const { return process_->watches; }
+  [[nodiscard]] held_writes& calls() const { return *process_->held; }
   [[nodiscard]] host& own_host() const { return *process_->groups; }
   [[nodiscard]] router& own_router() const { return *process_->routes; }
   // Returns the state that a plain get(key) reads, or null if it would ask another host.
@@ -48,6 +54,8 @@ class machine final : private host_owner {
   void input(const std::function<void()>& what);
   // The same later, unless the process has ended by then.
   void later(micros delay, std::function<void()> what);
+  // Does that later on another thread of the process, which does not pump the host.
+  void beside(micros delay, std::function<void()> what);
   void receive(message&& m);
 
   void start();
@@ -59,6 +67,8 @@ class machine final : private host_owner {
   void pause(micros length);
   void stall_disk(micros length) { stalled_until_ = stage_.now() + length; }
   void fail_disk(std::uint64_t calls) { disk_.fail_after(calls); }
+  // For so long, its files can grow by only `room` bytes.
+  void fill_disk(std::uint64_t room, micros length);
   void set_clock(std::int64_t offset) { clock_offset_ = offset; }
   // No fault goes on, and it runs unless it is switched off.
   void heal();
@@ -72,9 +82,11 @@ class machine final : private host_owner {
     tick_clock ticks;
     hybrid_clock clock;
     confman::detail::replica_table replicas;
+    watch_thread watches;
     std::unique_ptr<host_disk<disk>> storage;
     std::unique_ptr<host> groups;
     std::unique_ptr<router> routes;
+    std::unique_ptr<held_writes> held;
     std::deque<disk_job> disk_jobs;
     std::deque<snapshot_job> snapshot_jobs;
     std::deque<std::function<void()>> backlog;  // of a pause
@@ -95,12 +107,15 @@ class machine final : private host_owner {
   void run(snapshot_job&& job) override;
   void destroy(loaded_map&& state) override { const loaded_map gone = std::move(state); }
   void on_dropped(replica_id replica, std::shared_ptr<map_state>&&) override;
-  [[nodiscard]] confman::detail::boot_time boot_time() const override;
   [[nodiscard]] std::int64_t wall_time() const override;
   void on_time(std::chrono::microseconds correction) override { process_->clock.correct(correction); }
   void on_replica(replica_id replica, const std::shared_ptr<map_state>&) override;
   void on_serving(partition_id partition, const std::shared_ptr<map_state>& state) override {
     process_->replicas.serve(partition, state);
+    watches().look_again();
+  }
+  void on_quiesced(partition_id partition, bool quiesced) override {
+    process_->replicas.set_quiesced(partition, quiesced);
   }
   void on_shard_map(const shard_map& map) override;
   void on_role(replica_id replica, role now, term_t term, node_id leader) override;
@@ -109,6 +124,9 @@ class machine final : private host_owner {
   void on_failed(const failure& why) override;
   void on_refused(node_id by) override;
   void on_event(const failure& what) override;
+  void on_message(node_id from, std::uint8_t service, shared_bytes&& bytes) override;
+  void on_unreachable(node_id peer) override { watches().unreachable(peer); }
+  void on_shard_map() override {}
 
   [[nodiscard]] bool paused() const noexcept { return stage_.now() < paused_until_; }
   [[nodiscard]] tick_clock::time_point steady() const;
@@ -126,6 +144,7 @@ class machine final : private host_owner {
   void next_disk_job();
   void finish_disk_job(disk_answer&& answer);
   void maintain_log();
+  void count_refusals(const char* what);
   void next_snapshot_job();
 
   stage& stage_;
@@ -140,6 +159,9 @@ class machine final : private host_owner {
   std::int64_t clock_offset_;
   std::uint64_t life_ = 0;  // what was planned in another one is void
   std::uint64_t errors_before_ = 0;
+  std::uint64_t refusals_before_ = 0;
+  std::uint64_t refusals_counted_ = 0;  // These refusals of a full disk are in the counts.
+  micros full_until_ = 0;
   micros paused_until_ = 0;
   micros stalled_until_ = 0;
   micros down_after_effect_ = 0;

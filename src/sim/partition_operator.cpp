@@ -43,6 +43,8 @@ void cluster_operator::change_something() {
   machine& named = hosts_[change.host.value() - 1];
   if ((change.what == action::drain || change.what == action::remove) && may_lose_host()) return;
   if (change.what == action::resume && !stays(named)) return;
+  if (change.what == action::move && (stage_.p.troubles & full_disks) != 0 && dice_.chance(300))
+    hosts_[change.to.value() - 1].fill_disk(dice_.below(2000), dice_.below(10 * stage_.p.timeout()));
   if (change.what != action::remove) return ask(*on, change);
   // A newcomer needs one of its contacts, and begins anew if it is removed before it knows that it has
   // joined.
@@ -89,15 +91,19 @@ void cluster_operator::ask(machine& on, const shard_change& change,
   });
 }
 
+failure cluster_operator::await(const shard_change& change) {
+  machine* const on = any_host();
+  if (!on) return failure(errc::no_leader);
+  const auto outcome = std::make_shared<std::optional<failure>>();
+  ask(*on, change, [outcome](const failure& error) { *outcome = error; });
+  for (int waited = 0; !*outcome && waited < 160; ++waited) stage_.pass(stage_.p.timeout() / 4);
+  return outcome->value_or(failure(errc::timed_out, "the call has outlived its deadline"));
+}
+
 failure cluster_operator::insist(const shard_change& change) {
-  failure last(errc::no_leader);
+  failure last;
   for (int tries = 0; tries < 8; ++tries) {
-    const auto outcome = std::make_shared<std::optional<failure>>();
-    if (machine* const on = any_host()) {
-      ask(*on, change, [outcome](const failure& error) { *outcome = error; });
-      for (int waited = 0; !*outcome && waited < 40; ++waited) stage_.pass(stage_.p.timeout());
-      last = outcome->value_or(failure(errc::timed_out, "the call has outlived its deadline"));
-    }
+    last = await(change);
     if (!last || last.code == errc::not_a_member || last.code == errc::last_voter) break;
     stage_.pass(5 * stage_.p.timeout());
   }
@@ -117,6 +123,28 @@ void cluster_operator::finish_removals() {
                                 fmt::format("host {} can't be removed: {}", id.value(), error.what));
     if (dice_.chance(700)) hosts_[id.value() - 1].switch_off();
   }
+}
+
+void cluster_operator::change_promptly() {
+  using action = shard_change::action;
+  const auto demand = [this](const shard_change& change) {
+    if (const failure error = await(change))
+      throw invariant_violation(promise::progress, "a change fails under load: " + error.what);
+    stage_.count("changes under load");
+  };
+  const shard_map map = any_host()->own_host().shards();
+  std::vector<node_id> active;
+  for (const shard_host& h : map.hosts)
+    if (h.state == host_state::active) active.push_back(h.id);
+  const auto partition = static_cast<partition_id>(dice_.below(map.shards.size()));
+  const shard& place = map.shards[partition];
+  const auto free = std::find_if(active.begin(), active.end(), [&](node_id id) { return !place.find(id); });
+  if (free == active.end()) return demand({action::lead, partition, place.replicas.back().host});
+  demand({action::move, partition, place.leader, *free});
+  const node_id spare = active[dice_.below(active.size())];
+  if (dice_.coin()) return demand({action::drain, 0, spare});
+  doomed_.insert(spare);
+  demand({action::remove, 0, spare});
 }
 
 void cluster_operator::rebalance() {

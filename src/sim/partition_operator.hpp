@@ -23,6 +23,8 @@ class cluster_operator {
   // These wait, in a world without faults, and throw invariant_violation if the change isn't done.
   void finish_removals();
   void rebalance();
+  // Moves a replica, and drains or removes a host if the cluster can spare one. No change may need a retry.
+  void change_promptly();
 
  private:
   class request final : public shard_operation {
@@ -39,6 +41,7 @@ class cluster_operator {
   [[nodiscard]] bool may_lose_host() const;
   void add_host();
   void ask(machine& on, const shard_change& change, std::function<void(const failure&)> then = {});
+  [[nodiscard]] failure await(const shard_change& change);
   [[nodiscard]] failure insist(const shard_change& change);
 
   stage& stage_;

@@ -32,8 +32,8 @@ static host_options draw_host_options(dice& d) {
 }
 
 static void draw_faults(plan& p, dice& d) {
-  p.troubles = static_cast<unsigned>(d.below(2 * deaths));
-  if (d.coin()) p.troubles |= static_cast<unsigned>(d.below(2 * deaths));
+  p.troubles = static_cast<unsigned>(d.below(2 * full_disks));
+  if (d.coin()) p.troubles |= static_cast<unsigned>(d.below(2 * full_disks));
   p.trouble_interval = p.timeout() * d.pick<micros>(1, 3, 8);
   p.jitter = d.pick<micros>(200, 2000, p.timeout() / 10, p.timeout() / 3);
   p.loss = d.pick(0u, 0u, 10u, 50u, 200u);
@@ -42,6 +42,16 @@ static void draw_faults(plan& p, dice& d) {
   p.in_order = d.coin();
   p.drift = d.pick(0u, 20u, 100u);
   if (p.troubles == 0) p.troubles = crashes;
+}
+
+static void draw_users(plan& p, dice& d) {
+  p.watchers = d.pick(0u, 1u, 2u, 3u);
+  p.watch.max_changes = d.pick<std::size_t>(2, 4096);
+  p.watch_delay = d.pick<micros>(100, 20'000);
+  p.host.history.max_changes = d.pick<std::size_t>(2, 16, 8192);
+  p.uses_config = d.coin();
+  if (p.uses_config && d.chance(400)) p.host.max_config_bytes = d.pick<std::size_t>(4000, 12'000);
+  p.floods = p.uses_config && p.sync_time == 5000 && p.change_interval != 0;
 }
 
 plan draw_plan(std::uint64_t seed) {
@@ -70,6 +80,7 @@ plan draw_plan(std::uint64_t seed) {
     p.host.group.snapshots.transfer.piece_bytes = 100'000;
   }
   if (d.chance(30)) p.host.partitions = 32;
+  draw_users(p, d);
   return p;
 }
 
@@ -79,10 +90,10 @@ std::string describe(const plan& p) {
       "seed {}: {} founders, {} newcomers, {} partitions of {} replicas, timeout {} us, rest after {} ticks, "
       "snapshots each {} entries, troubles {} each {} us, changes each {} us, loss {}, duplicates {}, "
       "replays {}, "
-      "jitter {} us{}, skew {} us, {} clients",
+      "jitter {} us{}, skew {} us, {} clients, {} watchers{}",
       p.seed, p.founders, p.newcomers, p.host.partitions, p.host.replicas, p.timeout(), p.host.quiesce_after,
       group.snapshots.log_entries, p.troubles, p.trouble_interval, p.change_interval, p.loss, p.duplication,
-      p.replay, p.jitter, p.in_order ? "" : " out of order", p.skew, p.clients);
+      p.replay, p.jitter, p.in_order ? "" : " out of order", p.skew, p.clients, p.watchers, p.uses_config ? ", config space" : "");
 }
 
 }  // namespace confman::sim::detail::partitions

@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "partition_clients.hpp"
+#include "partition_config.hpp"
 #include "partition_operator.hpp"
+#include "partition_watchers.hpp"
 
 namespace confman::sim::detail::partitions {
 namespace {
@@ -18,7 +20,7 @@ class host_world {
         operator_(stage_, net_, hosts_),
         clients_(stage_, hosts_, [this](const machine& m) {
           return operator_.stays(m) && (m.id().value() <= p_.founders || m.was_ready());
-        }) {
+        }), watchers_(stage_, clients_), config_(stage_, clients_) {
     net_.deliver = [this](message&& m) {
       machine& to = hosts_.at(m.to.value() - 1);
       to.receive(std::move(m));
@@ -57,6 +59,8 @@ class host_world {
       hosts_.emplace_back(stage_, net_, node_id(i), std::vector<node_id>());
     for (machine& m : hosts_) stage_.after(dice_.below(p_.timeout()), [&m] { m.start(); });
     stormy_ = true;
+    watchers_.start();
+    config_.start();
     if (p_.troubles != 0)
       stage_.after(p_.timeout() * dice_.pick<micros>(0, 6, 6), [this] { make_trouble(); });
     if (p_.change_interval != 0) change_now_and_then();
@@ -71,6 +75,12 @@ class host_world {
     heal();
     operator_.finish_removals();
     settle();
+    if (p_.floods) {
+      config_.flood(true);
+      operator_.change_promptly();
+      config_.flood(false);
+      settle();
+    }
     if (p_.change_interval != 0 && dice_.coin()) {
       operator_.rebalance();
       balanced_ = true;
@@ -97,7 +107,7 @@ class host_world {
     if (!stormy_) return;
     stage_.after(dice_.below(2 * p_.trouble_interval), [this] { make_trouble(); });
     unsigned kind = 0;
-    while ((kind & p_.troubles) == 0) kind = dice_.coin() ? dice_.pick(crashes, cuts) : 1u << dice_.below(9);
+    while ((kind & p_.troubles) == 0) kind = dice_.coin() ? dice_.pick(crashes, cuts) : 1u << dice_.below(10);
     machine& m = hosts_[dice_.below(hosts_.size())];
     const micros length =
         dice_.coin() ? dice_.skewed(1000, 12 * p_.timeout()) : dice_.below(5 * p_.timeout());
@@ -109,6 +119,7 @@ class host_world {
     if (kind == pauses) m.pause(length);
     if (kind == stalls) m.stall_disk(length);
     if (kind == disk_errors) m.fail_disk(dice_.skewed(0, 100));
+    if (kind == full_disks) m.fill_disk(dice_.skewed(0, 4 * p_.segment_bytes), 3 * length);
     if (kind == cuts) cut(m.id(), length);
     if (kind == clock_jumps) m.set_clock(static_cast<std::int64_t>(dice_.below(2 * p_.skew + 1)));
     if (kind == deaths) operator_.lose_host();
@@ -154,6 +165,7 @@ class host_world {
   void heal() {
     stage_.say("all is healed");
     stormy_ = false;
+    watchers_.calm_down();
     net_.set_calm(true);
     for (machine& m : hosts_) m.heal();
   }
@@ -169,7 +181,13 @@ class host_world {
       cluster.hosts[m.id()] = m.portray();
     }
     if (clients_.waiting()) return invariant_violation(promise::served, "a call has outlived its deadline");
-    return unsettled(cluster);
+    if (std::optional<invariant_violation> wrong = unsettled(cluster)) return wrong;
+    try {
+      watchers_.check_current();
+    } catch (const invariant_violation& behind) {
+      return behind;
+    }
+    return std::nullopt;
   }
 
   // A few times what the groups may keep, at 400 bytes an entry, and a few segments.
@@ -247,6 +265,8 @@ class host_world {
   machines hosts_;
   cluster_operator operator_;
   host_clients clients_;
+  host_watchers watchers_;
+  config_users config_;
   bool stormy_ = false;
   bool idle_ = false;
   bool balanced_ = false;

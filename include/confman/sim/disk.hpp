@@ -86,7 +86,7 @@ class disk {
     std::uint64_t failed_syncs = 0;       // This many syncs of files failed.
     std::uint64_t failed_name_syncs = 0;  // This many syncs of directories failed.
     std::uint64_t lasting = 0;            // fail_calls() caused this many errors.
-    std::uint64_t no_space = 0;           // fill_up() caused this many errors.
+    std::uint64_t no_space = 0;           // fill_up() and leave_room() caused this many errors.
     std::uint64_t misdirected = 0;
     std::uint64_t damages = 0;        // This many bytes were corrupted.
     std::uint64_t damaged_reads = 0;  // This many reads returned corrupted bytes.
@@ -137,10 +137,16 @@ class disk {
   // Simulates a full disk: the next `refusals` calls that create a file or write past its end fail. Existing
   // data can still be overwritten.
   void fill_up(std::uint64_t refusals) noexcept { full_left_ = refusals; }
-  // Cancels the pending failures of fail_after(), fail_calls() and fill_up().
+  // Simulates a disk that fills up: from now on, the files may together grow by only `bytes`. Removing or
+  // truncating a file frees its space.
+  void leave_room(std::uint64_t bytes) noexcept { capacity_ = used() + bytes; }
+  // Removes the limit of leave_room().
+  void make_room() noexcept { capacity_ = unlimited; }
+  // Cancels the pending failures of fail_after(), fail_calls(), fill_up() and leave_room().
   void stop_failing() noexcept {
     error_armed_ = false;
     bad_left_ = full_left_ = 0;
+    make_room();
   }
 
   // Corrupts synced data that later synced writes to its file follow, so recovery can tell that it was once
@@ -178,6 +184,8 @@ class disk {
   [[nodiscard]] std::size_t files() const noexcept { return names_.size(); }
 
  private:
+  static constexpr std::uint64_t unlimited = ~std::uint64_t{0};
+
   struct dirty_sector {
     std::uint32_t sector;
     bool absent;  // The sector was beyond the durable end, so it reads as zeros.
@@ -223,7 +231,8 @@ class disk {
   template <class Effect>
   [[nodiscard]] failure effect(const char* operation, const std::string& path, Effect&& perform,
                                call kind = call::other);
-  [[nodiscard]] failure take_room(const char* operation, const std::string& path, bool grows);
+  [[nodiscard]] failure take_room(const char* operation, const std::string& path, std::uint64_t size, std::uint64_t end);
+  [[nodiscard]] std::uint64_t used() const noexcept;
   [[nodiscard]] failure check(const char* operation, const file& f) const;
   void unlock(const file& f) noexcept;
   void change_names(const std::string& directory, std::vector<std::pair<std::string, std::uint32_t>> names);
@@ -259,6 +268,7 @@ class disk {
   call bad_kind_ = call::other;
   std::uint64_t bad_left_ = 0;
   std::uint64_t full_left_ = 0;
+  std::uint64_t capacity_ = unlimited;
   std::vector<hurt_byte> hurt_;  // All these bytes are in one file.
   std::uint32_t hurt_inode_ = 0;
   std::uint32_t last_synced_ = 0;  // This file was synced last.

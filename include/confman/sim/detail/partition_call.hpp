@@ -36,6 +36,12 @@ enum class promise : std::uint8_t {
   no_leftovers,
   rest,
   served,
+  watch_order,
+  watch_gap,
+  watch_state,
+  watch_live,
+  exclusive,
+  progress,
 };
 
 // The value's name, as in the source.
@@ -103,14 +109,21 @@ struct call {
 
   // Whether it may change keys.
   [[nodiscard]] bool writes() const noexcept { return kind <= route_kind::commit; }
+  // Returns whether its keys are in the config space.
+  [[nodiscard]] bool in_config() const;
 };
 
 // The keys whose numbers add up to zero. Only transfers write them.
 inline constexpr std::string_view bank_prefix = "/bank/";
 
+// The keys below this prefix are in the config space.
+inline constexpr std::string_view config_prefix = "/config/";
+
 // A value that says which call and branch wrote it, and holds a number.
 [[nodiscard]] std::string value_of(std::uint64_t call_id, std::size_t branch, std::int64_t number,
                                    std::size_t padding = 0);
+// Returns the id of the call that wrote such a value, or 0 for an empty value.
+[[nodiscard]] std::uint64_t call_in(const std::string& value);
 // The number in such a value; 0 for an empty one.
 [[nodiscard]] std::int64_t number_in(const std::string& value);
 // One line for a person.

@@ -19,6 +19,12 @@ namespace confman::sim::detail::partitions {
 // invariant_violation. Single-threaded.
 class judge {
  public:
+  // The entry with this index gave a key this state.
+  struct key_change {
+    std::uint64_t index = 0;
+    seen_key to;
+  };
+
   // For a cluster of so many partitions.
   explicit judge(std::uint32_t partitions);
 
@@ -31,6 +37,8 @@ class judge {
 
   // A plain get(key) on this host has read the partition at this revision.
   void on_local_read(node_id host, partition_id partition, std::uint64_t revision);
+  // A watch on this host has delivered this revision, so no later read there may be older.
+  void on_shown(node_id host, partition_id partition, std::uint64_t revision);
 
   // A call begins; its id must be next_id().
   void on_call(call begun);
@@ -52,8 +60,25 @@ class judge {
   [[nodiscard]] const std::deque<call>& calls() const noexcept { return calls_; }
   // The last entry of the group that any replica has executed.
   [[nodiscard]] std::uint64_t executed(group_id group) const;
+  // Returns the number of partitions.
+  [[nodiscard]] std::uint32_t partitions() const noexcept { return partitions_; }
+  // Returns the key's partition. The config space counts as the partition after the last one.
+  [[nodiscard]] partition_id space_of(const std::string& key) const;
+  // Returns all changes of each key that a client has written.
+  [[nodiscard]] const std::map<std::string, std::vector<key_change>>& history() const noexcept { return changes_; }
+  // Returns the key's last change up to this entry.
+  [[nodiscard]] key_change state_at(const std::string& key, std::uint64_t index) const;
+  // Returns the clients' keys that exist in the partition after this entry.
+  [[nodiscard]] std::map<std::string, seen_key> keys_at(partition_id space, std::uint64_t index) const;
+  // Returns the newest revision of the partition that a caller has seen on this host.
+  [[nodiscard]] std::uint64_t shown_on(node_id host, partition_id partition) const;
+  // Returns the latest value of any key of the config space, or an empty string.
+  [[nodiscard]] std::string config_value(std::string_view key) const;
 
  private:
+  [[nodiscard]] group_id group_at(partition_id space) const noexcept {
+    return space == partitions_ ? meta_group : group_of(space);
+  }
   struct executed_entry {
     chain_hash entry;
     std::uint64_t state = 0;
@@ -63,10 +88,6 @@ class judge {
     std::vector<executed_entry> entries;
     std::map<std::string, std::uint64_t> keys;  // with their revisions
     std::int64_t stamp = 0;
-  };
-  struct key_change {
-    std::uint64_t index = 0;
-    seen_key to;
   };
   // For keys: the entry of the newest change that somebody was told of.
   using told_keys = std::map<std::string, std::uint64_t>;
@@ -79,7 +100,6 @@ class judge {
 
   void note_changes(group_record& record, partition_id partition, std::uint64_t index);
   void note_effect(const seen_key& put);
-  [[nodiscard]] key_change state_at(const std::string& key, std::uint64_t index) const;
   [[nodiscard]] std::uint64_t place_of(const call& c, const std::string& key) const;
   void check_write(const call& c);
   void check_unmet(const call& c) const;

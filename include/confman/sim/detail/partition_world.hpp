@@ -24,6 +24,7 @@ enum trouble : unsigned {
   cuts = 64,  // of the network
   clock_jumps = 128,
   deaths = 256,  // a host is lost for ever, and replaced
+  full_disks = 512,  // A disk fills up, and is freed later.
 };
 
 // All that decides a run. Rates are in thousandths.
@@ -56,12 +57,20 @@ struct plan {
   unsigned large_values = 0;  // those that travel in pieces
   unsigned rounds = 2;        // each has a busy time and an idle one
 
+  unsigned watchers = 0;
+  watch_limits watch;
+  micros watch_delay = 100;  // The watch thread starts a task at most this late.
+  bool uses_config = false;  // Clients and holders of locks use the config space.
+  bool floods = false;       // After the healing, replicas move while the config space is flooded with writes.
+
   // For tests of the world itself.
   bool forgetful_disks = false;  // they only say that they sync
   unsigned call_timeouts = 40;   // election timeouts, of a call that must not fail
 
   // No fault, so no call may fail.
   [[nodiscard]] bool gentle() const noexcept { return troubles == 0 && loss == 0; }
+  // Returns whether the config space is small enough to be filled.
+  [[nodiscard]] bool fills_config() const noexcept { return host.max_config_bytes < 100'000; }
   // The shortest election timeout.
   [[nodiscard]] micros timeout() const noexcept { return tick * host.group.raft.election_ticks; }
 };
