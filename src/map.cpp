@@ -49,6 +49,7 @@
 #include "confman/detail/map/impl/limits.ipp"
 #include "confman/detail/map/impl/live_table.ipp"
 #include "confman/detail/map/impl/log_clock.ipp"
+#include "confman/detail/map/impl/map_hidden_key.ipp"
 #include "confman/detail/map/impl/map_history.ipp"
 #include "confman/detail/map/impl/map_live.ipp"
 #include "confman/detail/map/impl/map_mirror.ipp"

@@ -7,6 +7,7 @@
 
 #include "confman/api/core/ids.hpp"
 #include "confman/api/partition/partitioned_results.hpp"
+#include "confman/api/partition/recovery.hpp"
 #include "confman/error.hpp"
 #include "confman/options.hpp"
 
@@ -63,29 +64,12 @@ struct restore_options {
 [[nodiscard]] CONFMAN_DECL failure restore(const std::string& backup, const options& o,
                                            const partitioning& shape, const restore_options& how = {});
 
-// recover_lost_majority() requires this confirmation, because it can lose acknowledged writes.
-enum class lost_writes : std::uint8_t {
-  must_not_happen,
-  i_know_that_acknowledged_writes_may_be_lost,
-};
-
 // A recovery_report describes the state that recover_lost_majority() has recovered.
 struct recovery_report {
   version last;               // The new cluster has the state after this entry, the survivor's last.
   log_index known_committed;  // The log is known to be committed up to here; the rest may be unacknowledged.
   std::uint64_t keys = 0;     // The recovered state has this many keys.
   std::string what;           // This readable summary includes what may be lost.
-};
-
-// A recovered_partition says where the recovery of a partitioned cluster has found one old partition.
-struct recovered_partition {
-  node_id from;  // This host had the most recent log. It is 0 if no survivor has the partition: all keys are
-                 // lost.
-  version last;  // The new cluster has the partition's state after this entry.
-  log_index known_committed;     // The log is known to be committed up to here.
-  std::uint64_t keys = 0;        // The partition has this many keys.
-  bool complete = false;         // Every majority of its voters includes a survivor, so no write is lost.
-  std::vector<node_id> missing;  // The shard map names these hosts for it, but their replicas were not given.
 };
 
 // This report describes the recovery of a partitioned cluster. `last` and `known_committed` are those of the

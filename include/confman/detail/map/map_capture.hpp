@@ -30,14 +30,15 @@ class map_capture {
   friend class state_encoder;
   map_capture(map_snapshot keys, detail::session_image sessions, std::vector<detail::upload_image> uploads,
               const detail::log_clock& clock, const detail::later_state& extra,
-              detail::shared_piece<detail::live_table::rows> live, erasure_bounds erased)
+              detail::shared_piece<detail::live_table::rows> live, erasure_bounds erased, map_entry hidden)
       : keys_(std::move(keys)),
         sessions_(std::move(sessions)),
         uploads_(std::move(uploads)),
         clock_(clock),
         extra_(extra),
         live_(std::move(live)),
-        erasures_(std::move(erased)) {}
+        erasures_(std::move(erased)),
+        hidden_(std::move(hidden)) {}
 
   map_snapshot keys_;
   detail::session_image sessions_;
@@ -46,6 +47,7 @@ class map_capture {
   detail::later_state extra_;
   detail::shared_piece<detail::live_table::rows> live_;
   erasure_bounds erasures_;
+  map_entry hidden_;  // See map_state::hide_key().
 };
 
 }  // namespace confman::detail

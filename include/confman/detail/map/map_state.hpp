@@ -59,6 +59,7 @@ struct map_core {
 
 struct transaction_plan;
 
+struct loaded_state;
 class loaded_map;
 
 // Memory that a map's writer no longer uses and that takes long to give back: large values, whole tables.
@@ -112,6 +113,18 @@ class map_state : public map_reader {
   ~map_state() = default;
   map_state(const map_state&) = delete;
   map_state& operator=(const map_state&) = delete;
+
+  // Writer of an empty map: keeps `key` apart from all others. Reads, watches, the history, size(),
+  // state_hash() and state_bytes() ignore it. Commands, snapshots and replica_hash() treat it as a plain key.
+  // Only a put or a compare_exchange of one entry changes it; any other command that would fails with
+  // bad_command. The bytes of `key` must outlive the map.
+  void hide_key(std::string_view key) noexcept { hidden_key_ = key; }
+  // Writer: whether this is that key, and its entry as of the last entry applied, which may be empty.
+  [[nodiscard]] bool hides(std::string_view key) const noexcept {
+    return !hidden_key_.empty() && key == hidden_key_;
+  }
+  [[nodiscard]] bool has_hidden_key() const noexcept { return !hidden_key_.empty(); }
+  [[nodiscard]] const map_entry& hidden_entry() const noexcept { return hidden_; }
 
   // Writer: applies one committed entry. Its index must be larger than all before. No-ops and configurations
   // only advance the revision, as does a command that can't be decoded (code bad_command), whose comparison
@@ -229,6 +242,9 @@ class map_state : public map_reader {
   // Fills in everything but the epoch.
   CONFMAN_DECL void describe_next(published_state& state);
   CONFMAN_DECL void write(const command_view& command, apply_result& answer);
+  CONFMAN_DECL void write_hidden(const command_view& command, apply_result& answer);
+  // Moves the hidden key out of a state that is about to be adopted.
+  CONFMAN_DECL void take_hidden(loaded_state& from);
   // A transaction: all of its changes, or none.
   CONFMAN_DECL void commit(const command_view& command, apply_result& answer);
   CONFMAN_DECL void commit_items(std::string_view items, const command_view& command, apply_result& answer);
@@ -268,6 +284,8 @@ class map_state : public map_reader {
   detail::later_state extra_;
   detail::live_table live_;
   const format_number reads_;
+  std::string_view hidden_key_;
+  map_entry hidden_;
   std::unique_ptr<detail::session_table> sessions_;
   detail::upload_table uploads_;
   std::vector<std::unique_ptr<detail::session_table>> old_sessions_;  // to be discarded
@@ -285,6 +303,7 @@ class map_state : public map_reader {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
+#include "confman/detail/map/impl/map_hidden_key.ipp"
 #include "confman/detail/map/impl/map_live.ipp"
 #include "confman/detail/map/impl/map_mirror.ipp"
 #include "confman/detail/map/impl/map_state.ipp"

@@ -60,6 +60,7 @@ class state_encoder {
   std::size_t place_ = 0;                        // in clocks, sessions, uploads or live sessions
   const detail::kept_answer* answer_ = nullptr;  // the next of the session before place_
   const record* record_ = nullptr;               // the next entry
+  const record* hidden_ = nullptr;               // the hidden key, until it is written
   bool owned_ = false, noted_ = false;           // its owner, and its note, are written
   std::string_view rest_;                        // of a value that didn't fit
   std::uint32_t number_ = 0;

@@ -160,6 +160,7 @@ CONFMAN_DECL failure map_state::unreadable(const entry& e) const {
 }
 
 CONFMAN_DECL void map_state::write(const command_view& command, apply_result& answer) {
+  if (hides(command.key)) return write_hidden(command, answer);
   const record* const existing = core_->tree.seek(command.key);
   if (existing) {
     answer.existed = true;
@@ -436,19 +437,20 @@ CONFMAN_DECL std::uint64_t map_state::replica_hash() const noexcept {
   // The system keys of a reader's map are no part of its state: they are not in its captures.
   const std::uint64_t system = extra_.format >= system_keys_format ? system_.next().hash() : 0;
   return system + next_.hash + sessions_->hash() + uploads_.hash() + clock_.hash() + extra_.hash() +
-         live_.hash();
+         live_.hash() + (hidden_ ? hidden_->content_hash() : 0);
 }
 
 CONFMAN_DECL map_capture map_state::capture() const {
   CONFMAN_ASSERT(!changed_, "a capture is made of what is published");
   return map_capture(snapshot(), sessions_->image(), uploads_.images(), clock_, extra_, live_.image(),
-                     watches_.erasures());
+                     watches_.erasures(), hidden_);
 }
 
 CONFMAN_DECL void map_state::adopt(loaded_map&& loaded) {
   CONFMAN_ASSERT(loaded.state_ != nullptr, "a loaded state is adopted once");
   detail::loaded_state& from = *loaded.state_;
   CONFMAN_ASSERT(!changed_ && from.at.index >= next_.at.index, "a state is replaced by a later one");
+  take_hidden(from);
   const map_snapshot before = snapshot();
   detail::epoch_domain& epochs = core_->epochs;
   const auto* const old = static_cast<const detail::published_state*>(epochs.load_published());

@@ -90,6 +90,10 @@ CONFMAN_DECL void map_state::commit_items(std::string_view items, const command_
     answer.code = make_error_code(plan.what == verdict::refused ? errc::compare_failed : errc::bad_option);
     return;
   }
+  if (has_hidden_key() && plan.changes.contains(hidden_key_)) {
+    answer.code = make_error_code(errc::bad_command);
+    return;
+  }
   if (const std::error_code refused = check_owner(plan)) {
     answer.code = refused;
     return;

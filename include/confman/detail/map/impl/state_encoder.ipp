@@ -18,7 +18,8 @@ CONFMAN_DECL state_encoder::state_encoder(map_capture state)
       system_(state_.extra_.format >= system_keys_format ? state_.keys_.state_->system.get() : nullptr),
       sessions_(state_.sessions_.sorted()),
       cursor_(state_.keys_.state_->root),
-      record_(cursor_.seek({}, false)) {}
+      record_(cursor_.seek({}, false)),
+      hidden_(state_.hidden_ ? &*state_.hidden_ : nullptr) {}
 
 CONFMAN_DECL bool state_encoder::next(std::string& block) {
   namespace format = detail::state_format;
@@ -88,6 +89,8 @@ CONFMAN_DECL void state_encoder::put_next() {
       CONFMAN_NEXT(if (state_.extra_.counter != 0) put_counter();)
       return go_to(section::entries);
     case section::entries:
+      if (hidden_ && (record_ == nullptr || hidden_->key() < record_->key()))
+        return put_entry(*std::exchange(hidden_, nullptr));
       if (record_ == nullptr && system_) {
         cursor_.reset(std::exchange(system_, nullptr)->root);
         record_ = cursor_.seek({}, false);
@@ -116,8 +119,8 @@ CONFMAN_DECL void state_encoder::put_header() {
   put(std::uint32_t{state_.extra_.format});  // nothing of later ones is in the state
   put(state_.at().term.value()), put(state_.at().index.value());
   put(state_.at().index.value());  // the history's floor: what came before isn't known change by change
-  put(state_.clock_.now()), put(state_.keys_.size() + (system_ ? system_->count : 0)),
-      put(state_.replica_hash());
+  put(state_.clock_.now()), put(state_.keys_.size() + (system_ ? system_->count : 0) + (hidden_ ? 1 : 0));
+  put(state_.replica_hash());
   put(static_cast<std::uint32_t>(state_.clock_.size()));
   put(static_cast<std::uint32_t>(sessions_.size())), put(static_cast<std::uint32_t>(state_.uploads_.size()));
 }
