@@ -13,6 +13,7 @@
 #include "confman/api/core/role.hpp"
 #include "confman/api/group/consistency.hpp"
 #include "confman/api/map/record.hpp"
+#include "confman/api/partition/cluster_health.hpp"
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/clock/hybrid_clock.hpp"
 #include "confman/clock/version_vector.hpp"
@@ -29,6 +30,9 @@ struct partitioning {
   bool rebalance_on_join = true;
   // Cluster changes such as move() fail with timed_out after this time, but the moves continue.
   std::chrono::milliseconds change_timeout = std::chrono::minutes(10);
+  // This quota limits the memory of config(), which every host stores whole; it is at least 64 KiB. Use one
+  // value on all hosts. When the space is full, puts fail with state_full, but erases and moves still work.
+  std::size_t max_config_bytes = std::size_t{64} << 20;
 };
 
 // A write returns this result. It extends write_result, whose version and revisions are the partition's.
@@ -113,6 +117,7 @@ struct partitioned_status {
   std::vector<partition_status> partitions;  // Each element describes one partition of `shards`.
   // This many local groups, counting the shard map's, are not quiesced.
   std::size_t awake = 0;
+  cluster_health health;  // This is the host's view of all hosts, partitions and moves.
 };
 
 }  // namespace confman

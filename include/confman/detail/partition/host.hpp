@@ -15,6 +15,7 @@ namespace confman::detail {
 
 class host_groups;
 class shard_controller;
+struct host_peer;
 
 // The group that a message between hosts is for; 0: a host_message. message::group holds more than that.
 [[nodiscard]] constexpr group_id group_of(const message& m) noexcept {
@@ -122,8 +123,12 @@ class host {
   [[nodiscard]] CONFMAN_DECL bool ready() const noexcept;
   // Returns whether the cluster's time of day is known, or the owner has no clock.
   [[nodiscard]] CONFMAN_DECL bool knows_time() const;
+  // Returns what this host knows of another one, or null. The pointer is valid until the next input.
+  [[nodiscard]] CONFMAN_DECL const host_peer* peer(node_id id) const noexcept;
+  // Returns the newest format that a peer reads. That is newest_format for this host and for an unknown one.
+  [[nodiscard]] CONFMAN_DECL format_number reads(node_id id) const noexcept;
   // Nothing was heard of this host for a little more than an election timeout, or its link is broken.
-  [[nodiscard]] CONFMAN_DECL bool silent(node_id peer) const noexcept;
+  [[nodiscard]] CONFMAN_DECL bool silent(node_id id) const noexcept;
 
   // The replica here is a voter of its group, so it has caught up once, and it isn't left over from a move.
   // One that is leaving must also have caught up since this host started.

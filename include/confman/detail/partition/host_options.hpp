@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "confman/api/map/change.hpp"
+#include "confman/api/partition/recovery.hpp"
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/group/group.hpp"
 #include "confman/detail/partition/config_space.hpp"
@@ -56,6 +57,8 @@ class shard_operation {
   shard_change change;
   bool until_done = true;   // false: it completes as soon as the shard map has the change
   tick_count deadline = 0;  // absolute, in the host's ticks
+  // A recovery fills this in before it completes, also with timed_out.
+  host_recovery_report report;
 
   // Errors: those of begin_change(), no_leader, busy and stopped: nothing has changed. outcome_unknown: the
   // shard map may have the change. timed_out: it has, and the replicas go on moving.

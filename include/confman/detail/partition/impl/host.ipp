@@ -32,7 +32,7 @@ CONFMAN_DECL tick_count host::quiet_ticks() const {
 }
 
 CONFMAN_DECL std::error_code host::receive(message&& m) {
-  return groups_->receive(std::move(m));
+  return controller_->receive(m) ? std::error_code() : groups_->receive(std::move(m));
 }
 
 CONFMAN_DECL void host::unreachable(node_id peer) {
@@ -67,7 +67,7 @@ CONFMAN_DECL void host::done(disk_answer&& answer) {
 }
 
 CONFMAN_DECL void host::done(snapshot_answer&& answer) {
-  groups_->done(std::move(answer));
+  if (!controller_->done(answer)) groups_->done(std::move(answer));
 }
 
 CONFMAN_DECL void host::storage_failed(const failure& error) {
@@ -180,9 +180,18 @@ CONFMAN_DECL bool host::knows_time() const {
   return groups_->knows_time();
 }
 
-CONFMAN_DECL bool host::silent(node_id peer) const noexcept {
-  const host_peer* const p = groups_->peer(peer);
-  return peer != self() && (!p || p->silent || p->broken);
+CONFMAN_DECL const host_peer* host::peer(node_id id) const noexcept {
+  return groups_->peer(id);
+}
+
+CONFMAN_DECL format_number host::reads(node_id id) const noexcept {
+  const host_peer* const p = groups_->peer(id);
+  return p ? p->reads : newest_format;
+}
+
+CONFMAN_DECL bool host::silent(node_id id) const noexcept {
+  const host_peer* const p = groups_->peer(id);
+  return id != self() && (!p || p->silent || p->broken);
 }
 
 CONFMAN_DECL bool host::serves(partition_id partition) const noexcept {
