@@ -37,6 +37,7 @@ struct group_options {
   std::size_t max_forwarded_bytes = std::size_t{16} << 20;  // of commands; a single larger one still goes
   // Of the map: puts that would exceed it are refused with errc::state_full. 0: no bound.
   std::size_t max_state_bytes = 0;
+  state_limit_terms state_limit;
   live_options live;
   snapshot_policy snapshots;
   join_plan join;  // for a node that is no member yet

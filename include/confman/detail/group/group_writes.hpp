@@ -6,6 +6,7 @@
 #include <deque>
 #include <map>
 #include <string>
+#include <string_view>
 #include <system_error>
 #include <utility>
 #include <variant>
@@ -27,6 +28,12 @@
 
 namespace confman::detail {
 
+// These terms qualify the limit on a state's size. The texts must outlive the group.
+struct state_limit_terms {
+  const char* option = "options.max_state_bytes";  // Messages name this option.
+  std::string_view exempt_key{};                   // The limit never refuses a write of this key.
+};
+
 // Decides whether a write may be proposed. It refuses commands that cannot be decoded or would exceed the
 // state's size limit, and detects those that need a newer format. It is not consulted when entries are
 // applied, so replicas stay equal whatever their options are. It runs when a write is submitted and again
@@ -34,7 +41,8 @@ namespace confman::detail {
 class write_gate {
  public:
   // A `max_state_bytes` of 0 means no limit.
-  write_gate(const map_state& map, std::size_t max_state_bytes) : map_(map), limit_(max_state_bytes) {}
+  write_gate(const map_state& map, std::size_t max_state_bytes, state_limit_terms terms = {})
+      : map_(map), limit_(max_state_bytes), terms_(terms) {}
 
   struct verdict {
     std::error_code code;   // none, bad_command, format_unsupported or state_full
@@ -79,12 +87,13 @@ class write_gate {
   };
   void drop(const proposal& p) noexcept { in_flight_ -= p.bytes; }
   [[nodiscard]] std::string used_text(std::size_t used) const {
-    return "the map uses " + std::to_string(used) + " bytes, and the limit (options.max_state_bytes) is " +
+    return "the map uses " + std::to_string(used) + " bytes, and the limit (" + terms_.option + ") is " +
            std::to_string(limit_) + " bytes";
   }
 
   const map_state& map_;
   std::size_t limit_;
+  state_limit_terms terms_;
   std::size_t in_flight_ = 0;
   unapplied_writes unapplied_;
   std::deque<proposal> proposals_;  // ordered by index

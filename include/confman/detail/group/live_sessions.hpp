@@ -115,6 +115,7 @@ class live_sessions {
   [[nodiscard]] bool any_given_up() const { return own_.any_given_up(); }
 
   [[nodiscard]] lease_renewals& of_clients() noexcept { return of_clients_; }
+  [[nodiscard]] bool renewals_wait() const noexcept { return of_clients_.waits(); }
 
   // Call it with each entry, right after the entry is applied.
   void applied(const entry& e) {

@@ -106,6 +106,12 @@ class hosted_replica final : private group_owner {
   void on_contact(node_id peer, const std::string& address) override;
   void on_installed(const snapshot_meta& meta) override;
   void on_event(const failure& what) override;
+  // The host's owner receives these only from the directory group.
+  void require_format(format_number format) override;
+  void on_metadata(const cluster_metadata& known, bool offers_leases) override;
+  void on_leases(const lease_view& leases) override;
+  void on_control(node_id from, const shared_bytes& bytes) override;
+  void on_snapshot(const snapshot_meta& meta) override;
 
   [[nodiscard]] failure named(const failure& what) const;
 };

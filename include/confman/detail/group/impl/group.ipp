@@ -17,7 +17,7 @@ CONFMAN_DECL group::group(const group_options& options, configuration bootstrap,
       metadata_(core_, owner, hosts_, options.metadata ? map.reads() : oldest_format,
                 options.metadata.value_or(cluster_metadata{})),
       formats_(map.reads(), 2 * options.raft.election_ticks, options.assured_format, &metadata_.known()),
-      gate_(map, options.max_state_bytes),
+      gate_(map, options.max_state_bytes, options.state_limit),
       clock_(core_, owner, options.live.tick),
       writes_({options.max_waiting, options.max_forwarded, options.max_forwarded_bytes}, core_, owner, gate_,
               formats_, clock_, hosts_),
@@ -62,7 +62,7 @@ CONFMAN_DECL bool group::idle() const {
   if (!running() || write_in_flight_ || writes_.waiting() + reads_.size() + cluster_operations() != 0)
     return false;
   if (core_.applied() != core_.log().last_index() || core_.has_ready(true)) return false;
-  if (map_.live().size() != 0) return false;  // live sessions run out by ticks
+  if (map_.live().size() != 0 || live_.renewals_wait()) return false;  // Both run out by ticks.
   if (core_.role() != role::leader) return !joining_.next_in(now_, core_);
   return core_.committed_in_term() && !core_.transferring_to() && !snapshots_.sending() &&
          !moved_.due(core_) && !formats_.waits(map_.format());

@@ -339,6 +339,7 @@ CONFMAN_DECL write_gate::verdict write_gate::check(const shared_bytes& command) 
   if (decoded->kind == command_kind::transaction ? decoded->guarded && detail::needs_no_room(decoded->value)
                                                  : decoded->key == detail::roomless_upload_key)
     return {{}, 0, needs, *decoded};
+  if (!decoded->key.empty() && decoded->key == terms_.exempt_key) return {{}, 0, needs, *decoded};
   const std::size_t used = map_.state_bytes() + in_flight_;
   if (used <= limit_ && bytes <= limit_ - used) return {{}, bytes, needs, *decoded};
   if (!refused_) {

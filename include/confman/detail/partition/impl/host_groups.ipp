@@ -29,18 +29,13 @@ CONFMAN_DECL hosted_replica* host_groups::find(replica_id id) const noexcept {
 CONFMAN_DECL hosted_replica& host_groups::start(recovered_replica&& found, configuration bootstrap,
                                                 bool eager) {
   const replica_id id = found.id;
-  group_options own = options_.group;
+  group_options own = options_.of_group(id.group);
   own.raft.group = id.group;
   own.raft.incarnation = raft().incarnation + id.generation;
   own.raft.seed = hash_numbers(raft().seed, id.group.value(), raft().self.value());
   own.raft.priority_check_ticks = 0;  // the shard map says who should lead
   own.assured_format = 2;             // the first that has hosts
-  own.metadata.reset();
-  own.join.request.as_learner = true;
-  if (id.group == meta_group)
-    own.max_state_bytes = 0;
-  else
-    own.join = {};
+  if (id.group == meta_group) own.state_limit = {"partitioning.max_config_bytes", reserved_config_key};
   owner_.on_replica(id, found.map);
   if (replicas_.size() <= id.group.value()) replicas_.resize(id.group.value() + 1);
   std::unique_ptr<hosted_replica>& r = replicas_[id.group.value()];
@@ -58,7 +53,7 @@ CONFMAN_DECL hosted_replica& host_groups::create(replica_id id, configuration bo
   steps_.push_back({replica_write::action::create, id, {}});
   recovered_replica empty;
   empty.id = id;
-  empty.map = std::make_shared<map_state>(id.group == meta_group ? history_limits{} : options_.history);
+  empty.map = id.group == meta_group ? owner_.directory_map() : std::make_shared<map_state>(options_.history);
   return start(std::move(empty), std::move(bootstrap), eager);
 }
 
@@ -121,7 +116,10 @@ CONFMAN_DECL void host_groups::tidy(hosted_replica& r) {
 CONFMAN_DECL std::error_code host_groups::receive(message&& m) {
   if (!running()) return errc::stopped;
   auto* const own = std::get_if<host_message>(&m.body);
-  if (!own) return deliver(std::move(m), true);
+  if (!own) {
+    const bool is_work = !std::holds_alternative<metadata_notice>(m.body);  // It accompanies heartbeats.
+    return deliver(std::move(m), is_work);
+  }
   if (m.cluster != raft().cluster) return errc::wrong_cluster;
   if (m.to != raft().self || m.from == m.to || !m.from) return errc::unknown_peer;
   if (own->service == 0) return receive_beat(m, own->bytes.view());

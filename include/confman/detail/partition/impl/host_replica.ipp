@@ -132,6 +132,26 @@ CONFMAN_DECL void hosted_replica::on_event(const failure& what) {
   all.report(named(what));
 }
 
+CONFMAN_DECL void hosted_replica::require_format(format_number format) {
+  if (is_meta_group()) all.owner_.require_format(format);
+}
+
+CONFMAN_DECL void hosted_replica::on_metadata(const cluster_metadata& known, bool offers_leases) {
+  if (is_meta_group()) all.owner_.on_metadata(known, offers_leases);
+}
+
+CONFMAN_DECL void hosted_replica::on_leases(const lease_view& leases) {
+  if (is_meta_group()) all.owner_.on_leases(leases);
+}
+
+CONFMAN_DECL void hosted_replica::on_control(node_id from, const shared_bytes& bytes) {
+  if (is_meta_group()) all.owner_.on_control(from, bytes);
+}
+
+CONFMAN_DECL void hosted_replica::on_snapshot(const snapshot_meta& meta) {
+  if (is_meta_group()) all.owner_.on_snapshot(meta);
+}
+
 CONFMAN_DECL failure hosted_replica::named(const failure& what) const {
   const std::string name =
       is_meta_group() ? "the shard map's group" : "partition " + std::to_string(partition_of(id.group));
