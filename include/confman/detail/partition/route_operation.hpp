@@ -26,6 +26,8 @@ enum class route_kind : std::uint8_t {
   erase,             // key
   compare_exchange,  // key, value, expected
   compare_erase,     // key, expected
+  open_session,      // partition, expected: the time to live in ms. The answer's revision is the id
+  close_session,     // partition, session.id
   commit,            // value: transaction::encoded()
   get,               // key, freshness
   get_many,          // keys, all as they were at one moment during the call; always linearizable
@@ -37,6 +39,15 @@ enum class route_freshness : std::uint8_t {
   stale,       // may lag, but not behind what this host has answered; see read_floors
   read_index,  // linearizable; waits for the transactions that hold the keys when it begins
   at_least,    // see route_request::versions
+};
+
+// A client numbers its writes in its own session of the partition, so that it can repeat them through any
+// host. The router then sends only this number. It returns session_expired to the client, and lock_taken
+// once the lock is gone, because only the client can give the write another number.
+struct caller_session {
+  std::uint64_t id = 0;  // With 0, the router uses its own session.
+  std::uint64_t sequence = 0;
+  std::uint64_t acknowledged = 0;
 };
 
 // The views must be valid until the operation completes. In a version_vector the writer is a partition, and
@@ -51,6 +62,8 @@ struct route_request {
   std::size_t limit = 0;  // 0: all
   std::vector<std::string> keys;
   version_vector versions;
+  caller_session session;  // A commit across partitions ignores it.
+  std::uint32_t partition = 0;
 
   [[nodiscard]] bool writes() const noexcept { return kind <= route_kind::commit; }
 };

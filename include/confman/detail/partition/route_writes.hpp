@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "confman/config.hpp"
+#include "confman/detail/partition/route_operation.hpp"
 #include "confman/detail/partition/route_reads.hpp"
 
 namespace confman::detail {
@@ -22,6 +23,7 @@ struct partition_write {
   std::uint64_t expected = 0;
   bool waits_for_locks = true;  // else a lock in its way ends it with lock_taken
   bool visible = true;          // it ends when the replica here, if there is one, shows it
+  caller_session session{};     // For session_open, `expected` is the time to live.
 };
 
 // A session is opened by the first write to its partition. Nobody keeps it alive, since that would wake the
@@ -60,6 +62,7 @@ class route_writes {
     stage now = stage::unnumbered;
     bool waits_for_locks = false;
     bool visible = false;
+    bool of_caller = false;   // The command is complete, so `session` and `sequence` stay 0.
     bool has_upload = false;  // it counts in its session's `uploads`
     bool in_doubt = false;    // a try under the present number may be applied
     errc refusal = errc::no_leader;

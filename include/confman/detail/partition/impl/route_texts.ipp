@@ -25,6 +25,9 @@ namespace route_texts {
       return "the read of " + std::to_string(request.keys.size()) + " keys";
     case route_kind::list:
       return "the listing of " + quoted(request.key);
+    case route_kind::open_session:
+    case route_kind::close_session:
+      return "the client's session";
     case route_kind::barrier:
       return "the call";
     default:
@@ -64,6 +67,7 @@ namespace route_texts {
 
 CONFMAN_DECL failure check_request(const route_request& request) {
   if (request.kind == route_kind::commit) return request.value.empty() ? transaction().problem() : failure();
+  if (request.kind == route_kind::open_session || request.kind == route_kind::close_session) return {};
   if (request.kind == route_kind::list || request.kind == route_kind::barrier) {
     if (std::max(request.key.size(), request.start_after.size()) <= max_key_bytes) return {};
     return {errc::key_too_long, "the list's prefix or start key is too long: each may have at most " +

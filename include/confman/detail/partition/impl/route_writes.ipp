@@ -29,6 +29,10 @@ inline void route_writes::number(call& c, command_view command) {
 }
 
 inline void route_writes::queue(call& c) {
+  if (c.of_caller) {
+    c.now = stage::writing;
+    return send(c);
+  }
   c.now = stage::unnumbered;
   calls_.rename(c);
   session_of(c.partition).unnumbered.push_back(c.id);
@@ -199,7 +203,8 @@ inline void route_writes::wait_for_locks(call& c, std::uint64_t refused_at) {
   }
   release(c);
   reads_.ask(c.partition, std::move(query), c.deadline, [this, id = c.id](query_reply&& reply) {
-    if (call* const waiting = calls_.find(id); waiting && !reply.code) queue(*waiting);
+    if (call* const waiting = calls_.find(id); waiting && !reply.code)
+      waiting->of_caller ? fail(*waiting, errc::lock_taken) : queue(*waiting);
   });
 }
 
@@ -218,7 +223,7 @@ inline void route_writes::applied(call& c, const stamped_result& result) {
   if (result.code == errc::session_expired) {
     if (s.id == c.session) s.id = 0;
     c.sequence = 0;
-    return c.in_doubt ? fail(c, errc::session_expired) : queue(c);
+    return c.in_doubt || c.of_caller ? fail(c, errc::session_expired) : queue(c);
   }
   // The session keeps neither of these answers: the same number goes again.
   if (result.code == errc::busy) return refused(c, result.code);
@@ -247,22 +252,26 @@ CONFMAN_DECL void route_writes::write(const partition_write& what, handler done)
   command.kind = what.kind;
   command.key = what.key;
   command.value = what.value;
-  command.expected_revision = what.expected;
+  const bool opens = what.kind == command_kind::session_open;
+  (opens ? command.time_to_live_ms : command.expected_revision) = what.expected;
   command.author = links_.self;
-  command.guarded = true;
+  command.guarded = !opens && what.kind != command_kind::session_close;
+  c.of_caller = opens || what.session.id != 0;
   command.timestamp = links_.clock.now().micros();
   partition_session& s = session_of(c.partition);
   // If a try in a session that has run out got no answer, nobody could tell any more whether it was applied.
   if (command.timestamp - s.used_at > std::int64_t{session_ttl_ms} * 1000 / 2) s.id = 0;
   const bool large = what.value.size() > max_piece_bytes;
-  if (!large && s.has_room() && s.unnumbered.empty()) return number(c, command);
+  if (!large && !c.of_caller && s.has_room() && s.unnumbered.empty()) return number(c, command);
   if (large) {
     c.large = shared_bytes::copy(std::exchange(command.value, {}));
     command.upload = links_.random.next() | 1;
     if (what.kind == command_kind::transaction)
       command.key = needs_no_room(what.value) ? roomless_upload_key : transaction_upload_key;
   }
-  command.session = command.sequence = 1;  // until it is numbered
+  command.session = c.of_caller ? what.session.id : 1;  // until it is numbered
+  command.sequence = c.of_caller ? what.session.sequence : 1;
+  command.acknowledged = what.session.acknowledged;
   c.command = encode(command);
   if (!large) return queue(c);
   c.now = stage::uploading;

@@ -165,6 +165,7 @@ class router::parts final : public host_listener, private route_receiver {
     const route_request& request = w.operation->request;
     if (request.kind == route_kind::commit) return begin_commit(w);
     if (!request.writes()) return gather(calls_, request, w.operation->deadline, handler_of(w));
+    if (request.kind >= route_kind::open_session) return change_session(w);
     constexpr command_kind kinds[] = {command_kind::put, command_kind::erase, command_kind::compare_exchange,
                                       command_kind::compare_erase};
     const bool puts = request.kind == route_kind::put || request.kind == route_kind::compare_exchange;
@@ -172,6 +173,14 @@ class router::parts final : public host_listener, private route_receiver {
               kinds[static_cast<std::size_t>(request.kind)], request.key,
               puts ? request.value : std::string_view(),
               request.kind >= route_kind::compare_exchange ? request.expected : 0});
+  }
+
+  void change_session(waiter& w) {
+    const route_request& request = w.operation->request;
+    if (request.partition >= links.partitions()) return refuse(take(w), failure(errc::bad_option));
+    const auto kind =
+        request.kind == route_kind::open_session ? command_kind::session_open : command_kind::session_close;
+    write(w, {request.partition, w.operation->deadline, kind, {}, {}, request.expected, false, false});
   }
 
   void begin_commit(waiter& w) {
@@ -185,7 +194,8 @@ class router::parts final : public host_listener, private route_receiver {
   }
 
   // The handler is small enough to need no allocation.
-  void write(waiter& w, const partition_write& what) {
+  void write(waiter& w, partition_write what) {
+    what.session = w.operation->request.session;
     w.partition = what.partition;
     writes_.write(what, [this, id = w.id](const stamped_result& outcome) {
       waiter* const still = waiters_.find(id);
