@@ -83,6 +83,8 @@ class hosted_replica final : private group_owner {
   bool current = false;   // It is leaving, and has caught up since this host started.
   bool collects = false;  // Its state has memory left to free.
   tick_count worked_at = 0;
+  std::uint32_t oldest_generation =
+      0;       // The shard map has no older replica of this group that may take part.
   group raft;  // It comes after the flags, because its constructor reports.
   const log_index known_at_start;
 
@@ -178,6 +180,9 @@ class host_groups {
   // An `eager` replica campaigns before the others do.
   CONFMAN_DECL hosted_replica& start(recovered_replica&& found, configuration bootstrap, bool eager);
   CONFMAN_DECL hosted_replica& create(replica_id id, configuration bootstrap, bool eager);
+  // Begins a replica whose state is in a durable snapshot of its own. If this directly follows a drop(), both
+  // steps are in the same write.
+  CONFMAN_DECL hosted_replica& create(recovered_replica&& seeded);
   CONFMAN_DECL void drop(replica_id id);
   // Makes the replica's commit index durable before any later step. Precondition: it has no write in flight.
   CONFMAN_DECL void note_commit(const hosted_replica& r);

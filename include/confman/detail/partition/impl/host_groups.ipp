@@ -57,6 +57,11 @@ CONFMAN_DECL hosted_replica& host_groups::create(replica_id id, configuration bo
   return start(std::move(empty), std::move(bootstrap), eager);
 }
 
+CONFMAN_DECL hosted_replica& host_groups::create(recovered_replica&& seeded) {
+  steps_.push_back({replica_write::action::create, seeded.id, {}});
+  return start(std::move(seeded), {}, true);
+}
+
 CONFMAN_DECL void host_groups::drop(replica_id id) {
   steps_.push_back({replica_write::action::drop, id, {}});
   next_.push_back({id, std::nullopt});
@@ -144,6 +149,8 @@ CONFMAN_DECL std::error_code host_groups::deliver(message&& m, bool is_work) {
   if (!r) return errc::unknown_peer;
   if (route.addressee != 0 && route.addressee != replica_route::tag_of(r->core().options().incarnation))
     return errc::unknown_peer;
+  // The replicas that a recovery has replaced may still have a majority among themselves.
+  if (std::min(route.generation, r->id.generation) < r->oldest_generation) return errc::wrong_incarnation;
   // Answers to its last heartbeats would wake a leader that has just quiesced.
   if (r->quiesced && m.term <= r->core().term() && std::holds_alternative<heartbeat_response>(m.body))
     return {};

@@ -20,7 +20,19 @@ CONFMAN_DECL route_links::route_links(const router_options& o, route_host& h, hy
 CONFMAN_DECL node_id route_links::choose(const route_attempt& attempt, bool reads) {
   const partition_id partition = attempt.partition;
   const node_id failed = attempt.failures != 0 ? attempt.to : node_id();
-  const auto promising = [&](node_id id) { return id && id != failed && id != self && !below.silent(id); };
+  const shard_map& map = below.shards();
+  const shard& place = map.shards[partition];
+  if (place.restarting) return place.leader;
+  // A host that a recovery has replaced may return with its old replica. Another host may have a replica that
+  // this host's shard map doesn't list yet.
+  const auto may_serve = [&](node_id id) {
+    if (place.find(id)) return true;
+    const shard_host* const listed = map.find(id);
+    return listed && listed->state != host_state::leaving;
+  };
+  const auto promising = [&](node_id id) {
+    return id && id != failed && id != self && !below.silent(id) && may_serve(id);
+  };
   const node_id leader = below.leader_of(partition);
   const bool passed_over = reads && !stays_local(partition) && lacks(partition, floors().revision(partition));
   const bool here = below.serves(partition) && !passed_over;
@@ -29,7 +41,7 @@ CONFMAN_DECL node_id route_links::choose(const route_attempt& attempt, bool read
   if (promising(leader)) return leader;
   // The replica here waits for a leader, and knows for certain that it has passed nothing on.
   if (here && failed != self) return self;
-  const std::vector<shard_replica>& replicas = below.shards().shards[partition].replicas;
+  const std::vector<shard_replica>& replicas = place.replicas;
   const std::size_t first = random.below(replicas.size());
   for (std::size_t i = 0; i < replicas.size(); ++i)
     if (const node_id id = replicas[(first + i) % replicas.size()].host; promising(id)) return id;
