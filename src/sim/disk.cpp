@@ -45,8 +45,10 @@ std::uint64_t disk::used() const noexcept {
   return bytes;
 }
 
-failure disk::take_room(const char* operation, const std::string& path, std::uint64_t size, std::uint64_t end) {
-  if (end <= size || (full_left_ == 0 && (capacity_ == unlimited || used() + end - size <= capacity_))) return {};
+failure disk::take_room(const char* operation, const std::string& path, std::uint64_t size,
+                        std::uint64_t end) {
+  if (end <= size || (full_left_ == 0 && (capacity_ == unlimited || used() + end - size <= capacity_)))
+    return {};
   if (full_left_ != 0) --full_left_;
   ++counted_.errors;
   ++counted_.no_space;

@@ -24,14 +24,16 @@ class config_write final : public write_operation {
 
 class config_read final : public read_operation {
  public:
-  config_read(const host& here, route_operation& of, partition_id space) : here_(here), of_(of), space_(space) {}
+  config_read(const host& here, route_operation& of, partition_id space)
+      : here_(here), of_(of), space_(space) {}
   void complete(std::error_code code) override {
     const std::unique_ptr<config_read> own(this);
     route_answer answer;
     if (code) answer.error = failure(code, code.message());
     const read_guard state = here_.state(meta_group)->read();
     answer.versions.raise(space_, state.revision());
-    for (const std::string& key : of_.request.keys) answer.entries.push_back(state.get(key).value_or(map_entry()));
+    for (const std::string& key : of_.request.keys)
+      answer.entries.push_back(state.get(key).value_or(map_entry()));
     of_.complete(std::move(answer));
   }
   void abandon() noexcept override {
@@ -128,7 +130,9 @@ void config_users::open_lease(lock_user& user) {
 
 void config_users::try_lock(lock_user& user) {
   transaction t;
-  t.owned_by(user.lease->id()).expect(contested_lock, 0).put(contested_lock, std::to_string(user.lease->id()));
+  t.owned_by(user.lease->id())
+      .expect(contested_lock, 0)
+      .put(contested_lock, std::to_string(user.lease->id()));
   user.waits = true;
   write(*user.on, {command_kind::transaction, {}, t.encoded(), 0, first_time_of_day, user.on->id()},
         [this, &user, lease = user.lease](std::error_code code, const apply_result&) {
@@ -178,7 +182,9 @@ void config_users::continue_flood() {
   machine* const on = clients_.any_host();
   if (!on) return;
   const bool puts = dice_.coin();
-  write(*on, {puts ? command_kind::put : command_kind::erase, "/flood", puts ? "x" : "", 0, first_time_of_day, on->id()},
+  write(*on,
+        {puts ? command_kind::put : command_kind::erase, "/flood", puts ? "x" : "", 0, first_time_of_day,
+         on->id()},
         [](std::error_code, const apply_result&) {});
 }
 

@@ -9,9 +9,10 @@ namespace confman::sim::detail::partitions {
 
 const char* name_of(promise which) noexcept {
   constexpr const char* names[] = {
-      "harness", "one_leader",  "same_state",   "one_effect",   "true_refusal", "no_lost_write",
-      "atomic",  "true_answer", "constant_sum", "fresh",        "time_order",   "undisturbed",
-      "led",     "placed",      "spread",       "no_leftovers", "rest",         "served", "watch_order", "watch_gap", "watch_state", "watch_live", "exclusive", "progress"};
+      "harness",     "one_leader",  "same_state",   "one_effect",   "true_refusal", "no_lost_write",
+      "atomic",      "true_answer", "constant_sum", "fresh",        "time_order",   "undisturbed",
+      "led",         "placed",      "spread",       "no_leftovers", "rest",         "served",
+      "watch_order", "watch_gap",   "watch_state",  "watch_live",   "exclusive",    "progress"};
   return names[static_cast<std::size_t>(which)];
 }
 
@@ -173,7 +174,8 @@ std::map<std::string, seen_key> judge::keys_at(partition_id space, std::uint64_t
   std::map<std::string, seen_key> all;
   for (const auto& each : changes_)
     if (space_of(each.first) == space)
-      if (key_change last = state_at(each.first, index); last.to.revision != 0) all[each.first] = std::move(last.to);
+      if (key_change last = state_at(each.first, index); last.to.revision != 0)
+        all[each.first] = std::move(last.to);
   return all;
 }
 
@@ -283,8 +285,7 @@ void judge::check_write(const call& c) {
 
 std::uint64_t judge::floor_of(const call& read, const std::string& key) const {
   const call_record& record = records_[read.id - 1];
-  std::uint64_t floor =
-      std::max(record.floor.at(key), read.at_least.changes_of(space_of(key)));
+  std::uint64_t floor = std::max(record.floor.at(key), read.at_least.changes_of(space_of(key)));
   for (const auto& [awaited, commit] : record.awaited) {
     if (awaited != key) continue;
     const told_keys& effects = records_[commit - 1].effects;

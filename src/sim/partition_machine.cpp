@@ -13,9 +13,10 @@ static std::string address_of(node_id host) {
 }
 
 machine::process::process(machine& on, tick_clock::time_point now)
-    : ticks(std::chrono::microseconds(plan::tick), now), clock(std::chrono::milliseconds(500), [&on] {
-        return std::chrono::duration_cast<std::chrono::microseconds>(on.boot_time());
-      }), watches(on.stage_, on, replicas, on.dice_.next()) {}
+    : ticks(std::chrono::microseconds(plan::tick), now),
+      clock(std::chrono::milliseconds(500),
+            [&on] { return std::chrono::duration_cast<std::chrono::microseconds>(on.boot_time()); }),
+      watches(on.stage_, on, replicas, on.dice_.next()) {}
 
 machine::machine(stage& on, host_network& net, node_id id, std::vector<node_id> contacts)
     : stage_(on),
@@ -205,7 +206,8 @@ void machine::fill_disk(std::uint64_t room, micros length) {
 }
 
 void machine::count_refusals(const char* what) {
-  if (std::exchange(refusals_counted_, disk_.counted().no_space) != disk_.counted().no_space) stage_.count(what);
+  if (std::exchange(refusals_counted_, disk_.counted().no_space) != disk_.counted().no_space)
+    stage_.count(what);
 }
 
 void machine::heal() {
@@ -213,9 +215,10 @@ void machine::heal() {
   disk_.stop_failing();
   paused_until_ = stalled_until_ = full_until_ = down_after_effect_ = 0;
   resume();
-  // Files that a bad disk didn't let it remove go at the next start. A host that has survived a full disk must
-  // recover without a restart.
-  const bool had_errors = disk_.counted().errors - errors_before_ != disk_.counted().no_space - refusals_before_;
+  // Files that a bad disk didn't let it remove go at the next start. A host that has survived a full disk
+  // must recover without a restart.
+  const bool had_errors =
+      disk_.counted().errors - errors_before_ != disk_.counted().no_space - refusals_before_;
   if (runs() && (process_->leaving || had_errors)) crash(survival::cached, 0);
   start();
 }

@@ -93,7 +93,8 @@ std::string describe(const plan& p) {
       "jitter {} us{}, skew {} us, {} clients, {} watchers{}",
       p.seed, p.founders, p.newcomers, p.host.partitions, p.host.replicas, p.timeout(), p.host.quiesce_after,
       group.snapshots.log_entries, p.troubles, p.trouble_interval, p.change_interval, p.loss, p.duplication,
-      p.replay, p.jitter, p.in_order ? "" : " out of order", p.skew, p.clients, p.watchers, p.uses_config ? ", config space" : "");
+      p.replay, p.jitter, p.in_order ? "" : " out of order", p.skew, p.clients, p.watchers,
+      p.uses_config ? ", config space" : "");
 }
 
 }  // namespace confman::sim::detail::partitions

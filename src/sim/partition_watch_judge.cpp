@@ -19,10 +19,9 @@ watch_judge::watch_judge(const judge& truth, partitioned_watch_options what, nod
 
 void watch_judge::fail(promise which, partition_id partition, const std::string& what) const {
   const auto at = at_.find(partition);
-  throw invariant_violation(
-      which, fmt::format("a watch on host {}, at {} in group {}, {}", host_.value(),
-                         at == at_.end() ? "its start" : std::to_string(at->second),
-                         group_of(partition).value(), what));
+  throw invariant_violation(which, fmt::format("a watch on host {}, at {} in group {}, {}", host_.value(),
+                                               at == at_.end() ? "its start" : std::to_string(at->second),
+                                               group_of(partition).value(), what));
 }
 
 bool watch_judge::selects(partition_id partition, const std::string& key) const {

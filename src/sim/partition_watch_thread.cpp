@@ -12,18 +12,17 @@ watch_thread::watch_thread(stage& on, machine& of, const replica_table& replicas
       server_(of.id(), replicas, on.p.watch,
               {[this](node_id to, watch_answer&& answer) { send(to, std::move(answer)); },
                [this](watch_server::name which) { post([this, which] { server_.look(which, now()); }); }}),
-      merger_(of.id(), replicas, seed >> 1, watch_merger::time(3 * on.p.timeout() / 1000),
-              {[this](node_id to, watch_question&& question) { send(to, std::move(question)); },
-               [this](std::uint64_t id, partitioned_batch&& batch) { receivers_.at(id)(std::move(batch)); },
-               [this](std::uint64_t id) {
-                 if (starts_.note_begun(id)) machine_.later(0, [] {});
-               },
-               [this](const failure& what) {
-stage_.say("host {} warns: {}", machine_.id().value(), what.what);
-               },
-               [this](std::uint64_t id, std::vector<partition_id> left) {
-                 starts_.note_unheard(id, std::move(left));
-               }}) {}
+      merger_(
+          of.id(), replicas, seed >> 1, watch_merger::time(3 * on.p.timeout() / 1000),
+          {[this](node_id to, watch_question&& question) { send(to, std::move(question)); },
+           [this](std::uint64_t id, partitioned_batch&& batch) { receivers_.at(id)(std::move(batch)); },
+           [this](std::uint64_t id) {
+             if (starts_.note_begun(id)) machine_.later(0, [] {});
+           },
+           [this](const failure& what) { stage_.say("host {} warns: {}", machine_.id().value(), what.what); },
+           [this](std::uint64_t id, std::vector<partition_id> left) {
+             starts_.note_unheard(id, std::move(left));
+           }}) {}
 
 watch_merger::time watch_thread::now() const {
   return std::chrono::duration_cast<watch_merger::time>(machine_.boot_time());
@@ -41,7 +40,8 @@ void watch_thread::post(std::function<void()> work) {
 
 void watch_thread::plan_timers() {
   const auto after = [this](watch_merger::time delay, std::function<void()> work) {
-    machine_.beside(static_cast<micros>(delay.count()) * 1000, [this, work = std::move(work)] { post(work); });
+    machine_.beside(static_cast<micros>(delay.count()) * 1000,
+                    [this, work = std::move(work)] { post(work); });
   };
   if ((merger_.wants_ticks() || server_.wants_ticks()) && !std::exchange(ticking_, true))
     after(watch_merger::pause, [this] {

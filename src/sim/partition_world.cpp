@@ -18,9 +18,12 @@ class host_world {
         dice_(dice(of.seed).fork(5)),
         net_(stage_),
         operator_(stage_, net_, hosts_),
-        clients_(stage_, hosts_, [this](const machine& m) {
-          return operator_.stays(m) && (m.id().value() <= p_.founders || m.was_ready());
-        }), watchers_(stage_, clients_), config_(stage_, clients_) {
+        clients_(stage_, hosts_,
+                 [this](const machine& m) {
+                   return operator_.stays(m) && (m.id().value() <= p_.founders || m.was_ready());
+                 }),
+        watchers_(stage_, clients_),
+        config_(stage_, clients_) {
     net_.deliver = [this](message&& m) {
       machine& to = hosts_.at(m.to.value() - 1);
       to.receive(std::move(m));

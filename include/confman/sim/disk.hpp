@@ -231,7 +231,8 @@ class disk {
   template <class Effect>
   [[nodiscard]] failure effect(const char* operation, const std::string& path, Effect&& perform,
                                call kind = call::other);
-  [[nodiscard]] failure take_room(const char* operation, const std::string& path, std::uint64_t size, std::uint64_t end);
+  [[nodiscard]] failure take_room(const char* operation, const std::string& path, std::uint64_t size,
+                                  std::uint64_t end);
   [[nodiscard]] std::uint64_t used() const noexcept;
   [[nodiscard]] failure check(const char* operation, const file& f) const;
   void unlock(const file& f) noexcept;

@@ -65,7 +65,9 @@ class judge {
   // Returns the key's partition. The config space counts as the partition after the last one.
   [[nodiscard]] partition_id space_of(const std::string& key) const;
   // Returns all changes of each key that a client has written.
-  [[nodiscard]] const std::map<std::string, std::vector<key_change>>& history() const noexcept { return changes_; }
+  [[nodiscard]] const std::map<std::string, std::vector<key_change>>& history() const noexcept {
+    return changes_;
+  }
   // Returns the key's last change up to this entry.
   [[nodiscard]] key_change state_at(const std::string& key, std::uint64_t index) const;
   // Returns the clients' keys that exist in the partition after this entry.

@@ -23,7 +23,7 @@ enum trouble : unsigned {
   disk_errors = 32,
   cuts = 64,  // of the network
   clock_jumps = 128,
-  deaths = 256,  // a host is lost for ever, and replaced
+  deaths = 256,      // a host is lost for ever, and replaced
   full_disks = 512,  // A disk fills up, and is freed later.
 };
 
@@ -61,7 +61,7 @@ struct plan {
   watch_limits watch;
   micros watch_delay = 100;  // The watch thread starts a task at most this late.
   bool uses_config = false;  // Clients and holders of locks use the config space.
-  bool floods = false;       // After the healing, replicas move while the config space is flooded with writes.
+  bool floods = false;  // After the healing, replicas move while the config space is flooded with writes.
 
   // For tests of the world itself.
   bool forgetful_disks = false;  // they only say that they sync
