@@ -65,6 +65,10 @@ class watch_merger {
   // Call this when the watcher has taken this partition's batch.
   CONFMAN_DECL void taken(std::uint64_t watch, partition_id partition, time now);
 
+  // Delivers a batch without changes whose `through` is the watch's position. Do not call taken() for it.
+  // It also makes idle local streams advance, which the next call reports.
+  CONFMAN_DECL void report_position(std::uint64_t watch);
+
   CONFMAN_DECL void answered(node_id from, watch_answer&& answer, time now);
   CONFMAN_DECL void unreachable(node_id peer, time now);
   // Call this when the shard map or the local replicas have changed.

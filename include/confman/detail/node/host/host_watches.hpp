@@ -27,8 +27,22 @@ namespace confman::detail {
   return {why.code, "a watch has ended and reports no more changes: " + why.what};
 }
 
+// A receiver gets the batches of one watch from the watch_service, which holds it weakly.
+class watch_receiver {
+ public:
+  // The partition sends its next batch after watch_service::taken().
+  virtual void deliver(partitioned_batch&& batch) noexcept = 0;
+  void begun_as(std::uint64_t id) noexcept { id_ = id; }
+
+ protected:
+  ~watch_receiver() = default;
+
+  std::uint64_t id_ = 0;  // The service sets this before the first batch.
+};
+
 // A handle owns this queue of batches for one callback. Any thread may call it.
-class partitioned_watcher : public std::enable_shared_from_this<partitioned_watcher> {
+class partitioned_watcher final : public watch_receiver,
+                                  public std::enable_shared_from_this<partitioned_watcher> {
  public:
   // `context` keeps the map's own callback context alive. `service` is null if the watch was refused.
   partitioned_watcher(std::shared_ptr<void> context,
@@ -37,8 +51,7 @@ class partitioned_watcher : public std::enable_shared_from_this<partitioned_watc
       : context_(std::move(context)), delivery_(std::move(delivery)), service_(service) {}
 
   // Without memory for the batch, the watch receives nothing more from that partition.
-  inline void deliver(partitioned_batch&& batch) noexcept;
-  void begun_as(std::uint64_t id) noexcept { id_ = id; }
+  inline void deliver(partitioned_batch&& batch) noexcept override;
   inline void end() noexcept;
   void wait() noexcept { delivery_->wait(); }
 
@@ -48,8 +61,7 @@ class partitioned_watcher : public std::enable_shared_from_this<partitioned_watc
   const std::shared_ptr<void> context_;
   const std::shared_ptr<watch_delivery<partitioned_batch>> delivery_;
   const std::weak_ptr<watch_service> service_;
-  std::uint64_t id_ = 0;  // The service sets this before the first batch.
-  std::mutex mutex_;      // It guards the batches.
+  std::mutex mutex_;  // It guards the batches.
   std::deque<partitioned_batch> batches_;
 };
 
@@ -109,7 +121,7 @@ class watch_service {
   }
   [[nodiscard]] bool forked() const noexcept { return thread_.forked(); }
 
-  void add(const std::shared_ptr<partitioned_watcher>& watcher, partitioned_watch_options what) {
+  void add(const std::shared_ptr<watch_receiver>& watcher, partitioned_watch_options what) {
     std::unique_lock lock(mutex_);
     if (closed_) {
       lock.unlock();
@@ -132,6 +144,9 @@ class watch_service {
       merger_.remove(id);
       watchers_.erase(id);
     });
+  }
+  void report_position(std::uint64_t id) {
+    post([this, id] { merger_.report_position(id); });
   }
   void taken(std::uint64_t id, partition_id partition) {
     post([this, id, partition] { merger_.taken(id, partition, now()); });
@@ -240,7 +255,7 @@ class watch_service {
   bool checking_ = false;
   watch_server server_;
   watch_merger merger_;
-  std::map<std::uint64_t, std::weak_ptr<partitioned_watcher>> watchers_;
+  std::map<std::uint64_t, std::weak_ptr<watch_receiver>> watchers_;
 };
 
 inline void partitioned_watcher::deliver(partitioned_batch&& batch) noexcept {

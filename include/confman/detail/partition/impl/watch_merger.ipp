@@ -249,6 +249,20 @@ CONFMAN_DECL void watch_merger::taken(std::uint64_t watch, partition_id partitio
   if (watches_.contains(watch)) resume({watch, partition}, now);
 }
 
+CONFMAN_DECL void watch_merger::report_position(std::uint64_t watch) {
+  const auto at = watches_.find(watch);
+  if (at == watches_.end()) return;
+  for (const auto& [partition, s] : at->second.streams) {
+    if (s.is != step::asked || s.host != self_ || s.turn == 0) continue;
+    const std::shared_ptr<map_reader> map = replicas_.share(partition);
+    if (map && map->revision() > s.after.value_or(0)) to_.ask(self_, {s.stream_id, s.turn});
+  }
+  partitioned_batch position;
+  position.through = reached(at->second);
+  position.timeline = at->second.what.timeline;
+  to_.deliver(watch, std::move(position));
+}
+
 CONFMAN_DECL void watch_merger::restart_if(const std::function<bool(const partition_stream&)>& pick,
                                            time now) {
   std::vector<stream_name> picked;
