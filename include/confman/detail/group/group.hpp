@@ -71,6 +71,7 @@ class group {
   CONFMAN_DECL ~group();
 
   [[nodiscard]] const raft_core& core() const noexcept { return core_; }
+  [[nodiscard]] const group_owner& owner() const noexcept { return owner_; }
   [[nodiscard]] tick_count now() const noexcept { return now_; }
   // Why the group stopped working, if it did: a failed write, or a log that differs from a peer's.
   [[nodiscard]] const failure& failed() const noexcept { return failed_; }
@@ -186,6 +187,7 @@ class group {
   [[nodiscard]] const std::optional<snapshot_file>& newest_snapshot() const noexcept {
     return snapshots_.newest();
   }
+  [[nodiscard]] const outgoing_snapshots& snapshot_senders() const noexcept { return snapshots_.senders(); }
 
  private:
   static constexpr int max_pump_rounds = 16;

@@ -58,6 +58,7 @@ class group_snapshots {
   [[nodiscard]] std::size_t waiting() const noexcept { return waiting_.size(); }
   // A snapshot is on its way to a follower: ticks may have something to do for it.
   [[nodiscard]] bool sending() const noexcept { return !senders_.empty(); }
+  [[nodiscard]] const outgoing_snapshots& senders() const noexcept { return senders_; }
 
   CONFMAN_DECL void tick(tick_count now);
 

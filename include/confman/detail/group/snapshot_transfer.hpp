@@ -52,6 +52,12 @@ class outgoing_snapshots {
 
   [[nodiscard]] bool sending(node_id to) const noexcept { return transfers_.count(to) != 0; }
   [[nodiscard]] CONFMAN_DECL bool sending(node_id to, const snapshot_file& file) const noexcept;
+  // Returns the bytes that the follower has confirmed and the size of its file, or two zeros.
+  [[nodiscard]] std::pair<std::uint64_t, std::uint64_t> sent_to(node_id to) const noexcept {
+    const auto found = transfers_.find(to);
+    if (found == transfers_.end()) return {};
+    return {found->second.confirmed, found->second.file.bytes};
+  }
   [[nodiscard]] bool empty() const noexcept { return transfers_.empty(); }
   // What is being sent; a file as often as there are followers who get it.
   [[nodiscard]] CONFMAN_DECL std::vector<snapshot_file> files() const;

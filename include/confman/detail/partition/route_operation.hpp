@@ -59,7 +59,8 @@ struct route_request {
   std::string_view value;
   std::uint64_t expected = 0;  // a modify revision; 0: there is no such key
   std::string_view start_after;
-  std::size_t limit = 0;  // 0: all
+  std::size_t limit = 0;      // 0: all
+  std::size_t max_bytes = 0;  // A list ends once its entries have this many bytes; 0 means no limit.
   std::vector<std::string> keys;
   version_vector versions;
   caller_session session;  // A commit across partitions ignores it.

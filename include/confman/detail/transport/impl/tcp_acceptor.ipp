@@ -159,7 +159,8 @@ CONFMAN_DECL void tcp_acceptor::sort(const arrival_ptr& a) {
     return refuse(a, {errc::not_allowed,
                       "the member serves no clients: set options.clients.enabled on it "
                       "(tcp_options.on_client if you create its transport yourself), or connect to another "
-                      "member. A partitioned_map serves neither clients nor readers"});
+                      "member. A host of a partitioned_map serves clients and readers only if "
+                      "options.clients.roles or options.clients.plain is set"});
   if (begins_tls(a->first())) return options.tls ? wait_for_turn(a) : open(a);
   if (options.tls && options.tls->stage() == tls_stage::only) return open(a);  // which refuses it
   if (load_integer<std::uint32_t>(a->bytes.data()) <= max_greeting_bytes) return wait_for_turn(a);
