@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -184,7 +185,7 @@ class host_groups {
   // steps are in the same write.
   CONFMAN_DECL hosted_replica& create(recovered_replica&& seeded);
   CONFMAN_DECL void drop(replica_id id);
-  // Makes the replica's commit index durable before any later step. Precondition: it has no write in flight.
+  // Makes the replica's commit index durable before any later step.
   CONFMAN_DECL void note_commit(const hosted_replica& r);
   // Wakes the group, schedules it, and postpones its quiescing.
   group& busy(hosted_replica& r) {
@@ -227,6 +228,8 @@ class host_groups {
   [[nodiscard]] CONFMAN_DECL host_write last_write() const;
 
   host_listener* listener = nullptr;
+  // Says after each pump of the meta group whether that is news. Without it, every pump is.
+  std::function<bool()> meta_has_news;
   bool news = true;       // The meta group, a leader or a peer has news for the shard_controller.
   bool stopping = false;  // This host is transferring its leaderships.
   bool stopped = false;

@@ -260,7 +260,7 @@ CONFMAN_DECL void host_groups::pump() {
       held_.push_back(r);
     }
     if (r->is_meta_group())
-      news = true;
+      news = news || !meta_has_news || meta_has_news();
     else if (r->changed)
       notice(*r);
   }
