@@ -66,6 +66,9 @@ struct move_totals {
   // This host has seen this many moves finish since `moving` was last 0. The progress of a drain, for
   // example, is `finished` of `finished + moving`.
   std::uint32_t finished = 0;
+  // The moves that are copying or catching up have this many snapshot bytes and log entries left to send.
+  std::uint64_t bytes_left = 0;
+  std::uint64_t entries_left = 0;
 
   friend bool operator==(const move_totals&, const move_totals&) = default;
 };

@@ -20,7 +20,7 @@ enum class group_condition : std::uint8_t {
   unknown,           // No fault is known, but there is no current report of a leader.
   under_replicated,  // Fewer voters than group_health::wanted are live and caught up.
   no_leader,         // A majority of the voters is live, but none of them leads.
-  no_majority,       // Half of the voters or more are silent, so nothing can be written.
+  no_majority,       // Half of the voters or more are silent or on stalled disks, so all writes fail.
 };
 
 // The state of a replica. host_health defines when a replica is behind.

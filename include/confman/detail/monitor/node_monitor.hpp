@@ -18,6 +18,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/core/progress.hpp"
 #include "confman/detail/group/group.hpp"
+#include "confman/detail/monitor/lag_times.hpp"
 #include "confman/event.hpp"
 #include "confman/metrics.hpp"
 
@@ -83,37 +84,6 @@ class event_limiter {
   std::optional<event> held_;
   std::uint64_t suppressed_ = 0;
   time_point refilled_at_;  // From this time on, a whole burst may pass again.
-};
-
-// This class records when the entries that a follower lacks were committed. Entries within 1/32 of the lag
-// share a timestamp, so a follower that is down for a year needs fewer than a thousand timestamps.
-class commit_times {
- public:
-  using time_point = alarm::time_point;
-
-  // Returns the age of the first committed entry after `match`, counted from the first call that showed it.
-  [[nodiscard]] alarm::duration lag(time_point now, log_index commit, log_index match) {
-    runs_.erase(runs_.begin(),
-                std::find_if(runs_.begin(), runs_.end(), [match](const run& r) { return r.last > match; }));
-    if (match >= commit) return {};
-    if (runs_.empty() || (runs_.back().last < commit && now - runs_.back().began >= step(now)))
-      runs_.push_back({commit, now});
-    runs_.back().last = commit;
-    return now - runs_.front().began;
-  }
-  void clear() noexcept { runs_.clear(); }
-  [[nodiscard]] std::size_t size() const noexcept { return runs_.size(); }
-
- private:
-  struct run {
-    log_index last;
-    time_point began;
-  };
-  [[nodiscard]] alarm::duration step(time_point now) const noexcept {
-    return std::max<alarm::duration>((now - runs_.front().began) / 32, std::chrono::milliseconds(1));
-  }
-
-  std::vector<run> runs_;
 };
 
 // This class times one heartbeat at a time. A response does not identify its heartbeat, but a connection

@@ -10,14 +10,6 @@
 
 namespace confman::detail {
 
-// Formats a duration as in "350 ms", "12 s" or "3 min".
-[[nodiscard]] inline std::string rough_time(alarm::duration time) {
-  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(time).count();
-  if (ms < 2'000) return std::to_string(ms) + " ms";
-  if (ms < 120'000) return std::to_string(ms / 1'000) + " s";
-  return std::to_string(ms / 60'000) + " min";
-}
-
 [[nodiscard]] inline std::string members_text(const configuration& members) {
   std::string text = members.joint() ? "the voters are changing from " + names_of(members.outgoing) + " to "
                                      : std::string("voters: ");

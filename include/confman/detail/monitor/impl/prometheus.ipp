@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <iterator>
 #include <set>
 #include <string>
@@ -105,7 +106,16 @@ inline void add_peer_families(family_list& f, const metrics& m) {
           "Age of the oldest entry that the follower lacks, or time since it last answered. Leader only.")
       .add_peers_if(m.is_leader(), m, &peer_metrics::lag);
   f.times("confman_peer_round_trip_seconds", "Round-trip time of heartbeats to the peer.")
-      .add_peers_if(true, m, &peer_metrics::round_trip);
+      .add_peers_if(!m.cluster, m, &peer_metrics::round_trip);  // Hosts combine their heartbeats.
+}
+
+[[nodiscard]] inline double used_ratio(queue_use use) noexcept {
+  return use.bound == 0 ? 0 : std::min(static_cast<double>(use.used) / static_cast<double>(use.bound), 1.0);
+}
+
+[[nodiscard]] inline queue_use largest_partition(const metrics& m) noexcept {
+  if (!m.cluster) return {};
+  return {m.cluster->usage.largest_partition_bytes, m.cluster->usage.partition_limit_bytes};
 }
 
 inline void add_request_families(family_list& f, const metrics& m) {
@@ -118,10 +128,13 @@ inline void add_request_families(family_list& f, const metrics& m) {
       .add(m.linearizable_read_duration);
   f.gauge("confman_queue_used_ratio",
           "Fraction of a queue's limit in use; at 1 the queue rejects new items.");
-  for (std::size_t i = 0; i < queue_kind_count; ++i)
-    if (const queue_use use = m.queues[i]; use.bound != 0)
-      f.add(std::min(static_cast<double>(use.used) / static_cast<double>(use.bound), 1.0),
-            {{"queue", std::string(to_string(static_cast<queue_kind>(i)))}});
+  for (std::size_t i = 0; i < queue_kind_count; ++i) {
+    const auto kind = static_cast<queue_kind>(i);
+    // A host refuses puts when its config space or any partition is full.
+    const queue_use use = m.queues[i], other = kind == queue_kind::state ? largest_partition(m) : queue_use{};
+    f.add_if(use.bound != 0 || other.bound != 0, std::max(used_ratio(use), used_ratio(other)),
+             {{"queue", std::string(to_string(kind))}});
+  }
 }
 
 inline void add_state_families(family_list& f, const metrics& m) {
@@ -192,6 +205,69 @@ inline void add_fleet_families(family_list& f, const metrics& m) {
       .add(m.rollbacks);
 }
 
+// The labels reuse the names `peer` and `kind`, because a new name would rename a user's constant label.
+inline void add_host_families(family_list& f, const cluster_summary& c, bool judges) {
+  const auto each_host = [&](auto value, auto shown) {
+    for (const host_health& h : c.hosts)
+      if (judges && shown(h)) f.add(std::invoke(value, h), {{"peer", std::to_string(h.id.value())}});
+  };
+  const auto is_silent = [](const host_health& h) { return h.liveness == host_liveness::silent; };
+  const auto is_live = [](const host_health& h) { return h.liveness == host_liveness::live; };
+  const auto is_behind = [](const host_health& h) { return h.replicas_behind != 0; };
+  const auto count = [&c](auto counts) { return std::count_if(c.hosts.begin(), c.hosts.end(), counts); };
+  const auto healthy = count(std::mem_fn(&host_health::healthy)), silent = count(is_silent),
+             behind = count([&](const host_health&h) { return !is_silent(h) && is_behind(h); });
+  f.gauge("confman_hosts", "Hosts of the partitioned cluster, by health.")
+      .add_if(judges, healthy, {{"kind", "healthy"}})
+      .add_if(judges, behind, {{"kind", "behind"}})
+      .add_if(judges, silent, {{"kind", "silent"}})
+      .add_if(judges, std::ssize(c.hosts) - healthy - behind - silent, {{"kind", "unknown"}});
+  f.gauge("confman_host_up", "1 while this host receives the heartbeats of that host.");
+  each_host(is_live, [](const host_health& h) { return h.liveness != host_liveness::unknown; });
+  f.gauge("confman_host_silence_seconds", "Time since the last heartbeat of a silent host.");
+  each_host(&host_health::silence, is_silent);
+  f.gauge("confman_host_replicas_behind", "Replicas of the host that are behind, if there are any.");
+  each_host(&host_health::replicas_behind, is_behind);
+  f.gauge("confman_host_lag_entries", "Entries that the host's replicas lack, if any is behind.");
+  each_host(&host_health::lag_entries, is_behind);
+  f.gauge("confman_host_lag_seconds", "The longest lag of the host's replicas, if any is behind.");
+  each_host(&host_health::lag, is_behind);
+}
+
+inline void add_partition_families(family_list& f, const metrics& m) {
+  const cluster_summary none, &c = m.cluster ? *m.cluster : none;
+  // A host that is cut off would blame the others for its own network.
+  const bool judges = c.known && !c.cut_off;
+  f.gauge("confman_health_known", "1 while this host has a current view of its partitioned cluster.")
+      .add_if(m.cluster.has_value(), c.known);
+  f.gauge("confman_cut_off", "1 while this host hears only a minority of its cluster.")
+      .add_if(c.known, c.cut_off);
+  add_host_families(f, c, judges);
+  f.gauge("confman_partitions", "Partitions of the cluster, by condition.")
+      .add_if(judges, c.partition_counts.healthy, {{"kind", "healthy"}})
+      .add_if(judges, c.partition_counts.unknown, {{"kind", "unknown"}})
+      .add_if(judges, c.partition_counts.under_replicated, {{"kind", "under_replicated"}})
+      .add_if(judges, c.partition_counts.no_leader, {{"kind", "no_leader"}})
+      .add_if(judges, c.partition_counts.no_majority, {{"kind", "no_majority"}});
+  f.gauge("confman_moves", "Partition moves that are unfinished, stalled, or finished in the current batch.")
+      .add_if(judges, c.move_counts.moving, {{"kind", "moving"}})
+      .add_if(judges, c.move_counts.stalled, {{"kind", "stalled"}})
+      .add_if(judges, c.move_counts.finished, {{"kind", "finished"}});
+  f.gauge("confman_move_remaining_bytes", "Snapshot bytes that the running moves have yet to send.")
+      .add_if(judges, c.move_counts.bytes_left);
+  f.gauge("confman_move_remaining_entries", "Log entries that the running moves have yet to send.")
+      .add_if(judges, c.move_counts.entries_left);
+  f.gauge("confman_partition_keys", "Keys in the partitions that this host leads.")
+      .add_if(c.known, c.usage.led_keys);
+  f.gauge("confman_partition_size_bytes", "Memory used by this host's replicas of partitions.")
+      .add_if(c.known, c.usage.bytes);
+  const queue_use config = m.queue(queue_kind::state), partition = largest_partition(m);
+  f.gauge("confman_space_used_ratio",
+          "Fraction of the size limit in use by the config space, and by the largest local partition.")
+      .add_if(m.cluster && config.bound != 0, used_ratio(config), {{"kind", "config"}})
+      .add_if(partition.bound != 0, used_ratio(partition), {{"kind", "partition"}});
+}
+
 inline void add_event_families(family_list& f, const metrics& m) {
   f.counter("confman_events_total", "Events of this member, whether or not they were logged.");
   for (std::size_t how = 0; how < severity_count; ++how)
@@ -211,6 +287,7 @@ CONFMAN_DECL std::vector<metric_family> metric_families(const metrics& m) {
   detail::add_connection_families(all, m);
   detail::add_fleet_families(all, m);
   detail::add_event_families(all, m);
+  detail::add_partition_families(all, m);
   return all.take();
 }
 

@@ -1,0 +1,42 @@
+#pragma once
+
+#include <string>
+
+#include "confman/detail/monitor/lag_times.hpp"
+#include "confman/detail/partition/health_text.hpp"
+
+namespace confman::detail {
+
+CONFMAN_DECL std::string partitions_text(const cluster_health& health, group_condition condition) {
+  constexpr std::size_t most_named = 5;
+  std::size_t count = 0;
+  std::string numbers;
+  for (std::size_t p = 0; p < health.partitions.size(); ++p)
+    if (health.partitions[p].condition == condition && ++count <= most_named)
+      numbers += (count == 1 ? "" : ", ") + std::to_string(p);
+  if (count <= 1) return count == 0 ? "no partition" : "partition " + numbers;
+  if (count > most_named) numbers += " and " + std::to_string(count - most_named) + " more";
+  return std::to_string(count) + " partitions (" + numbers + ")";
+}
+
+CONFMAN_DECL std::string move_text(const move_health& move) {
+  std::string text = "partition " + std::to_string(move.partition);
+  if (move.from) text += " from host " + std::to_string(move.from.value());
+  if (move.to) text += " to host " + std::to_string(move.to.value());
+  const std::string amount = std::to_string(move.done) + " of " + std::to_string(move.total);
+  if (move.phase == move_phase::copying) return text + ": copying, " + amount + " bytes";
+  if (move.phase == move_phase::catching_up) return text + ": catching up, " + amount + " entries";
+  if (move.phase == move_phase::unknown) return text + ": progress unknown";
+  return text + ": " + std::string(to_string(move.phase));
+}
+
+CONFMAN_DECL std::string lag_text(const host_health& lagging) {
+  std::string text = "host " + std::to_string(lagging.id.value()) + " is " + rough_time(lagging.lag) +
+                     " behind with " + std::to_string(lagging.replicas_behind) + " of its " +
+                     std::to_string(lagging.replicas) + " replicas";
+  if (lagging.lag_entries != 0)
+    text += " (" + std::to_string(lagging.lag_entries) + (lagging.lag_entries == 1 ? " entry)" : " entries)");
+  return lagging.disk_stalled ? text + ", and its disk has stalled" : text;
+}
+
+}  // namespace confman::detail

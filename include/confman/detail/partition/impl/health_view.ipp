@@ -1,0 +1,294 @@
+#pragma once
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "confman/detail/core/quorum.hpp"
+#include "confman/detail/partition/health_view.hpp"
+#include "confman/detail/partition/host.hpp"
+#include "confman/detail/partition/host_groups.hpp"
+
+namespace confman::detail {
+
+// --- hosts
+
+CONFMAN_DECL std::optional<std::size_t> health_view::index_of(node_id id) const noexcept {
+  const std::vector<host_health>& hosts = health_.hosts;
+  const auto at =
+      std::partition_point(hosts.begin(), hosts.end(), [id](const host_health& h) { return h.id < id; });
+  if (at == hosts.end() || at->id != id) return std::nullopt;
+  return static_cast<std::size_t>(at - hosts.begin());
+}
+
+// A group may still list a host that has left the cluster.
+CONFMAN_DECL bool health_view::is_silent(node_id id) const noexcept {
+  const std::optional<std::size_t> at = index_of(id);
+  return !at || health_.hosts[*at].liveness == host_liveness::silent;
+}
+
+CONFMAN_DECL bool health_view::see_hosts(const host& below) {
+  const shard_map& map = below.shards();
+  const bool known = !map.shards.empty() && map.find(below.self());
+  bool changed = std::exchange(health_.known, known) != known;
+  health_.observer = below.self();
+  std::vector<node_id> ids;
+  if (known) {
+    for (const shard_host& h : map.hosts) ids.push_back(h.id);
+  } else {
+    ids = below.find(meta_group)->core().members().ids();
+    if (std::find(ids.begin(), ids.end(), below.self()) == ids.end()) ids.push_back(below.self());
+    std::sort(ids.begin(), ids.end());
+  }
+  changed = changed || ids.size() != health_.hosts.size();
+  health_.hosts.resize(ids.size());
+  notes_.resize(ids.size());
+  for (std::size_t i = 0; i < ids.size(); ++i) {
+    host_health& h = health_.hosts[i];
+    const auto before = std::tuple(h.id, h.liveness, h.format);
+    const bool self = ids[i] == below.self();
+    const host_peer* const p = self ? nullptr : below.peer(ids[i]);
+    const bool heard = p && p->speaks;
+    h.id = ids[i];
+    h.liveness = self || heard ? host_liveness::live : host_liveness::unknown;
+    if (!self && (!p || p->silent || (heard && p->broken))) h.liveness = host_liveness::silent;
+    h.format = self ? newest_format : heard ? p->reads : format_number{0};
+    h.stopping = p && p->stopping;
+    h.silence = tick_ * static_cast<health_time::rep>(p ? below.now() - p->heard_at : 0);
+    changed = changed || before != std::tuple(h.id, h.liveness, h.format);
+  }
+  return changed;
+}
+
+// --- groups
+
+// The result is indexed by group. A deposed leader may still claim a group, so the highest term wins.
+CONFMAN_DECL std::vector<health_view::claim> health_view::collect_claims(
+    const host& below, const std::function<current_report(node_id)>& report_of) {
+  std::vector<claim> claims(group_of(below.partitions()).value());
+  for (std::size_t i = 0; i < health_.hosts.size(); ++i) {
+    host_health& h = health_.hosts[i];
+    const current_report current = h.liveness == host_liveness::live ? report_of(h.id) : current_report{};
+    notes_[i] = {current, std::nullopt};
+    h.replicas = h.leads = h.replicas_behind = h.replicas_unknown = 0;
+    h.lag_entries = 0;
+    h.reports = current.report != nullptr;
+    h.disk_stalled = h.reports && current.report->disk_stalled_since.has_value();
+    if (!current.report) continue;
+    for (const reported_group& led : current.report->led) {
+      if (led.group.value() >= claims.size()) break;
+      const group* const local = below.find(led.group);
+      if (local && local->core().term() > led.term) continue;
+      claim& best = claims[led.group.value()];
+      if (!best.led || best.led->term < led.term) best = {&led, h.id, current.offset};
+    }
+  }
+  return claims;
+}
+
+CONFMAN_DECL void health_view::see_groups(const host& below, health_time now, const host_usage& usage,
+                                          const std::function<current_report(node_id)>& report_of) {
+  const std::vector<claim> claims = collect_claims(below, report_of);
+  const shard_map& map = below.shards();
+  health_.usage = usage;
+  judge(below, meta_group, claims[meta_group.value()], health_.directory);
+  health_.failure_tolerance = health_.directory.failure_tolerance();
+  health_.partitions.resize(health_.known ? map.shards.size() : 0);
+  health_.partition_counts = {};
+  health_.moves.clear();
+  for (partition_id p = 0; p < health_.partitions.size(); ++p) {
+    const shard& s = map.shards[p];
+    group_health& g = health_.partitions[p];
+    // Each generation stands for a replica that was added, so a removed host does not lower the target.
+    const std::size_t possible = std::max(map.hosts.size(), map.founders.size() + s.generations);
+    g.wanted = static_cast<std::uint32_t>(std::min<std::size_t>(map.replicas, possible));
+    const claim& by = claims[group_of(p).value()];
+    judge(below, group_of(p), by, g);
+    count_partition(g);
+    if (s.moving) {
+      see_move(s, p, by, now);
+    } else if (moves_.erase(p) != 0) {
+      ++health_.move_counts.finished;
+      any_progress_at_ = now;
+    }
+  }
+  const auto heard = std::count_if(health_.hosts.begin(), health_.hosts.end(),
+                                   [](const host_health& h) { return h.liveness != host_liveness::silent; });
+  health_.cut_off = health_.known && 2 * heard <= std::ssize(health_.hosts) &&
+                    health_.directory.live_voters < majority(health_.directory.voters);
+}
+
+// Lists the replicas of a group whose leader has not reported. Returns true if it may have a leader.
+CONFMAN_DECL bool health_view::infer(const host& below, group_id id, group_health& g) const {
+  const group* const local = below.find(id);
+  const shard* const s = id == meta_group ? nullptr : &below.shards().shards[partition_of(id)];
+  if (!s || (s->moving && local && !local->core().members().incoming.empty())) {
+    const configuration& members = local->core().members();
+    for (const node_id on : members.ids()) g.replicas.push_back({on, members.is_voter(on)});
+  } else {
+    // The newest replica of a partition that moves is probably still a learner.
+    for (const shard_replica& r : s->replicas)
+      g.replicas.push_back({r.host, !s->moving || r.generation == 0 || r.generation != s->generations});
+  }
+  std::sort(g.replicas.begin(), g.replicas.end(),
+            [](const replica_health& a, const replica_health& b) { return a.host < b.host; });
+  if (local && !is_silent(local->core().leader())) g.leader = local->core().leader();
+  bool unreported_voter = false;
+  for (replica_health& r : g.replicas) {
+    // A follower quiesces only if it has its leader's whole log.
+    if (r.host == g.leader || (r.host == below.self() && g.leader && below.quiesced(id)))
+      r.state = replica_state::caught_up;
+    const std::optional<std::size_t> at = index_of(r.host);
+    if (r.voter && at && !is_silent(r.host) && !health_.hosts[*at].reports) unreported_voter = true;
+  }
+  return g.leader || (unreported_voter && !(local && local->core().members().is_voter(below.self())));
+}
+
+CONFMAN_DECL void health_view::judge(const host& below, group_id id, const claim& by, group_health& g) {
+  g.replicas.clear();
+  g.leader = by.leader;
+  g.reported = by.led != nullptr;
+  const bool may_have_leader = by.led || infer(below, id, g);
+  if (by.led) {
+    for (const reported_replica& r : by.led->replicas) {
+      g.replicas.push_back({r.host, r.voter, r.heard ? replica_state::caught_up : replica_state::silent});
+      std::optional<reported_lag> lag = r.lag;
+      if (lag) lag->since += by.offset;
+      judge_replica(id, lag, g.replicas.back());
+    }
+  } else {
+    for (replica_health& r : g.replicas) judge_replica(id, std::nullopt, r);
+  }
+  std::uint32_t unknown = 0, writing = 0;
+  g.voters = g.live_voters = g.caught_up_voters = 0;
+  for (const replica_health& r : g.replicas) {
+    if (!r.voter) continue;
+    ++g.voters;
+    const std::optional<std::size_t> at = index_of(r.host);
+    if (!at || r.state == replica_state::silent) continue;
+    ++g.live_voters;
+    if (!health_.hosts[*at].disk_stalled) ++writing;
+    if (r.state == replica_state::caught_up) ++g.caught_up_voters;
+    if (r.state == replica_state::unknown) ++unknown;
+  }
+  if (id == meta_group) g.wanted = g.voters;
+  g.condition = !g.reported || g.caught_up_voters < g.wanted ? group_condition::unknown  //
+                                                             : group_condition::healthy;
+  if (g.caught_up_voters + unknown < g.wanted) g.condition = group_condition::under_replicated;
+  if (!may_have_leader) g.condition = group_condition::no_leader;
+  if (writing < majority(g.voters)) g.condition = group_condition::no_majority;
+}
+
+// Corrects what the leader says about a replica by what its own host says, and counts it for that host.
+CONFMAN_DECL void health_view::judge_replica(group_id id, std::optional<reported_lag> lag,
+                                             replica_health& r) {
+  const std::optional<std::size_t> at = index_of(r.host);
+  if (is_silent(r.host)) r.state = replica_state::silent;
+  if (!at) return;
+  host_health& h = health_.hosts[*at];
+  host_notes& notes = notes_[*at];
+  if (const health_report* const own = notes.current.report) {
+    const auto add = [&](health_time since, std::uint64_t entries) {
+      since += notes.current.offset;
+      lag = lag ? reported_lag{std::min(lag->since, since), lag->entries + entries}
+                : reported_lag{since, entries};
+    };
+    if (own->disk_stalled_since) add(*own->disk_stalled_since, 0);
+    const auto backlog = std::partition_point(own->backlogs.begin(), own->backlogs.end(),
+                                              [id](const reported_backlog& b) { return b.group < id; });
+    if (backlog != own->backlogs.end() && backlog->group == id) add(backlog->lag.since, backlog->lag.entries);
+  }
+  if (r.state != replica_state::silent) {
+    // A host of release 0.2.0 never reports, so its leader's word must do.
+    if (!h.reports && h.format != 2) r.state = replica_state::unknown;
+    if (lag) r.state = replica_state::behind;
+  }
+  if (lag) r.lag_entries = lag->entries;
+  if (!r.voter && id != meta_group) return;
+  ++h.replicas;
+  // If only the leader does not hear the host, its replica has not fallen behind yet, but would.
+  if (r.state == replica_state::unknown ||
+      (r.state == replica_state::silent && !lag && h.liveness != host_liveness::silent))
+    ++h.replicas_unknown;
+  if (!lag) return;
+  ++h.replicas_behind;
+  h.lag_entries += lag->entries;
+  notes.behind_since = std::min(notes.behind_since.value_or(lag->since), lag->since);
+}
+
+CONFMAN_DECL void health_view::count_partition(const group_health& g) {
+  partition_totals& n = health_.partition_counts;
+  const std::array counts{&n.healthy, &n.unknown, &n.under_replicated, &n.no_leader, &n.no_majority};
+  ++*counts[static_cast<std::size_t>(g.condition)];
+  health_.failure_tolerance = std::min(health_.failure_tolerance, g.failure_tolerance());
+  if (const std::optional<std::size_t> at = index_of(g.leader)) ++health_.hosts[*at].leads;
+}
+
+// --- moves
+
+// Returns the host whose replica the move fills next, or has filled last, or 0.
+[[nodiscard]] inline node_id target_of_move(const shard& s, const group_health& g) {
+  node_id newest, absent;
+  for (const shard_replica& place : s.replicas) {
+    if (place.leaving) continue;
+    const replica_health* const r = g.find(place.host);
+    if (r && !r->voter) return place.host;
+    if (!r && !absent) absent = place.host;
+    if (place.generation != 0 && place.generation == s.generations) newest = place.host;
+  }
+  return absent ? absent : newest;
+}
+
+CONFMAN_DECL void health_view::see_move(const shard& s, partition_id partition, const claim& by,
+                                        health_time now) {
+  const group_health& g = health_.partitions[partition];
+  move_health& m = health_.moves.emplace_back();
+  m.partition = partition;
+  m.to = target_of_move(s, g);
+  for (const shard_replica& place : s.replicas)
+    if (place.leaving && !m.from) m.from = place.host;
+  const replica_health* const target = g.find(m.to);
+  const bool fills = m.to && !(target && target->voter);
+  move_notes& notes = moves_[partition];
+  notes.blocked = g.condition >= group_condition::no_leader || (fills && is_silent(m.to));
+  if (notes.blocked) {
+    m.phase = move_phase::waiting;
+  } else if (by.led) {
+    m.phase = fills ? move_phase::waiting : move_phase::finishing;
+    for (const reported_replica& r : by.led->replicas) {
+      if (r.host != m.to || !r.fill) continue;
+      m.phase = r.fill->snapshot ? move_phase::copying : move_phase::catching_up;
+      m.total = r.fill->total;
+      m.done = std::min(r.fill->done, m.total);
+    }
+  }
+  // A new leader starts the transfer again.
+  if (std::exchange(notes.to, m.to) != m.to ||
+      (g.leader && std::exchange(notes.leader, g.leader) != g.leader))
+    notes.furthest = {};
+  std::optional<std::uint64_t>& furthest = notes.furthest[static_cast<std::size_t>(m.phase)];
+  if (furthest && *furthest >= m.done) return;
+  furthest = m.done;
+  notes.progressed_at = any_progress_at_ = now;
+}
+
+CONFMAN_DECL void health_view::advance(health_time now) {
+  for (std::size_t i = 0; i < health_.hosts.size(); ++i) {
+    host_health& h = health_.hosts[i];
+    h.lag = std::max(now - notes_[i].behind_since.value_or(now), health_time(0));
+    h.lagging = h.liveness == host_liveness::live && h.lag >= lagging_from * election_;
+  }
+  move_totals& totals = health_.move_counts;
+  totals = {static_cast<std::uint32_t>(health_.moves.size()), 0, health_.moves.empty() ? 0 : totals.finished};
+  const health_time limit = stalled_from * election_;
+  for (move_health& m : health_.moves) {
+    const move_notes& notes = moves_.at(m.partition);
+    const bool queued = m.phase == move_phase::waiting && !notes.blocked && now - any_progress_at_ < limit;
+    m.idle = now - notes.progressed_at;
+    m.stalled = m.idle >= limit && !queued && m.phase != move_phase::unknown;
+    if (m.stalled) ++totals.stalled;
+    (m.phase == move_phase::copying ? totals.bytes_left : totals.entries_left) += m.total - m.done;
+  }
+}
+
+}  // namespace confman::detail
