@@ -45,6 +45,9 @@ class map_reader {
   }
   [[nodiscard]] std::uint64_t revision() const { return read().revision(); }
 
+  // Returns the domain that read() enters, for a caller that cannot afford the indirection.
+  [[nodiscard]] const epoch_domain& epochs() const noexcept { return epochs_; }
+
   // The whole map as it was after the entry `revision`, also if others were published with it. Costs about a
   // microsecond for each change that is undone. The version holds on to the current one and to the replaced
   // records; its replica_hash() is 0, since only keys are kept. Errors: compacted (before oldest_revision()),

@@ -42,18 +42,30 @@ class record_index {
   record_index() = default;
   record_index(bucket* zeroed, std::uint32_t buckets) noexcept : table_(zeroed), buckets_(buckets) {}
 
+  [[nodiscard]] static std::uint64_t hash_of(std::string_view key) noexcept { return hash_content(0, key); }
+  [[nodiscard]] static std::size_t bucket_of(std::uint64_t hash, std::size_t buckets) noexcept {
+    return static_cast<std::size_t>((hash >> 32) * buckets >> 32);
+  }
+
+  [[nodiscard]] const bucket* table() const noexcept { return table_; }
   [[nodiscard]] std::size_t buckets() const noexcept { return buckets_; }
   // Whether there is a table. Everything below needs one.
   [[nodiscard]] explicit operator bool() const noexcept { return table_ != nullptr; }
 
   [[nodiscard]] position position_of(std::string_view key) const noexcept {
-    const std::uint64_t hash = hash_content(0, key);
-    return {table_ + ((hash >> 32) * buckets_ >> 32), std::max<std::uint64_t>(hash & 0xff, 1)};
+    return position_of(hash_of(key));
+  }
+  [[nodiscard]] position position_of(std::uint64_t hash) const noexcept {
+    return {table_ + bucket_of(hash, buckets_), std::max<std::uint64_t>(hash & 0xff, 1)};
   }
 
   // The record of `key` in the version `revision`, which a guard holds. nullptr: ask the trie.
   [[nodiscard]] const record* find(std::string_view key, std::uint64_t revision) const noexcept {
-    const auto [in, tag] = position_of(key);
+    return find(key, hash_of(key), revision);
+  }
+  [[nodiscard]] const record* find(std::string_view key, std::uint64_t hash,
+                                   std::uint64_t revision) const noexcept {
+    const auto [in, tag] = position_of(hash);
     for (std::uint64_t hits = places_with(*in, tag); hits != 0; hits &= hits - 1) {
       const record* const found = load_atomically<std::memory_order_acquire>(in->records[first_of(hits)]);
       if (found != nullptr && same_key(found->key(), key))
