@@ -54,6 +54,7 @@
 #include "confman/detail/map/impl/map_live.ipp"
 #include "confman/detail/map/impl/map_mirror.ipp"
 #include "confman/detail/map/impl/map_state.ipp"
+#include "confman/detail/map/impl/map_timed_captures.ipp"
 #include "confman/detail/map/impl/map_transactions.ipp"
 #include "confman/detail/map/impl/reclaimer.ipp"
 #include "confman/detail/map/impl/record.ipp"

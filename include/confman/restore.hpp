@@ -128,4 +128,5 @@ struct partitioned_recovery_report : recovery_report {
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/features/impl/restore.ipp"
+#include "confman/detail/features/impl/restore_hosts.ipp"
 #endif

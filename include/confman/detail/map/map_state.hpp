@@ -27,6 +27,7 @@
 #include "confman/detail/map/record_cache.hpp"
 #include "confman/detail/map/session_table.hpp"
 #include "confman/detail/map/system_table.hpp"
+#include "confman/detail/map/timed_capture.hpp"
 #include "confman/detail/map/trie_editor.hpp"
 #include "confman/detail/map/trie_node_pool.hpp"
 #include "confman/detail/map/upload_table.hpp"
@@ -174,6 +175,9 @@ class map_state : public map_reader {
 
   // Writer: the whole state, by reference, in microseconds. Precondition: everything applied is published.
   [[nodiscard]] CONFMAN_DECL map_capture capture() const;
+  // Writer: fills in `wanted` when the entries' stamps pass its time. That may publish a part of a batch
+  // early. The map does not keep `wanted` alive. Precondition: the map has no leases.
+  CONFMAN_DECL void capture_at(const std::shared_ptr<timed_capture>& wanted);
 
   // Writer: replaces the state by a later one and publishes it. What guards, snapshots, captures and entries
   // hold of the old one stays valid; the rest is freed by later collects. The history of the watches begins
@@ -202,6 +206,10 @@ class map_state : public map_reader {
   [[nodiscard]] format_number reads() const noexcept { return reads_; }
   // Writer: the stamps of entries, as of the last one applied.
   [[nodiscard]] const detail::entry_stamps& stamps() const noexcept { return extra_.stamps; }
+  // Writer: the stamp of the last entry applied, or 0 if there are no stamps yet.
+  [[nodiscard]] std::int64_t last_stamp() const noexcept {
+    return extra_.stamps.started() ? extra_.stamps.at(next_.at.index.value()) : 0;
+  }
   // Writer: the live sessions, as of the last entry applied.
   [[nodiscard]] const detail::live_table& live() const noexcept { return live_; }
   // Writer: the client sessions, as of the last entry applied.
@@ -239,6 +247,10 @@ class map_state : public map_reader {
   CONFMAN_DECL void prepare(const entry* const* entries, std::size_t count) const noexcept;
   CONFMAN_DECL void advance(version to);
   CONFMAN_DECL void raise_format(format_number to);
+  CONFMAN_DECL void capture_before(const entry& e);
+  CONFMAN_DECL void end_timed_captures();
+  // A snapshot has replaced the state, so the entries in between can't be captured.
+  CONFMAN_DECL void skip_timed_captures();
   // Fills in everything but the epoch.
   CONFMAN_DECL void describe_next(published_state& state);
   CONFMAN_DECL void write(const command_view& command, apply_result& answer);
@@ -286,6 +298,7 @@ class map_state : public map_reader {
   const format_number reads_;
   std::string_view hidden_key_;
   map_entry hidden_;
+  std::vector<std::weak_ptr<timed_capture>> timed_;
   std::unique_ptr<detail::session_table> sessions_;
   detail::upload_table uploads_;
   std::vector<std::unique_ptr<detail::session_table>> old_sessions_;  // to be discarded
@@ -307,5 +320,6 @@ class map_state : public map_reader {
 #include "confman/detail/map/impl/map_live.ipp"
 #include "confman/detail/map/impl/map_mirror.ipp"
 #include "confman/detail/map/impl/map_state.ipp"
+#include "confman/detail/map/impl/map_timed_captures.ipp"
 #include "confman/detail/map/impl/map_transactions.ipp"
 #endif

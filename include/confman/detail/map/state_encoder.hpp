@@ -27,6 +27,8 @@ class state_encoder {
   // after the last. Throws std::bad_alloc.
   [[nodiscard]] CONFMAN_DECL bool next(std::string& block);
 
+  // Whether next() has returned the last block.
+  [[nodiscard]] bool done() const noexcept { return section_ == section::done; }
   // The last entry the snapshot contains.
   [[nodiscard]] version at() const noexcept { return state_.at(); }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -123,6 +124,11 @@ class state_loader {
   state_loader& operator=(const state_loader&) = delete;
   ~state_loader() = default;
 
+  // Makes the loader verify, but drop, each plain key without a lease for which `keep` returns false.
+  void keep_only(std::function<bool(const record&)> keep) { keep_ = std::move(keep); }
+  // The replica hash of the whole state, once the first block is appended.
+  [[nodiscard]] std::uint64_t hash() const noexcept { return expected_hash_; }
+
   // The next block, exactly as state_encoder::next() gave it. The first error sticks. Throws
   // std::bad_alloc.
   CONFMAN_DECL failure append(std::string_view block);
@@ -160,6 +166,8 @@ class state_loader {
   const format_number reads_;
   std::unique_ptr<detail::loaded_state> state_;
   failure failed_;
+  std::function<bool(const record&)> keep_;
+  std::uint64_t dropped_hash_ = 0;
   std::string_view rest_;  // of the block being read
   std::uint64_t block_ = 0;
   tag last_ = tag{0};

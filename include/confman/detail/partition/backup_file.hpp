@@ -9,11 +9,14 @@
 #include <string_view>
 #include <vector>
 
+#include "confman/api/map/record.hpp"
 #include "confman/api/partition/backup_result.hpp"
 #include "confman/config.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {
+
+class loaded_map;
 
 inline constexpr std::string_view backup_magic = "CONFMANP";
 
@@ -76,19 +79,23 @@ class backup_decoder {
   explicit backup_decoder(const backup_input& input) noexcept : input_(input) {}
 
   [[nodiscard]] CONFMAN_DECL result<backup_manifest> begin();
-  // Reads the next block of the current section. Returns false if it is the section's last.
-  [[nodiscard]] CONFMAN_DECL result<bool> block(std::string& bytes);
+  // Loads the next section, but only the keys that `keep` accepts; see state_loader::keep_only(). It calls
+  // `after_block`, if that is set, after each block.
+  [[nodiscard]] CONFMAN_DECL result<loaded_map> section(const std::function<bool(const record&)>& keep,
+                                                        const std::function<void()>& after_block = {});
   // Checks that the file ends after the last section.
   [[nodiscard]] CONFMAN_DECL failure end();
 
   [[nodiscard]] std::uint64_t offset() const noexcept { return offset_; }
-  [[nodiscard]] CONFMAN_DECL failure damage(const std::string& why) const;
 
  private:
+  [[nodiscard]] CONFMAN_DECL failure damage(const std::string& why) const;
   [[nodiscard]] CONFMAN_DECL failure read(std::span<char> into);
   [[nodiscard]] CONFMAN_DECL result<std::uint8_t> frame(std::string& payload);
 
   const backup_input& input_;
+  backup_manifest manifest_;
+  std::uint32_t section_ = 0;  // This section comes next.
   std::uint64_t offset_ = 0;
   std::uint32_t checksum_ = 0;
 };

@@ -15,7 +15,7 @@
 
 namespace confman::detail {
 
-// All fields but `self` and the limits must be the same for every founder.
+// All fields but `self` and the limit must be the same for every founder.
 struct restore_plan {
   cluster_id cluster;
   node_id self;            // If this is 0, the result has all partitions.
@@ -25,7 +25,6 @@ struct restore_plan {
   std::uint64_t above = 0;  // The next two fields are those of restore_options.
   std::vector<std::string> partitioned_prefixes{};
   std::size_t max_config_bytes = 0;  // 0 means no limit.
-  std::size_t max_partition_bytes = 0;
 };
 
 struct restored_group {
@@ -56,9 +55,8 @@ struct old_cluster {
   std::vector<backup_section> sections;                // These identify the complete states.
 };
 
-// Completes each open transaction whose home has committed it, and drops the others.
-CONFMAN_DECL void resolve_transactions(const std::vector<std::shared_ptr<map_state>>& partitions);
-// Redistributes the keys. Errors: bad_option, state_full.
+// Completes each open transaction whose home has committed it, drops the others, and redistributes the keys.
+// Errors: bad_option, state_full, snapshot_damaged.
 [[nodiscard]] CONFMAN_DECL result<restored_founder> restore_states(old_cluster old, const restore_plan& plan);
 
 }  // namespace confman::detail

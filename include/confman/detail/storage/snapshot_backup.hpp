@@ -4,13 +4,13 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
-#include <random>
 #include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "confman/detail/storage/new_file.hpp"
 #include "confman/detail/storage/snapshot_store.hpp"
 #include "confman/storage/log.hpp"
 
@@ -30,28 +30,21 @@ namespace confman::detail {
   return head ? failure{} : head.error();
 }
 
-// Copies the file piece by piece into a new one and syncs that.
+// Copies the file piece by piece into a new one and commits that.
 template <file_system FileSystem, class CheckCancelled>
-[[nodiscard]] failure copy_snapshot(FileSystem& fs, snapshot_reader<FileSystem>& from, const std::string& to,
-                                    std::uint64_t sync_bytes, CheckCancelled& check_cancelled) {
-  result<typename FileSystem::file> f = fs.open_file(to, open_mode::create);
-  if (!f) return f.error();
-  if (failure e = fs.resize(*f, 0)) return e;
+[[nodiscard]] failure copy_snapshot(snapshot_reader<FileSystem>& from, new_file<FileSystem>& to,
+                                    CheckCancelled& check_cancelled) {
+  if (failure f = to.open()) return f;
   std::string piece(confman::detail::snapshot_format::max_block_bytes, '\0');
-  std::uint64_t unsynced = 0;
   for (std::uint64_t at = 0; at < from.size();) {
-    if (failure e = check_cancelled()) return e;
+    if (failure f = check_cancelled()) return f;
     const result<std::size_t> got = from.read_raw(at, {piece.data(), piece.size()});
     if (!got) return got.error();
     if (*got == 0) return confman::detail::snapshot_format::damage(from.path(), at, "the file is truncated");
-    const std::string_view bytes(piece.data(), *got);
-    if (failure e = fs.write(*f, at, {&bytes, 1})) return e;
+    if (failure f = to.append({piece.data(), *got})) return f;
     at += *got;
-    if ((unsynced += *got) < sync_bytes) continue;
-    unsynced = 0;
-    if (failure e = fs.sync(*f)) return e;
   }
-  return fs.sync(*f);
+  return to.commit();
 }
 
 // Copies the snapshot at `at`, verified, to `path`: aside, synced, renamed. The file is all that
@@ -61,33 +54,12 @@ template <file_system FileSystem, class CheckCancelled>
 template <file_system FileSystem, class CheckCancelled>
 [[nodiscard]] failure export_snapshot(snapshot_store<FileSystem>& store, version at, const std::string& path,
                                       CheckCancelled&& check_cancelled) {
-  FileSystem& fs = store.system();
   result<snapshot_reader<FileSystem>> from = store.read(at);
   if (!from) return from.error();
   if (failure f = from->verify(check_cancelled)) return f;
-  const auto [directory, name] = detail::split_path(path);
-  const result<std::vector<std::string>> names = fs.list_directory(directory);
-  if (!names) return names.error();
-  if (name.empty() || std::find(names->begin(), names->end(), name) != names->end())
-    return {errc::bad_option, "the backup was not written: " + path +
-                                  " exists already; specify another path, or remove the existing file"};
-  // Of this call alone: several members may write to one shared folder.
-  const std::string aside = path + '.' + std::to_string(std::random_device{}()) + ".new";
-  failure f = detail::copy_snapshot(fs, *from, aside, store.options().sync_bytes, check_cancelled);
-  std::string left = aside;
-  if (!f) {
-    if constexpr (requires { fs.rename_new(aside, path); })
-      f = fs.rename_new(aside, path);
-    else
-      f = fs.rename(aside, path);
-  }
-  if (!f) {
-    left = path;
-    f = fs.sync_directory(directory);
-  }
-  if (!f) return {};
-  if (failure ignored = fs.remove(left)) ignored.what.clear();
-  return {f.code, "the backup was not written: " + f.what};
+  new_file<FileSystem> to(store.system(), path, store.options().sync_bytes);
+  const failure f = detail::copy_snapshot(*from, to, check_cancelled);
+  return f ? failure(f.code, "the backup was not written: " + f.what) : f;
 }
 template <file_system FileSystem>
 [[nodiscard]] failure export_snapshot(snapshot_store<FileSystem>& store, version at,

@@ -12,8 +12,10 @@
 
 #include "confman/config_map.hpp"
 #include "confman/detail/disk/snapshot_worker.hpp"
+#include "confman/detail/features/config_map_make_node.hpp"
 #include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/node/expected_cluster.hpp"
+#include "confman/detail/partition/backup_file.hpp"
 #include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/restore.hpp"
 
@@ -41,6 +43,17 @@ inline result<node_options> translate_new_member(const options& o, const restore
         "restore_options.keep_revisions excludes restore_options.replaces and restore_options.above, "
         "which need revisions above the old cluster's: unset one of them");
   return n;
+}
+
+// Returns the node's options for an operation that takes no restore_options::partitioned_prefixes.
+inline result<node_options> translate_without_prefixes(const options& o, const restore_options& how,
+                                                       const char* what) {
+  if (how.partitioned_prefixes.empty()) return translate_new_member(o, how, what);
+  return failure(
+      errc::bad_option,
+      fmt::format("{}: restore_options.partitioned_prefixes applies only when a config_map's backup "
+                  "is restored with a `partitioning`: leave it empty; nothing was changed",
+                  what));
 }
 
 inline failure check_directory_is_new(const std::string& directory) {
@@ -280,17 +293,10 @@ inline failure import_with_skip(const std::string& file, const std::string& dire
   return created ? failure{} : created.error();
 }
 
-// Creates the data directory of a new cluster's member from a snapshot file.
-inline failure create_member(const std::string& file, const std::string& directory, const node_options& n,
-                             const restore_options& how) {
-  native_file_system fs;
-  if (how.keep_revisions) {
-    const auto made = import_snapshot(fs, file, directory, n.log, n.members);
-    return made ? failure{} : made.error();
-  }
-  if (failure f = import_with_skip(file, directory, n, how.above)) return f;
+// This comes last, because the log refuses a new directory that holds other files.
+inline failure write_replaces(const std::string& directory, const restore_options& how) {
   if (how.replaces.empty()) return {};
-  // This comes last, because the log refuses a new directory that holds other files.
+  native_file_system fs;
   const std::string path = directory + "/replaces";
   {
     auto aside = fs.open_file(path + ".new", open_mode::create);
@@ -303,12 +309,62 @@ inline failure create_member(const std::string& file, const std::string& directo
   return fs.sync_directory(directory);
 }
 
+// Creates the data directory of a new cluster's member from a snapshot file.
+inline failure create_member(const std::string& file, const std::string& directory, const node_options& n,
+                             const restore_options& how) {
+  native_file_system fs;
+  if (how.keep_revisions) {
+    const auto made = import_snapshot(fs, file, directory, n.log, n.members);
+    return made ? failure{} : made.error();
+  }
+  if (failure f = import_with_skip(file, directory, n, how.above)) return f;
+  return write_replaces(directory, how);
+}
+
+// Returns false if the file can't be read. Its reader then reports the reason.
+inline bool is_partitioned_backup_file(const std::string& path) {
+  const result<backup_input> input = open_backup(path);
+  std::string head(backup_magic.size(), '\0');
+  return input && input->read(0, head) && is_partitioned_backup(head);
+}
+
+inline failure check_room_for_copy(const options& o, const node_options& n) {
+  if (failure f = check_directory_is_new(o.directory)) return f;
+  if (parent_directory(n.directory) != without_slashes(n.directory)) return {};
+  return {errc::bad_option,
+          "recovery: '" + o.directory +
+              "' is the root of a drive, but recovery needs a parent directory for a temporary copy "
+              "of the surviving member's data: choose a subdirectory. Nothing was changed"};
+}
+
+// Fails with the description unless the loss is confirmed. Otherwise it reports the description.
+inline failure confirm_loss(const std::string& what, const options& o, lost_writes confirmation) {
+  if (confirmation != lost_writes::i_know_that_acknowledged_writes_may_be_lost)
+    return {errc::bad_option, what +
+                                  ". Nothing was changed: to continue, confirm with "
+                                  "lost_writes::i_know_that_acknowledged_writes_may_be_lost"};
+  if (o.on_log) o.on_log({severity::warning, event_kind::life, errc::outcome_unknown, what});
+  if (o.on_event) o.on_event({errc::outcome_unknown, what});
+  return {};
+}
+
+// Without a shape, the new cluster gets the old one's. See restore_hosts.ipp.
+CONFMAN_DECL result<partitioned_recovery_report> recover_hosts(const std::vector<std::string>& survivors,
+                                                               const options& o,
+                                                               const std::optional<partitioning>& shape,
+                                                               lost_writes confirmation,
+                                                               const restore_options& how);
+
 }  // namespace detail
 
 CONFMAN_DECL failure restore(const std::string& backup, const options& o, const restore_options& how) {
-  const result<detail::node_options> n = detail::translate_new_member(o, how, "restore");
+  const result<detail::node_options> n = detail::translate_without_prefixes(o, how, "restore");
   if (!n) return n.error();
   if (failure f = detail::check_directory_is_new(o.directory)) return f;
+  if (detail::is_partitioned_backup_file(backup))
+    return {errc::bad_option, "restore: '" + backup +
+                                  "' is the backup of a partitioned cluster; nothing was changed: call "
+                                  "restore(backup, options, partitioning)"};
   native_file_system fs;
   const auto from = detail::snapshot_reader<native_file_system>::open(fs, backup);
   if (!from) return from.error();
@@ -319,24 +375,20 @@ CONFMAN_DECL failure restore(const std::string& backup, const options& o, const 
 CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& survivor, const options& o,
                                                            lost_writes confirmation,
                                                            const restore_options& how) {
-  const result<detail::node_options> n = detail::translate_new_member(o, how, "recovery");
+  const result<detail::node_options> n = detail::translate_without_prefixes(o, how, "recovery");
   if (!n) return n.error();
+  const result<detail::log_format::identity> who = detail::read_identity(survivor);
+  if (who && who->group == detail::all_groups) {
+    const auto report = detail::recover_hosts({survivor}, o, std::nullopt, confirmation, how);
+    if (!report) return report.error();
+    return static_cast<const recovery_report&>(*report);
+  }
   if (o.members.size() != 1)
     return failure(errc::bad_option,
                    "recovery: options.members must list only this member; the others join with empty "
                    "directories once it is running. Nothing was changed");
-  if (failure f = detail::check_directory_is_new(o.directory)) return f;
-  if (detail::parent_directory(n->directory) == detail::without_slashes(n->directory))
-    return failure(errc::bad_option,
-                   "recovery: '" + o.directory +
-                       "' is the root of a drive, but recovery needs a parent directory for a temporary copy "
-                       "of the surviving member's data: choose a subdirectory. Nothing was changed");
-  const result<detail::log_format::identity> who = detail::read_identity(survivor);
+  if (failure f = detail::check_room_for_copy(o, *n)) return f;
   if (!who) return who.error();
-  if (who->group == detail::all_groups)
-    return failure(errc::bad_option, "recovery: '" + survivor +
-                                         "' belongs to a partitioned_map, and only a config_map can be "
-                                         "recovered from one surviving member. Nothing was changed");
   native_file_system fs;
   if (who->cluster == n->log.cluster || detail::name_in(fs, survivor) == o.cluster)
     return detail::same_cluster("'" + survivor + "'", o);
@@ -346,12 +398,7 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
   if (failure f = scratch.copy_from(survivor)) return f;
   const auto state = detail::load_survivor(survivor, scratch.path(), *who, n->members);
   if (!state) return state.error();
-  if (confirmation != lost_writes::i_know_that_acknowledged_writes_may_be_lost)
-    return failure(errc::bad_option, state->report.what +
-                                         ". Nothing was changed: to continue, confirm with "
-                                         "lost_writes::i_know_that_acknowledged_writes_may_be_lost");
-  if (o.on_log) o.on_log({severity::warning, event_kind::life, errc::outcome_unknown, state->report.what});
-  if (o.on_event) o.on_event({errc::outcome_unknown, state->report.what});
+  if (failure f = detail::confirm_loss(state->report.what, o, confirmation)) return f;
   if (failure f = detail::create_member(state->snapshot, o.directory, *n, how)) return f;
   return state->report;
 }

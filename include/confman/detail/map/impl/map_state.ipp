@@ -98,6 +98,7 @@ CONFMAN_DECL map_state::map_state(history_limits history, std::size_t session_li
 
 CONFMAN_DECL apply_result map_state::apply(const entry& e) {
   CONFMAN_ASSERT(e.index > next_.at.index, "entries are applied once, in order");
+  if (!timed_.empty()) capture_before(e);
   apply_result answer;
   answer.at = {e.term, e.index};
   answer.revision = e.index.value();
@@ -371,6 +372,7 @@ CONFMAN_DECL void map_state::describe_next(published_state& state) {
 CONFMAN_DECL void map_state::publish() {
   if (!changed_) return;
   changed_ = false;
+  if (!timed_.empty()) end_timed_captures();
   detail::epoch_domain& epochs = core_->epochs;
   const auto* const old = static_cast<const detail::published_state*>(epochs.load_published());
   const std::uint64_t epoch = old->epoch + 1;
@@ -466,6 +468,7 @@ CONFMAN_DECL void map_state::adopt(loaded_map&& loaded) {
   live_.become(std::move(from.live));
   next_ = {from.at, from.count, from.hash, from.record_bytes};
   records_created_ += from.count;
+  skip_timed_captures();
 
   detail::trie_node_pool& pool = *from.pool;
   core_->garbage.replaced(old, epoch, std::move(from.pool));

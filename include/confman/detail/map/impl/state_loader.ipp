@@ -357,6 +357,11 @@ CONFMAN_DECL const char* state_loader::read_more() {
 }
 
 CONFMAN_DECL const char* state_loader::add(const record* r) {
+  if (keep_ && r->owner() == 0 && !is_system_key(r->key())) {
+    map_entry held = map_entry::adopt(r);
+    if (!keep_(*held)) return dropped_hash_ += held->content_hash(), nullptr;
+    r = held.detach();
+  }
   state_->add(r);
   if (r->owner() != 0) state_->live.own(r->owner(), r->key());
   state_->show(r->at());
@@ -384,7 +389,7 @@ CONFMAN_DECL result<loaded_map> state_loader::finish() {
   if (!state_->sessions->restored()) return fail("two sessions have the same last-used log index");
   const std::uint64_t hash = state_->hash + state_->sessions->hash() + state_->uploads.hash() +
                              state_->clock.hash() + state_->extra.hash() + state_->live.hash() +
-                             state_->system.hash();
+                             state_->system.hash() + dropped_hash_;
   if (hash != expected_hash_) return fail("the loaded state doesn't match the stored hash");
   return loaded_map(std::move(state_));
 }

@@ -60,14 +60,15 @@ class host_backups : public std::enable_shared_from_this<host_backups> {
   };
 
   CONFMAN_DECL void send(request what);
-  CONFMAN_DECL void serve(request what);
+  [[nodiscard]] CONFMAN_DECL std::vector<request> take_requests();
+  CONFMAN_DECL void serve(backup_service& service, request what);
 
   const std::function<void()> wake_;
-  std::mutex mutex_;  // It guards the next four fields.
+  std::mutex mutex_;  // It guards the next three fields.
   std::vector<request> requests_;
   std::map<std::uint64_t, std::weak_ptr<file_job>> jobs_;  // The key is the operation's number.
-  std::uint64_t streams_ = 0;
   bool closed_ = false;
+  std::atomic<std::uint64_t> streams_{0};
   std::atomic<bool> has_requests_{false};
   std::optional<backup_service> service_;
   std::map<std::uint64_t, std::uint64_t> opened_;  // It maps a stream's number to its id in the service.
