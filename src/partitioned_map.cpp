@@ -1,6 +1,5 @@
-// This file compiles the bodies of partitioned_map and of its node.
+// This file compiles the bodies of partitioned_map.
 #include "confman/partitioned_map.hpp"
 
-#include "confman/detail/node/host/impl/host_node.ipp"
-#include "confman/detail/node/host/impl/host_node_options.ipp"
+#include "confman/detail/node/host/impl/host_requests.ipp"
 #include "confman/detail/node/host/impl/partitioned_map.ipp"

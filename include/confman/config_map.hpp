@@ -55,19 +55,21 @@ using write_result = apply_result;
 class map_scope;      // Include confman/scope.hpp to use it.
 struct lock_options;  // Include confman/lock.hpp to use this and held_lock.
 class held_lock;
+class partitioned_map;
 struct tcp_options;
 
 namespace detail {
 
 struct connection_counters;
 struct control_access;
+class host_map;
 
 }  // namespace detail
 
 // An any_config_map has the operations of a replicated map, independent of its transport and storage. Each
 // map is one member of a Raft cluster and holds a full copy of the data, its local state. Construct a
 // config_map or another basic_config_map, and pass it as any_config_map& to code that should work with any of
-// them.
+// them. reader::as_map() and partitioned_map::config() return one too, and describe how theirs differs.
 //
 // Thread safety: Any thread may call any function concurrently, except the constructor, the destructor and
 // start(). Call start() before wait(), and again only if it could not create a thread.
@@ -592,6 +594,8 @@ class any_config_map : public past_reads<any_config_map>,
   friend class watching<any_config_map>;
   friend class live_settings<any_config_map>;
   friend class elected;
+  friend class partitioned_map;
+  friend class detail::host_map;
   friend class detail::reader_access;
   friend class detail::member_locks;
   friend class detail::client_service;

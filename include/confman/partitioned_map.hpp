@@ -17,21 +17,17 @@
 #include <vector>
 
 #include "confman/api/map/key_prefix.hpp"
-#include "confman/detail/async/owned_context.hpp"
+#include "confman/api/partition/recovery.hpp"
+#include "confman/config_map.hpp"
 #include "confman/detail/async/update.hpp"
 #include "confman/detail/node/host/host_calls.hpp"
+#include "confman/detail/node/host/host_map.hpp"
 #include "confman/detail/watch/watch_delivery.hpp"
+#include "confman/metrics.hpp"
 #include "confman/options.hpp"
 #include "confman/transaction.hpp"
 
 namespace confman {
-
-namespace detail {
-
-class blocking_read;
-class event_gate;
-
-}  // namespace detail
 
 // Checks the options of a partitioned_map, and has no side effects. A failure names the invalid option and
 // its allowed values.
@@ -68,7 +64,7 @@ class partitioned_watch {
 // A partitioned_map is one host of a partitioned cluster. A key's hash selects its partition, and each
 // partition is a Raft group on some of the hosts. Any host accepts any call for any key. Keys with the same
 // `{tag}` share a partition. Each partition counts its own revisions, so order the changes of different
-// partitions by their time.
+// partitions by their time. Settings, locks and other keys that need one order belong in config().
 //
 // Thread safety: any thread may call any member function, except the constructor, the destructor and start().
 // Call start() once, before wait().
@@ -126,37 +122,42 @@ class partitioned_map {
   // also for the data directory of a config_map. Cancellation (terminal, partial) acts like stop().
   template <class CompletionToken>
   auto async_run(CompletionToken&& token) {
-    return asio::async_initiate<CompletionToken, void(std::error_code)>(
-        detail::initiate_run<detail::any_host_node>(node_that_calls()), token, detail::finish_plain{});
+    return config_.async_run(std::forward<CompletionToken>(token));
   }
   // Starts the host without an event loop, and blocks until it is running or has failed to start. Errors:
   // those of async_run(); would_deadlock.
-  [[nodiscard]] CONFMAN_DECL failure start();
+  [[nodiscard]] failure start() { return config_.start(); }
   // Blocks until a map that start() started has shut down. Returns the cause, or no failure after stop().
   // Further errors: stopped (start() was not called), would_deadlock, process_forked.
-  CONFMAN_DECL failure wait();
+  failure wait() { return config_.wait(); }
   // Rejects new work, transfers this host's leaderships, fails pending operations, and shuts down. It returns
-  // at once. The shutdown takes at most an election timeout plus the disk write in progress.
+  // at once. The shutdown takes at most an election timeout plus the disk write in progress. A host that has
+  // leases or names its program first waits up to another election timeout, or 200 ms, to give them up.
   void stop() { node_->stop(); }
 
   // Returns whether this host knows the shard map, and every replica assigned to it is a voter that has
   // caught up since the host started. A joining host is therefore ready when its share has arrived, and you
   // may then take the next host down. Until then, a local read may miss an existing key. Once the result is
-  // true, it stays true. The call never blocks.
-  [[nodiscard]] bool ready() const noexcept { return node_->ready(); }
+  // true, it stays true, and config() is ready too. The call never blocks.
+  [[nodiscard]] bool ready() const noexcept { return node_->all_ready(); }
   // Waits, without a deadline, until ready() is true. Signature: void(std::error_code). Errors: stopped,
   // process_forked, operation_aborted. It supports every cancellation type.
   template <class CompletionToken>
   auto async_ready(CompletionToken&& token) {
     return asio::async_initiate<CompletionToken, void(std::error_code)>(
-        detail::initiate_ready<detail::any_host_node>(node_that_calls()), token, detail::finish_plain{});
+        detail::initiate_all_ready(node_that_calls()), token,
+        detail::finish_ready{node_->executor(), config_.settings_});
   }
   // Blocks until ready() is true, for at most `limit`. Errors: timed_out, whose message says what the host is
   // waiting for; stopped, or the cause of the shutdown; process_forked; would_deadlock.
   [[nodiscard]] CONFMAN_DECL failure wait_until_ready(std::chrono::milliseconds limit);
 
   // Returns the hosts, the shard map and the local replicas' state, without waiting for disk or network.
-  [[nodiscard]] partitioned_status status() const { return node_->status(); }
+  [[nodiscard]] partitioned_status status() const { return node_->host_status(); }
+  // Returns this host's metrics, which to_prometheus() formats. The request counters and latencies cover both
+  // key spaces, and `cluster` summarizes the hosts, partitions and moves. The other figures describe
+  // config(). It never waits for disk or network, and also works while the map is not running.
+  [[nodiscard]] confman::metrics metrics() const { return config_.metrics(); }
   // Returns why the map shut down or did not start, or no failure if all is well.
   [[nodiscard]] failure last_failure() const { return node_->last_failure(); }
   // Returns the id of the cluster's history, which differs after a wipe. Store it with the `versions` of a
@@ -168,6 +169,22 @@ class partitioned_map {
   // this host's later writes after it. The clock follows the majority of the hosts' clocks, and does not know
   // the time of day before the map is ready().
   [[nodiscard]] hybrid_clock& clock() const noexcept { return node_->clock(); }
+
+  // --- the config space ---
+
+  // Returns the config space, a second key space that is not partitioned. Every host has all of it, and it
+  // works like a config_map: it has one order of revisions, settings, scopes, locks, elections, history and
+  // safe changes, and readers can follow it. Its keys are unrelated to the partitioned keys of the same name.
+  // The reference is valid as long as this map. It differs from a config_map as follows:
+  // - It is ready() as soon as it has caught up, even if partitions have no majority.
+  // - Its size is limited by partitioning.max_config_bytes, not by options.max_state_bytes.
+  // - A write that names the key "/shards" or erases below "/" fails with bad_option. Reads never see that
+  //   key, in which the cluster stores its shard map.
+  // - start(), async_run(), wait(), stop() and last_failure() apply to the whole host.
+  // - members() lists the hosts. change_members() fails with bad_change: use options.join and remove_host().
+  // - backup() fails with bad_option, because it would omit the partitions: use this map's backup().
+  [[nodiscard]] any_config_map& config() noexcept { return config_; }
+  [[nodiscard]] const any_config_map& config() const noexcept { return config_; }
 
   // --- key placement ---
 
@@ -289,8 +306,8 @@ class partitioned_map {
   // happen. The update may outlive the map, and then fails with stopped or outcome_unknown.
   template <class Change, class CompletionToken>
   auto async_update(std::string_view key, Change change, CompletionToken&& token) {
-    return detail::start_update(update_store{options_.max_value_bytes}, node_that_calls(), key,
-                                std::move(change), options_.request_timeout, get_executor(),
+    return detail::start_update(update_store{config_.options_.max_value_bytes}, node_that_calls(), key,
+                                std::move(change), config_.options_.request_timeout, get_executor(),
                                 std::forward<CompletionToken>(token));
   }
   // Changes a key according to its current value, and blocks. `change` runs on the calling thread. It may run
@@ -298,12 +315,12 @@ class partitioned_map {
   template <class Change>
   partitioned_write_result update(std::string_view key, Change change, failure& error) {
     const auto done = detail::run_update<write>(
-        false, options_.request_timeout, change,
+        false, config_.options_.request_timeout, change,
         [&](bool) {
           return attempt<std::optional<map_entry>>(reading(detail::route_kind::get, key, linearizable));
         },
         [&](const detail::planned_update& plan) {
-          return attempt<write>(editing(key, plan, options_.max_value_bytes));
+          return attempt<write>(editing(key, plan, config_.options_.max_value_bytes));
         });
     error =
         done.error.code == errc::compare_failed ? detail::explain_update(key, done.error.code) : done.error;
@@ -366,14 +383,15 @@ class partitioned_map {
   // partition).
   template <class CompletionToken>
   auto async_get_many(std::vector<std::string> keys, CompletionToken&& token) const {
-    return call<partitioned_values>(reading_many(std::move(keys)), std::forward<CompletionToken>(token));
+    return call<partitioned_values>(detail::request_many(std::move(keys)),
+                                    std::forward<CompletionToken>(token));
   }
   // Reads up to 4,000 keys as they all were at one moment during the call, and blocks.
   [[nodiscard]] partitioned_values get_many(std::vector<std::string> keys, std::error_code& error) const {
-    return block<partitioned_values>(reading_many(std::move(keys)), &error);
+    return block<partitioned_values>(detail::request_many(std::move(keys)), &error);
   }
   [[nodiscard]] partitioned_values get_many(std::vector<std::string> keys) const {
-    return block<partitioned_values>(reading_many(std::move(keys)), nullptr);
+    return block<partitioned_values>(detail::request_many(std::move(keys)), nullptr);
   }
 
   // Lists the entries whose key begins with `prefix`, or one page of them. It reads each partition
@@ -467,10 +485,11 @@ class partitioned_map {
   // An asynchronous form completes when the replicas have moved. A blocking form returns a failure with a
   // message. Signature: void(std::error_code). Cancellation ends the wait, not the change. Errors:
   // - Nothing has changed: bad_change, not_a_member, already_a_member, change_in_flight, last_voter,
-  //   no_leader, busy, stopped.
+  //   majority_at_risk, no_leader, busy, stopped.
   // - The shard map may have the change: outcome_unknown.
-  // - The shard map has the change, and replicas are still moving after partitioning.change_timeout:
-  //   timed_out.
+  // - The shard map has the change, and replicas are still moving after partitioning.change_timeout, or
+  //   cannot move because a partition has no majority: timed_out. The message says what the change waits for.
+  // No change places a replica on a host that is down.
 
   // Moves the replica of `partition` from the host `from` to the host `to`.
   template <class CompletionToken>
@@ -492,6 +511,9 @@ class partitioned_map {
     return wait_for(changing(action::lead, to, partition)).error;
   }
   // Moves all replicas off the host, which gets no new ones until it is resumed. It still accepts calls.
+  // It fails with majority_at_risk if a partition or the shard map's group would lose its majority, if a
+  // partition would be left with fewer live replicas than it has and should have, or if one of the host's
+  // partitions has no majority now. It fails with std::errc::operation_canceled after cancel_removal().
   template <class CompletionToken>
   auto async_drain(std::uint64_t host_id, CompletionToken&& token) {
     return call(changing(action::drain, host_id), std::forward<CompletionToken>(token));
@@ -499,6 +521,15 @@ class partitioned_map {
   // Drains the host, and blocks until its replicas have moved.
   [[nodiscard]] failure drain(std::uint64_t host_id) {
     return wait_for(changing(action::drain, host_id)).error;
+  }
+  // Drains the host even if that is unsafe, or if no other host can take a replica.
+  template <class CompletionToken>
+  auto async_drain(std::uint64_t host_id, forced_t, CompletionToken&& token) {
+    return call(forcing(action::drain, host_id), std::forward<CompletionToken>(token));
+  }
+  // Drains the host even if that is unsafe, and blocks until its replicas have moved.
+  [[nodiscard]] failure drain(std::uint64_t host_id, forced_t) {
+    return wait_for(forcing(action::drain, host_id)).error;
   }
   // Gives a drained host its share of the replicas again.
   template <class CompletionToken>
@@ -511,7 +542,7 @@ class partitioned_map {
   }
   // Removes a running or dead host from the cluster, after other hosts have taken over its replicas. Any host
   // can make the call. A host that removes itself completes the call once it has no partition left; the
-  // other hosts then finish the removal.
+  // other hosts then finish the removal. It has the safety checks and the errors of async_drain().
   template <class CompletionToken>
   auto async_remove_host(std::uint64_t host_id, CompletionToken&& token) {
     return call(changing(action::remove, host_id), std::forward<CompletionToken>(token));
@@ -520,6 +551,25 @@ class partitioned_map {
   [[nodiscard]] failure remove_host(std::uint64_t host_id) {
     return wait_for(changing(action::remove, host_id)).error;
   }
+  // Removes the host even if that is unsafe. The last replica of a partition is never dropped.
+  template <class CompletionToken>
+  auto async_remove_host(std::uint64_t host_id, forced_t, CompletionToken&& token) {
+    return call(forcing(action::remove, host_id), std::forward<CompletionToken>(token));
+  }
+  // Removes the host even if that is unsafe, and blocks until other hosts have taken over its replicas.
+  [[nodiscard]] failure remove_host(std::uint64_t host_id, forced_t) {
+    return wait_for(forcing(action::remove, host_id)).error;
+  }
+  // Cancels the removal or drain of a host that is still in the cluster. The host keeps the replicas that it
+  // still has, and gets its share again. It fails with bad_change if the removal has gone too far.
+  template <class CompletionToken>
+  auto async_cancel_removal(std::uint64_t host_id, CompletionToken&& token) {
+    return call(changing(action::cancel, host_id), std::forward<CompletionToken>(token));
+  }
+  // Cancels the removal or drain of the host, and blocks until the replicas have moved back.
+  [[nodiscard]] failure cancel_removal(std::uint64_t host_id) {
+    return wait_for(changing(action::cancel, host_id)).error;
+  }
   // Spreads replicas and leaders about evenly over the hosts that are not drained.
   template <class CompletionToken>
   auto async_rebalance(CompletionToken&& token) {
@@ -527,6 +577,24 @@ class partitioned_map {
   }
   // Rebalances the cluster, and blocks until the replicas have moved.
   [[nodiscard]] failure rebalance() { return wait_for(changing(action::rebalance)).error; }
+
+  // --- recovery and backup ---
+
+  // Recovers from the permanent loss of hosts, while the shard map's group still has a majority. Each
+  // partition that has no majority without them restarts from its most recent surviving replica, or empty if
+  // there is none. The call completes when the hosts are removed and the replicas are refilled. Without the
+  // confirmation it changes nothing, and only returns the report. It can be repeated after any error.
+  // Signature: void(std::error_code, host_recovery_report). Errors: those of every cluster change; bad_change
+  // if a named host is alive or a surviving host does not answer; format_unsupported if a host runs 0.2.0.
+  template <class CompletionToken>
+  auto async_recover(const std::vector<std::uint64_t>& lost, lost_writes confirmation,
+                     CompletionToken&& token) {
+    return call<host_recovery_report>(recovering(lost, confirmation), std::forward<CompletionToken>(token));
+  }
+  // Recovers from the permanent loss of hosts, and blocks until the replicas are refilled. If the recovery
+  // has begun but fails to finish, the error's message includes the report.
+  [[nodiscard]] CONFMAN_DECL result<host_recovery_report> recover(const std::vector<std::uint64_t>& lost,
+                                                                  lost_writes confirmation);
 
  private:
   using write = partitioned_write_result;
@@ -557,27 +625,33 @@ class partitioned_map {
     }
   };
 
-  [[nodiscard]] CONFMAN_DECL static request writing(std::size_t max_value_bytes, detail::route_kind kind,
-                                                    std::string_view key, std::string_view value,
-                                                    std::uint64_t expected);
   [[nodiscard]] request writing(detail::route_kind kind, std::string_view key, std::string_view value = {},
                                 std::uint64_t expected = 0) const {
-    return writing(options_.max_value_bytes, kind, key, value, expected);
+    return detail::request_write(config_.options_.max_value_bytes, kind, key, value, expected);
   }
   [[nodiscard]] static request editing(std::string_view key, const detail::planned_update& plan,
                                        std::size_t max_value_bytes) {
     const bool puts = plan.wanted.what() == edit::action::put;
-    return writing(max_value_bytes,
-                   puts ? detail::route_kind::compare_exchange : detail::route_kind::compare_erase, key,
-                   plan.wanted.value(), plan.seen);
+    return detail::request_write(
+        max_value_bytes, puts ? detail::route_kind::compare_exchange : detail::route_kind::compare_erase, key,
+        plan.wanted.value(), plan.seen);
   }
-  [[nodiscard]] CONFMAN_DECL request committing(const transaction& t) const;
-  [[nodiscard]] CONFMAN_DECL static request reading(detail::route_kind kind, std::string_view key,
-                                                    partitioned_consistency freshness,
-                                                    const list_page& page = {});
-  [[nodiscard]] CONFMAN_DECL static request reading_many(std::vector<std::string> keys);
-  [[nodiscard]] CONFMAN_DECL static request changing(action what, std::uint64_t host_id = 0,
-                                                     partition_id partition = 0, std::uint64_t to = 0);
+  [[nodiscard]] request committing(const transaction& t) const {
+    return detail::request_commit(config_.options_.max_value_bytes, t);
+  }
+  [[nodiscard]] static request reading(detail::route_kind kind, std::string_view key,
+                                       partitioned_consistency freshness, const list_page& page = {}) {
+    return detail::request_read(kind, key, std::move(freshness), page);
+  }
+  [[nodiscard]] static request changing(action what, std::uint64_t host_id = 0, partition_id partition = 0,
+                                        std::uint64_t to = 0) {
+    return detail::request_change({what, partition, node_id(host_id), node_id(to)});
+  }
+  [[nodiscard]] static request forcing(action what, std::uint64_t host_id) {
+    return detail::request_change({.what = what, .host = node_id(host_id), .force = true});
+  }
+  [[nodiscard]] CONFMAN_DECL static request recovering(const std::vector<std::uint64_t>& lost,
+                                                       lost_writes confirmation);
   [[nodiscard]] CONFMAN_DECL static partitioned_watch_options below(std::string_view prefix,
                                                                     std::optional<version_vector> after);
 
@@ -615,18 +689,17 @@ class partitioned_map {
   [[nodiscard]] CONFMAN_DECL failure check_blocking() const;
   [[nodiscard]] CONFMAN_DECL failure reason(std::error_code code) const;
 
-  const std::shared_ptr<detail::event_gate> events_;
-  const options options_;
   const partitioning how_;
-  const std::shared_ptr<detail::owned_context> owned_;  // It is null on the program's executor.
   std::shared_ptr<detail::any_host_node> node_;
-  const detail::replica_table& replicas_;         // This saves each read a virtual call.
-  std::shared_ptr<detail::blocking_read> ended_;  // It completes when the run of start() ends.
+  const detail::replica_table* replicas_ = nullptr;  // This saves each read a virtual call.
+  // It is the last member, because its destructor waits for callbacks that may still use this map.
+  detail::host_map config_;
 };
 
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
+#include "confman/detail/node/host/impl/host_map.ipp"
 #include "confman/detail/node/host/impl/host_node_options.ipp"
 #include "confman/detail/node/host/impl/partitioned_map.ipp"
 #endif

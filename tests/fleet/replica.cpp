@@ -5,7 +5,7 @@
 #include "confman/detail/disk/replay_committed.hpp"
 #include "confman/detail/features/config_map_make_node.hpp"
 #include "confman/detail/map/revision_skip.hpp"
-#include "confman/detail/node/member/metadata_file.hpp"
+#include "confman/detail/node/metadata_file.hpp"
 #include "confman/detail/node/raft_runtime.hpp"
 #include "confman/wire/message_codec.hpp"
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/node/member/metadata_file.hpp"
+#include "confman/detail/node/metadata_file.hpp"
 #include "confman/transaction.hpp"
 #include "unit/runtime_mixed_cluster.hpp"
 #include "unit/runtime_snapshots.hpp"

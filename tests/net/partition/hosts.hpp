@@ -54,6 +54,7 @@ class socket_hosts {
   }
   void start(std::uint64_t id) {
     maps_[id] = std::make_unique<partitioned_map>(options_of(id), how);
+    if (before_start) before_start(id, *maps_[id]);
     REQUIRE(text_of(maps_[id]->start()) == "");
   }
   void wait_until_ready(std::uint64_t id) { REQUIRE(text_of((*this)[id].wait_until_ready(60s)) == ""); }
@@ -67,6 +68,7 @@ class socket_hosts {
     std::filesystem::remove_all(options_of(id).directory);
   }
   [[nodiscard]] partitioned_map& operator[](std::uint64_t id) { return *maps_.at(id); }
+  [[nodiscard]] const std::string& address(std::uint64_t id) const { return addresses_.at(id); }
 
   // How many partitions a host serves, and leads.
   [[nodiscard]] std::size_t served_by(std::uint64_t id) {
@@ -86,6 +88,7 @@ class socket_hosts {
 
   partitioning how;
   std::function<void(options&)> change;
+  std::function<void(std::uint64_t, partitioned_map&)> before_start;
 
  private:
   std::size_t count(std::uint64_t id, bool (*pick)(const partition_status&)) {

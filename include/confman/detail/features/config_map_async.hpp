@@ -54,7 +54,9 @@ write_result any_config_map::update(std::string_view key, Change change, std::er
 template <class Change>
 write_result any_config_map::update(std::string_view key, Change change, failure& error) {
   const write_result done = update(key, std::move(change), error.code);
-  error = error ? detail::explain_update(key, error.code) : failure();
+  const std::error_code code = error.code;
+  error = code == errc::bad_option ? node_->check_write_key(key) : failure();
+  if (code && !error) error = detail::explain_update(key, code);
   return done;
 }
 
@@ -219,7 +221,7 @@ auto any_config_map::async_transfer_leadership(std::uint64_t to, CompletionToken
 template <class CompletionToken>
 auto any_config_map::async_backup(std::string path, CompletionToken&& token) {
   path = detail::from_here(path);
-  return cluster({detail::cluster_operation::action::snapshot, {}, {}},
+  return cluster({detail::cluster_operation::action::snapshot, {}, {}, false, node_->check_backup()},
                  detail::finish_backup<detail::any_node>{node_.get(), std::move(path)},
                  std::forward<CompletionToken>(token));
 }

@@ -1,5 +1,5 @@
-// The public map and its operations use a member or a reader through this interface, so a user's file
-// compiles neither a transport nor a storage.
+// The public map and its operations use a member, a reader or a partition host through this
+// interface, so a user's file compiles neither a transport nor a storage.
 #pragma once
 
 #include <atomic>
@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <system_error>
 #include <utility>
 
@@ -28,6 +29,9 @@ namespace confman::detail {
 
 class control_bridge;
 class map_state;
+namespace service {
+class served_partitions;
+}  // namespace service
 
 // This is a node that has a local copy of one map. Thread safety: any thread may call the public functions.
 class any_node : public node_base {
@@ -55,7 +59,16 @@ class any_node : public node_base {
   void count_refused_write(std::error_code why) noexcept { requests_.refused_write(why); }
   [[nodiscard]] request_meter& requests() noexcept { return requests_; }
 
-  // --- Only a member overrides these functions, with which it serves clients.
+  // --- Only a partition host overrides these functions.
+
+  // These return why this node refuses every write of the key, the encoded transaction, or a map's backup.
+  [[nodiscard]] virtual failure check_write_key(std::string_view) const { return {}; }
+  [[nodiscard]] virtual failure check_transaction(std::string_view /*items*/) const { return {}; }
+  [[nodiscard]] virtual failure check_backup() const { return {}; }
+  // Returns the client service's access to the partitioned keys, or null.
+  [[nodiscard]] virtual std::shared_ptr<service::served_partitions> serve_partitions() { return nullptr; }
+
+  // --- A reader does not override these functions, with which a node serves clients.
 
   // Returns false while a member was last heard as 0.2.0 or older.
   [[nodiscard]] virtual bool offers_leases() const noexcept { return false; }
@@ -89,7 +102,9 @@ class any_node : public node_base {
   [[nodiscard]] std::uint64_t next_upload() noexcept { return numbers_.next_upload(); }
 
  protected:
-  CONFMAN_DECL any_node(node_setup setup, const history_limits& history, const watch_limits& watches);
+  // The cluster's time is a correction of `base_clock`, or of the system clock if that is empty.
+  CONFMAN_DECL any_node(node_setup setup, const history_limits& history, const watch_limits& watches,
+                        hybrid_clock::machine_clock base_clock);
   // A reader applies no log, so it has no machine_. `map` must outlive the node.
   CONFMAN_DECL any_node(node_setup setup, map_reader& map, const watch_limits& watches);
 

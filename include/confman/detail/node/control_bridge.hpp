@@ -61,6 +61,11 @@ class control_bridge final : private read_operation {
   // wait ends a second after the member is ready, or after half of `request_timeout` if that is less.
   CONFMAN_DECL void work(group& raft, const map_state& map, bool ready,
                          std::chrono::milliseconds request_timeout);
+  // Returns the time before which work() would do nothing, unless the group has other input.
+  [[nodiscard]] tick_count next_work_at() const noexcept {
+    if (holds_writes_) return 0;
+    return reports_ && !asked_at_ ? ask_at_ : ~tick_count{0};
+  }
   // Call this after the group is pumped. Once, it returns a warning that the cluster needs an upgrade.
   [[nodiscard]] CONFMAN_DECL failure publish(const group& raft, const map_state& map, bool ready);
   CONFMAN_DECL void on_metadata(const cluster_metadata& known);

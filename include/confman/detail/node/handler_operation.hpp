@@ -93,7 +93,10 @@ class handler_cluster final
 // This request wakes the Raft thread, so that it sees what other threads have changed.
 class wake_request final : public node_request {
  public:
-  void deliver(request_receiver&) override { delete this; }
+  void deliver(request_receiver& to) override {
+    delete this;
+    to.accept_wake();
+  }
   void discard() noexcept override { delete this; }
 };
 

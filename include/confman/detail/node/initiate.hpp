@@ -129,6 +129,7 @@ struct cluster_request {
   std::vector<member_change> changes;
   node_id target;
   bool forced = false;
+  failure refused{};  // With this error, the operation fails without being sent.
 
   void fill(cluster_operation& operation) && {
     operation.what = what;
@@ -147,6 +148,7 @@ class initiate_cluster : public initiation<Node> {
   void operator()(Handler&& handler, cluster_request&& request, Finish finish) const {
     auto* operation = this->template make<handler_cluster<std::decay_t<Handler>, Finish>, cancel_wait>(
         with_effects, std::forward<Handler>(handler), std::move(finish));
+    if (request.refused) return operation->complete(request.refused, {});
     std::move(request).fill(*operation);
     this->submit(operation);
   }

@@ -50,13 +50,18 @@ class node_request {
     if (meter_) meter_->answered_write(sent_at_, code);
   }
   void count_read(const read_operation& read, std::error_code code) const noexcept {
-    if (meter_ && !code && read.mode == read_mode::read_index) meter_->answered_linearizable_read(sent_at_);
+    if (read.mode == read_mode::read_index) count_linearizable_read(code);
+  }
+  void count_linearizable_read(std::error_code code) const noexcept {
+    if (meter_ && !code) meter_->answered_linearizable_read(sent_at_);
   }
 
  private:
   request_meter* meter_ = nullptr;
   std::chrono::steady_clock::time_point sent_at_;
 };
+
+class partitioned_call;
 
 // A node receives its requests through this interface.
 class request_receiver {
@@ -65,6 +70,10 @@ class request_receiver {
   virtual void accept(read_operation& operation) = 0;
   virtual void accept(cluster_operation& operation) = 0;
   virtual void accept_cancel(std::uint64_t operation) = 0;
+  // Another thread has changed a lease.
+  virtual void accept_wake() {}
+  // Only a partition host gets these calls.
+  virtual void accept_call(partitioned_call&) {}
   virtual void accept_control(node_id /*peer*/, const shared_bytes&) {}
   virtual void accept_lease_call(lease_call&&, lease_handler&& done) {
     done({failure(errc::not_a_member, "only a member serves clients' leases: connect to one")});

@@ -112,9 +112,10 @@ class maintenance_timer {
 // without virtual dispatch:
 //   raft()              returns the optional `group` or `host`, which receives messages and disk failures.
 //   machine()           returns the optional `group` or `router`, which receives ticks and requests.
+//   waiting_writes()    returns the number of writes that are taken but not answered.
 //   set_time(now)       receives the time of the next input.
 //   reclaim_memory()    frees memory after a tick.
-//   needs_every_tick()  returns true if the owner itself has work for the next tick.
+//   quiet_ticks()       returns how many ticks may pass before the owner or its machine has work.
 //   work()              pumps the machine, and returns true if more work remains.
 //   publish()           updates the status and the readiness after that work.
 //   continue_leaving()  takes the next step of a graceful shutdown.
@@ -326,7 +327,7 @@ class raft_runtime {
   [[nodiscard]] node_base& base() const noexcept { return owner_; }
   [[nodiscard]] auto queue() const noexcept { return base().queue(); }
   [[nodiscard]] bool running() const noexcept { return base().running(); }
-  [[nodiscard]] std::size_t waiting_writes() const noexcept { return owner_.machine()->waiting_writes(); }
+  [[nodiscard]] std::size_t waiting_writes() const noexcept { return owner_.waiting_writes(); }
 
   // Submits the queued requests, unless they should wait for a larger batch.
   void drain() {
@@ -336,8 +337,8 @@ class raft_runtime {
   }
 
   void schedule_wake_up() {
-    const bool soon = base().state_ == state::leaving || owner_.needs_every_tick();
-    const tick_count quiet = soon ? 1 : std::min(owner_.machine()->quiet_ticks(), maintenance_.quiet_ticks());
+    const tick_count quiet =
+        base().state_ == state::leaving ? 1 : std::min(owner_.quiet_ticks(), maintenance_.quiet_ticks());
     if (!clock_->plan(quiet)) return;
     timer_->expires_at(clock_->wake());
     timer_->async_wait([this](std::error_code error) {

@@ -78,7 +78,7 @@ class host {
   CONFMAN_DECL void submit(partition_id partition, read_operation& operation);
   CONFMAN_DECL void cancel(partition_id partition, std::uint64_t id, std::error_code code);
   CONFMAN_DECL void submit(shard_operation& operation);
-  // Of a shard_operation; its change may still happen.
+  // Cancels a shard_operation or an operation of the directory group. Its change may still happen.
   CONFMAN_DECL void cancel(std::uint64_t id, std::error_code code);
   // Returns the directory group for any operation but a user's write, and wakes it. Valid until the next
   // pump.

@@ -28,6 +28,9 @@ struct host_options {
   std::uint32_t max_moves = 4;    // replicas that this host fills at a time, as their leader
   tick_count quiesce_after = 20;  // a group quiesces after so long without work; 0: never
   history_limits history;         // of the state of each replica that the host makes
+  // The newest format that this host reads. Only tests lower it; their network must set message::reads to
+  // match.
+  format_number format = newest_format;
   // The config space may use this much memory. The shard map does not count.
   std::size_t max_config_bytes = std::size_t{64} << 20;
   // If this is set, it replaces group.snapshots in the directory group.

@@ -150,7 +150,8 @@ class category_t final : public std::error_category {
         return "a sync of the data directory failed, so recent writes may not be on disk: check the disk, "
                "then restart the member";
       case errc::state_full:
-        return "the map has reached options.max_state_bytes: erase keys, or raise the option on every member";
+        return "the map has reached options.max_state_bytes (in the config space of a partitioned cluster, "
+               "partitioning.max_config_bytes): erase keys, or raise the option on every member";
       case errc::majority_at_risk:
         return "too few voters would be reachable for a quorum after this membership change: start the "
                "unreachable voters, or force the change";

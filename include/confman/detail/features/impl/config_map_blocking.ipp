@@ -273,6 +273,7 @@ CONFMAN_DECL detail::call_outcome<version> any_config_map::cluster_blocking(
 }
 
 CONFMAN_DECL failure any_config_map::backup(std::string path) {
+  if (failure refused = node_->check_backup()) return refused;
   path = detail::from_here(path);
   return cluster_blocking({detail::cluster_operation::action::snapshot, {}, {}}, std::move(path)).error;
 }
@@ -288,7 +289,7 @@ CONFMAN_DECL detail::call_outcome<write_result> any_config_map::run_blocking(
   const auto operation = detail::make_blocking<detail::blocking_write>();
   operation->id = node_->next_operation();
   if (const std::error_code refused = detail::send_write(node_, *operation, *std::move(write)))
-    operation->finish({refused, {}}, {});
+    operation->finish({refused, std::move(operation->why)}, {});
   return operation->wait_for(limit, errc::outcome_unknown);
 }
 
@@ -366,8 +367,9 @@ CONFMAN_DECL write_result any_config_map::write_explained(detail::command_kind k
   result<detail::prepared_write> write = detail::prepare(options_, kind, key, value, expected, {});
   const bool is_valid = static_cast<bool>(write);
   auto done = run_blocking(std::move(write));
-  // The message for an invalid write already names the key.
-  error = is_valid ? detail::failure_for("key", key, done.error.code) : std::move(done.error);
+  // The message for an invalid write or a reserved key already names the key.
+  const bool is_explained = !is_valid || (done.error.code == errc::bad_option && !done.error.what.empty());
+  error = is_explained ? std::move(done.error) : detail::failure_for("key", key, done.error.code);
   return done.value;
 }
 

@@ -3,16 +3,19 @@
 
 #include <atomic>
 #include <chrono>
-#include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "confman/detail/disk/disk_queue.hpp"
 #include "confman/detail/node/boot_clock.hpp"
+#include "confman/detail/node/group_node.hpp"
 #include "confman/detail/node/host/host_calls.hpp"
 #include "confman/detail/node/host/host_node_options.hpp"
 #include "confman/detail/node/host/host_watches.hpp"
@@ -20,32 +23,40 @@
 #include "confman/detail/partition/host.hpp"
 #include "confman/detail/partition/host_disk.hpp"
 #include "confman/detail/partition/router.hpp"
+#include "confman/detail/partition/watch_gate.hpp"
 #include "confman/storage/storage_traits.hpp"
 #include "confman/transport/tcp_transport.hpp"
 
 namespace confman::detail {
 
-// node_base describes the threads and the lifetime.
-class host_node final : public any_host_node, private host_owner {
+// node_base describes the threads and the lifetime. group_node offers the directory group as the config
+// space.
+class host_node final : public group_node<host_node, any_host_node>, private host_owner {
  public:
   CONFMAN_DECL host_node(asio::any_io_executor callbacks, host_node_options options);
   CONFMAN_DECL ~host_node() override;
 
   CONFMAN_DECL void submit(partitioned_call& call, partitioned_request&& what) override;
   CONFMAN_DECL void cancel(std::uint64_t operation) override;
-  [[nodiscard]] CONFMAN_DECL partitioned_status status() const override;
+  [[nodiscard]] CONFMAN_DECL partitioned_status host_status() const override;
   [[nodiscard]] CONFMAN_DECL std::string last_refusal() const override;
-  [[nodiscard]] hybrid_clock& clock() noexcept override { return clock_; }
   [[nodiscard]] const replica_table& replicas() const noexcept override { return replicas_; }
   [[nodiscard]] std::shared_ptr<watch_service> watches() const noexcept override { return watches_; }
+  [[nodiscard]] CONFMAN_DECL confman::metrics metrics() const override;
+
+  [[nodiscard]] CONFMAN_DECL failure check_write_key(std::string_view key) const override;
+  [[nodiscard]] CONFMAN_DECL failure check_transaction(std::string_view items) const override;
+  [[nodiscard]] CONFMAN_DECL failure check_backup() const override;
 
  private:
   using disk = host_disk<native_file_system>;
   struct numbered_write : host_write {
     write_seq seq;  // disk_queue requires it, but a host has only one write at a time.
   };
-  using runtime = raft_runtime<host_node, tcp_transport, disk_queue<disk, numbered_write>, partitioned_call>;
+  using runtime = raft_runtime<host_node, tcp_transport, disk_queue<disk, numbered_write>, node_request>;
   friend runtime;
+  friend group_node;
+  using group_node::send;
   static constexpr bool maintains_disk = true;
 
   struct leadership {
@@ -61,17 +72,9 @@ class host_node final : public any_host_node, private host_owner {
     void on_unreachable(node_id peer) override { to.unreachable(peer); }
     watch_service& to;
   };
-  // A write waits for the watches that were made before it; see watch_service::oldest_beginning().
-  struct held_write {
-    partitioned_call* call;
-    std::uint64_t newest_watch;
-    tick_count until;
-    std::optional<std::vector<partition_id>> partitions{};  // They are computed only when they are needed.
-  };
-  struct cancel_request;
   struct shard_request;
-
-  [[nodiscard]] node_id self() const noexcept { return options_.host.group.raft.self; }
+  // The status of the config space is published when one of these values changes.
+  using config_progress = std::tuple<term_t, node_id, role, log_index, log_index, log_index, log_index, bool>;
 
   // --- the life cycle
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<watch_service> make_watches();
@@ -82,25 +85,45 @@ class host_node final : public any_host_node, private host_owner {
   CONFMAN_DECL void interrupt() override;
   CONFMAN_DECL bool release() override;
   CONFMAN_DECL void on_stopped() override;
-  [[nodiscard]] failure explain_exception() const override { return what_was_thrown(self()); }
 
   // --- calls
   CONFMAN_DECL std::size_t take_requests() override;
-  CONFMAN_DECL void accept(partitioned_call& call);
-  CONFMAN_DECL void accept_cancel(std::uint64_t id);
-  CONFMAN_DECL void release_held_writes();
-  CONFMAN_DECL void submit_held(held_write write);
-  [[nodiscard]] CONFMAN_DECL std::optional<std::vector<partition_id>> partitions_of(
-      const route_request& write) const;
+  CONFMAN_DECL void accept_call(partitioned_call& call) override;
+  CONFMAN_DECL void accept_cancel(std::uint64_t id) override;
+
+  // --- the config space: impl/host_config.ipp
+  [[nodiscard]] const group& directory() const noexcept { return *host_->find(meta_group); }
+  [[nodiscard]] group& group_for_work() { return host_->wake_directory(); }
+  void submit_write(write_operation& operation) { host_->submit_config(operation); }
+  void accept_wake() override {
+    if (active()) (void)host_->wake_directory();
+  }
+  [[nodiscard]] CONFMAN_DECL static failure check_operation(const cluster_operation& operation);
+  CONFMAN_DECL void copy(version, std::string, std::function<void(result<version>)> done) override;
+  CONFMAN_DECL void log_group_event(event what);
+  [[nodiscard]] CONFMAN_DECL bool may_become_ready() const;
+  CONFMAN_DECL void work_on_config();
+  CONFMAN_DECL void publish_config();
+  CONFMAN_DECL void update_status();
+  // The node owns the map, and outlives the host.
+  [[nodiscard]] std::shared_ptr<map_state> directory_map() override {
+    return {std::shared_ptr<void>(), machine_.get()};
+  }
+  void require_format(format_number format) override { runtime_.transport().require_format(format); }
+  CONFMAN_DECL void on_metadata(const cluster_metadata& known, bool offers) override;
+  void on_leases(const lease_view& all) override { publish_leases(all); }
+  void on_control(node_id from, const shared_bytes& bytes) override { bridge_.on_peer(from, bytes); }
+  // The caller of async_snapshot() must find the snapshot in the status.
+  void on_snapshot(const snapshot_meta&) override { update_status(); }
 
   // --- the runtime's owner
   [[nodiscard]] std::optional<host>& raft() noexcept { return host_; }
   [[nodiscard]] std::optional<router>& machine() noexcept { return router_; }
-  [[nodiscard]] bool is_member(node_id id) const { return hosts_.contains(id); }
-  [[nodiscard]] bool needs_every_tick() const {
-    return replicas_.retiring() || !held_.empty() || !overdue_.empty();
+  [[nodiscard]] bool is_member(node_id id) const { return directory().core().members().contains(id); }
+  [[nodiscard]] CONFMAN_DECL tick_count quiet_ticks() const;
+  [[nodiscard]] std::size_t waiting_writes() const noexcept {
+    return router_->waiting_writes() + directory().waiting_writes();
   }
-  static void set_time(std::chrono::steady_clock::time_point) noexcept {}
   CONFMAN_DECL void reclaim_memory();
   CONFMAN_DECL bool work();
   CONFMAN_DECL void publish();
@@ -108,7 +131,7 @@ class host_node final : public any_host_node, private host_owner {
 
   // --- the host's output
   void send(message&& m) override { runtime_.send(std::move(m)); }
-  CONFMAN_DECL void on_hosts(const configuration& hosts) override;
+  void on_hosts(const configuration& hosts) override { publish_members(hosts); }
   void on_contact(node_id peer, const std::string& address) override { runtime_.add_peer(peer, address); }
   CONFMAN_DECL void run(disk_job&& job) override;
   CONFMAN_DECL void disk_done(disk_answer&& answer);
@@ -132,28 +155,35 @@ class host_node final : public any_host_node, private host_owner {
   // Reports a failure, and keeps it for last_refusal() if it is a refusal.
   CONFMAN_DECL void report_and_note(event_source source, const failure& what);
 
-  const host_node_options options_;
-  hybrid_clock clock_;
+  const host_options host_options_;
+  const router_options router_options_;
+  const tcp_options tcp_options_;
+  const std::chrono::milliseconds change_timeout_;
   replica_table replicas_;
   const std::shared_ptr<watch_service> watches_;
   for_watches listener_{*watches_};
-  runtime runtime_{*this, options_.node};
+  runtime runtime_{*this, options_};
   std::atomic<std::size_t> awake_{0};
-  mutable std::mutex status_mutex_;  // It guards the next three fields, which only the queue changes.
-  configuration hosts_;
+  std::atomic<std::size_t> routed_writes_{0}, routed_reads_{0};  // These wait in the router.
+  mutable std::mutex reports_mutex_;  // It guards the next two fields, which only the queue changes.
   std::string last_refusal_;
   std::vector<leadership> leaderships_;  // The index is the partition.
   recovered_host recovered_;
-  disk* opened_disk_ = nullptr;  // The disk queue owns it, and the snapshot thread uses it too.
+  cluster_metadata recovered_metadata_;
+  std::shared_ptr<native_file_system> files_;  // After the start, only the snapshot thread uses it.
+  disk* opened_disk_ = nullptr;                // The disk queue owns it, and the snapshot thread uses it too.
   std::optional<host> host_;
   std::optional<router> router_;
-  std::deque<held_write> held_;
-  std::deque<held_write> overdue_;  // These writes wait only for watches of their own partitions.
-  tick_count retried_at_ = 0;
+  std::optional<held_writes> held_;
+  std::optional<tick_count> hand_over_until_;  // It is set when the host begins to transfer its leaderships.
+  tick_count control_worked_at_ = 0;
+  tick_count config_period_ = 0;
+  std::optional<config_progress> config_shown_;
 };
 
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
+#include "confman/detail/node/host/impl/host_config.ipp"
 #include "confman/detail/node/host/impl/host_node.ipp"
 #endif

@@ -12,14 +12,15 @@
 namespace confman::detail {
 
 struct host_node_options {
-  node_options node;  // Its `group` and `members` are copied into `host`.
+  node_options node;  // Its `group` and `history` are the directory group's.
   host_options host;
   router_options router;
   tcp_options tcp;
   std::chrono::milliseconds change_timeout{};
 };
 
-// Reports invalid options in node.invalid.
-[[nodiscard]] CONFMAN_DECL host_node_options translate(const options& o, const partitioning& how);
+// Reports invalid options in node.invalid. `tcp` holds what a member with these options would use.
+[[nodiscard]] CONFMAN_DECL host_node_options translate(const options& o, const partitioning& how,
+                                                       tcp_options tcp);
 
 }  // namespace confman::detail

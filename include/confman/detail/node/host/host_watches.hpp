@@ -172,13 +172,6 @@ class watch_service {
   }
 
   [[nodiscard]] watch_starts& starts() noexcept { return starts_; }
-  [[nodiscard]] std::uint64_t oldest_beginning() const noexcept { return starts_.oldest_beginning(); }
-  [[nodiscard]] std::uint64_t newest() const noexcept { return starts_.newest(); }
-  [[nodiscard]] bool any_unheard() const noexcept { return starts_.any_unheard(); }
-  [[nodiscard]] bool would_miss(std::uint64_t newest, const std::vector<partition_id>& written) {
-    return starts_.would_miss(newest, written);
-  }
-  void stop_waiting(std::uint64_t id) { starts_.stop_waiting(id); }
 
   // Runs work() on this object's thread. After close(), it only returns false.
   template <class Work>

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <memory>
 #include <utility>
 
@@ -8,9 +9,11 @@
 
 namespace confman::detail {
 
-CONFMAN_DECL any_node::any_node(node_setup setup, const history_limits& history, const watch_limits& watches)
+CONFMAN_DECL any_node::any_node(node_setup setup, const history_limits& history, const watch_limits& watches,
+                                hybrid_clock::machine_clock base_clock)
     : node_base(std::move(setup)),
       machine_(std::make_unique<map_state>(history)),
+      clock_(std::chrono::milliseconds(500), std::move(base_clock)),
       map_(*machine_),
       watch_limits_(watches) {}
 

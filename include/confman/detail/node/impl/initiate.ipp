@@ -12,6 +12,13 @@ CONFMAN_DECL std::error_code send_write(const std::shared_ptr<any_node>& node, w
                                         node_request& request, prepared_write&& write) {
   std::error_code refused;
   if (!write.value.empty()) {
+    // The node's thread sees only pieces, so a transaction is checked here.
+    if (write.last.kind == command_kind::transaction)
+      if (failure wrong = node->check_transaction(write.value.view())) {
+        operation.why = std::move(wrong.what);
+        node->count_refused_write(wrong.code);
+        return wrong.code;
+      }
     auto pieces =
         std::make_unique<large_write<any_node>>(node, operation, std::move(write), node->next_upload());
     request.measure_by(&node->requests());  // The metrics count all pieces as one write.

@@ -1,7 +1,6 @@
 // A member's node connects one Raft group to its storage, its transport and its users' requests.
 #pragma once
 
-#include <algorithm>
 #include <asio/any_io_executor.hpp>
 #include <asio/defer.hpp>
 #include <asio/error.hpp>
@@ -12,7 +11,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <new>
 #include <optional>
 #include <string>
@@ -28,12 +26,10 @@
 #include "confman/detail/disk/snapshot_worker.hpp"
 #include "confman/detail/group/group.hpp"
 #include "confman/detail/map/map_state.hpp"
-#include "confman/detail/monitor/node_monitor.hpp"
-#include "confman/detail/node/any_node.hpp"
 #include "confman/detail/node/boot_clock.hpp"
-#include "confman/detail/node/control_bridge.hpp"
-#include "confman/detail/node/member/metadata_file.hpp"
+#include "confman/detail/node/group_node.hpp"
 #include "confman/detail/node/member/standby_thread.hpp"
+#include "confman/detail/node/metadata_file.hpp"
 #include "confman/detail/node/node_options.hpp"
 #include "confman/detail/node/raft_runtime.hpp"
 #include "confman/storage/storage_traits.hpp"
@@ -43,83 +39,33 @@ namespace confman::detail {
 // node_base describes the threads and the lifetime. A member has a second, standby thread, which runs the
 // event loop while the first one is blocked in a disk write.
 template <class Transport, class Storage>
-class member_node final : public any_node, private group_owner, private request_receiver {
+class member_node final : public group_node<member_node<Transport, Storage>>, private group_owner {
  public:
   using transport_factory = std::function<std::unique_ptr<Transport>(asio::any_io_executor)>;
 
   member_node(asio::any_io_executor callbacks, node_options options, transport_factory make_transport,
               storage_traits<Storage> storage = {})
-      : any_node(detail::raft_node_setup(std::move(callbacks), options, 2), options.history, options.watch),
-        options_(std::move(options)),
+      : base(std::move(callbacks), std::move(options), 2),
         make_transport_(std::move(make_transport)),
-        storage_(std::move(storage)),
-        monitor_(options_.group, options_.tick, options_.mailbox_capacity,
-                 [this](event what) { report(std::move(what)); }) {
-    status_.id = self();
+        storage_(std::move(storage)) {
     machine_->watches().notify_many_by(
         [this](std::function<void()> notify) { return watch_thread_.run(std::move(notify)); });
   }
-  ~member_node() override {
-    runtime_.batching_queue().discard([](node_request& request) { request.discard(); });
-  }
-
-  [[nodiscard]] std::error_code send(node_request& request) override {
-    if (const std::error_code refused = refusal()) return refused;
-    request.measure_by(&requests_);
-    if (runtime_.enqueue(request)) return {};
-    request.measure_by(nullptr);
-    monitor_.mailbox_was_full();
-    return errc::busy;
-  }
-  void send_always(node_request& request) override {
-    forked() ? request.discard() : runtime_.batching_queue().send_always(request);
-  }
-
-  [[nodiscard]] node_status status() const override {
-    if (forked()) {
-      node_status only_id;
-      only_id.id = self();
-      return only_id;
-    }
-    const std::lock_guard lock(status_mutex_);
-    return status_;
-  }
-  [[nodiscard]] confman::metrics metrics() const override {
-    if (forked()) return {};
-    confman::metrics m = monitor_.read();
-    requests_.read_into(m);
-    count_events(m);
-    runtime_.disk().read_into(m);
-    m.queues[static_cast<std::size_t>(queue_kind::mailbox)].used =
-        std::min(runtime_.batching_queue().size(), options_.mailbox_capacity);
-    return m;
-  }
-
-  [[nodiscard]] timeline_id timeline() const noexcept override { return machine_->timeline(); }
-  [[nodiscard]] std::string replaces() const override {
-    if (forked()) return {};
-    const std::lock_guard lock(status_mutex_);
-    return metadata_.replaces;
-  }
-  [[nodiscard]] bool offers_leases() const noexcept override { return offers_leases_; }
-  [[nodiscard]] lease_view leases() const override {
-    if (forked()) return {};
-    const std::lock_guard lock(status_mutex_);
-    return leases_;
-  }
-  [[nodiscard]] bool hosts_write() const noexcept override { return hosts_write_; }
-  [[nodiscard]] control_bridge* bridge() noexcept override { return &bridge_; }
+  ~member_node() override { base::discard_requests(); }
 
  private:
+  using base = group_node<member_node>;
   using traits = storage_traits<Storage>;
   using worker = snapshot_worker<typename traits::file_system>;
   using source = event_source;
   using runtime = raft_runtime<member_node, Transport, disk_queue<Storage>, node_request>;
   friend runtime;
+  friend base;
+  // The base class depends on the template's parameters, so its names are not found without these lines.
+  using base::active, base::bridge_, base::machine_, base::monitor_, base::options_, base::post, base::queue,
+      base::ready_, base::report_failure, base::running, base::self, base::send;
 
   static constexpr bool maintains_disk = traits::blocks && requires(Storage & s) { s.maintain(); };
-  // A snapshot has no deadline, because its duration depends on the state's size and on the disk.
-  static constexpr tick_count no_deadline = ~tick_count{0};
   static constexpr std::size_t collect_per_tick = 4096;
   // Commit notices are delayed only in batches up to this size. In larger ones two packets cost little.
   static constexpr std::size_t few_writes = 16;
@@ -139,12 +85,10 @@ class member_node final : public any_node, private group_owner, private request_
     bool ended = false;
   };
 
-  [[nodiscard]] node_id self() const noexcept { return options_.group.raft.self; }
-
   // --- starting
 
   void serve(asio::io_context& context) override {
-    standby_.serve([&] { node_base::serve(context); });
+    standby_.serve([&] { base::serve(context); });
   }
 
   void open() override {
@@ -193,11 +137,8 @@ class member_node final : public any_node, private group_owner, private request_
   void create_group() {
     recovered_state found = std::exchange(recovered_, {});
     group_options g = options_.group;
-    cluster_ = g.raft.cluster.value();
-    detail::set_identity(g.raft, found.log.incarnation, found.log.boot);
-    g.live.relied_on_until = &detail::relied_on_until(found.log.incarnation);
-    g.metadata = found.metadata;
-    publish_metadata(found.metadata);
+    base::identify(g, found.log.incarnation, found.log.boot, found.metadata);
+    machine_->set_timeline(found.metadata.timeline);
     group_.emplace(g, options_.members, std::move(found.log), static_cast<group_owner&>(*this), *machine_,
                    found.snapshot, found.replayed);
     transport_handlers handlers = runtime_.default_handlers();
@@ -218,43 +159,21 @@ class member_node final : public any_node, private group_owner, private request_
   std::size_t take_requests() override {
     runtime_.count_time();
     send_commit_notices();
-    return runtime_.batching_queue().take([this](node_request& request) { request.deliver(*this); });
+    return base::deliver_requests();
   }
-  void accept(write_operation& operation) override {
-    if (!running()) return operation.complete(errc::stopped, {});
-    if (numbers_.was_cancelled(operation.id)) return operation.complete(asio::error::operation_aborted, {});
-    operation.deadline = request_deadline();
-    group_->submit(operation);
-  }
-  void accept(read_operation& operation) override {
-    if (!running()) return operation.complete(errc::stopped);
-    operation.deadline = request_deadline();
-    group_->submit(operation);
-  }
-  void accept(cluster_operation& operation) override {
-    if (!running()) return operation.complete(failure(errc::stopped), {});
-    // No peer could connect to a new member that has no address.
+  [[nodiscard]] group& group_for_work() noexcept { return *group_; }
+  void submit_write(write_operation& operation) { group_->submit(operation); }
+  // No peer could connect to a new member that has no address.
+  [[nodiscard]] failure check_operation(const cluster_operation& operation) const {
     for (const member_change& c : operation.changes)
       if ((c.what == member_change::action::add_voter || c.what == member_change::action::add_learner) &&
           c.who.address.empty() && !is_member(c.who.id))
-        return operation.complete(check_member_address(c.who.id.value(), c.who.address), {});
-    const bool is_snapshot = operation.what == cluster_operation::action::snapshot;
-    operation.deadline = is_snapshot ? no_deadline : request_deadline();
-    group_->submit(operation);
-  }
-  void accept_lease_call(lease_call&& call, lease_handler&& done) override {
-    if (!running()) return done({failure(errc::stopped)});
-    group_->submit(std::move(call), request_deadline(), std::move(done));
-  }
-  void accept_control(node_id peer, const shared_bytes& bytes) override {
-    if (active()) group_->send_control(peer, bytes);
+        return check_member_address(c.who.id.value(), c.who.address);
+    return {};
   }
   void accept_cancel(std::uint64_t operation) override {
-    numbers_.cancelled(operation);
+    this->numbers_.cancelled(operation);
     if (group_) group_->cancel(operation, asio::error::operation_aborted);
-  }
-  [[nodiscard]] tick_count request_deadline() const {
-    return group_->now() + static_cast<tick_count>(options_.request_timeout / options_.tick) + 1;
   }
 
   // --- the runtime's owner
@@ -262,11 +181,8 @@ class member_node final : public any_node, private group_owner, private request_
   [[nodiscard]] std::optional<group>& raft() noexcept { return group_; }
   [[nodiscard]] std::optional<group>& machine() noexcept { return group_; }
   [[nodiscard]] bool is_member(node_id id) const { return group_->core().members().contains(id); }
-  [[nodiscard]] bool needs_every_tick() const noexcept { return collecting_; }
-  void set_time(std::chrono::steady_clock::time_point now) noexcept {
-    monitor_.set_time(now);
-    requests_.begin_turn();
-  }
+  [[nodiscard]] tick_count quiet_ticks() const { return collecting_ ? 1 : group_->quiet_ticks(); }
+  [[nodiscard]] std::size_t waiting_writes() const noexcept { return group_->waiting_writes(); }
   void reclaim_memory() {
     collecting_ = machine_->collect(collect_per_tick) != 0;
     if (discarded_memory discarded = machine_->take_discarded(); !discarded.empty())
@@ -275,12 +191,8 @@ class member_node final : public any_node, private group_owner, private request_
 
   bool work() {
     const bool may_ask = may_become_ready();
-    if (read_operation* const read = ready_.next_read(group_->now(), may_ask)) {
-      read->deadline = group_->now() + 2 * options_.group.raft.election_ticks;
-      bridge_.before_first_read();
-      group_->submit(*read);
-    }
-    if (running()) bridge_.work(*group_, *machine_, ready_.ready(), options_.request_timeout);
+    base::ask_for_readiness(may_ask);
+    if (running()) base::work_for_control();
     monitor_.look_at_queues(*group_);
     follow_answers();
     bool more = group_->pump();
@@ -302,31 +214,13 @@ class member_node final : public any_node, private group_owner, private request_
 
   void publish() {
     update_status();
-    if (const failure old = bridge_.publish(*group_, *machine_, ready_.ready()))
-      report_failure(source::application, old);
+    base::publish_to_control(*group_);
     if (ready_.ready() && !std::exchange(members_compared_, true)) report_missing_members();
   }
   void update_status() {
-    if (!group_) return;
-    monitor_.end_turn(*group_, *machine_, running(), *this);
-    hosts_write_.store(group_->hosts_write(), std::memory_order_relaxed);
-    const raft_core& core = group_->core();
-    const member* const listed = core.members().find_member(self());
-    const bool accepted = listed && listed->incarnation == core.options().incarnation;
-    const std::lock_guard lock(status_mutex_);
-    status_.role = core.role();
-    status_.leader = core.leader();
-    status_.term = core.term();
-    status_.last = core.log().last_index();
-    status_.stable = core.stable();
-    status_.commit = core.commit();
-    status_.applied = core.applied();
-    status_.running = running();
-    status_.first = core.log().first_index();
-    status_.snapshot = core.snapshot() ? core.snapshot()->at.index : log_index{};
-    status_.change_under_way = core.change_under_way();
-    status_.refused_by = accepted ? node_id{} : core.refused_by();
+    if (group_) base::publish_status(*group_, group_->hosts_write());
   }
+  void log_group_event(event what) { base::report(std::move(what)); }
   // The options may name members that were removed, or that the cluster was bootstrapped without.
   void report_missing_members() {
     std::string missing;
@@ -343,25 +237,21 @@ class member_node final : public any_node, private group_owner, private request_
   // --- stopping
 
   void leave() override {
-    if (runtime_.begin_leaving()) {
-      bridge_.begin_goodbye(*group_, *machine_);
-      group_->end_live_sessions();
-    }
+    if (runtime_.begin_leaving()) base::begin_goodbye();
     runtime_.pump();
   }
   // The member ends its leases, transfers leadership, and takes a snapshot. close() skips the snapshot.
   void continue_leaving() {
-    if (bridge_.says_goodbye(group_->now())) return;
-    if (group_->ending_live_sessions() && !runtime_.leaving_timed_out()) return;
+    if (base::says_goodbye(*group_)) return;
     if (!std::exchange(transfer_started_, true)) {
       group_->hand_over();
       return runtime_.pump();
     }
     if (group_->handing_over()) return;
-    if (!options_.snapshot_on_stop || closing() || last_snapshot_.ended || !group_->core().applied())
-      return begin_stop({});
+    if (!options_.snapshot_on_stop || base::closing() || last_snapshot_.ended || !group_->core().applied())
+      return base::begin_stop({});
     if (std::exchange(last_snapshot_.requested, true)) return;
-    last_snapshot_.deadline = no_deadline;
+    last_snapshot_.deadline = base::no_deadline;
     group_->submit(last_snapshot_);
     runtime_.pump();
   }
@@ -375,10 +265,9 @@ class member_node final : public any_node, private group_owner, private request_
   void on_stopped() override {
     watch_thread_.close();
     update_status();
-    map().watches().close();
-    if (!last_failure()) monitor_.stopped();
+    machine_->watches().close();
+    if (!base::last_failure()) monitor_.stopped();
   }
-  [[nodiscard]] failure explain_exception() const override { return what_was_thrown(self()); }
 
   // --- the group's messages
 
@@ -508,53 +397,25 @@ class member_node final : public any_node, private group_owner, private request_
 
   // --- the group's metadata and leases
 
-  void publish_metadata(const cluster_metadata& known) {
-    {
-      const std::lock_guard lock(status_mutex_);
-      metadata_ = known;
-    }
-    bridge_.on_metadata(known);
-    machine_->set_timeline(known.timeline);
-  }
   void on_metadata(const cluster_metadata& known, bool offers) override {
-    offers_leases_ = offers;
-    if (known == metadata_) return;
-    publish_metadata(known);
-    if constexpr (traits::blocks)
-      on_snapshot_thread(
-          [this, bytes = encode_metadata(known, group_->core().options().incarnation)](worker&) {
-            return caught("to store the cluster's metadata",
-                          [&] { return detail::store_metadata(*files_, options_.directory, bytes); });
-          },
-          [this](const failure& error) {
-            if (error.code == errc::sync_failed) return group_->storage_failed(error);
-            if (error) report_failure(source::disk, error);
-          });
+    if (!base::publish_metadata(known, offers)) return;
+    machine_->set_timeline(known.timeline);
+    if constexpr (traits::blocks) base::store_metadata(*files_);
   }
-  void on_leases(const lease_view& all) override {
-    const std::lock_guard lock(status_mutex_);
-    leases_ = all;
-  }
+  void on_leases(const lease_view& all) override { base::publish_leases(all); }
 
   // --- the group's clocks and reports
 
   [[nodiscard]] detail::boot_time boot_time() const override { return detail::boot_now(); }
   [[nodiscard]] std::int64_t wall_time() const override { return detail::microseconds_since_1970(); }
-  void on_time(std::chrono::microseconds correction) override { clock().correct(correction); }
-  void on_stamp(std::int64_t stamp) override { clock().start_after(hybrid_time(stamp)); }
+  void on_time(std::chrono::microseconds correction) override { base::clock().correct(correction); }
+  void on_stamp(std::int64_t stamp) override { base::clock().start_after(hybrid_time(stamp)); }
   void on_event(const failure& what) override { report_failure(source::group, what); }
   // The caller of async_snapshot() must find the snapshot in the status.
   void on_snapshot(const snapshot_meta&) override { update_status(); }
   void on_control(node_id from, const shared_bytes& bytes) override { bridge_.on_peer(from, bytes); }
   void on_contact(node_id peer, const std::string& address) override { runtime_.add_peer(peer, address); }
-  void on_members(const configuration& members) override {
-    runtime_.set_members(members);
-    {
-      const std::lock_guard lock(status_mutex_);
-      status_.members = members;
-    }
-    monitor_.members(members);
-  }
+  void on_members(const configuration& members) override { base::publish_members(members); }
   void on_refused(node_id by) override {
     on_event({errc::wrong_incarnation,
               "node " + std::to_string(self().value()) + ", directory '" + options_.directory + "': node " +
@@ -564,10 +425,8 @@ class member_node final : public any_node, private group_owner, private request_
                   "this member and add it again"});
   }
 
-  node_options options_;  // recover() sets the cluster id.
   const transport_factory make_transport_;
   const traits storage_;
-  node_monitor monitor_;
   standby_thread standby_{options_.tick};
   runtime runtime_{*this, options_};
   background_thread watch_thread_{"confman watches"};  // It delivers a change that matches many watches.
@@ -575,7 +434,6 @@ class member_node final : public any_node, private group_owner, private request_
   std::unique_ptr<worker> snapshots_;                    // After the start only the snapshot thread uses it.
   std::shared_ptr<typename traits::file_system> files_;  // The same holds for its file system.
   last_snapshot last_snapshot_;  // It precedes the group, whose destructor may abandon it.
-  control_bridge bridge_{options_.reports_process, options_.tick};  // The same holds for this.
   std::optional<group> group_;
   std::vector<message> commit_notices_;
   bool delays_notices_ = false;
@@ -585,12 +443,6 @@ class member_node final : public any_node, private group_owner, private request_
   // A storage that does not block writes inside group::pump(). work() reports the result afterwards.
   std::optional<write_seq> written_;
   failure write_failure_;
-  std::atomic<bool> offers_leases_{false};
-  std::atomic<bool> hosts_write_{false};
-  mutable std::mutex status_mutex_;  // It guards the fields below, which only the Raft thread changes.
-  node_status status_;
-  cluster_metadata metadata_;
-  lease_view leases_;
 };
 
 }  // namespace confman::detail

@@ -9,11 +9,14 @@
 namespace confman::detail {
 
 CONFMAN_DECL std::shared_ptr<map_state> make_directory_map(const history_limits& history) {
-  return std::make_shared<map_state>(history);
+  auto map = std::make_shared<map_state>(history);
+  map->hide_key(reserved_config_key);
+  return map;
 }
 
 CONFMAN_DECL std::optional<map_entry> stored_shard_map(const map_state& directory) {
-  return directory.get(reserved_config_key);
+  if (!directory.has_hidden_key()) return directory.get(reserved_config_key);
+  return directory.hidden_entry() ? std::optional(directory.hidden_entry()) : std::nullopt;
 }
 
 CONFMAN_DECL failure check_config_key(std::string_view key) {

@@ -101,6 +101,8 @@ CONFMAN_DECL void host::submit(shard_operation& operation) {
 
 CONFMAN_DECL void host::cancel(std::uint64_t id, std::error_code code) {
   controller_->cancel(id, code);
+  if (hosted_replica& directory = *groups_->find(meta_group); !directory.quiesced)
+    groups_->touch(directory).cancel(id, code);
 }
 
 CONFMAN_DECL group& host::wake_directory() {

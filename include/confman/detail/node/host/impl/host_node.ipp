@@ -6,24 +6,14 @@
 
 #include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/node/host/host_node.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
 
 namespace confman::detail {
-
-struct host_node::cancel_request final : partitioned_call {
-  explicit cancel_request(std::uint64_t operation) {
-    id = operation;
-    is = purpose::cancel;
-  }
-  void complete(route_answer&&) override { delete this; }
-  void abandon() noexcept override { delete this; }
-};
 
 struct host_node::shard_request final : shard_operation {
   explicit shard_request(partitioned_call& of) : call(of) {}
   void complete(const failure& error) override {
     const std::unique_ptr<shard_request> own(this);
-    call.fail(error);
+    call.complete_change(error, std::move(report));
   }
   void abandon() noexcept override {
     call.abandon();
@@ -33,16 +23,18 @@ struct host_node::shard_request final : shard_operation {
 };
 
 CONFMAN_DECL host_node::host_node(asio::any_io_executor callbacks, host_node_options options)
-    : any_host_node(raft_node_setup(std::move(callbacks), options.node, 1)),
-      options_(std::move(options)),
-      clock_(std::chrono::milliseconds(500),
-             [] { return std::chrono::duration_cast<std::chrono::microseconds>(boot_now()); }),
-      watches_(make_watches()) {}
+    : group_node(std::move(callbacks), std::move(options.node), 1,
+                 [] { return std::chrono::duration_cast<std::chrono::microseconds>(boot_now()); }),
+      host_options_(std::move(options.host)),
+      router_options_(options.router),
+      tcp_options_(std::move(options.tcp)),
+      change_timeout_(options.change_timeout),
+      watches_(make_watches()) {
+  machine_->hide_key(reserved_config_key);
+}
 
 CONFMAN_DECL host_node::~host_node() {
-  for (const std::deque<held_write>* const list : {&held_, &overdue_})
-    for (const held_write& each : *list) each.call->abandon();
-  runtime_.batching_queue().discard([](partitioned_call& call) { call.abandon(); });
+  discard_requests();
 }
 
 CONFMAN_DECL std::shared_ptr<watch_service> host_node::make_watches() {
@@ -55,15 +47,20 @@ CONFMAN_DECL std::shared_ptr<watch_service> host_node::make_watches() {
   to.begun = [this] { post([this] { runtime_.pump(); }); };
   to.broke = [this] { post([this, why = explain_exception()] { begin_stop(why); }); };
   to.warn = [this](const failure& what) { report_failure(event_source::application, what); };
-  const auto timeout = 3 * options_.host.group.raft.election_ticks * options_.node.tick;
-  return std::make_shared<watch_service>(self(), replicas_, options_.node.watch, options_.router.seed,
-                                         timeout, std::move(to));
+  const auto timeout = 3 * host_options_.group.raft.election_ticks * options_.tick;
+  return std::make_shared<watch_service>(self(), replicas_, options_.watch, router_options_.seed, timeout,
+                                         std::move(to));
 }
 
 // --- any thread
 
 CONFMAN_DECL void host_node::submit(partitioned_call& call, partitioned_request&& what) {
-  if (what.refused) return call.fail(std::move(what.refused));
+  const bool writes = !what.change && what.route.writes();
+  const auto refuse = [&](failure why) {
+    if (writes) count_refused_write(why.code);
+    call.fail(std::move(why));
+  };
+  if (what.refused) return refuse(std::move(what.refused));
   call.take(std::move(what));
   const route_request& r = call.request;
   if (std::optional<map_entry> found;
@@ -72,25 +69,31 @@ CONFMAN_DECL void host_node::submit(partitioned_call& call, partitioned_request&
     if (found) answer.entries.push_back(*std::move(found));
     return call.complete(std::move(answer));
   }
-  if (forked()) return call.fail(failure(errc::process_forked));
-  if (refusal()) return call.fail(failure(errc::stopped));
-  if (!runtime_.enqueue(call))
-    call.fail({errc::busy, "too many requests are pending (options.max_pending_requests): retry later"});
+  const std::error_code refused = send(call);
+  if (refused == errc::busy)
+    refuse({refused, "too many requests are pending (options.max_pending_requests): retry later"});
+  else if (refused)
+    refuse(forked() ? failure(errc::process_forked) : failure(errc::stopped));
 }
 
 CONFMAN_DECL void host_node::cancel(std::uint64_t operation) {
-  if (!forked()) runtime_.batching_queue().send_always(*new cancel_request(operation));
+  send_always(*new cancel_request(operation));
 }
 
-CONFMAN_DECL partitioned_status host_node::status() const {
+CONFMAN_DECL confman::metrics host_node::metrics() const {
+  confman::metrics m = group_node::metrics();
+  m.queues[static_cast<std::size_t>(queue_kind::writes)].used +=
+      routed_writes_.load(std::memory_order_relaxed);
+  m.queues[static_cast<std::size_t>(queue_kind::reads)].used += routed_reads_.load(std::memory_order_relaxed);
+  return m;
+}
+
+CONFMAN_DECL partitioned_status host_node::host_status() const {
   partitioned_status s;
   s.id = self();
   if (forked()) return s;
   s.running = running();
-  {
-    const std::lock_guard lock(status_mutex_);
-    s.hosts = hosts_;
-  }
+  s.hosts = status().members;
   s.shards = *replicas_.shards();
   s.awake = awake_.load(std::memory_order_relaxed);
   s.partitions.resize(s.shards.shards.size());
@@ -98,7 +101,7 @@ CONFMAN_DECL partitioned_status host_node::status() const {
     const std::shared_ptr<map_reader> map = replicas_.share(p);
     if (!map) continue;
     const read_guard view = map->read();
-    const std::lock_guard lock(status_mutex_);
+    const std::lock_guard lock(reports_mutex_);
     const leadership known = p < leaderships_.size() ? leaderships_[p] : leadership();
     s.partitions[p] = {
         true, known.role, known.leader, view.revision(), view.size(), view.approximate_bytes()};
@@ -107,7 +110,7 @@ CONFMAN_DECL partitioned_status host_node::status() const {
 }
 
 CONFMAN_DECL std::string host_node::last_refusal() const {
-  const std::lock_guard lock(status_mutex_);
+  const std::lock_guard lock(reports_mutex_);
   return last_refusal_;
 }
 
@@ -115,54 +118,69 @@ CONFMAN_DECL std::string host_node::last_refusal() const {
 
 CONFMAN_DECL void host_node::open() {
   runtime_.open(
-      std::make_unique<tcp_transport>(queue(), options_.tcp), [this] { return recover(); },
+      std::make_unique<tcp_transport>(queue(), tcp_options_), [this] { return recover(); },
       [this] { create_host(); });
 }
 
 // This function runs on the disk thread.
 CONFMAN_DECL result<std::unique_ptr<host_node::disk>> host_node::recover() {
   host_disk_options how;
-  how.log = options_.node.log;
-  how.snapshots = options_.node.snapshots;
-  how.make_map = [history = options_.host.history](group_id) { return std::make_shared<map_state>(history); };
-  const auto& files = storage_on_disk::make_file_system();
-  if (failure wrong = check_expected_host_cluster(*files, options_.node)) return wrong;
-  auto made = disk::open(files, options_.node.directory, how, runtime_.cancelled(), recovered_);
+  how.log = options_.log;
+  how.snapshots = options_.snapshots;
+  how.make_map = [this](group_id which) {
+    return which == meta_group ? directory_map() : std::make_shared<map_state>(host_options_.history);
+  };
+  files_ = storage_on_disk::make_file_system();
+  if (failure wrong = check_expected_host_cluster(*files_, options_)) return wrong;
+  auto made = disk::open(files_, options_.directory, how, runtime_.cancelled(), recovered_);
   if (!made) return made;
   opened_disk_ = made->get();
-  remember_cluster<storage_on_disk>(options_.node);
+  recovered_metadata_ = load_metadata(*files_, options_.directory, recovered_.incarnation);
+  remember_cluster<storage_on_disk>(options_);
   return made;
 }
 
 CONFMAN_DECL void host_node::create_host() {
-  host_options o = options_.host;
-  set_identity(o.group.raft, recovered_.incarnation, recovered_.boot);
+  host_options o = host_options_;
+  identify(o.group, recovered_.incarnation, recovered_.boot, std::move(recovered_metadata_));
+  runtime_.transport().require_format(2);
   host_.emplace(o, std::exchange(recovered_.replicas, {}), static_cast<host_owner&>(*this));
-  router_.emplace(options_.router, *host_, clock_);
+  router_.emplace(router_options_, *host_, clock_);
   router_->set_listener(&listener_);
   router_->share_floors(replicas_.floors());
+  held_.emplace(watches_->starts(), *host_, *router_, options_.mailbox_capacity);
   watches_->begin();
-  runtime_.transport().require_format(2);
   transport_handlers handlers = runtime_.default_handlers();
   handlers.on_event = [this](const failure& what) { report_and_note(event_source::transport, what); };
+  monitor_.set_time(std::chrono::steady_clock::now());
+  monitor_.started(directory(), options_.directory, {});
   runtime_.start(o.group.raft, std::move(handlers));
+  update_status();  // The caller of start() may ask for the status at once.
   report({severity::info,
           event_kind::life,
           {},
-          "host " + std::to_string(self().value()) + " has started in '" + options_.node.directory + "'"});
+          "host " + std::to_string(self().value()) + " has started in '" + options_.directory + "'"});
 }
 
 CONFMAN_DECL void host_node::leave() {
-  if (runtime_.begin_leaving()) host_->hand_over();
+  if (runtime_.begin_leaving()) begin_goodbye();
   runtime_.pump();
 }
 
+// The host ends its leases, and then transfers its leaderships.
 CONFMAN_DECL void host_node::continue_leaving() {
-  if (!host_->handing_over() || runtime_.leaving_timed_out()) begin_stop({});
+  if (!hand_over_until_) {
+    if (says_goodbye(directory())) return;
+    hand_over_until_ = host_->now() + options_.group.raft.election_ticks;
+    host_->hand_over();
+    return runtime_.pump();
+  }
+  if (!host_->handing_over() || host_->now() >= *hand_over_until_) begin_stop({});
 }
 
 CONFMAN_DECL void host_node::interrupt() {
   runtime_.interrupt();
+  update_status();  // A stalled disk write may delay the rest of the stop.
 }
 
 CONFMAN_DECL bool host_node::release() {
@@ -171,7 +189,10 @@ CONFMAN_DECL bool host_node::release() {
 }
 
 CONFMAN_DECL void host_node::on_stopped() {
+  all_ready_.end(errc::stopped);
   watches_->close();
+  update_status();
+  machine_->watches().close();
   if (host_ && !last_failure())
     report({severity::info, event_kind::life, {}, "host " + std::to_string(self().value()) + " has stopped"});
 }
@@ -180,89 +201,29 @@ CONFMAN_DECL void host_node::on_stopped() {
 
 CONFMAN_DECL std::size_t host_node::take_requests() {
   runtime_.count_time();
-  release_held_writes();
-  return runtime_.batching_queue().take([this](partitioned_call& call) { accept(call); });
+  if (held_) held_->release(running());
+  return deliver_requests();
 }
 
-CONFMAN_DECL void host_node::accept(partitioned_call& call) {
-  if (call.is == partitioned_call::purpose::cancel) {
-    const std::uint64_t id = call.id;
-    call.abandon();
-    return accept_cancel(id);
-  }
+CONFMAN_DECL void host_node::accept_call(partitioned_call& call) {
   if (!running()) return call.fail(failure(errc::stopped));
-  const auto ticks = [this](std::chrono::milliseconds time) {
-    return static_cast<tick_count>(time / options_.node.tick) + 1;
-  };
-  const tick_count now = host_->now();
-  if (call.is == partitioned_call::purpose::change) {
-    auto* const operation = new shard_request(call);
-    operation->id = call.id;
-    operation->change = call.change;
-    operation->deadline = now + ticks(options_.change_timeout);
-    return host_->submit(*operation);
+  if (!call.change) {
+    call.deadline = request_deadline();
+    return held_->submit(call);
   }
-  const tick_count limit = ticks(options_.node.request_timeout);
-  call.deadline = now + limit;
-  if (!call.writes() || !watches_->any_unheard()) return router_->submit(call);
-  if (held_.size() + overdue_.size() >= options_.node.mailbox_capacity) return call.fail(failure(errc::busy));
-  held_.push_back({&call, watches_->newest(), now + limit / 2});
+  auto operation = std::make_unique<shard_request>(call);
+  operation->id = call.id;
+  operation->change = *call.change;
+  operation->deadline = deadline_after(change_timeout_);
+  host_->submit(*operation.release());
 }
 
 CONFMAN_DECL void host_node::accept_cancel(std::uint64_t id) {
-  if (!router_) return;
+  numbers_.cancelled(id);
+  if (!held_) return;
   const std::error_code aborted = asio::error::operation_aborted;
-  for (std::deque<held_write>* const list : {&held_, &overdue_}) {
-    const auto at =
-        std::find_if(list->begin(), list->end(), [id](const held_write& w) { return w.call->id == id; });
-    if (at == list->end()) continue;
-    partitioned_call& call = *at->call;
-    list->erase(at);
-    return call.fail({aborted, aborted.message()});
-  }
-  router_->cancel(id, aborted);
+  held_->cancel(id, aborted);
   host_->cancel(id, aborted);
-}
-
-CONFMAN_DECL void host_node::release_held_writes() {
-  if (!overdue_.empty() && (!running() || std::exchange(retried_at_, host_->now()) != host_->now()))
-    for (held_write& each : std::exchange(overdue_, {})) submit_held(std::move(each));
-  while (!held_.empty()) {
-    const held_write first = held_.front();
-    // A partition that no host serves must not block the writes to other partitions forever.
-    if (running() && host_->now() >= first.until) watches_->stop_waiting(first.newest_watch);
-    const std::uint64_t beginning = watches_->oldest_beginning();
-    if (running() && beginning != 0 && beginning <= first.newest_watch) return;
-    held_.pop_front();
-    submit_held(first);
-  }
-}
-
-// Submits the write. If an earlier watch would miss it, the write waits instead, at most until its deadline.
-CONFMAN_DECL void host_node::submit_held(held_write write) {
-  partitioned_call& call = *write.call;
-  if (!running()) return call.fail(failure(errc::stopped));
-  if (!watches_->any_unheard()) return router_->submit(call);
-  if (!write.partitions) write.partitions = partitions_of(call.request);
-  if (write.partitions && !watches_->would_miss(write.newest_watch, *write.partitions))
-    return router_->submit(call);
-  if (host_->now() < call.deadline) return overdue_.push_back(std::move(write));
-  call.fail({errc::no_leader,
-             "the write was not made: a watch on this host is still connecting to the key's partition, and "
-             "would miss the write. Retry, and check that the other hosts are running and reachable"});
-}
-
-// Returns nothing while the shard map is unknown, and no partition for a commit that the router will refuse.
-CONFMAN_DECL std::optional<std::vector<partition_id>> host_node::partitions_of(
-    const route_request& write) const {
-  const std::uint32_t count = host_->partitions();
-  if (count == 0) return std::nullopt;
-  std::vector<partition_id> all;
-  if (write.kind != route_kind::commit)
-    all.push_back(partition_of(write.key, count));
-  else if (const result<std::vector<transaction_part>> parts = split_transaction(write.value, count))
-    for (const transaction_part& part : *parts) all.push_back(part.partition);
-  return all;
 }
 
 // --- the runtime's owner
@@ -271,17 +232,29 @@ CONFMAN_DECL void host_node::reclaim_memory() {
   for (std::shared_ptr<map_reader>& map : replicas_.take_unread()) runtime_.destroy(std::move(map));
 }
 
+CONFMAN_DECL tick_count host_node::quiet_ticks() const {
+  const tick_count now = host_->now(), control_at = bridge_.next_work_at();
+  if (replicas_.retiring() || !held_->empty() || control_at <= now) return 1;
+  return std::min(router_->quiet_ticks(), control_at - now);
+}
+
 CONFMAN_DECL bool host_node::work() {
-  release_held_writes();
+  held_->release(running());
+  const bool might_become_ready = may_become_ready();
+  work_on_config();
   runtime_.batching_queue().follow_answers();
   const bool more = router_->pump();
   runtime_.batching_queue().follow_answers();
-  return more;
+  return more || (!might_become_ready && may_become_ready());
 }
 
 CONFMAN_DECL void host_node::publish() {
   awake_.store(host_->figures().awake, std::memory_order_relaxed);
-  if (!ready_.ready() && host_->ready() && replicas_.keep_reads_local()) ready_.set_ready();
+  routed_writes_.store(router_->waiting_writes(), std::memory_order_relaxed);
+  routed_reads_.store(router_->waiting_reads(), std::memory_order_relaxed);
+  publish_config();
+  if (!all_ready_.ready() && ready_.ready() && host_->ready() && replicas_.keep_reads_local())
+    all_ready_.set_ready();
 }
 
 // --- the disk
@@ -299,6 +272,7 @@ CONFMAN_DECL void host_node::run(disk_job&& job) {
 CONFMAN_DECL void host_node::disk_done(disk_answer&& answer) {
   if (state_ == state::stopped) return;
   runtime_.count_time();
+  monitor_.look_at_disk(directory());
   host_->done(std::move(answer));
   runtime_.after_disk_job();
 }
@@ -325,7 +299,7 @@ CONFMAN_DECL void host_node::report_and_note(event_source source, const failure&
   const auto refusals = {errc::wrong_cluster,    errc::wrong_incarnation, errc::unknown_peer,
                          errc::already_a_member, errc::bad_certificate,   errc::tls_mismatch};
   if (std::none_of(refusals.begin(), refusals.end(), [&](errc code) { return what.code == code; })) return;
-  const std::lock_guard lock(status_mutex_);
+  const std::lock_guard lock(reports_mutex_);
   last_refusal_ = what.what;
 }
 
@@ -334,17 +308,11 @@ CONFMAN_DECL void host_node::on_refused(node_id by) {
       event_source::group,
       {errc::wrong_incarnation,
        "host " + std::to_string(by.value()) + " rejects this host (host " + std::to_string(self().value()) +
-           "), because '" + options_.node.directory +
+           "), because '" + options_.directory +
            "' is not the data directory with which this host joined the cluster. Restore the original "
            "directory. If the original is lost, call remove_host(" +
            std::to_string(self().value()) +
            ") on another host, then restart this host with options.join and an empty directory"});
-}
-
-CONFMAN_DECL void host_node::on_hosts(const configuration& hosts) {
-  runtime_.set_members(hosts);
-  const std::lock_guard lock(status_mutex_);
-  hosts_ = hosts;
 }
 
 CONFMAN_DECL void host_node::on_replica(replica_id, const std::shared_ptr<map_state>& map) {
@@ -360,18 +328,19 @@ CONFMAN_DECL void host_node::on_serving(partition_id partition, const std::share
 CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
   const std::shared_ptr<const shard_map> before = replicas_.shards();
   replicas_.set_shards(shards);
+  if (before->shards.empty()) machine_->set_timeline(founding_timeline(shards));
   watches_->look_again();
-  if (before->shards.empty() && shards.shards.size() != options_.host.partitions)
+  if (before->shards.empty() && shards.shards.size() != host_options_.partitions)
     report_failure(event_source::application,
                    {errc::bad_option,
-                    "partitioning.partitions is " + std::to_string(options_.host.partitions) +
+                    "partitioning.partitions is " + std::to_string(host_options_.partitions) +
                         ", but the cluster was bootstrapped with " + std::to_string(shards.shards.size()) +
                         ", and that number can't be changed: correct the option. Until you do, the "
                         "per-partition limits on this host are wrong, because the host divides "
                         "options.max_state_bytes and its other limits by the value of this option"});
-  if (before->shards.empty() && shards.replicas != options_.host.replicas)
+  if (before->shards.empty() && shards.replicas != host_options_.replicas)
     report({severity::warning, event_kind::host, errc::bad_option,
-            "partitioning.replicas is " + std::to_string(options_.host.replicas) +
+            "partitioning.replicas is " + std::to_string(host_options_.replicas) +
                 ", but the cluster was bootstrapped with " + std::to_string(shards.replicas) +
                 ", and that number can't be changed: correct the option"});
   const auto tell = [this](node_id id, const char* news) {
@@ -399,7 +368,7 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
 CONFMAN_DECL void host_node::on_role(replica_id id, confman::role now, term_t, node_id leader) {
   if (id.group == meta_group) return;
   const partition_id partition = partition_of(id.group);
-  const std::lock_guard lock(status_mutex_);
+  const std::lock_guard lock(reports_mutex_);
   if (leaderships_.size() <= partition) leaderships_.resize(std::size_t{partition} + 1);
   leaderships_[partition] = {now, leader};
 }

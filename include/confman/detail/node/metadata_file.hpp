@@ -1,4 +1,4 @@
-// A member keeps its cluster_metadata in a file of its data directory, which older releases ignore.
+// A member or host keeps its cluster_metadata in a file of its data directory, which older releases ignore.
 #pragma once
 
 #include <optional>
