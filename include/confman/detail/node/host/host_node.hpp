@@ -17,6 +17,7 @@
 #include "confman/detail/node/boot_clock.hpp"
 #include "confman/detail/node/group_node.hpp"
 #include "confman/detail/node/host/host_calls.hpp"
+#include "confman/detail/node/host/host_monitor.hpp"
 #include "confman/detail/node/host/host_node_options.hpp"
 #include "confman/detail/node/host/host_watches.hpp"
 #include "confman/detail/node/raft_runtime.hpp"
@@ -63,14 +64,12 @@ class host_node final : public group_node<host_node, any_host_node>, private hos
     confman::role role = confman::role::follower;
     node_id leader;
   };
-  // This listener passes the messages that are not for the router to the watch service.
-  struct for_watches final : host_listener {
-    explicit for_watches(watch_service& service) : to(service) {}
-    void on_message(node_id from, std::uint8_t service, shared_bytes&& bytes) override {
-      if (service == watch_service_number) to.receive(from, std::move(bytes));
-    }
-    void on_unreachable(node_id peer) override { to.unreachable(peer); }
-    watch_service& to;
+  // This listener passes the messages that are not for the router to the node's other services.
+  struct services final : host_listener {
+    explicit services(host_node& of) : node(of) {}
+    CONFMAN_DECL void on_message(node_id from, std::uint8_t service, shared_bytes&& bytes) override;
+    CONFMAN_DECL void on_unreachable(node_id peer) override;
+    host_node& node;
   };
   struct shard_request;
   // The status of the config space is published when one of these values changes.
@@ -161,7 +160,9 @@ class host_node final : public group_node<host_node, any_host_node>, private hos
   const std::chrono::milliseconds change_timeout_;
   replica_table replicas_;
   const std::shared_ptr<watch_service> watches_;
-  for_watches listener_{*watches_};
+  host_monitor health_{host_options_, options_.tick, [this](event what) { report(std::move(what)); },
+                       [this](const failure& what) { report_failure(event_source::application, what); }};
+  services listener_{*this};
   runtime runtime_{*this, options_};
   std::atomic<std::size_t> awake_{0};
   std::atomic<std::size_t> routed_writes_{0}, routed_reads_{0};  // These wait in the router.

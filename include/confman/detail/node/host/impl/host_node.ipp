@@ -52,6 +52,18 @@ CONFMAN_DECL std::shared_ptr<watch_service> host_node::make_watches() {
                                          std::move(to));
 }
 
+CONFMAN_DECL void host_node::services::on_message(node_id from, std::uint8_t service, shared_bytes&& bytes) {
+  if (service == watch_service_number)
+    node.watches_->receive(from, std::move(bytes));
+  else if (service == health_service_number)
+    node.health_.receive(from, bytes.view());
+}
+
+CONFMAN_DECL void host_node::services::on_unreachable(node_id peer) {
+  node.watches_->unreachable(peer);
+  node.health_.unreachable(peer);
+}
+
 // --- any thread
 
 CONFMAN_DECL void host_node::submit(partitioned_call& call, partitioned_request&& what) {
@@ -82,9 +94,11 @@ CONFMAN_DECL void host_node::cancel(std::uint64_t operation) {
 
 CONFMAN_DECL confman::metrics host_node::metrics() const {
   confman::metrics m = group_node::metrics();
+  if (forked()) return m;
   m.queues[static_cast<std::size_t>(queue_kind::writes)].used +=
       routed_writes_.load(std::memory_order_relaxed);
   m.queues[static_cast<std::size_t>(queue_kind::reads)].used += routed_reads_.load(std::memory_order_relaxed);
+  health_.add_to(m);
   return m;
 }
 
@@ -94,6 +108,7 @@ CONFMAN_DECL partitioned_status host_node::host_status() const {
   if (forked()) return s;
   s.running = running();
   s.hosts = status().members;
+  s.health = health_.health();
   s.shards = *replicas_.shards();
   s.awake = awake_.load(std::memory_order_relaxed);
   s.partitions.resize(s.shards.shards.size());
@@ -190,6 +205,7 @@ CONFMAN_DECL bool host_node::release() {
 
 CONFMAN_DECL void host_node::on_stopped() {
   all_ready_.end(errc::stopped);
+  health_.stopped();
   watches_->close();
   update_status();
   machine_->watches().close();
@@ -244,6 +260,7 @@ CONFMAN_DECL bool host_node::work() {
   work_on_config();
   runtime_.batching_queue().follow_answers();
   const bool more = router_->pump();
+  health_.work(*host_);
   runtime_.batching_queue().follow_answers();
   return more || (!might_become_ready && may_become_ready());
 }
@@ -330,39 +347,7 @@ CONFMAN_DECL void host_node::on_shard_map(const shard_map& shards) {
   replicas_.set_shards(shards);
   if (before->shards.empty()) machine_->set_timeline(founding_timeline(shards));
   watches_->look_again();
-  if (before->shards.empty() && shards.shards.size() != host_options_.partitions)
-    report_failure(event_source::application,
-                   {errc::bad_option,
-                    "partitioning.partitions is " + std::to_string(host_options_.partitions) +
-                        ", but the cluster was bootstrapped with " + std::to_string(shards.shards.size()) +
-                        ", and that number can't be changed: correct the option. Until you do, the "
-                        "per-partition limits on this host are wrong, because the host divides "
-                        "options.max_state_bytes and its other limits by the value of this option"});
-  if (before->shards.empty() && shards.replicas != host_options_.replicas)
-    report({severity::warning, event_kind::host, errc::bad_option,
-            "partitioning.replicas is " + std::to_string(host_options_.replicas) +
-                ", but the cluster was bootstrapped with " + std::to_string(shards.replicas) +
-                ", and that number can't be changed: correct the option"});
-  const auto tell = [this](node_id id, const char* news) {
-    report({severity::info, event_kind::members, {}, "host " + std::to_string(id.value()) + news});
-  };
-  for (const shard_host& h : shards.hosts) {
-    const shard_host* const known = before->find(h.id);
-    if (before->hosts.empty() || (known && *known == h)) continue;
-    if (h.state == host_state::active) tell(h.id, known ? " accepts partitions again" : " has joined");
-    if (h.state == host_state::draining)
-      tell(h.id, " is being drained: its partitions are moving to other hosts");
-    if (h.state == host_state::leaving)
-      tell(h.id, " is being removed: other hosts are taking over its partitions");
-  }
-  for (const shard_host& h : before->hosts)
-    if (!shards.find(h.id)) tell(h.id, " was removed");
-  const auto moves = [](const shard_map& map) {
-    return std::any_of(map.shards.begin(), map.shards.end(), [](const shard& s) { return s.moving; });
-  };
-  if (moves(*before) != moves(shards))
-    tell(self(), moves(shards) ? " reports that partitions have started to move"
-                               : " reports that all partition moves have finished");
+  health_.on_shard_map(*before, shards);
 }
 
 CONFMAN_DECL void host_node::on_role(replica_id id, confman::role now, term_t, node_id leader) {
