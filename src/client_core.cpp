@@ -3,6 +3,7 @@
 #include "confman/detail/client/impl/core_calls.ipp"
 #include "confman/detail/client/impl/core_cluster.ipp"
 #include "confman/detail/client/impl/core_links.ipp"
+#include "confman/detail/client/impl/core_partitions.ipp"
 #include "confman/detail/client/impl/core_writes.ipp"
 #include "confman/detail/client/impl/lease_port.ipp"
 #include "confman/detail/client/impl/lock_router.ipp"

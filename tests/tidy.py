@@ -51,7 +51,7 @@ RANKS = {layer: rank for rank, layers in enumerate(ORDER) for layer in layers.sp
 # The top-level headers have no folder, so this table states their layers. Every layer may include `base`.
 FRONTS = {
     'base': 'config error event', 'transport': 'tls', 'map': 'edit transaction', 'settings': 'setting',
-    'monitor': 'metrics prometheus', 'node': 'client_access options', 'client': 'client',
+    'monitor': 'metrics prometheus', 'node': 'client_access options', 'client': 'client partitioned_client',
     'features': 'config_map confman live_session lock restore scope', 'node/reader': 'reader',
     'node/host': 'partitioned_map',
 }

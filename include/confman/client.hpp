@@ -37,6 +37,8 @@ namespace confman {
 
 using write_result = apply_result;
 
+class partitioned_client;
+
 namespace detail {
 
 class client_engine;
@@ -48,6 +50,16 @@ struct command_line;
 
 // A client sends each call to one member, and to another if that member fails. Keys, revisions and
 // transactions behave as in config_map. docs/develop/clients.md is the guide.
+//
+// In a partitioned cluster the client addresses the partitioned keys, unless client_options::config_space is
+// set. Their revisions count separately in each partition, so some calls differ. confman::partitioned_client
+// has the calls that need version vectors.
+// - Past revisions, a watch after a revision, and a transaction that expects a lock fail with bad_option.
+// - A commit across partitions is never resent, and fails with outcome_unknown if its response is lost.
+// - A read with at_least() is linearizable. A list reads each partition separately, and its `at` is 0.
+// - A watch orders only the changes within a partition. `first`, `last` and `through` of its batches are 0.
+//   It ends with compacted if a partition would need a full resync, or if the cluster is restored.
+// - Membership changes, leadership transfers and snapshots fail with bad_option.
 //
 // Thread safety: any threads may call the member functions concurrently, except the destructor. The client
 // does its I/O on its own thread, which starts with the first call. Blocking calls therefore work in
@@ -97,7 +109,8 @@ class client {
   // Returns the default executor for handlers: the application's, or that of the client's callback thread.
   [[nodiscard]] executor_type get_executor() const { return executor_; }
   // Returns the newest version that this client has written or read. Its later reads are at least this fresh.
-  // To get that guarantee from another client or a map, read with at_least(seen()).
+  // To get that guarantee from another client or a map, read with at_least(seen()). In a partitioned cluster
+  // it is a version of the config space, and the client remembers each partition's revision internally.
   [[nodiscard]] CONFMAN_DECL version seen() const;
   // Returns the code and message of the last call that failed. A handler receives only the code.
   [[nodiscard]] CONFMAN_DECL failure last_failure() const;
@@ -345,7 +358,10 @@ class client {
     const listing queue = list_queue(key);
     detail::holder_watch<OnChange> follower(key, std::move(on_change));
     watch_options what = follower.begin(queue.entries, queue.at.index.value());
-    return watch(std::move(what), asio::bind_executor(executor, std::move(follower)));
+    return begin_watch(
+        std::move(what),
+        detail::make_delivery<watch_batch>(asio::bind_executor(executor, std::move(follower)), executor_),
+        false, true);
   }
 
   // --- ephemeral keys and leases, which need release 0.3 or later on all members ---
@@ -431,7 +447,8 @@ class client {
   [[nodiscard]] CONFMAN_DECL result<version> take_snapshot(which_member of = {});
   // Makes a member take a snapshot, and copies it to a new local file for restore(). The file is verified and
   // synced before it is renamed to `path`, so an error leaves no file behind. The client prefers a member
-  // that knows a leader. Signature: void(std::error_code, version). Further errors: bad_option (the file
+  // that knows a leader. A host of a partitioned cluster sends all partitions and the config space, whose
+  // version is the result. Signature: void(std::error_code, version). Further errors: bad_option (the file
   // exists), storage_failed, snapshot_damaged.
   template <class CompletionToken>
   auto async_backup(std::string path, CompletionToken&& token) {
@@ -443,6 +460,7 @@ class client {
 
  private:
   friend class elected;
+  friend class partitioned_client;
   friend class detail::reader_node;
   friend struct detail::command_line;
 
@@ -460,8 +478,9 @@ class client {
                        detail::make_delivery<watch_batch, Batch>(std::move(on_change), executor_),
                        derives_erases);
   }
-  [[nodiscard]] CONFMAN_DECL client_watch begin_watch(
-      watch_options what, std::unique_ptr<detail::watch_delivery<watch_batch>> delivery, bool derives_erases);
+  [[nodiscard]] CONFMAN_DECL client_watch
+  begin_watch(watch_options what, std::unique_ptr<detail::watch_delivery<watch_batch>> delivery,
+              bool derives_erases, bool of_config = false);
   [[nodiscard]] CONFMAN_DECL static watch_options below(std::string_view prefix,
                                                         std::optional<std::uint64_t> after,
                                                         bool every_change);

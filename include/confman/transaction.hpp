@@ -19,12 +19,16 @@
 namespace confman {
 
 class map_view;
+class transaction;
 
 namespace detail {
 
 class map_reader;
 class scope_keys;
 struct system_items;
+
+// Returns whether a branch expects a lock, which partitioned keys cannot check.
+[[nodiscard]] inline bool expects_lock(const transaction& t) noexcept;
 
 }  // namespace detail
 
@@ -105,6 +109,7 @@ class transaction {
  private:
   friend class detail::scope_keys;
   friend struct detail::system_items;
+  friend bool detail::expects_lock(const transaction& t) noexcept;
 
   transaction& add(const detail::transaction_item& item);
   CONFMAN_DECL transaction& append(const detail::transaction_item& item);  // It does not check the key.
@@ -124,6 +129,10 @@ class transaction {
   std::size_t branches_ = 1;
   failure problem_;
 };
+
+inline bool detail::expects_lock(const transaction& t) noexcept {
+  return !t.locks_.empty();
+}
 
 // A commit_result says what a commit applied, or why it failed.
 struct commit_result {

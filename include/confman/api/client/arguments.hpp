@@ -111,6 +111,7 @@ struct lease_info {
 };
 
 // The callback receives the bytes written and the total. `done` goes back if a failover restarts the backup.
+// For a partitioned cluster, `total` is an estimate until the last call.
 using backup_progress = std::function<void(std::uint64_t done, std::uint64_t total)>;
 
 }  // namespace confman

@@ -75,6 +75,11 @@ struct client_options {
   // directory. It reports a damaged, foreign or unwritable file to on_log, and works without it. If the path
   // is empty, the client stores nothing. It requires learn_members.
   std::string members_file{};
+
+  // In a partitioned cluster, the client's reads, writes and watches address the partitioned keys. If this is
+  // true, they address the config space, which is partitioned_map::config(). Locks and announcements always
+  // use the config space. The option has no effect in the cluster of a config_map.
+  bool config_space = false;
 };
 
 // Checks the options, and names an invalid one and its allowed values. Errors: bad_option, bad_address.

@@ -16,6 +16,7 @@
 #include "confman/detail/client/dispatcher.hpp"
 #include "confman/detail/client/member_link.hpp"
 #include "confman/detail/client/retry_rules.hpp"
+#include "confman/detail/protocol/key_spaces.hpp"
 #include "confman/detail/protocol/protocol.hpp"
 
 namespace confman::detail {
@@ -47,6 +48,7 @@ struct client_link final : member_link {
   // The member has last reported these.
   timeline_id timeline{};
   std::uint64_t revision = 0;
+  std::uint32_t partitions = 0;
   std::vector<std::uint64_t> incarnations{};
 
   std::uint64_t renewed_in = 0;  // Its latest renewal had this position among the client's attempts.
@@ -78,6 +80,13 @@ struct member_search {
   std::unique_ptr<protocol::answer> final_answer{};
 };
 
+// This says which keys of a partitioned cluster a call addresses. A config_map has only the config space.
+enum class key_space : std::uint8_t {
+  config,
+  chosen,  // client_options::config_space decides, once the client knows the kind of its cluster.
+  partitions,
+};
+
 // A call lasts from its first attempt to its result. The core sends it, retries it and enforces its deadline.
 // The derived class interprets the answers. The call ends with exactly one fail() or client_core::finish().
 // After submission, only the core's thread uses it.
@@ -89,6 +98,9 @@ class client_call : public std::enable_shared_from_this<client_call> {
         request(std::move(body)),
         bytes(payload_bytes(request)),
         bulk(bytes > protocol::bulk_bytes || std::holds_alternative<protocol::backup>(request)),
+        space(protocol::needs_host(request)                                  ? key_space::partitions
+              : protocol::concerns_keys(request) && kind != call_kind::lease ? key_space::chosen
+                                                                             : key_space::config),
         title_(std::move(title)) {}
   client_call(const client_call&) = delete;
   client_call& operator=(const client_call&) = delete;
@@ -131,6 +143,8 @@ class client_call : public std::enable_shared_from_this<client_call> {
   protocol::request_body request;  // The keys of a write must not change, because write_order refers to them.
   const std::size_t bytes;         // The size of its value or transaction.
   bool bulk;                       // It uses a bulk link.
+  key_space space;                 // The core replaces `chosen` if the call addresses the partitions.
+  bool expects_lock = false;       // Its transaction expects a lock.
   bool paged = false;              // The member keeps state for it until the last answer.
   bool repeatable = true;          // Another member can take it over.
   bool held = false;               // It is a granted lock, which can neither move nor be cancelled.
@@ -161,8 +175,10 @@ class client_call : public std::enable_shared_from_this<client_call> {
   std::string listed{};               // The greatest key in the list pages from that link.
   member_search search{};
   std::optional<protocol::freshness> fresh{};  // The freshness that the user asked for.
+  std::optional<version_vector> versions{};    // The user asked for these revisions of the partitions.
 
   // --- set by the core for a write ---
+  std::optional<partition_id> partition{};  // Its session belongs to this partition.
   std::shared_ptr<write_session> session{};
   std::uint64_t sequence = 0;
   std::uint64_t after = 0;    // The latest attempt names the predecessor with this sequence number.
@@ -179,6 +195,11 @@ class client_call : public std::enable_shared_from_this<client_call> {
   [[nodiscard]] static std::size_t payload_bytes(const protocol::request_body& body) noexcept {
     if (const auto* const write = std::get_if<protocol::write>(&body)) return write->value.size();
     if (const auto* const asked = std::get_if<protocol::control_call>(&body)) return asked->bytes.size();
+    if (const auto* const many = std::get_if<protocol::get_many>(&body)) {
+      std::size_t sum = 0;
+      for (const std::string& key : many->keys) sum += sizeof(std::uint32_t) + key.size();
+      return sum;
+    }
     const auto* const commit = std::get_if<protocol::commit>(&body);
     return commit ? commit->items.size() : 0;
   }

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -90,14 +91,16 @@ class call_schedule {
 
  private:
   // It has every property of a call that decides whether the call has to wait.
-  using needs = std::tuple<call_kind, unsigned, node_id, std::string, std::vector<node_id>>;
+  using needs = std::tuple<call_kind, unsigned, key_space, std::optional<partition_id>, node_id, std::string,
+                           std::vector<node_id>>;
 
   [[nodiscard]] static needs needs_of(const client_call& call, client_time now) {
     unsigned flags = 0;
     for (const bool flag : {call.paged, call.bulk, call.session != nullptr, call.record.in_doubt,
                             now < call.waits_until, call.deadline == client_time::max()})
       flags = 2 * flags + (flag ? 1 : 0);
-    return {call.record.kind, flags, call.target.id, call.target.address, call.search.passed};
+    return {call.record.kind,  flags, call.space, call.partition, call.target.id, call.target.address,
+            call.search.passed};
   }
 
   std::vector<call_pointer> touched_;

@@ -12,6 +12,7 @@
 #include "confman/detail/client/client_locks.hpp"
 #include "confman/detail/client/replies.hpp"
 #include "confman/detail/control/answer_to.hpp"
+#include "confman/partitioned_client.hpp"
 
 namespace confman::detail {
 
@@ -20,6 +21,21 @@ struct command_line {
                                           std::optional<std::uint64_t> hash_at) {
     return wait_for(through.engine_, plan_full_status(address, hash_at));
   }
+  // Returns one host's view of a partitioned cluster. It needs no leader, but the permission to administer.
+  static call_outcome<partitioned_status> hosts(client& through, which_member of = {}) {
+    return wait_for(through.engine_, plan_hosts_status(std::move(of)));
+  }
+  // Asks any host for the change, and returns as soon as the shard map has it. Only a recovery fills in the
+  // report. If the response is lost, the error is outcome_unknown. Further errors: those of shard_operation.
+  static call_outcome<host_recovery_report> change_hosts(client& through, shard_change change) {
+    return wait_for(through.engine_, plan_change_hosts(std::move(change)));
+  }
+  // Works like client::list_pages(), and also passes the versions after which a watch of partitioned keys
+  // misses nothing.
+  static failure list_pages(client& through, const list_options& what, const page_function& on_page) {
+    return list_in_pages(through.engine_, what, on_page);
+  }
+
   // Call this before the client's first call. on_problem() gets what the library reports about leases.
   static void follow_announcements(client& through,
                                    std::function<void(const std::string&, const announcement_news&)> on_news,

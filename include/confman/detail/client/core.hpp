@@ -81,6 +81,8 @@ class client_core final : public client_dispatcher,
   // Counts a user's call against the limits for pending calls, unless it returns an error, such as `wrong`.
   [[nodiscard]] CONFMAN_DECL failure reserve(client_call& call, failure wrong);
   CONFMAN_DECL void release(client_call& call) noexcept;
+  // Returns the timeline of the latest result from partitioned keys, or 0.
+  [[nodiscard]] timeline_id partitions_timeline() const noexcept { return timeline_id(partitions_timeline_); }
   CONFMAN_DECL void log(severity how, const failure& what, event_kind kind = event_kind::client);
 
   // --- for the owner ---
@@ -116,6 +118,9 @@ class client_core final : public client_dispatcher,
   CONFMAN_DECL void take_back(client_call& call, client_time now);
   CONFMAN_DECL void saw(version at);
   [[nodiscard]] version seen() const noexcept { return seen_; }
+  // These two are the same for partitioned keys.
+  CONFMAN_DECL void saw(const version_vector& versions, timeline_id of_history);
+  [[nodiscard]] const version_vector& seen_versions() const noexcept { return seen_versions_; }
   [[nodiscard]] timeline_id timeline() const noexcept { return timeline_; }  // 0 means unknown.
   // Explains why no member with a leader is serving the call.
   [[nodiscard]] CONFMAN_DECL failure why_unserved(const client_call& call, client_time now);
@@ -169,6 +174,7 @@ class client_core final : public client_dispatcher,
   struct session_slot {
     std::shared_ptr<write_session> open{};
     std::uint64_t opening = 0;  // The number of the call that opens it.
+    std::optional<partition_id> partition{};
   };
   struct pinned_cluster {
     std::string name{};
@@ -207,8 +213,9 @@ class client_core final : public client_dispatcher,
   CONFMAN_DECL static void withdraw(client_call& call);
 
   // --- impl/core_writes.ipp ---
-  [[nodiscard]] session_slot& slot_of(const client_call& call) noexcept {
-    return sessions_[call.bulk ? 1 : 0];
+  [[nodiscard]] session_slot& slot_of(const client_call& call) {
+    return sessions_.try_emplace({call.partition, call.bulk}, session_slot{nullptr, 0, call.partition})
+        .first->second;
   }
   [[nodiscard]] CONFMAN_DECL bool keeps_order(client_call& call, const client_link& link, client_time now);
   [[nodiscard]] CONFMAN_DECL bool is_out_of_order(client_call& call, const protocol::answer& answer,
@@ -217,6 +224,12 @@ class client_core final : public client_dispatcher,
   [[nodiscard]] CONFMAN_DECL bool join_session(client_call& call, client_time now);
   CONFMAN_DECL void session_opened(session_slot& slot, const protocol::answer& answer);
   CONFMAN_DECL void close_session(session_slot& slot);
+
+  // --- impl/core_partitions.ipp ---
+  [[nodiscard]] CONFMAN_DECL failure check_kind(const protocol::welcome& welcome) const;
+  [[nodiscard]] CONFMAN_DECL known_member* host_without_leader(const client_call& call, turn_state& look);
+  [[nodiscard]] CONFMAN_DECL bool choose_space(client_call& call, const client_link& to);
+  CONFMAN_DECL void complete_for_partitions(client_call& call, const client_link& to) const;
 
   // --- impl/core_links.ipp ---
   CONFMAN_DECL void on_answer(member_link& from, protocol::answer&& answer) override;
@@ -270,6 +283,7 @@ class client_core final : public client_dispatcher,
 
   // Any thread uses these. The arrays have one element for ordinary calls, and one for bulk calls.
   std::atomic<std::uint64_t> last_number_{0};
+  std::atomic<std::uint64_t> partitions_timeline_{0};
   std::atomic<std::size_t> pending_{0};
   std::array<std::atomic<std::size_t>, 2> pending_bytes_{};
 
@@ -280,8 +294,8 @@ class client_core final : public client_dispatcher,
   std::set<std::uint64_t> holding_writes_;  // The places of the calls that have holds_writes set.
   write_order order_;
   // A write that is still pending limits how far the later ones of its session can get, so bulk writes have
-  // their own.
-  std::array<session_slot, 2> sessions_{};
+  // their own. The key is the partition, and whether the writes are bulk. Slots are never erased.
+  std::map<std::pair<std::optional<partition_id>, bool>, session_slot> sessions_;
   std::uint64_t attempts_ = 0;
   std::uint64_t suspect_through_ = 0;  // Attempts up to this one may follow a write that was refused.
 
@@ -297,7 +311,9 @@ class client_core final : public client_dispatcher,
   cluster_id cluster_id_;
   timeline_id timeline_;
   pinned_cluster pinned_;
+  std::optional<bool> partitioned_;  // The client's first cluster was of this kind.
   version seen_;
+  version_vector seen_versions_;
   log_index members_at_;        // The client knows the membership as of this index.
   std::uint64_t learning_ = 0;  // The number of the call that asks for the membership.
   cluster_memory memory_;       // The owner has stored this.
@@ -336,5 +352,6 @@ class single_call final : public client_call {
 #include "confman/detail/client/impl/core_calls.ipp"
 #include "confman/detail/client/impl/core_cluster.ipp"
 #include "confman/detail/client/impl/core_links.ipp"
+#include "confman/detail/client/impl/core_partitions.ipp"
 #include "confman/detail/client/impl/core_writes.ipp"
 #endif

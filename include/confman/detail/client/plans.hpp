@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,6 +17,7 @@
 #include "confman/api/map/change.hpp"
 #include "confman/api/map/difference.hpp"
 #include "confman/api/node/lock_options.hpp"
+#include "confman/clock/version_vector.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/async/update.hpp"
 #include "confman/detail/client/plan.hpp"
@@ -60,6 +62,8 @@ struct full_status : member_status {
   std::int64_t authority_issued = 0;
   std::uint64_t authority_id = 0;
   std::uint64_t holders_on_other_authority = 0;
+  bool partitioned = false;      // The member is a host, so the other fields describe the config space.
+  std::uint32_t partitions = 0;  // It is 0 until the host knows the shard map.
 };
 [[nodiscard]] CONFMAN_DECL client_plan<full_status> plan_full_status(which_member of,
                                                                      std::optional<std::uint64_t> hash_at);
@@ -70,6 +74,12 @@ struct full_status : member_status {
 // no attempt is answered, the error is outcome_unknown.
 [[nodiscard]] CONFMAN_DECL client_plan<std::string> plan_control(std::string request, bool changes);
 [[nodiscard]] CONFMAN_DECL client_plan<version> plan_backup(std::string path);
+
+class client_engine;
+// The function gets a page, and the versions of the whole list. These are empty outside the partitioned keys.
+using page_function = std::function<bool(const listing&, const version_vector&)>;
+[[nodiscard]] CONFMAN_DECL failure list_in_pages(std::shared_ptr<client_engine> engine,
+                                                 const list_options& what, const page_function& on_page);
 
 [[nodiscard]] inline client_plan<apply_result> plan_edit(std::string_view key, const planned_update& plan) {
   return plan_write(plan.kind(), key, plan.wanted.value(), plan.seen);

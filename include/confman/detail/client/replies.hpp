@@ -52,6 +52,22 @@ template <class Result>
   return call->wait();
 }
 
+template <class Result>
+[[nodiscard]] Result blocking(const std::shared_ptr<client_engine>& engine, const client_plan<Result>& plan,
+                              error_out error) {
+  call_outcome<Result> outcome = wait_for(engine, plan);
+  error.set(std::move(outcome.error));
+  return std::move(outcome.value);
+}
+
+template <class Result>
+[[nodiscard]] result<Result> blocking(const std::shared_ptr<client_engine>& engine,
+                                      const client_plan<Result>& plan) {
+  call_outcome<Result> outcome = wait_for(engine, plan);
+  if (outcome.error) return std::move(outcome.error);
+  return std::move(outcome.value);
+}
+
 // make(engine, number, owned_reply<Result>) begins the call.
 template <class Result, class Make>
 [[nodiscard]] client_plan<Result> plan_by(Make make, bool has_effect = false) {
@@ -69,6 +85,8 @@ struct single_request {
   std::string name{};  // See client_call::name().
   failure wrong{};     // With this error, the call fails without being sent.
   which_member target{};
+  bool expects_lock = false;
+  bool of_config = false;  // The call reads the config space, whatever the options say.
 };
 
 // convert(Answer&, failure& error) gives the Result. After most errors the Answer is an empty one.
@@ -80,6 +98,7 @@ class converting_call final : public client_call {
         convert_(convert),
         reply_(std::move(reply)) {
     target = std::move(asked.target);
+    expects_lock = asked.expects_lock;
   }
 
   void take(client_core& core, protocol::answer&& answer, client_time) override {

@@ -46,7 +46,8 @@ enum class next_step : std::uint8_t {
 // What a call knows of its earlier tries.
 struct call_record {
   call_kind kind = call_kind::read;
-  bool in_doubt = false;  // a try may have had its effect, or may still have it
+  bool in_doubt = false;     // a try may have had its effect, or may still have it
+  bool sessionless = false;  // It is a write that no session could recognize, so it must not be done twice.
 
   [[nodiscard]] bool has_effect() const noexcept {
     return kind == call_kind::write || kind == call_kind::change || kind == call_kind::lease;
@@ -56,7 +57,7 @@ struct call_record {
   // A request was sent, and nobody will read its answer. False: it must not be sent again.
   bool lost() noexcept {
     in_doubt = has_effect();
-    return kind != call_kind::change && kind != call_kind::lease;
+    return kind != call_kind::change && kind != call_kind::lease && !sessionless;
   }
 
   // `from_log`: an entry of the log gave this answer, and not a member that refused to propose one.
@@ -72,7 +73,7 @@ struct call_record {
       return refused ? next_step::again : next_step::deliver;
     }
     if (code == errc::outcome_unknown) in_doubt = has_effect();
-    if (kind == call_kind::lease && in_doubt) return next_step::unknown;
+    if ((kind == call_kind::lease || sessionless) && in_doubt) return next_step::unknown;
     // A member bounds watches and locks by themselves: it may well serve all other calls.
     if (code == errc::not_leader || code == errc::upload_expired || code == errc::watch_lagged ||
         (code == errc::busy && lasts()))

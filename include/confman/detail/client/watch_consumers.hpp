@@ -13,7 +13,10 @@ namespace confman::detail {
 
 [[nodiscard]] CONFMAN_DECL std::shared_ptr<watch_stream> start_callback_stream(
     std::shared_ptr<client_dispatcher> to, watch_options what,
-    std::unique_ptr<watch_delivery<watch_batch>> delivery, bool derives_erases);
+    std::unique_ptr<watch_delivery<watch_batch>> delivery, bool derives_erases, bool of_config = false);
+[[nodiscard]] CONFMAN_DECL std::shared_ptr<watch_stream> start_partitioned_stream(
+    std::shared_ptr<client_dispatcher> to, partitioned_watch_options what,
+    std::unique_ptr<watch_delivery<partitioned_batch>> delivery);
 [[nodiscard]] CONFMAN_DECL std::shared_ptr<pulled_watch> start_pulled_stream(
     std::shared_ptr<client_dispatcher> to, watch_options what, const asio::any_io_executor& executor);
 

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <list>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -12,11 +13,18 @@
 
 #include "confman/api/map/change.hpp"
 #include "confman/api/map/watch_options.hpp"
+#include "confman/api/partition/partitioned_batch.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/client/dispatcher.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {
+
+// A partitioned_batch has these fields, which a watch_batch lacks.
+struct partition_mark {
+  partition_id partition = 0;
+  version_vector through{};
+};
 
 // Queues the batches of one watch for its consumer. The client asks the member for more only while the
 // queue has room. Threads: any thread may call it.
@@ -30,8 +38,10 @@ class watch_stream : public std::enable_shared_from_this<watch_stream> {
 
   // --- the owner ---
   // With `derives_erases`, the watch must have one prefix and no revision, and its consumer never gets
-  // `anew`.
-  CONFMAN_DECL void begin(watch_options what, bool derives_erases = false);
+  // `anew`. With `of_config`, it watches the config space of a partitioned cluster.
+  CONFMAN_DECL void begin(watch_options what, bool derives_erases = false, bool of_config = false);
+  // The consumer of this watch must use pop_partitioned().
+  CONFMAN_DECL void begin_partitioned(partitioned_watch_options what);
   CONFMAN_DECL void end() noexcept;
   // It also waits for a callback that is running on another thread.
   virtual void end_and_wait() noexcept { end(); }
@@ -39,7 +49,7 @@ class watch_stream : public std::enable_shared_from_this<watch_stream> {
 
   // --- the core ---
   CONFMAN_DECL void begun(std::uint64_t after);
-  CONFMAN_DECL void push(watch_batch&& batch);
+  CONFMAN_DECL void push(watch_batch&& batch, std::optional<partition_mark> mark = {});
   [[nodiscard]] CONFMAN_DECL bool has_room();
 
  protected:
@@ -50,6 +60,7 @@ class watch_stream : public std::enable_shared_from_this<watch_stream> {
   [[nodiscard]] guard hold() { return dispatcher_->forked() ? guard() : guard(mutex_); }
   // Removes the oldest batch. Precondition: the queue is not empty.
   [[nodiscard]] CONFMAN_DECL watch_batch pop();
+  [[nodiscard]] CONFMAN_DECL partitioned_batch pop_partitioned();
 
   const std::shared_ptr<client_dispatcher> dispatcher_;
   std::deque<watch_batch> batches_;  // The mutex guards this queue and ended_.
@@ -60,6 +71,7 @@ class watch_stream : public std::enable_shared_from_this<watch_stream> {
   static constexpr std::size_t room_bytes = std::size_t{64} << 10;
 
   const std::uint64_t number_;
+  std::list<partition_mark> marks_;  // It is empty, or has one element for each batch.
   std::size_t queued_bytes_ = 0;
   std::mutex mutex_;
   std::condition_variable has_begun_;

@@ -23,6 +23,9 @@
 #include "confman/api/map/difference.hpp"
 #include "confman/api/map/watch_options.hpp"
 #include "confman/api/monitor/node_status.hpp"
+#include "confman/api/partition/partitioned_batch.hpp"
+#include "confman/api/partition/partitioned_results.hpp"
+#include "confman/api/partition/recovery.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/control/messages.hpp"
 #include "confman/detail/transport/framing.hpp"
@@ -74,6 +77,19 @@ struct lease_name {
   friend bool operator==(const lease_name&, const lease_name&) = default;
 };
 
+// An answer about partitioned keys says where and when they were read or written.
+struct placement {
+  partition_id partition = 0;  // The answer's own version belongs to this partition.
+  hybrid_time time{};
+  version_vector versions{};
+  timeline_id timeline{};
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(partition, time, versions, timeline);
+  }
+};
+
 // --- answers
 
 // Any request that fails may get this: look at answer::error first, and take the body with std::get_if.
@@ -97,8 +113,10 @@ struct welcome {
   cluster_id id{};                       // identifies the cluster; relays and members of 0.2.0 give none
   // Version 2 adds these fields.
   timeline_id timeline{};
-  std::string replaces{};      // The cluster was restored as the successor of the one with this name.
-  bool offers_leases = false;  // No member is known to be too old for clients' leases.
+  std::string replaces{};        // The cluster was restored as the successor of the one with this name.
+  bool offers_leases = false;    // No member is known to be too old for clients' leases.
+  bool partitioned = false;      // The member is a host of a partitioned cluster.
+  std::uint32_t partitions = 0;  // A host that does not know their number yet is not ready.
 };
 
 // The incarnations of those members that are bound to a data directory.
@@ -121,11 +139,13 @@ struct pong {
   bool offers_leases = false;
   log_index members_at{};             // The membership last changed at this index, or earlier.
   bool certificate_replaced = false;  // The member has loaded another certificate since the handshake.
+  std::uint32_t partitions = 0;
 };
 
 struct value_answer {
   map_entry entry{};  // holds nothing: there is no such key
   version at{};       // of the state that was read
+  std::optional<placement> placed{};
 };
 
 struct list_page {
@@ -134,15 +154,18 @@ struct list_page {
   std::vector<std::string> directories{};    // one_level: whole paths that end in '/', in their order
   version at{};                              // the same in all pages
   bool truncated = false;                    // last page: `limit` was reached, and there are further keys
+  std::optional<placement> placed{};  // It replaces `at` for partitioned keys, and is the same in all pages.
 };
 
 // Also with the error compare_failed. result.code is answer::error's.
 struct write_answer {
   apply_result result{};
+  std::optional<placement> placed{};
 };
 // Also with errors. result.what is answer::error's.
 struct commit_answer {
   commit_result result{};
+  std::optional<placement> placed{};
 };
 struct session_answer {
   session_name session{};
@@ -204,6 +227,7 @@ struct status_answer {
   std::uint64_t authority_id = 0;       // See security::authority_id().
   // So many connections renew leases, and rely on another CA than that one.
   std::uint64_t holders_on_other_authority = 0;
+  std::string health{};  // This is encode_health(), if the request wants it and the client may administer.
 };
 
 // Of change_members, transfer_leadership and take_snapshot; also with errors.
@@ -264,12 +288,40 @@ struct control_answer {
   std::string bytes{};
 };
 
+// --- answers of a partitioned cluster
+
+struct many_values {
+  std::vector<map_entry> entries{};  // They are in the order of the keys. A missing key has an empty entry.
+  std::optional<placement> placed{};
+};
+// This is a partitioned_batch or a part of one. The first answer, and a progress notice, have no changes.
+struct partition_changes {
+  partition_id partition = 0;
+  std::vector<change> changes{};
+  std::vector<map_entry> before{};
+  bool from_snapshot = false;
+  bool anew = false;
+  bool continues = false;  // The next answer has more of this batch.
+  // The watch's position now has these revisions, where 0 removes a partition. The rest is unchanged.
+  std::vector<version_vector::entry> moved{};
+  timeline_id timeline{};
+};
+struct hosts_answer {
+  partitioned_status status{};  // Its shard map and health are sent as the next two fields.
+  std::string shards{};         // This is encode_shard_map(), or empty while the host has no shard map.
+  std::string health{};         // This is encode_health().
+};
+struct hosts_changed {
+  host_recovery_report report{};  // Only a recovery fills it in.
+};
+
 // The index is the kind on the wire: never reordered.
 using answer_body =
     std::variant<nothing, welcome, pong, value_answer, list_page, write_answer, commit_answer, session_answer,
                  watch_answer, history_page, diff_page, revert_answer, lock_answer, lease_answer,
                  status_answer, cluster_answer, backup_piece, carried_answer, lease_opened, leases_renewed,
-                 turn_answer, lease_page, use_bulk, control_answer>;
+                 turn_answer, lease_page, use_bulk, control_answer, many_values, partition_changes,
+                 hosts_answer, hosts_changed>;
 
 struct answer {
   std::uint64_t id = 0;
@@ -309,6 +361,8 @@ struct get {
   std::string key{};
   freshness fresh{};
   std::optional<std::uint64_t> revision{};  // as it was then
+  // Version 2: if this is set, the key is a partitioned key, and the read sees at least these revisions.
+  std::optional<version_vector> partitioned{};
 };
 // A stream. All pages are of one revision.
 struct list {
@@ -320,6 +374,7 @@ struct list {
   std::uint64_t limit = 0;    // of entries and directories in all pages together; 0: none
   bool keys_only = false;
   bool one_level = false;  // keys with a further '/' behind the prefix are told as their directory
+  std::optional<version_vector> partitioned{};  // as in `get`; each page then reads the partitions anew
 };
 
 struct write {
@@ -333,6 +388,9 @@ struct write {
   // that one is neither applied nor in the leader's log, the answer is busy. 0 names none, and is not
   // encoded.
   std::uint64_t after = 0;
+  // Version 2: the key is a partitioned key, and `once` names a session of its partition.
+  bool partitioned = false;
+  bool repeated = false;  // An earlier attempt of this partitioned write may have been applied.
 };
 // With a certificate the actor of its note is the client's identity, whatever it says. owned_by() is refused
 // unless it names `lease`.
@@ -343,10 +401,12 @@ struct commit {
   // Version 2 adds these fields, which are encoded only if one of them is set.
   std::uint64_t after = 0;  // as in `write`
   lease_name lease{};
+  bool partitioned = false;  // As in `write`. A commit across partitions has no session.
 };
 struct open_session {
   using answer_type = session_answer;
   std::uint64_t time_to_live_ms = 0;
+  std::optional<partition_id> partition{};  // Version 2: the session belongs to this partition.
 };
 struct keep_session {
   using answer_type = write_answer;
@@ -355,6 +415,7 @@ struct keep_session {
 struct close_session {
   using answer_type = write_answer;
   session_name session{};
+  std::optional<partition_id> partition{};
 };
 
 // A stream. Version 2 adds what.timeline, which is encoded only if it is set.
@@ -409,6 +470,7 @@ struct status {
   // Version 2: the answer has renewed_here and holders_on_other_authority. The member visits every connection
   // for them, so a client that only learns the membership does not ask.
   bool counts_holders = false;
+  bool wants_health = false;  // Only a host of a partitioned cluster has that.
 };
 // Only the leader accepts change_members and transfer_leadership.
 struct change_members {
@@ -488,12 +550,35 @@ struct control_call {
   std::string bytes{};
 };
 
+// --- requests to a partitioned cluster
+
+// Reads partitioned keys as they all were at one moment.
+struct get_many {
+  using answer_type = many_values;
+  std::vector<std::string> keys{};
+};
+// A stream. Without what.after, the watch starts now, but not before the revisions in `seen`.
+struct watch_partitions {
+  using answer_type = partition_changes;
+  partitioned_watch_options what{};
+  version_vector seen{};
+};
+struct inspect_hosts {
+  using answer_type = hosts_answer;
+};
+// Any host accepts it, and answers as soon as the shard map has the change.
+struct change_hosts {
+  using answer_type = hosts_changed;
+  shard_change change{};
+};
+
 // The index is the kind on the wire: never reordered.
 using request_body =
     std::variant<hello, ping, more, cancel, get, list, write, commit, open_session, keep_session,
                  close_session, watch, history, diff, revert, lock, renew_lock, holder, status,
                  change_members, transfer_leadership, take_snapshot, backup, feed, gossip, open_lease,
-                 renew_leases, close_lease, await_turn, list_leases, revoke_lock, control_call>;
+                 renew_leases, close_lease, await_turn, list_leases, revoke_lock, control_call, get_many,
+                 watch_partitions, inspect_hosts, change_hosts>;
 
 struct request {
   std::uint64_t id = 0;

@@ -33,6 +33,13 @@ bool continues(const auto& a, bool is_set) {
 }
 inline constexpr const char* unset_addition = "it appends fields that are not set";
 
+// Appends an optional field of version 2 only if it has a value.
+void if_set(auto& a, auto& field) {
+  if (!continues(a, field.has_value())) return;
+  a(field);
+  a.require(field.has_value(), unset_addition);
+}
+
 // --- parts
 
 void fields(auto& a, freshness& x) {
@@ -116,25 +123,33 @@ void fields(auto& a, welcome& x) {
     if (a.state().remaining() < sizeof(std::uint64_t)) return;  // the welcome of 0.2.0 ends here
   a(x.id);
   if (!ends_here(a)) a(x.timeline, x.replaces, x.offers_leases);
+  if (continues(a, x.partitioned)) a(x.partitioned, x.partitions);
+  a.require(x.partitions <= max_partitions, "it has too many partitions");
 }
 void fields(auto& a, pong& x) {
   a(x.leader, x.revision, x.ready, x.incarnations);
   if (!ends_here(a)) a(x.timeline, x.offers_leases, x.members_at, x.certificate_replaced);
+  if (continues(a, x.partitions != 0)) a(x.partitions);
+  a.require(x.partitions <= max_partitions, "it has too many partitions");
 }
 void fields(auto& a, value_answer& x) {
   a(x.entry, x.at);
+  if_set(a, x.placed);
 }
 void fields(auto& a, list_page& x) {
   a(x.entries, x.value_bytes, x.directories, x.at, x.truncated);
+  if_set(a, x.placed);
   for (const map_entry& entry : x.entries) a.require(static_cast<bool>(entry), "an entry has no key");
   a.require(x.value_bytes.empty() || x.value_bytes.size() == x.entries.size(),
             "the number of value sizes differs from the number of keys");
 }
 void fields(auto& a, write_answer& x) {
   a(x.result.at, x.result.revision, x.result.previous_revision, x.result.existed, x.result.replayed);
+  if_set(a, x.placed);
 }
 void fields(auto& a, commit_answer& x) {
   a(x.result.at, x.result.revision).size(x.result.branch).size(x.result.failed)(x.result.failed_key);
+  if_set(a, x.placed);
 }
 void fields(auto& a, session_answer& x) {
   a(x.session, x.at);
@@ -170,6 +185,7 @@ void fields(auto& a, status_answer& x) {
   a(m.format, m.awaits_upgrade, m.refused_settings, m.refused_writes, m.live_processes, m.lost_processes);
   a(m.unknown_processes, m.unhealthy_processes, m.refusing_processes, m.split_keys, m.catalogs);
   a(m.running_rollouts, m.holding_rollouts, m.rollbacks);
+  if (continues(a, !x.health.empty())) a(x.health);
 }
 void fields(auto& a, cluster_answer& x) {
   a(x.at, x.leader, x.leader_address);
@@ -209,31 +225,39 @@ void fields(auto& a, more& x) {
 }
 void fields(auto& a, get& x) {
   a(x.key, x.fresh, x.revision);
+  if_set(a, x.partitioned);
 }
 void fields(auto& a, list& x) {
   a(x.prefix, x.fresh, x.revision, x.start_after, x.limit, x.keys_only, x.one_level);
+  if_set(a, x.partitioned);
 }
 void fields(auto& a, write& x) {
   a.within(x.kind, command_kind::put, command_kind::compare_erase);
   a(x.key, x.value, x.expected_revision, x.once);
-  if (!continues(a, x.after != 0)) return;
+  if (!continues(a, x.after != 0 || x.partitioned)) return;
   a(x.after);
-  a.require(x.after != 0, unset_addition);
+  if (!continues(a, x.partitioned)) return a.require(x.after != 0, unset_addition);
+  a(x.partitioned, x.repeated);
+  a.require(x.partitioned, unset_addition);
 }
 void fields(auto& a, commit& x) {
   a(x.items, x.once);
-  if (!continues(a, x.after != 0 || x.lease.id != 0)) return;
+  if (!continues(a, x.after != 0 || x.lease.id != 0 || x.partitioned)) return;
   a(x.after, x.lease);
-  a.require(x.after != 0 || x.lease.id != 0, unset_addition);
+  if (!continues(a, x.partitioned)) return a.require(x.after != 0 || x.lease.id != 0, unset_addition);
+  a(x.partitioned);
+  a.require(x.partitioned, unset_addition);
 }
 void fields(auto& a, open_session& x) {
   a(x.time_to_live_ms);
+  if_set(a, x.partition);
 }
 void fields(auto& a, keep_session& x) {
   a(x.session);
 }
 void fields(auto& a, close_session& x) {
   a(x.session);
+  if_set(a, x.partition);
 }
 void fields(auto& a, watch& x) {
   a(x.what);
@@ -258,9 +282,11 @@ void fields(auto& a, holder& x) {
 }
 void fields(auto& a, status& x) {
   a(x.hash_at);
-  if (!continues(a, x.counts_holders)) return;
+  if (!continues(a, x.counts_holders || x.wants_health)) return;
   a(x.counts_holders);
-  a.require(x.counts_holders, unset_addition);
+  if (!continues(a, x.wants_health)) return a.require(x.counts_holders, unset_addition);
+  a(x.wants_health);
+  a.require(x.wants_health, unset_addition);
 }
 void fields(auto& a, change_members& x) {
   a(x.changes, x.forced);

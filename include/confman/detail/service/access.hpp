@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -45,6 +46,12 @@ struct caller {
                                                        std::uint64_t id);
 [[nodiscard]] CONFMAN_DECL bool is_proven(const configuration& members, std::string_view role,
                                           const protocol::session_name& session);
+
+// Returns what takes the place of the role in the proof of a session. Partitions reuse each other's ids.
+[[nodiscard]] inline std::string session_owner(const std::string& role,
+                                               std::optional<partition_id> partition) {
+  return partition ? role + '\0' + std::to_string(*partition) : role;
+}
 
 // Returns the number that a lease's row stores. It is never 0, and reveals nothing of the secret.
 [[nodiscard]] CONFMAN_DECL std::uint64_t lease_verifier(const protocol::lease_secret& secret,

@@ -77,7 +77,8 @@ class connection : public std::enable_shared_from_this<connection> {
   // --- for requests and tasks ---
 
   server& home;
-  protocol::session_name proven;  // The last session whose proof was verified.
+  // It has the last session whose proof was verified, for each partition and for the config space.
+  std::map<std::optional<partition_id>, protocol::session_name> proven;
   allowance pings;
   loop_time holds_until = loop_time::min();  // The leases that it has renewed last until then.
 

@@ -7,7 +7,9 @@
 #include <functional>
 #include <memory>
 #include <new>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <system_error>
 #include <type_traits>
 #include <utility>
@@ -137,7 +139,21 @@ CONFMAN_DECL void report_administration(const connection& client, const std::str
 CONFMAN_DECL void verify_lease(const request_context& o, const protocol::lease_name& lease,
                                std::uint64_t revision, std::function<void(const failure&, bool)> then);
 
+// No key has this revision, so a comparison with it fails. A guess could pass for the truth.
+inline constexpr std::uint64_t forgotten_revision = ~std::uint64_t{0};
+
+[[nodiscard]] inline bool forces(const connection& client) noexcept {
+  return client.skipped() == control::skipped_checks::all;
+}
+
 // impl/writes.ipp
+// Checks the session's proof, and begins the call. Errors: session_expired, and those of begin_call().
+[[nodiscard]] CONFMAN_DECL result<call_pointer> begin_write(const request_context& o,
+                                                            const protocol::session_name& session,
+                                                            std::optional<partition_id> partition = {});
+// Charges the CPU share for the changes of a transaction.
+CONFMAN_DECL void charge_items(server& home, std::string_view items);
+CONFMAN_DECL void report_unnamed(connection& client, std::string_view key, errc why, const char* because);
 CONFMAN_DECL void handle(const request_context& o, protocol::write&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::commit&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::open_session&& r);
@@ -150,6 +166,23 @@ CONFMAN_DECL void handle(const request_context& o, protocol::diff&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::revert&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::backup&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::list_leases&& r);
+// impl/partition_requests.ipp
+// Refuses a request that does not suit the kind of this cluster, or that a host cannot serve yet.
+[[nodiscard]] CONFMAN_DECL failure check_kind(const connection& client, const protocol::request_body& asked);
+CONFMAN_DECL void handle_partitioned(const request_context& o, const protocol::get& r);
+CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::write&& r);
+CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::commit&& r);
+CONFMAN_DECL void open_session_in(const request_context& o, partition_id partition,
+                                  std::uint64_t time_to_live_ms);
+CONFMAN_DECL void close_session_in(const request_context& o, partition_id partition,
+                                   const protocol::session_name& session);
+CONFMAN_DECL void handle(const request_context& o, protocol::get_many&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::inspect_hosts&& r);
+CONFMAN_DECL void handle(const request_context& o, protocol::change_hosts&& r);
+// impl/partition_streams.ipp
+CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::list&& r);
+CONFMAN_DECL void back_up_partitions(const request_context& o);
+CONFMAN_DECL void handle(const request_context& o, protocol::watch_partitions&& r);
 // impl/watches.ipp
 CONFMAN_DECL void handle(const request_context& o, protocol::watch&& r);
 // impl/readers.ipp

@@ -84,6 +84,8 @@ struct lease_row {
   bool revoked = false;
 };
 
+class served_partitions;
+
 // All that the service needs of a relay, which only feeds readers. Threads: the service's.
 class served_source {
  public:
@@ -110,6 +112,10 @@ class served_map : public served_source {
   using renewal_done = std::function<void(std::error_code, std::vector<std::uint64_t> alive)>;
 
   [[nodiscard]] virtual cluster_id cluster() const = 0;
+  // Returns null unless the map is the config space of a partitioned cluster. The server calls it once.
+  [[nodiscard]] virtual std::shared_ptr<served_partitions> partitions() { return nullptr; }
+  // Returns why no client may write this key.
+  [[nodiscard]] virtual failure check_write_key(std::string_view) const { return {}; }
   [[nodiscard]] virtual metrics measure() const = 0;
   virtual void count_refused_write(std::error_code why) = 0;
   // Returns whether the applications in the members have recently written 50 times a second or more. Writes

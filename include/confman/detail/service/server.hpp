@@ -17,6 +17,7 @@
 
 #include "confman/api/map/watch_options.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/catalog/store.hpp"
 #include "confman/detail/map/lock_queue.hpp"
 #include "confman/detail/map/lock_turns.hpp"
 #include "confman/detail/protocol/protocol.hpp"
@@ -79,6 +80,8 @@ class server {
   std::shared_ptr<feed_server> readers;   // On a member, it is null until the first reader connects.
   std::optional<renewals> leases;         // A relay has none.
   std::optional<lock_turns> turns;        // A relay has none.
+  std::shared_ptr<served_partitions> partitions;  // Only a host of a partitioned cluster has them.
+  catalog::store catalogs;  // It finds the partitioned keys that have the name of a setting.
   detail::lock_holders holders;
   std::weak_ptr<void> backup;  // The running backup. There is at most one.
   // Slow requests are dropped until this time, because a request was refused for lack of buffer space.

@@ -12,6 +12,8 @@
 #include "confman/detail/service/impl/leases.ipp"
 #include "confman/detail/service/impl/listings.ipp"
 #include "confman/detail/service/impl/locks.ipp"
+#include "confman/detail/service/impl/partition_requests.ipp"
+#include "confman/detail/service/impl/partition_streams.ipp"
 #include "confman/detail/service/impl/readers.ipp"
 #include "confman/detail/service/impl/requests.ipp"
 #include "confman/detail/service/impl/server.ipp"

@@ -3,11 +3,13 @@
 
 #include <optional>
 #include <random>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "confman/detail/client/impl/paged_calls.ipp"
+#include "confman/detail/partition/backup_file.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/snapshot_reader.hpp"
 #include "confman/storage/file_system.hpp"
@@ -75,6 +77,7 @@ class backup_file {
       return {errc::snapshot_damaged,
               "the chunks that the member sent are inconsistent; take another backup"};
     const std::string_view bytes = piece.bytes;
+    if (size_ == 0) partitioned_ = is_partitioned_backup(bytes);
     if (failure error = disk_.write(file_, size_, {&bytes, 1})) return error;
     // The client's destructor waits for a sync that has begun, so none may have the whole file to write.
     const bool due = end / sync_bytes != size_ / sync_bytes;
@@ -82,16 +85,25 @@ class backup_file {
     return due ? disk_.sync(file_) : failure();
   }
 
-  [[nodiscard]] failure publish() {
+  [[nodiscard]] failure verify() {
     const auto check_cancelled = [this] {
       return engine_->closed() ? failure(errc::stopped, "the client was destroyed") : failure();
     };
+    if (!partitioned_) {
+      auto written = snapshot_reader<native_file_system>::open(disk_, left_);
+      return written ? written->verify(check_cancelled) : written.error();
+    }
+    const auto read = [&](std::uint64_t offset, std::span<char> into) -> result<std::size_t> {
+      if (failure cancelled = check_cancelled()) return cancelled;
+      return disk_.read(file_, offset, into);
+    };
+    return check_backup({left_, size_, read}).error();
+  }
+
+  [[nodiscard]] failure publish() {
     if (failure error = disk_.sync(file_)) return error;
-    auto written = snapshot_reader<native_file_system>::open(disk_, left_);
     // A build without zstd, or an older one, can't look into it; each frame had its checksum.
-    if (failure error = written ? written->verify(check_cancelled) : written.error();
-        error.code != errc::format_unsupported)
-      if (error) return error;
+    if (failure error = verify(); error && error.code != errc::format_unsupported) return error;
     if (failure error = disk_.rename_new(left_, path_)) return error;
     left_ = path_;
     if (failure error = disk_.sync_directory(directory_)) return error;
@@ -111,6 +123,7 @@ class backup_file {
   std::string directory_;
   std::string left_;  // what has to be removed after a failure
   std::uint64_t size_ = 0;
+  bool partitioned_ = false;
   failure wrong_;  // after all that create() sets
   std::optional<page_reader> pages_;
 };

@@ -20,22 +20,6 @@ namespace confman {
 
 namespace detail {
 
-template <class Result>
-[[nodiscard]] Result blocking(const std::shared_ptr<client_engine>& engine, const client_plan<Result>& plan,
-                              error_out error) {
-  call_outcome<Result> outcome = wait_for(engine, plan);
-  error.set(std::move(outcome.error));
-  return std::move(outcome.value);
-}
-
-template <class Result>
-[[nodiscard]] result<Result> blocking(const std::shared_ptr<client_engine>& engine,
-                                      const client_plan<Result>& plan) {
-  call_outcome<Result> outcome = wait_for(engine, plan);
-  if (outcome.error) return std::move(outcome.error);
-  return std::move(outcome.value);
-}
-
 inline void drain_and_stop(asio::io_context& context) {
   for (;;) {
     try {
@@ -171,14 +155,8 @@ CONFMAN_DECL listing client::list(const list_options& what, error_out error) {
 
 CONFMAN_DECL void client::list_pages(const list_options& what,
                                      const std::function<bool(const listing&)>& on_page, error_out error) {
-  detail::page_reader pages(engine_, engine_->next_number(), detail::list_request(what), false);
-  for (;;) {
-    detail::protocol::answer answer = pages.next();
-    if (answer.error) return error.set(std::move(answer.error));
-    listing page;
-    detail::add_page(page, std::get<detail::protocol::list_page>(answer.body));
-    if (!on_page(page) || answer.last) return error.set({});
-  }
+  error.set(detail::list_in_pages(
+      engine_, what, [&on_page](const listing& page, const version_vector&) { return on_page(page); }));
 }
 
 CONFMAN_DECL std::optional<map_entry> client::get_at(std::string_view key, std::uint64_t revision,
@@ -200,8 +178,11 @@ CONFMAN_DECL result<transaction> client::revert(key_prefix what, std::uint64_t t
 }
 
 CONFMAN_DECL result<std::uint64_t> client::oldest_revision() {
-  const result<member_status> now = status();
+  const std::shared_ptr<detail::client_engine> engine = engine_;
+  const result<detail::full_status> now = detail::blocking(engine, detail::plan_full_status({}, {}));
   if (!now) return now.error();
+  if (now->partitioned && !engine->options().config_space)
+    return engine->noted(detail::protocol::no_history());
   return now->oldest_revision;
 }
 
@@ -214,10 +195,10 @@ CONFMAN_DECL watch_options client::below(std::string_view prefix, std::optional<
 
 CONFMAN_DECL client_watch client::begin_watch(watch_options what,
                                               std::unique_ptr<detail::watch_delivery<watch_batch>> delivery,
-                                              bool derives_erases) {
+                                              bool derives_erases, bool of_config) {
   if (owned_) (void)owned_->start();
-  return client_watch(
-      detail::start_callback_stream(engine_, std::move(what), std::move(delivery), derives_erases));
+  return client_watch(detail::start_callback_stream(engine_, std::move(what), std::move(delivery),
+                                                    derives_erases, of_config));
 }
 
 CONFMAN_DECL watch_reader client::watch(const watch_options& what) {
@@ -239,7 +220,9 @@ CONFMAN_DECL std::optional<map_entry> client::holder(std::string_view key, error
 
 CONFMAN_DECL listing client::list_queue(std::string_view lock_key) {
   if (const failure wrong = detail::check_lock_key(lock_key)) throw failure_exception(wrong);
-  return list(list_options{.prefix = std::string(lock_key) + "/"});
+  detail::single_request queue = detail::list_request({.prefix = std::string(lock_key) + "/"});
+  queue.of_config = true;
+  return detail::blocking(engine_, detail::plan_collecting(std::move(queue), detail::add_page), {});
 }
 
 CONFMAN_DECL std::shared_ptr<detail::lock_manager> client::locks() const {

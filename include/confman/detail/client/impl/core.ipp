@@ -163,7 +163,7 @@ CONFMAN_DECL void client_core::turn() {
   if (closes_at_ && (calls_.empty() || look.now >= *closes_at_)) return shut_down();
   if (closes_at_) look.wake_by(*closes_at_);
   find_members(look);
-  for (session_slot& slot : sessions_) {
+  for (auto& [key, slot] : sessions_) {
     if (!slot.open || !slot.open->numbers.idle()) continue;
     // Closing it is cheaper than keeping it alive for a write that may never come.
     const client_time unused = slot.open->used_at + options_.session_time_to_live / 2;
@@ -252,7 +252,7 @@ CONFMAN_DECL void client_core::close() {
   for (const link_pointer& link : links_)
     if (link->had_locks && link->member.state == known_member::link::connected)
       send_on(*link, protocol::ping{}, options_.close_timeout, {});
-  for (session_slot& slot : sessions_)
+  for (auto& [key, slot] : sessions_)
     if (slot.open) close_session(slot);
   ask_for_turn();
 }

@@ -32,6 +32,18 @@ inline constexpr std::chrono::hours longest_snapshot{1};
       answer.body);
 }
 
+// Returns null unless the answer has read or written partitioned keys.
+[[nodiscard]] inline const protocol::placement* placement_of(const protocol::answer& answer) {
+  return std::visit(
+      [](const auto& body) -> const protocol::placement* {
+        if constexpr (requires { body.placed; })
+          return body.placed ? &*body.placed : nullptr;
+        else
+          return nullptr;
+      },
+      answer.body);
+}
+
 // --- choosing a member. These return null if the call has to wait, or has failed.
 
 CONFMAN_DECL known_member* client_core::any_member(client_call& call, turn_state& look) {
@@ -43,6 +55,7 @@ CONFMAN_DECL known_member* client_core::any_member(client_call& call, turn_state
     call.search = {{to->id}, look.now};
     return other_member(call, look);
   }
+  if (known_member* const host = host_without_leader(call, look)) return host;
   if (gives_up(call, look)) return nullptr;
   look.wants_member = true;
   look.hurries = look.hurries || call.deadline != client_time::max();
@@ -154,7 +167,7 @@ CONFMAN_DECL void client_core::send(client_call& call, client_link& ordinary, tu
                  ordinary.member.name() +
                      " is too old for catalogs, fleet status and rollouts: upgrade all members to confman "
                      "0.3 or later, and then run `confman upgrade`"});
-  if (changes && !one_cluster(call, look)) return;
+  if ((changes && !one_cluster(call, look)) || !choose_space(call, ordinary)) return;
   if (const auto* const write = std::get_if<protocol::write>(&call.request))
     if (failure wrong = validate_value(write->key, call.bytes,
                                        static_cast<std::size_t>(ordinary.welcome().max_value_bytes)))
@@ -178,6 +191,7 @@ CONFMAN_DECL void client_core::send(client_call& call, client_link& ordinary, tu
 }
 
 CONFMAN_DECL void client_core::transmit(client_call& call, client_link& link, client_time now) {
+  if (call.space == key_space::partitions) complete_for_partitions(call, link);
   std::visit(
       [&](auto& body) {
         if constexpr (requires { body.once; }) {
@@ -186,6 +200,7 @@ CONFMAN_DECL void client_core::transmit(client_call& call, client_link& link, cl
           body.after = call.after;
         }
         if constexpr (requires { body.fresh; }) {
+          if (call.space == key_space::partitions) return;
           // A linearizable read is later than all that anybody has seen.
           using level = protocol::freshness::level;
           if (!call.fresh) call.fresh = body.fresh;
@@ -230,6 +245,14 @@ CONFMAN_DECL void client_core::refused(client_call& call, protocol::answer&& ans
       return take_back(call, now);
     }
   }
+  const bool of_partitions = call.space == key_space::partitions;
+  // The session keeps this answer, so the write needs a new number. The host has waited for the lock.
+  if (of_partitions && call.record.kind == call_kind::write && why.code == errc::lock_taken) {
+    if (call.session) std::exchange(call.session, nullptr)->numbers.end(call.sequence);
+    call.record.in_doubt = false;
+    call.last = why;
+    return take_back(call, now);
+  }
   // The member may have sent it twice itself, with the end of the session in between. A clock that jumps
   // forward ends a session up to 10 s early.
   const std::chrono::milliseconds lives = options_.session_time_to_live;
@@ -244,9 +267,13 @@ CONFMAN_DECL void client_core::refused(client_call& call, protocol::answer&& ans
   // Each member has its own history, and its own room for what lasts. It may well serve all other calls.
   const bool no_room =
       why.code == errc::busy && (call.paged || call.record.lasts() || call.record.kind == call_kind::lease);
-  const bool forgotten =
-      why.code == errc::compacted && !std::holds_alternative<protocol::status>(call.request);
-  const bool asks_others = call.repeatable && (no_room || forgotten);
+  const bool forgotten = why.code == errc::compacted && !of_partitions &&
+                         !std::holds_alternative<protocol::status>(call.request);
+  // One partition without a leader must not open the breakers of the hosts, which serve all others.
+  const bool partition_is_down =
+      of_partitions && step == next_step::elsewhere &&
+      (why.code == errc::no_leader || why.code == errc::timed_out || why.code == errc::outcome_unknown);
+  const bool asks_others = call.repeatable && (no_room || forgotten || partition_is_down);
   if (step != next_step::deliver || asks_others) call.link->forget(call.id);
   if (asks_others) {
     call.last = why;
@@ -283,7 +310,10 @@ CONFMAN_DECL void client_core::accept(client_call& call, protocol::answer&& answ
   if (roster_.served(link.member))
     log(severity::info, {std::error_code(), link.member.name() + " is available again"});
   if (!known_to_differ(link.timeline, timeline_)) {
-    saw(place_of(answer));
+    if (const protocol::placement* const placed = placement_of(answer))
+      saw(placed->versions, placed->timeline);
+    else if (call.space != key_space::partitions)
+      saw(place_of(answer));
     if (const auto* const past = std::get_if<protocol::history_page>(&answer.body);
         past && !past->changes.empty())
       saw(past->changes.back().at);
@@ -362,7 +392,8 @@ CONFMAN_DECL void client_core::time_is_up(client_call& call, client_time now) {
                                        ": an earlier write of this client to the same key is still pending; "
                                        "wait for that write to complete, or allow more time"});
   if (const client_call* const opening = find(slot_of(call).opening);
-      call.record.kind == call_kind::write && !call.session && opening && opening->link)
+      call.record.kind == call_kind::write && !call.record.sessionless && !call.session && opening &&
+      opening->link)
     return fail(call, {errc::no_leader, "the write was not applied: " + opening->link->member.name() +
                                             " could not open a session within " + time + advice});
   failure why = call.has_target() ? call.last : why_unserved(call, now);

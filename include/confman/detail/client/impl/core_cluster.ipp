@@ -74,6 +74,7 @@ CONFMAN_DECL bool client_core::is_successor(const known_member& who, const proto
 // cluster, and none can lead a reader's client away from the reader's.
 CONFMAN_DECL failure client_core::check_cluster(const known_member& who,
                                                 const protocol::welcome& welcome) const {
+  if (failure other = who.from == known_member::origin::named ? failure() : check_kind(welcome)) return other;
   // Calls wait for the reader, which is about to follow too.
   if (is_successor(who, welcome))
     return pinned_.is_set()
@@ -126,6 +127,7 @@ CONFMAN_DECL void client_core::welcomed(client_link& from, const protocol::welco
   from.of_cluster = !named && !from.unidentified;
   if (from.of_cluster && welcome.id) cluster_id_ = welcome.id;
   if (from.of_cluster && (welcome.timeline || is == identity::replaced)) timeline_ = welcome.timeline;
+  if (!named) partitioned_ = welcome.partitioned;
   if (!named && cluster_.empty()) cluster_ = welcome.cluster;
   roster_.stands_for(who, from.address_count());
   roster_.welcomed(who, welcome.member);
@@ -149,6 +151,7 @@ CONFMAN_DECL void client_core::welcomed_bulk(client_link& from, const protocol::
   const bool shares = its.empty() || (welcome.timeline && welcome.timeline == beside.timeline) ||
                       std::find_first_of(own.begin(), own.end(), its.begin(), its.end()) != own.end();
   if (!shares || welcome.cluster != beside.welcome().cluster ||
+      welcome.partitioned != beside.welcome().partitioned ||
       known_to_differ(welcome.timeline, beside.timeline))
     on_lost(from, {errc::unreachable,
                    "the connection for large values has reached another cluster than the first connection to "
@@ -164,6 +167,7 @@ CONFMAN_DECL bool client_core::observe(client_link& from, const protocol::answer
   if (const auto* const pong = std::get_if<protocol::pong>(&answer.body)) {
     if (!heard_timeline(from, pong->timeline) || !heard(from, pong->leader && pong->ready, now)) return false;
     from.revision = pong->revision;
+    from.partitions = pong->partitions;
     from.ping_timeout.reset();
     if (pong->certificate_replaced || from.certificate_replaced()) plan_replacement(from, now);
     if (!from.bulk) check_lag(from, now);
@@ -258,9 +262,10 @@ CONFMAN_DECL void client_core::change_timeline(const client_link* kept, const st
   each_link([&](client_link& link) {
     if (&link != kept) hang_up(link, {errc::unreachable, why.what}, now);
   });
-  for (session_slot& slot : sessions_) slot.open.reset();
+  for (auto& [key, slot] : sessions_) slot.open.reset();
   members_at_ = {};
   seen_ = {};
+  seen_versions_ = {};
   owner_.on_seen(seen_);
   const std::map<std::uint64_t, call_pointer> pending = calls_;
   if (on_new_timeline_) on_new_timeline_(why);
@@ -269,6 +274,9 @@ CONFMAN_DECL void client_core::change_timeline(const client_link* kept, const st
     call->search = {};
     if (call->record.in_doubt || std::holds_alternative<protocol::close_session>(call->request))
       fail(*call, why);
+    else if (call->space == key_space::partitions &&
+             std::holds_alternative<protocol::open_session>(call->request))
+      fail(*call, {errc::unreachable, why.what});  // The new cluster may lack that partition.
     else
       call->timeline_changed(*this);
     touch(*call);

@@ -155,6 +155,7 @@ CONFMAN_DECL void client_core::on_answer(member_link& from, protocol::answer&& a
   if (const auto* const welcome = std::get_if<protocol::welcome>(&answer.body)) {
     link.used_at = now;
     link.timeline = welcome->timeline;
+    link.partitions = welcome->partitions;
     link.incarnations = protocol::incarnations_of(welcome->members);
     timer_due_.reset();  // An idle client need not wake for the end of connect_timeout.
     return link.bulk ? welcomed_bulk(link, *welcome) : welcomed(link, *welcome, now);
@@ -295,7 +296,8 @@ CONFMAN_DECL void client_core::check_leader(client_link& link, turn_state& look)
   }
   link.evacuated = true;
   for (const call_pointer& call : calls_at(link)) {
-    const bool stays = call->record.kind == call_kind::change || call->record.kind == call_kind::snapshot;
+    const bool stays = call->record.kind == call_kind::change || call->record.kind == call_kind::snapshot ||
+                       call->record.sessionless;
     if (!call->ended && call->repeatable && !call->has_target() && !stays)
       interrupted(*call, {errc::no_leader, at.name() + " has no known leader"}, look.now);
   }

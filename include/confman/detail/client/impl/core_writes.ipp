@@ -19,7 +19,8 @@ CONFMAN_DECL bool client_core::keeps_order(client_call& call, const client_link&
   const write_order::predecessors earlier = order_.before(call);
   if (!earlier.newest) return true;
   const client_call& last = *earlier.newest;
-  const bool member_orders = link.welcome().version >= 2 && now >= link.unordered_until && !link.bulk;
+  const bool member_orders = link.welcome().version >= 2 && now >= link.unordered_until && !link.bulk &&
+                             call.space != key_space::partitions;
   const bool same_session = last.session == (call.record.in_doubt ? call.session : slot_of(call).open);
   // Behind a suspect attempt the write would be refused too, and so would each that is queued behind it.
   if (!earlier.second && member_orders && last.link == &link && same_session &&
@@ -51,14 +52,14 @@ CONFMAN_DECL void client_core::wake_followers(client_call& call) {
 // Returns false if the write has to wait.
 CONFMAN_DECL bool client_core::join_session(client_call& call, client_time now) {
   // Only the session that may have an answer to the write can tell its outcome.
-  if (call.record.in_doubt) return true;
+  if (call.record.in_doubt || call.record.sessionless) return true;
   session_slot& slot = slot_of(call);
   // The write's old number stays unacknowledged, or a successor that names it could be applied first.
   if (call.session != slot.open) call.session.reset();
   if (!slot.open) {
     const auto time_to_live = static_cast<std::uint64_t>(options_.session_time_to_live.count());
     if (!find(slot.opening))
-      slot.opening = add_own(call_kind::read, protocol::open_session{time_to_live},
+      slot.opening = add_own(call_kind::read, protocol::open_session{time_to_live, slot.partition},
                              [this, &slot](protocol::answer&& answer) { session_opened(slot, answer); });
     return false;
   }
@@ -84,12 +85,14 @@ CONFMAN_DECL void client_core::session_opened(session_slot& slot, const protocol
   if (code == errc::timed_out || code == errc::no_leader || code == errc::busy || code == errc::unreachable)
     return;
   for (const auto& [number, call] : std::map(calls_))
-    if (call->record.kind == call_kind::write && !call->ended && !call->session && &slot_of(*call) == &slot)
+    if (call->record.kind == call_kind::write && !call->ended && !call->session &&
+        !call->record.sessionless && &slot_of(*call) == &slot)
       fail(*call, answer.error);
 }
 
 CONFMAN_DECL void client_core::close_session(session_slot& slot) {
-  add_own(call_kind::read, protocol::close_session{std::exchange(slot.open, nullptr)->name}, {});
+  add_own(call_kind::read, protocol::close_session{std::exchange(slot.open, nullptr)->name, slot.partition},
+          {});
 }
 
 }  // namespace confman::detail

@@ -25,6 +25,7 @@ class collecting_call final : public client_call {
   collecting_call(single_request&& asked, add_function add, owned_reply<Result> reply)
       : client_call(asked.kind, std::move(asked.body), asked.name), add_(add), reply_(std::move(reply)) {
     paged = true;
+    if (asked.of_config) space = key_space::config;
   }
 
   void prepare(client_core&, const client_link&, client_time) override {

@@ -7,39 +7,24 @@
 #include <utility>
 
 #include "confman/detail/async/caught.hpp"
+#include "confman/detail/client/call_requests.hpp"
 #include "confman/detail/client/client_locks.hpp"
 #include "confman/detail/client/impl/backup_file.ipp"
 #include "confman/detail/client/impl/paged_calls.ipp"
 #include "confman/detail/client/plans.hpp"
 #include "confman/detail/client/replies.hpp"
 #include "confman/detail/locks/lock_errors.hpp"
+#include "confman/detail/partition/health_codec.hpp"
 #include "confman/transport/address.hpp"
 
 namespace confman::detail {
-
-[[nodiscard]] inline std::string call_name(std::string_view verb, std::string_view key) {
-  return std::string(verb) + " " + detail::quoted(key);
-}
-[[nodiscard]] inline failure validate_prefix(std::string_view prefix) {
-  return prefix.empty() ? failure() : validate_key(prefix);
-}
-[[nodiscard]] inline failure validate_target(const which_member& of) {
-  return of.address.empty() ? failure() : parse_address(of.address).error();
-}
 
 // --- writes
 
 CONFMAN_DECL client_plan<apply_result> plan_write(command_kind kind, std::string_view key,
                                                   std::string_view value, std::uint64_t expected) {
-  failure wrong = validate_key(key);
-  if (!wrong) wrong = validate_value(key, value.size());
-  if (wrong) value = {};
   return plan_single<apply_result, protocol::write_answer>(
-      {call_kind::write,
-       protocol::write{kind, std::string(key), std::string(value), expected},
-       {},
-       std::move(wrong)},
-      [](protocol::write_answer& done, const failure& error) {
+      write_request(kind, key, value, expected), [](protocol::write_answer& done, const failure& error) {
         done.result.code = error.code;
         return done.result;
       });
@@ -47,8 +32,7 @@ CONFMAN_DECL client_plan<apply_result> plan_write(command_kind kind, std::string
 
 CONFMAN_DECL client_plan<commit_result> plan_commit(const transaction& t) {
   return plan_single<commit_result, protocol::commit_answer>(
-      {call_kind::write, protocol::commit{t.encoded()}, {}, t.problem()},
-      [](protocol::commit_answer& done, const failure& error) {
+      commit_request(t), [](protocol::commit_answer& done, const failure& error) {
         done.result.what = error.what;
         return std::move(done.result);
       });
@@ -64,34 +48,22 @@ CONFMAN_DECL entry_plan plan_get(std::string_view key, consistency freshness,
                      validate_key(key)});
 }
 
-[[nodiscard]] inline single_request list_request(const list_options& what) {
-  failure wrong = validate_prefix(what.prefix);
-  if (!wrong) wrong = validate_prefix(what.start_after);
-  return {kind_of(what.freshness),
-          protocol::list{what.prefix, freshness_of(what.freshness), what.revision, what.start_after,
-                         what.limit, what.keys_only, what.one_level},
-          call_name("list", what.prefix), wrong};
-}
-
-inline std::size_t add_entries(std::vector<map_entry>& all, protocol::list_page& page) {
-  std::size_t bytes = 0;
-  for (const map_entry& entry : page.entries) bytes += client_bytes(entry);
-  append_all(all, std::move(page.entries));
-  return bytes;
-}
-
-inline std::size_t add_page(listing& all, protocol::list_page& page) {
-  std::size_t bytes = add_entries(all.entries, page);
-  for (const std::string& directory : page.directories) bytes += sizeof(std::string) + directory.size();
-  append_all(all.value_bytes, std::move(page.value_bytes));
-  append_all(all.directories, std::move(page.directories));
-  all.at = page.at;
-  all.truncated = page.truncated;
-  return bytes;
-}
-
 CONFMAN_DECL client_plan<listing> plan_list(const list_options& what) {
   return plan_collecting(list_request(what), add_page);
+}
+
+// NOLINTNEXTLINE(performance-unnecessary-value-param): another thread may destroy the client
+CONFMAN_DECL failure list_in_pages(std::shared_ptr<client_engine> engine, const list_options& what,
+                                   const page_function& on_page) {
+  page_reader pages(engine, engine->next_number(), list_request(what), false);
+  for (;;) {
+    protocol::answer answer = pages.next();
+    if (answer.error) return std::move(answer.error);
+    auto& got = std::get<protocol::list_page>(answer.body);
+    listing page;
+    add_page(page, got);
+    if (!on_page(page, got.placed ? got.placed->versions : version_vector()) || answer.last) return {};
+  }
 }
 
 CONFMAN_DECL client_plan<std::vector<map_entry>> plan_entries(std::string_view prefix,
@@ -258,14 +230,22 @@ class status_call final : public client_call {
   }
 
   void prepare(client_core&, const client_link& to, client_time) override {
-    std::get<protocol::status>(request).counts_holders =
-        std::is_same_v<Status, full_status> && to.welcome().version >= 2;
+    auto& asked = std::get<protocol::status>(request);
+    asked.counts_holders = std::is_same_v<Status, full_status> && to.welcome().version >= 2;
+    asked.wants_health = to.welcome().partitioned;
   }
   void take(client_core& core, protocol::answer&& answer, client_time) override {
     const std::string address = link->member.address;
+    const bool partitioned = link->welcome().partitioned;
+    const std::uint32_t partitions = link->partitions;
     core.finish(*this);
     if (answer.error) return reply_(std::move(answer.error));
     auto& said = std::get<protocol::status_answer>(answer.body);
+    if (!said.health.empty()) {
+      const result<cluster_health> health = decode_health(said.health);
+      if (!health) return reply_(health.error());
+      said.metrics.cluster = static_cast<const cluster_summary&>(*health);
+    }
     // NOLINTNEXTLINE(cppcoreguidelines-slicing): a caller that asks for member_status gets only that part
     reply_({}, full_status{{std::move(said.node), address, std::move(said.cluster), std::move(said.build),
                             said.ready, said.state_hash, said.hash_revision, said.keys, said.oldest_revision,
@@ -277,7 +257,9 @@ class status_call final : public client_call {
                            said.certificate_issued,
                            said.authority_issued,
                            said.authority_id,
-                           said.holders_on_other_authority});
+                           said.holders_on_other_authority,
+                           partitioned,
+                           partitions});
   }
   void fail(client_core&, failure why) override { reply_(std::move(why)); }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <system_error>
+#include <type_traits>
 #include <utility>
 
 #include "confman/detail/client/watch_consumers.hpp"
@@ -12,10 +13,11 @@ namespace confman::detail {
 
 // This stream passes its batches to a callback. The client may keep the stream longer than the executor's
 // context lives, so the stream frees the callback and its executor when the owner ends the watch.
+template <class Batch>
 class callback_watch_stream final : public watch_stream {
  public:
   callback_watch_stream(std::shared_ptr<client_dispatcher> to,
-                        std::shared_ptr<watch_delivery<watch_batch>> delivery)
+                        std::shared_ptr<watch_delivery<Batch>> delivery)
       : watch_stream(std::move(to)), delivery_(std::move(delivery)) {
     delivery_->hold_executor();
   }
@@ -38,13 +40,16 @@ class callback_watch_stream final : public watch_stream {
     const bool is_last = static_cast<bool>(batches_.back().error);
     delivery_->notify([self = shared_from_this(), this] {
       const guard again = hold();
-      return std::optional(pop());
+      if constexpr (std::is_same_v<Batch, partitioned_batch>)
+        return std::optional(pop_partitioned());
+      else
+        return std::optional(pop());
     });
     // The posted turns keep the executor busy until the last batch is delivered.
     if (is_last) delivery_->release_executor();
   }
 
-  std::shared_ptr<watch_delivery<watch_batch>> delivery_;
+  std::shared_ptr<watch_delivery<Batch>> delivery_;
 };
 
 // This stream keeps its batches until a watch_reader asks for them.
@@ -116,9 +121,18 @@ class pulled_watch_stream final : public watch_stream, public pulled_watch {
 
 CONFMAN_DECL std::shared_ptr<watch_stream> start_callback_stream(
     std::shared_ptr<client_dispatcher> to, watch_options what,
-    std::unique_ptr<watch_delivery<watch_batch>> delivery, bool derives_erases) {
-  auto stream = std::make_shared<callback_watch_stream>(std::move(to), std::move(delivery));
-  stream->begin(std::move(what), derives_erases);
+    std::unique_ptr<watch_delivery<watch_batch>> delivery, bool derives_erases, bool of_config) {
+  auto stream = std::make_shared<callback_watch_stream<watch_batch>>(std::move(to), std::move(delivery));
+  stream->begin(std::move(what), derives_erases, of_config);
+  return stream;
+}
+
+CONFMAN_DECL std::shared_ptr<watch_stream> start_partitioned_stream(
+    std::shared_ptr<client_dispatcher> to, partitioned_watch_options what,
+    std::unique_ptr<watch_delivery<partitioned_batch>> delivery) {
+  auto stream =
+      std::make_shared<callback_watch_stream<partitioned_batch>>(std::move(to), std::move(delivery));
+  stream->begin_partitioned(std::move(what));
   return stream;
 }
 

@@ -13,6 +13,7 @@
 
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/client/core.hpp"
+#include "confman/detail/client/partition_position.hpp"
 #include "confman/detail/client/watch_position.hpp"
 #include "confman/detail/client/watch_stream.hpp"
 #include "confman/detail/client/watched_keys.hpp"
@@ -20,7 +21,8 @@
 
 namespace confman::detail {
 
-// A watch that derives erases first lists its prefix, and then watches after the revision of that list.
+// A watch that derives erases first lists its prefix, and then watches after the revision of that list. A
+// watch of partitioned keys has a position in each partition instead, and never uses the bulk link.
 class watch_call final : public client_call {
  public:
   watch_call(watch_options wanted, std::string title, std::shared_ptr<watch_stream> stream,
@@ -31,18 +33,26 @@ class watch_call final : public client_call {
         timeline_(wanted_.after ? wanted_.timeline : timeline_id()) {
     paged = derives_erases;
   }
+  // Makes the watch address the partitioned keys, and pass its position to the consumer.
+  void report_partitions(partition_position from) {
+    space = key_space::partitions;
+    partitions_ = std::move(from);
+    reports_partitions_ = true;
+  }
 
   void admitted(client_core& core) override {
     position_ = watch_position(wanted_.after, core.seen().index.value());
-    holds_writes = !wanted_.after;
+    holds_writes = !wanted_.after && !(partitions_ && partitions_->after());
     if (lists()) keys_.emplace(core.options().max_result_bytes);
     for (const std::string& prefix : wanted_.prefixes)
       if (const failure mistake = doubt_prefix(prefix)) core.log(severity::warning, mistake);
   }
   void prepare(client_core& core, const client_link& to, client_time) override {
+    if (space == key_space::partitions) return prepare_partitions(core);
     // The client compares the timelines itself, because a member of version 1 cannot.
     if (timeline_ && timeline_ != timeline_label(core.timeline())) timeline_changed(core);
-    accepted_ = owes_more_ = false;
+    accepted_ = false;
+    owed_ = 0;
     note_upload(to);
     if (lists()) {
       request = protocol::list{.prefix = wanted_.prefixes.front(),
@@ -58,6 +68,7 @@ class watch_call final : public client_call {
   }
 
   void take(client_core& core, protocol::answer&& answer, client_time now) override {
+    if (partitions_) return take_partitions(core, *partitions_, answer);
     const bool is_first = !accepted_;
     if (!answer.error) {
       // The member was still starting when it got the watch, and has learned since that it has a timeline.
@@ -88,14 +99,11 @@ class watch_call final : public client_call {
     if (!answer.error) note_begun();
     if (!hand_over(core, std::move(ready))) return;
     if (keys_ && position_.after() != before) keys_->passed(*position_.after());
-    if (position_.kept_bytes() > core.options().max_result_bytes)
-      return core.fail(*this, {errc::value_too_large,
-                               "the watched keys and values together are larger than "
-                               "client_options.max_result_bytes: raise that limit, or watch fewer keys"});
+    if (position_.kept_bytes() > core.options().max_result_bytes) return core.fail(*this, too_large());
     if (!goes_on || answer.last) return core.take_back(*this, now);
     tries = 0;
     if (may_leave_bulk(now)) return leave_bulk(core, now);
-    owes_more_ = true;
+    owed_ = 1;
     ask_for_more();
   }
   void fail(client_core& core, failure why) override { end(core, position_.last(std::move(why))); }
@@ -124,31 +132,90 @@ class watch_call final : public client_call {
     if (!bulk || lists()) return next;
     // In an idle cluster no answer comes after which the watch could leave the bulk link.
     if (now < answered_at_ + unused_link_stays) return std::min(next, answered_at_ + unused_link_stays);
-    if (!may_leave_bulk(now) || owes_more_ || position_.after() < link->revision)
+    if (!may_leave_bulk(now) || owed_ != 0 || position_.after() < link->revision)
       return std::min(next, now + unused_link_stays);
     leave_bulk(core, now);
     return client_time::max();
   }
 
   void ask_for_more() {
-    if (!owes_more_ || !link || !stream_->has_room()) return;
-    owes_more_ = false;
-    send_more();
+    if (owed_ != 0 && link && stream_->has_room()) send_more(std::exchange(owed_, 0));
   }
 
  private:
+  // Each answer has the changes of one partition, so several may be on their way.
+  static constexpr std::uint32_t partitions_window = 16;
+
   [[nodiscard]] bool lists() const noexcept { return paged; }
+  [[nodiscard]] static failure too_large() {
+    return {errc::value_too_large,
+            "the watched keys and values together are larger than client_options.max_result_bytes: raise "
+            "that limit, or watch fewer keys"};
+  }
+
+  // The host compares the timelines, and ends the watch if they differ.
+  void prepare_partitions(client_core& core) {
+    if (wanted_.after)
+      return core.fail(*this,
+                       {errc::bad_option,
+                        "a watch of partitioned keys can't start after a single revision, because each "
+                        "partition counts its own: pass a version vector to "
+                        "partitioned_client::watch(), or set client_options.config_space"});
+    partition_position& at = partitions_ ? *partitions_ : partitions_.emplace(std::nullopt, timeline_id());
+    at.resume();
+    keys_.reset();
+    paged = accepted_ = false;
+    owed_ = 0;
+    request = protocol::watch_partitions{
+        {wanted_.keys, wanted_.prefixes, at.after(), wanted_.every_change, at.timeline()},
+        at.after() ? version_vector() : core.seen_versions()};
+  }
+
+  void take_partitions(client_core& core, partition_position& at, protocol::answer& answer) {
+    if (answer.error) {
+      core.finish(*this);
+      return fail(core, std::move(answer.error));
+    }
+    auto& part = std::get<protocol::partition_changes>(answer.body);
+    // The consumer of a watch_batch could not tell which keys to discard.
+    if (part.anew && !reports_partitions_)
+      return core.fail(
+          *this, {errc::compacted, "no replica of partition " + std::to_string(part.partition) +
+                                       " still has the missed changes: list the keys and watch again, or use "
+                                       "partitioned_client::watch(), which resyncs single partitions"});
+    std::optional<watch_batch> batch = at.take(part);
+    if (at.kept_bytes() > core.options().max_result_bytes) return core.fail(*this, too_large());
+    owed_ += std::exchange(accepted_, true) ? 1 : partitions_window;
+    search = {};
+    tries = 0;
+    note_begun();
+    if (batch) {
+      version_vector newest;
+      for (const change& c : batch->changes) newest.raise(part.partition, c.revision());
+      core.saw(newest, at.timeline());
+      push(*std::move(batch), part.partition);
+    }
+    if (answer.last) return core.take_back(*this, core.loop().now());
+    ask_for_more();
+  }
+
+  void push(watch_batch&& batch, partition_id from = 0) {
+    if (!partitions_) return stream_->push(std::move(batch));
+    batch.timeline = partitions_->timeline();
+    if (!reports_partitions_) return stream_->push(std::move(batch));
+    stream_->push(std::move(batch), partition_mark{from, partitions_->after().value_or(version_vector())});
+  }
 
   void note_begun() {
     if (deadline == client_time::max()) return;
     deadline = waits_until = client_time::max();
     holds_writes = false;
-    stream_->begun(wanted_.after.value_or(*position_.after()));
+    stream_->begun(wanted_.after.value_or(position_.after().value_or(0)));
   }
 
-  void send_more() {
+  void send_more(std::uint32_t answers = 1) {
     note_upload(*link);
-    link->tell(id, protocol::more{});
+    link->tell(id, protocol::more{answers});
   }
   // The member sends nothing until it has the watch's next frame, and that frame cannot overtake an upload.
   void note_upload(const client_link& on) {
@@ -235,13 +302,16 @@ class watch_call final : public client_call {
         failure why = batch.error;
         if (const std::string prefix = name() + ": "; why.what.starts_with(prefix))
           why.what.erase(0, prefix.size());
-        why = watch_ended(watch_name(wanted_), why, batch.through);
+        why = space == key_space::partitions
+                  ? failure(why.code,
+                            watch_name(wanted_) + " has ended and reports no more changes: " + why.what)
+                  : watch_ended(watch_name(wanted_), why, batch.through);
         if (core.ended_watches.admit(why.what, core.loop().now())) core.log(severity::warning, why);
       }
     } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the consumer still needs its error
     }
     batch.timeline = served_ ? timeline_label(timeline_) : timeline_;
-    stream_->push(std::move(batch));
+    push(std::move(batch));
   }
 
   const watch_options wanted_;
@@ -250,6 +320,7 @@ class watch_call final : public client_call {
   // watch that began in this client's cluster must continue if the client learns the timeline late.
   timeline_id timeline_;
   watch_position position_{std::nullopt, 0};
+  std::optional<partition_position> partitions_;  // If it is set, it replaces position_ and timeline_.
   std::optional<watched_keys> keys_;
   std::optional<client_time> warn_at_;  // This is empty while a member serves the watch.
   client_time answered_at_{};
@@ -262,10 +333,11 @@ class watch_call final : public client_call {
   bool finds_revision_ = false;  // The listing asks for no values, because only its revision matters.
   bool lacks_room_ = false;      // The member's last answer has announced changes, but had none.
   bool warned_ = false;
-  bool owes_more_ = false;
+  bool reports_partitions_ = false;
+  std::uint32_t owed_ = 0;  // The watch asks for this many answers once its consumer has room.
 };
 
-CONFMAN_DECL void watch_stream::begin(watch_options what, bool derives_erases) {
+[[nodiscard]] inline failure check_watched(const watch_options& what) {
   failure wrong;
   if (what.keys.empty() && what.prefixes.empty())
     wrong = {errc::bad_option,
@@ -273,12 +345,29 @@ CONFMAN_DECL void watch_stream::begin(watch_options what, bool derives_erases) {
   for (const auto* paths : {&what.keys, &what.prefixes})
     for (const std::string& path : *paths)
       if (!wrong) wrong = validate_key(path);
-  const std::string name =
-      wrong ? "watch"
-            : "watch " + detail::quoted(what.prefixes.empty() ? what.keys.front() : what.prefixes.front());
-  dispatcher_->submit(number_,
-                      std::make_shared<watch_call>(std::move(what), name, shared_from_this(), derives_erases),
-                      std::move(wrong));
+  return wrong;
+}
+
+[[nodiscard]] inline std::string watch_title(const watch_options& what) {
+  if (check_watched(what)) return "watch";
+  return "watch " + detail::quoted(what.prefixes.empty() ? what.keys.front() : what.prefixes.front());
+}
+
+CONFMAN_DECL void watch_stream::begin(watch_options what, bool derives_erases, bool of_config) {
+  const failure wrong = check_watched(what);
+  const std::string name = watch_title(what);
+  const auto call = std::make_shared<watch_call>(std::move(what), name, shared_from_this(), derives_erases);
+  if (of_config) call->space = key_space::config;
+  dispatcher_->submit(number_, call, wrong);
+}
+
+CONFMAN_DECL void watch_stream::begin_partitioned(partitioned_watch_options what) {
+  const watch_options keys{std::move(what.keys), std::move(what.prefixes), std::nullopt, what.every_change};
+  const auto call = std::make_shared<watch_call>(keys, watch_title(keys), shared_from_this(), false);
+  failure wrong = check_watched(keys);
+  if (!wrong && what.after) wrong = protocol::check_versions(*what.after);
+  call->report_partitions({std::move(what.after), what.timeline});
+  dispatcher_->submit(number_, call, std::move(wrong));
 }
 
 CONFMAN_DECL void watch_stream::end() noexcept {
@@ -301,7 +390,7 @@ CONFMAN_DECL void watch_stream::begun(std::uint64_t after) {
   has_begun_.notify_all();
 }
 
-CONFMAN_DECL void watch_stream::push(watch_batch&& batch) {
+CONFMAN_DECL void watch_stream::push(watch_batch&& batch, std::optional<partition_mark> mark) {
   guard held = hold();
   if (batch.error && !beginning_ && held) {
     beginning_.emplace(batch.error);
@@ -311,7 +400,7 @@ CONFMAN_DECL void watch_stream::push(watch_batch&& batch) {
   queued_bytes_ += client_bytes(batch);
   // A slow consumer gets the changes that have accumulated in one batch.
   const auto is_plain = [](const watch_batch& b) { return !b.from_snapshot && !b.anew && !b.error; };
-  if (!batches_.empty() && is_plain(batch) && is_plain(batches_.back())) {
+  if (!mark && !batches_.empty() && is_plain(batch) && is_plain(batches_.back())) {
     watch_batch& queued = batches_.back();
     append_all(queued.changes, std::move(batch.changes));
     append_all(queued.before, std::move(batch.before));
@@ -321,7 +410,10 @@ CONFMAN_DECL void watch_stream::push(watch_batch&& batch) {
     queued.timeline = batch.timeline;
     return;
   }
+  std::list<partition_mark> its;  // Both queues must grow, or neither.
+  if (mark) its.push_back(*std::move(mark));
   batches_.push_back(std::move(batch));
+  marks_.splice(marks_.end(), its);
   notified(held);
 }
 
@@ -339,6 +431,16 @@ CONFMAN_DECL watch_batch watch_stream::pop() {
     dispatcher_->with(number_,
                       [](client_core&, client_call& call) { static_cast<watch_call&>(call).ask_for_more(); });
   return batch;
+}
+
+CONFMAN_DECL partitioned_batch watch_stream::pop_partitioned() {
+  watch_batch batch = pop();
+  partition_mark mark = std::move(marks_.front());
+  marks_.pop_front();
+  return {mark.partition,          std::move(batch.changes),
+          std::move(batch.before), std::move(mark.through),
+          batch.from_snapshot,     batch.anew,
+          std::move(batch.error),  batch.timeline};
 }
 
 }  // namespace confman::detail

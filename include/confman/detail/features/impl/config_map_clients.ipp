@@ -139,6 +139,8 @@ class client_service final : public member_service,
                                                    finish_decided{map.node_.get(), token});
   }
 
+  [[nodiscard]] static const any_node& node_of(const any_config_map& map) noexcept { return *map.node_; }
+
   // Returns check(validator, state).
   template <class Check>
   [[nodiscard]] static failure validate(const any_config_map& map, Check check) {
@@ -364,6 +366,8 @@ class client_service final : public member_service,
   bool ready() const override { return map_.ready(); }
   node_status status() const override { return map_.status(); }
   cluster_id cluster() const override { return map_.node_->cluster(); }
+  std::shared_ptr<service::served_partitions> partitions() override { return map_.node_->serve_partitions(); }
+  failure check_write_key(std::string_view key) const override { return map_.node_->check_write_key(key); }
   timeline_id timeline() const override { return map_.node_->timeline(); }
   std::string replaces() const override { return map_.node_->replaces(); }
   bool hosts_write() const noexcept override { return map_.node_->hosts_write(); }
@@ -507,6 +511,7 @@ CONFMAN_DECL void control_access::ask_any(any_config_map& map, control::request 
 CONFMAN_DECL failure control_access::check(const any_config_map& map, const transaction& t,
                                            control::skipped_checks skipped) {
   if (failure wrong = t.problem()) return wrong;
+  if (failure wrong = client_service::node_of(map).check_transaction(t.encoded())) return wrong;
   return client_service::validate(map, [&](control::write_validator& validator, const map_view& now) {
     return validator.check_items(now, t.encoded(), skipped, {});
   });
@@ -516,6 +521,7 @@ CONFMAN_DECL failure control_access::check(const any_config_map& map, std::strin
                                            std::optional<std::string_view> value,
                                            control::skipped_checks skipped) {
   if (failure wrong = validate_key(key)) return wrong;
+  if (failure wrong = client_service::node_of(map).check_write_key(key)) return wrong;
   return client_service::validate(map, [&](control::write_validator& validator, const map_view& now) {
     return validator.check(now, key, value, skipped, {});
   });

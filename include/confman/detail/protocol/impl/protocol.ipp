@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "confman/detail/protocol/errno_numbers.hpp"
+#include "confman/detail/protocol/partition_fields.hpp"
 #include "confman/detail/protocol/protocol.hpp"
 #include "confman/detail/protocol/protocol_fields.hpp"
 #include "confman/detail/wire/archive.hpp"

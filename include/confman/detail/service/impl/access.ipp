@@ -24,13 +24,11 @@ class authorizer {
   failure operator()(const protocol::revert& r) const {
     return need(read, r.what, r.what.ends_with('/') ? prefix : one_key);
   }
-  failure operator()(const protocol::watch& r) const {
-    for (const std::string& key : r.what.keys)
-      if (failure refused = need(read, key, one_key)) return refused;
-    for (const std::string& begins : r.what.prefixes)
-      if (failure refused = need(read, begins, prefix)) return refused;
-    return {};
+  failure operator()(const protocol::watch& r) const { return reads(r.what.keys, r.what.prefixes); }
+  failure operator()(const protocol::watch_partitions& r) const {
+    return reads(r.what.keys, r.what.prefixes);
   }
+  failure operator()(const protocol::get_many& r) const { return reads(r.keys, {}); }
   failure operator()(const protocol::write& r) const {
     if (failure refused = need(write, r.key, one_key)) return refused;
     const bool compares = r.kind == command_kind::compare_exchange || r.kind == command_kind::compare_erase;
@@ -70,6 +68,10 @@ class authorizer {
   }
   failure operator()(const protocol::take_snapshot&) const { return administers("take a snapshot"); }
   failure operator()(const protocol::backup&) const { return administers("take a backup"); }
+  failure operator()(const protocol::inspect_hosts&) const {
+    return administers("read the status of hosts and partitions");
+  }
+  failure operator()(const protocol::change_hosts&) const { return administers("change the hosts"); }
 
   failure operator()(const protocol::gossip&) const {
     return who_.rights->relay ? failure() : refusal("be a relay", "relay");
@@ -129,6 +131,14 @@ class authorizer {
     return refusal(verb + (how == prefix ? " all keys that begin with " : " ") + detail::quoted(text) +
                        ": it may " + verb + " " + may,
                    verb);
+  }
+  [[nodiscard]] failure reads(const std::vector<std::string>& keys,
+                              const std::vector<std::string>& prefixes) const {
+    for (const std::string& key : keys)
+      if (failure refused = need(read, key, one_key)) return refused;
+    for (const std::string& begins : prefixes)
+      if (failure refused = need(read, begins, prefix)) return refused;
+    return {};
   }
   [[nodiscard]] failure below(right which, const std::string& key) const {
     if (failure wrong = validate_key(key)) return wrong;

@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "confman/detail/service/list_items.hpp"
 #include "confman/detail/service/requests.hpp"
 #include "confman/storage/file_system.hpp"
 
@@ -63,10 +64,8 @@ class listing final : public task {
   }
 
   void look(loop_time now) override {
-    const std::chrono::milliseconds timeout = client_.home.settings.clients.stall_timeout;
-    if (allowed_ == 0 && now - answered_at_ > timeout)
-      fail({errc::timed_out, "the next page was not requested within " + std::to_string(timeout.count()) +
-                                 " ms (options.clients.stall_timeout): restart the request"});
+    if (allowed_ == 0 && now - answered_at_ > client_.home.settings.clients.stall_timeout)
+      fail(page_not_requested(client_.home));
   }
 
  private:
@@ -87,9 +86,7 @@ class list_pager {
       : state_(std::move(state)), asked_(std::move(asked)), redirects_(redirects && !asked_.keys_only) {
     if (asked_.prefix.empty()) asked_.prefix = "/";
     left_ = asked_.limit == 0 ? ~std::uint64_t{0} : asked_.limit;
-    after_ = asked_.start_after.substr(0, max_key_bytes);
-    if (const std::string_view directory = directory_of(after_); !directory.empty())
-      after_ = last_key_in(directory);
+    after_ = key_past(asked_, asked_.start_after);
   }
 
   result<page> operator()(std::size_t bytes) {
@@ -97,13 +94,11 @@ class list_pager {
     made.at = state_.at();
     std::size_t size = 0;
     const bool full = walk(after_, [&](const record& r, std::string_view directory) {
-      const std::size_t one = bytes_of(r, directory);
+      const std::size_t one = item_bytes(asked_, r, directory);
       if (left_ == 0 || (size != 0 && size + one > bytes)) return false;
       --left_;
       size += one;
-      if (!directory.empty()) return made.directories.emplace_back(directory), true;
-      if (asked_.keys_only) made.value_bytes.push_back(r.value().size());
-      made.entries.push_back(asked_.keys_only ? without_value(r) : map_entry(r));
+      add_item(made, asked_, r, directory);
       return true;
     });
     made.truncated = full && left_ == 0;
@@ -123,7 +118,7 @@ class list_pager {
     for (bool again = true; std::exchange(again, false);) {
       const std::string from = after;
       state_.for_each_prefix(asked_.prefix, from, [&](const record& r) {
-        const std::string_view directory = directory_of(r.key());
+        const std::string_view directory = listed_directory(asked_, r.key());
         refused = !visit(r, directory);
         if (refused) return false;
         again = !directory.empty();
@@ -140,33 +135,10 @@ class list_pager {
     bool bulk = false;
     walk(after, [&](const record& r, std::string_view directory) {
       if (seen == left_) return false;
-      bulk = ++seen > keys_per_turn || bytes_of(r, directory) > ordinary_page_bytes;
+      bulk = ++seen > keys_per_turn || item_bytes(asked_, r, directory) > ordinary_page_bytes;
       return !bulk;
     });
     return bulk;
-  }
-  [[nodiscard]] std::size_t bytes_of(const record& r, std::string_view directory) const noexcept {
-    if (!directory.empty()) return 4 + directory.size();
-    return asked_.keys_only ? wire_bytes(r) - r.value().size() + 8 : wire_bytes(r);
-  }
-  // Empty: the key is told as itself.
-  [[nodiscard]] std::string_view directory_of(std::string_view key) const noexcept {
-    if (!asked_.one_level || !key.starts_with(asked_.prefix)) return {};
-    const std::size_t slash = key.find('/', asked_.prefix.size());
-    return slash == std::string_view::npos ? std::string_view() : key.substr(0, slash + 1);
-  }
-  [[nodiscard]] static std::string last_key_in(std::string_view directory) {
-    std::string key(directory);
-    key.resize(max_key_bytes, '\xFF');
-    return key;
-  }
-  [[nodiscard]] static map_entry without_value(const record& r) {
-    const map_entry note =
-        map_entry::adopt(r.actor().empty() ? nullptr : record::create(r.actor(), r.comment(), {}, 1));
-    return map_entry::adopt(record::create(r.key(), {},
-                                           {r.create_revision(), r.at(), r.key_version(), r.timestamp(),
-                                            r.author(), note ? &*note : nullptr, r.owner()},
-                                           1));
   }
 
   map_snapshot state_;
@@ -177,6 +149,7 @@ class list_pager {
 };
 
 CONFMAN_DECL void handle(const request_context& o, protocol::list&& r) {
+  if (r.partitioned) return handle_partitioned(o, std::move(r));
   const protocol::freshness fresh = r.fresh;
   const map_reader& state = o.client.home.map().state();
   o.when_fresh(
@@ -356,6 +329,7 @@ class backup_file {
 
 CONFMAN_DECL void handle(const request_context& o, protocol::backup&&) {
   server& home = o.client.home;
+  if (home.partitions) return back_up_partitions(o);
   if (home.backup_directory.empty())
     return o.refuse({errc::storage_failed, "this member has no directory for a backup: use another member"});
   if (!home.backup.expired())

@@ -7,7 +7,10 @@
 #include <variant>
 
 #include "confman/detail/map/system_state.hpp"
+#include "confman/detail/partition/health_codec.hpp"
+#include "confman/detail/protocol/key_spaces.hpp"
 #include "confman/detail/service/requests.hpp"
+#include "confman/detail/service/served_partitions.hpp"
 
 namespace confman::detail::service {
 
@@ -29,6 +32,13 @@ inline void digest_incarnations(configuration& all) {
         each.incarnation = incarnation_id(sip_hash(each.incarnation.value(), each.id.value(), "welcome") | 1);
 }
 
+[[nodiscard]] inline std::uint32_t partitions_of(const server& home) noexcept {
+  return home.partitions ? home.partitions->count() : 0;
+}
+[[nodiscard]] inline bool is_ready(const server& home) {
+  return home.source.ready() && (!home.partitions || home.partitions->count() != 0);
+}
+
 CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& who,
                                                     const protocol::hello& hello) {
   const options& o = home.settings;
@@ -41,7 +51,10 @@ CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& 
             ": upgrade whichever is older");
   protocol::welcome w;
   w.version = std::min(hello.newest, home.newest_version);
+  w.ready = is_ready(home);  // It comes first, so that a host that is ready names its partitions.
   if (w.version >= 2) {
+    w.partitioned = home.partitions != nullptr;
+    w.partitions = partitions_of(home);
     w.timeline = home.source.timeline();
     w.replaces = home.source.replaces();
     w.offers_leases = !home.is_relay() && home.map().offers_leases();
@@ -63,7 +76,6 @@ CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& 
   if (!home.is_relay() && home.newest_version >= 2) w.id = home.map().cluster();
   w.build = CONFMAN_VERSION_STRING;
   w.role = who.role;
-  w.ready = home.source.ready();
   w.members = std::move(now.members);
   w.max_value_bytes = o.max_value_bytes;
   w.max_requests = o.clients.max_requests_per_connection;
@@ -80,6 +92,8 @@ CONFMAN_DECL failure check_size(const options& o, const caller& who, std::size_t
   const bool commits = controls || kind == kind_of<protocol::commit>();
   const std::size_t payload = writes ? o.max_value_bytes : commits ? max_transaction_bytes : 0;
   if (bytes <= protocol::request_overhead_bytes) return {};
+  constexpr std::size_t most_keys_bytes = max_keys_read_together * (sizeof(std::uint32_t) + max_key_bytes);
+  if (kind == kind_of<protocol::get_many>() && bytes <= most_keys_bytes + small_request_bytes) return {};
   // A role that writes no key may still add a catalog, which has at most 256 KiB unless it is indented.
   if (controls && bytes <= std::size_t{1} << 20 && (who.rights->declare || who.rights->administer)) return {};
   if (bytes <= payload + protocol::request_overhead_bytes)
@@ -144,10 +158,11 @@ inline void handle(const request_context& o, protocol::hello&&) {
 inline void handle(const request_context& o, protocol::ping&&) {
   server& home = o.client.home;
   node_status now = home.source.status();
-  protocol::pong told{now.leader, home.source.state().revision(), home.source.ready()};
+  protocol::pong told{now.leader, home.source.state().revision(), is_ready(home)};
   if (o.client.speaks() >= 2) {
     told.timeline = home.source.timeline();
     told.offers_leases = !home.is_relay() && home.map().offers_leases();
+    told.partitions = partitions_of(home);
     told.members_at = home.members_at(now);
     told.certificate_replaced = o.client.certificate_replaced();
   }
@@ -167,6 +182,7 @@ inline void handle(const request_context& o, protocol::cancel&&) {
 // --- reads of one entry
 
 inline void handle(const request_context& o, protocol::get&& r) {
+  if (r.partitioned) return handle_partitioned(o, r);
   o.when_fresh(r.fresh, [o, key = std::move(r.key), revision = r.revision](const failure& stale) {
     if (stale) return o.refuse(stale);
     const map_reader& state = o.client.home.map().state();
@@ -198,7 +214,7 @@ inline void handle(const request_context& o, protocol::status&& r) {
   told.node = status_for(home, o.client.who());
   told.cluster = home.settings.cluster;
   told.build = CONFMAN_VERSION_STRING;
-  told.ready = home.map().ready();
+  told.ready = is_ready(home);
   told.state_hash = sees ? then->state_hash() : 0;
   told.hash_revision = then->revision();
   told.keys = then->size();
@@ -207,6 +223,8 @@ inline void handle(const request_context& o, protocol::status&& r) {
   if (home.newest_version >= 2) told.plain_beyond_loopback = home.counters.plain_beyond_loopback.load();
   if (o.client.speaks() >= 2) {
     told.timeline = home.map().timeline();
+    if (r.wants_health && home.partitions && o.client.who().rights->administer)
+      told.health = encode_health(home.partitions->status().health);
     told.client_leases = home.map().client_leases();
     if (r.counts_holders) told.renewed_here = home.leases->count();
     if (r.counts_holders) told.holders_on_other_authority = home.count_holders_on_other_authority();
@@ -273,11 +291,13 @@ inline void handle(const request_context& o, protocol::take_snapshot&&) {
              [&](served_map::cluster_done done) { o.client.home.map().take_snapshot({}, std::move(done)); });
 }
 
-[[nodiscard]] inline bool needs_version_2(const protocol::request_body& asked) noexcept {
+[[nodiscard]] inline bool needs_version_2(const protocol::request_body& asked) {
+  if (protocol::needs_host(asked)) return true;
   if (const auto* const r = std::get_if<protocol::write>(&asked)) return r->after != 0;
   if (const auto* const r = std::get_if<protocol::commit>(&asked)) return r->after != 0 || r->lease.id != 0;
   if (const auto* const r = std::get_if<protocol::watch>(&asked)) return static_cast<bool>(r->what.timeline);
-  if (const auto* const r = std::get_if<protocol::status>(&asked)) return r->counts_holders;
+  if (const auto* const r = std::get_if<protocol::status>(&asked))
+    return r->counts_holders || r->wants_health;
   return protocol::concerns_leases(asked) || std::holds_alternative<protocol::control_call>(asked);
 }
 
@@ -303,6 +323,7 @@ CONFMAN_DECL void serve(connection& client, protocol::request&& asked, std::size
                       std::holds_alternative<protocol::commit>(asked.body);
   const request_context o{client, asked.id, bytes, writes, urgent};
   if (failure refused = authorize(client.who(), asked.body)) return o.refuse(std::move(refused));
+  if (failure refused = check_kind(client, asked.body)) return o.refuse(std::move(refused));
   std::visit([&o](auto& body) { handle(o, std::move(body)); }, asked.body);
 }
 

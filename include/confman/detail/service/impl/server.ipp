@@ -33,6 +33,7 @@ CONFMAN_DECL server::server(event_loop& on, served_source& of, std::shared_ptr<f
 CONFMAN_DECL server::server(event_loop& on, served_map& of, const options& given,
                             const std::string& directory, connection_counters& counts)
     : server(on, of, &of, given, counts) {
+  partitions = of.partitions();
   leases.emplace(on, of, share);
   control =
       std::make_unique<control_host>(on, of, share, node_id(given.self), !given.process.program.empty());

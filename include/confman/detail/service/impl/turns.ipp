@@ -317,7 +317,7 @@ CONFMAN_DECL void connection::send(protocol::answer what) {
   // Streams make this decision themselves, because they must know where the client can continue.
   if (bytes > protocol::bulk_bytes && redirects() &&
       is_one_of<protocol::value_answer, protocol::revert_answer, protocol::lease_page,
-                protocol::control_answer>(what.body)) {
+                protocol::control_answer, protocol::many_values>(what.body)) {
     what.body = protocol::use_bulk{};
     bytes = 0;
   }

@@ -16,20 +16,22 @@ namespace confman::detail::service {
 
 // Without TLS all clients have one role, and need no proof. If there is one, it shows that the session is
 // this cluster's: a cluster that was founded anew gives the same ids again.
-[[nodiscard]] inline failure check_session(connection& client, const protocol::session_name& session) {
+[[nodiscard]] inline failure check_session(connection& client, const protocol::session_name& session,
+                                           std::optional<partition_id> partition) {
   if (session.id == 0 || (!client.home.settings.tls && session.proof == 0)) return {};
-  if (session.id == client.proven.id && session.proof == client.proven.proof) return {};
-  if (!is_proven(client.home.map().status().members, client.who().role, session))
+  protocol::session_name& proven = client.proven[partition];
+  if (session.id == proven.id && session.proof == proven.proof) return {};
+  if (!is_proven(client.home.map().status().members, session_owner(client.who().role, partition), session))
     return {errc::session_expired, "session " + std::to_string(session.id) +
                                        " can't be used: it belongs to another role or cluster, or the member "
                                        "that opened it has left the cluster. Open a new session"};
-  client.proven = session;
+  proven = session;
   return {};
 }
 
-[[nodiscard]] inline result<call_pointer> begin_write(const request_context& o,
-                                                      const protocol::session_name& session) {
-  if (failure foreign = check_session(o.client, session)) return foreign;
+CONFMAN_DECL result<call_pointer> begin_write(const request_context& o, const protocol::session_name& session,
+                                              std::optional<partition_id> partition) {
+  if (failure foreign = check_session(o.client, session, partition)) return foreign;
   result<call_pointer> waits = o.begin_call();
   // A large request has paid for the rest as it arrived.
   if (waits)
@@ -56,10 +58,6 @@ namespace confman::detail::service {
   return {errc::bad_option, "the write with sequence " + std::to_string(t.sequence) +
                                 " can't follow sequence " + std::to_string(after) +
                                 ": an ordered write needs a session, and must name an earlier write of it"};
-}
-
-[[nodiscard]] inline bool forces(const connection& client) noexcept {
-  return client.skipped() == control::skipped_checks::all;
 }
 
 // The key is `waiting->subject`, so that it is not copied.
@@ -140,17 +138,17 @@ struct sighting {
   return was ? was->modify_revision() : 0;
 }
 
-// No key has this revision, so a comparison with it fails. A guess could pass for the truth.
-inline constexpr std::uint64_t forgotten_revision = ~std::uint64_t{0};
+CONFMAN_DECL void report_unnamed(connection& client, std::string_view key, errc why, const char* because) {
+  client.home.report(
+      severity::warning, event_kind::security, why,
+      client.name() + " writes " + detail::quoted(key) +
+          ". The write proceeds, but the client can't be recorded as the actor in the key's history: " +
+          because);
+}
 
 inline void write_unnamed(const call_pointer& waiting, const protocol::write& r, errc why,
                           const char* because) {
-  connection& client = *waiting->client;
-  client.home.report(
-      severity::warning, event_kind::security, why,
-      client.name() + " writes " + detail::quoted(r.key) +
-          ". The write proceeds, but the client can't be recorded as the actor in the key's history: " +
-          because);
+  report_unnamed(*waiting->client, r.key, why, because);
   waiting->subject = r.key;
   write_plainly(waiting, r);
 }
@@ -273,10 +271,21 @@ CONFMAN_DECL void handle(const request_context& o, protocol::write&& r) {
   if (failure wrong = validate_value(r.key, r.value.size(), o.client.home.settings.max_value_bytes))
     return o.refuse(std::move(wrong));
   if (failure wrong = check_token(r.once)) return o.refuse(std::move(wrong));
+  if (r.partitioned) return handle_partitioned(o, std::move(r));
   if (failure wrong = check_order(r.once, r.after)) return o.refuse(std::move(wrong));
+  if (failure wrong = o.client.home.map().check_write_key(r.key)) return o.refuse(std::move(wrong));
   const result<call_pointer> waits = begin_write(o, r.once.session);
   if (!waits) return o.refuse(waits.error());
   submit_write(*waits, std::move(r));
+}
+
+// Each change is work for every member, and a directory may have thousands.
+CONFMAN_DECL void charge_items(server& home, std::string_view items) {
+  std::int64_t changes = 0;
+  detail::transaction_item item;
+  for (detail::transaction_reader reader(items); reader.next(item);)
+    changes += item.kind == detail::item_kind::erase_below ? 100 : 1;
+  home.share.charge(std::chrono::microseconds(3) * changes);
 }
 
 inline void start_commit(const request_context& o, protocol::commit&& r) {
@@ -285,12 +294,7 @@ inline void start_commit(const request_context& o, protocol::commit&& r) {
   if (!t) return o.refuse(t.error());
   const result<call_pointer> waits = begin_write(o, r.once.session);
   if (!waits) return o.refuse(waits.error());
-  // Each change is work for every member, and a directory may have thousands.
-  std::int64_t changes = 0;
-  detail::transaction_item item;
-  for (detail::transaction_reader reader(r.items); reader.next(item);)
-    changes += item.kind == detail::item_kind::erase_below ? 100 : 1;
-  o.client.home.share.charge(std::chrono::microseconds(3) * changes);
+  charge_items(o.client.home, r.items);
   submit_write(*waits, decoded_commit{std::move(r), *std::move(t)});
 }
 
@@ -348,6 +352,10 @@ inline void commit_with_lease(const request_context& o, protocol::commit&& r) {
 }
 
 CONFMAN_DECL void handle(const request_context& o, protocol::commit&& r) {
+  if (r.partitioned) {
+    if (failure wrong = check_token(r.once)) return o.refuse(std::move(wrong));
+    return handle_partitioned(o, std::move(r));
+  }
   if (failure wrong = check_order(r.once, r.after)) return o.refuse(std::move(wrong));
   if (r.lease.id == 0) return start_commit(o, std::move(r));
   // The map itself refuses a lease that has ended, unless the session has the result of an earlier attempt.
@@ -364,6 +372,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::open_session&& r) {
     return o.refuse({errc::bad_option, "a session's time to live is " + std::to_string(r.time_to_live_ms) +
                                            " ms, which is out of range: choose 1 to " +
                                            std::to_string(max_session_ttl_ms) + " ms (7 days)"});
+  if (r.partition) return open_session_in(o, *r.partition, r.time_to_live_ms);
   const result<call_pointer> waits = begin_write(o, {});
   if (!waits) return o.refuse(waits.error());
   o.client.home.map().session(
@@ -397,6 +406,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::keep_session&& r) {
 }
 
 CONFMAN_DECL void handle(const request_context& o, protocol::close_session&& r) {
+  if (r.partition && r.session.id != 0) return close_session_in(o, *r.partition, r.session);
   change_session(o, command_kind::session_close, r.session);
 }
 

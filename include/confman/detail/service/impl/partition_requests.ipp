@@ -1,0 +1,380 @@
+// These handlers serve the requests about partitioned keys and hosts that have a single answer.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+
+#include "confman/detail/control/forced_note.hpp"
+#include "confman/detail/partition/health_codec.hpp"
+#include "confman/detail/protocol/key_spaces.hpp"
+#include "confman/detail/service/routing.hpp"
+
+namespace confman::detail::service {
+
+// --- requests that do not suit the cluster
+
+// Returns whether a request about partitioned keys has a field that only the config space supports.
+[[nodiscard]] inline failure check_partitioned_fields(const protocol::request_body& asked) {
+  const auto* const get = std::get_if<protocol::get>(&asked);
+  const auto* const list = std::get_if<protocol::list>(&asked);
+  if ((get && get->revision) || (list && list->revision)) return protocol::no_history();
+  const auto* const write = std::get_if<protocol::write>(&asked);
+  const auto* const commit = std::get_if<protocol::commit>(&asked);
+  if ((write && write->after != 0) || (commit && (commit->after != 0 || commit->lease.id != 0)))
+    return {errc::bad_option,
+            "a write of partitioned keys can name neither a predecessor nor a lease: check which program "
+            "sends it"};
+  return {};
+}
+
+CONFMAN_DECL failure check_kind(const connection& client, const protocol::request_body& asked) {
+  const served_partitions* const host = client.home.partitions.get();
+  if (protocol::needs_host(asked)) {
+    if (!host) return protocol::not_a_host("this member");
+    if (host->count() != 0 || std::holds_alternative<protocol::inspect_hosts>(asked))
+      return check_partitioned_fields(asked);
+    return {errc::no_leader,
+            "this host does not know the shard map yet, so nothing was done: check that a majority of the "
+            "hosts is running"};
+  }
+  if (!host) return {};
+  if (protocol::is_any_of<protocol::change_members, protocol::transfer_leadership>(asked))
+    return {
+        errc::bad_option,
+        "a partitioned cluster chooses its voters and leaders itself: use `confman hosts`, or "
+        "partitioned_map's drain(), remove_host() and prefer_leader(). A new host joins with options.join"};
+  if (std::holds_alternative<protocol::take_snapshot>(asked))
+    return {
+        errc::bad_option,
+        "the hosts of a partitioned cluster take snapshots automatically: to save the keys, take a backup"};
+  // Such a client could not say which keys it means, and would take the config space for all keys.
+  if (client.speaks() < 2 && (protocol::concerns_keys(asked) ||
+                              protocol::is_any_of<protocol::open_session, protocol::backup>(asked)))
+    return {errc::protocol_mismatch,
+            "this is a partitioned cluster, whose keys a client of confman 0.2 cannot read or write: upgrade "
+            "the client to 0.3 or later"};
+  return {};
+}
+
+// --- reads
+
+CONFMAN_DECL void handle_partitioned(const request_context& o, const protocol::get& r) {
+  const result<call_pointer> waits = o.begin_call();
+  if (!waits) return o.refuse(waits.error());
+  route_request request = read_request(route_kind::get, r.fresh, r.partitioned.value_or(version_vector()));
+  request.key = r.key;
+  route(*waits, std::move(request), [](const call_pointer& waiting, route_answer&& found) {
+    if (found.error) return waiting->answer(std::move(found.error), {});
+    waiting->answer({}, protocol::value_answer{found.entries.empty() ? map_entry() : found.entries.front(),
+                                               found.applied.at, placement_in(waiting->client->home, found)});
+  });
+}
+
+CONFMAN_DECL void handle(const request_context& o, protocol::get_many&& r) {
+  constexpr std::size_t most_bytes = std::size_t{256} << 20;
+  static_assert(most_bytes + protocol::request_overhead_bytes <= protocol::max_answer_bytes);
+  const result<call_pointer> waits = o.begin_call();
+  if (!waits) return o.refuse(waits.error());
+  o.client.home.share.charge(std::chrono::microseconds(r.keys.size()));
+  route_request request = read_request(route_kind::get_many, {protocol::freshness::level::linearizable}, {});
+  request.keys = std::move(r.keys);
+  route(*waits, std::move(request), [](const call_pointer& waiting, route_answer&& found) {
+    std::size_t bytes = 0;
+    for (const map_entry& entry : found.entries) bytes += wire_bytes(entry);
+    if (bytes > most_bytes)
+      found.error = {errc::value_too_large, "the values total more than 256 MiB: read fewer keys at once"};
+    if (found.error) return waiting->answer(std::move(found.error), {});
+    waiting->answer(
+        {}, protocol::many_values{std::move(found.entries), placement_in(waiting->client->home, found)});
+  });
+}
+
+// --- sessions
+
+[[nodiscard]] inline result<call_pointer> begin_in(const request_context& o, partition_id partition,
+                                                   const protocol::session_name& session) {
+  if (partition < o.client.home.partitions->count()) return begin_write(o, session, partition);
+  return failure(errc::bad_option, "the cluster has no partition " + std::to_string(partition) +
+                                       ": check which program sends the request");
+}
+
+CONFMAN_DECL void open_session_in(const request_context& o, partition_id partition,
+                                  std::uint64_t time_to_live_ms) {
+  const result<call_pointer> waits = begin_in(o, partition, {});
+  if (!waits) return o.refuse(waits.error());
+  route_request request;
+  request.kind = route_kind::open_session;
+  request.partition = partition;
+  request.expected = time_to_live_ms;
+  route(*waits, std::move(request), [partition](const call_pointer& waiting, route_answer&& done) {
+    // A session that may have been opened changes no key.
+    if (done.error.code == errc::outcome_unknown)
+      done.error = {errc::no_leader, "partition " + std::to_string(partition) +
+                                         " has not opened a session in time: check that a majority of its "
+                                         "hosts is running and reachable"};
+    if (done.error) return waiting->answer(std::move(done.error), {});
+    const connection& client = *waiting->client;
+    const std::uint64_t id = done.applied.revision;
+    const std::uint64_t proof =
+        prove_session(client.home.map().status().members, session_owner(client.who().role, partition), id);
+    waiting->answer({}, protocol::session_answer{{id, proof}, done.applied.at});
+  });
+}
+
+CONFMAN_DECL void close_session_in(const request_context& o, partition_id partition,
+                                   const protocol::session_name& session) {
+  const result<call_pointer> waits = begin_in(o, partition, session);
+  if (!waits) return o.refuse(waits.error());
+  route_request request;
+  request.kind = route_kind::close_session;
+  request.partition = partition;
+  request.session.id = session.id;
+  route(*waits, std::move(request), [](const call_pointer& waiting, route_answer&& done) {
+    waiting->answer(std::move(done.error), protocol::write_answer{done.applied});
+  });
+}
+
+// --- writes
+
+// Settings read only the config space, so such a put would seem to succeed and have no effect. An erase is
+// allowed, because it removes an earlier mistake.
+[[nodiscard]] inline failure check_not_a_setting(const connection& client, std::string_view key) {
+  if (forces(client)) return {};
+  server& home = client.home;
+  const catalog::catalog_set& catalogs = *home.catalogs.refresh(home.map().state().read());
+  if (!catalogs.may_cover(key) || catalogs.settings_over(key).empty()) return {};
+  return {errc::bad_value,
+          "key " + detail::quoted(key) +
+              " is declared as a setting, but settings do not read partitioned keys: write it to the config "
+              "space (client_options.config_space, or --space config on the command line)"};
+}
+
+[[nodiscard]] inline route_request write_request(route_kind kind, std::string_view key,
+                                                 std::string_view value, const protocol::once_token& token) {
+  route_request request;
+  request.kind = kind;
+  request.key = key;
+  request.value = value;
+  request.session = {token.session.id, token.sequence, token.acknowledged};
+  return request;
+}
+
+inline void answer_write(const call& waiting, route_answer&& done) {
+  done.versions.raise(done.partition, done.applied.revision);
+  waiting.answer(std::move(done.error),
+                 protocol::write_answer{done.applied, placement_in(waiting.client->home, done)});
+}
+
+// Only a transaction can record an actor, and its result lacks the key's previous revision. The replica that
+// knows that revision may be on another host, so this class derives it from expectations and reads.
+class named_write : public std::enable_shared_from_this<named_write> {
+ public:
+  explicit named_write(protocol::write&& r) : asked_(std::move(r)) {}
+
+  [[nodiscard]] static bool puts(const protocol::write& r) noexcept {
+    return r.kind == command_kind::put || r.kind == command_kind::compare_exchange;
+  }
+  // Returns whether the transaction has room for the value beside its note, expectations and their keys.
+  [[nodiscard]] static bool fits(const protocol::write& r) noexcept {
+    return r.value.size() + 8 * (item_header_bytes + 8 + max_key_bytes) <= max_transaction_bytes;
+  }
+
+  void begin(const call_pointer& waiting) {
+    // The first attempt may have been applied, and its expectation of the earlier revision is unknown here.
+    if (compares() || asked_.repeated) return commit(waiting);
+    route(waiting, read({protocol::freshness::level::linearizable}, {}),
+          [self = shared_from_this()](const call_pointer& call, route_answer&& found) {
+            if (found.error.code == errc::timed_out) found.error.code = errc::no_leader;
+            if (found.error) return call->answer(std::move(found.error), {});
+            self->earlier_ = revision_in(found);
+            self->commit(call);
+          });
+  }
+
+ private:
+  [[nodiscard]] bool compares() const noexcept {
+    return asked_.kind == command_kind::compare_exchange || asked_.kind == command_kind::compare_erase;
+  }
+  [[nodiscard]] static std::uint64_t revision_in(const route_answer& found) noexcept {
+    return found.entries.empty() ? 0 : found.entries.front().modify_revision();
+  }
+  [[nodiscard]] route_request read(const protocol::freshness& fresh, version_vector at_least) const {
+    route_request request = read_request(route_kind::get, fresh, std::move(at_least));
+    request.key = asked_.key;
+    return request;
+  }
+
+  // Without a comparison, the first branch always fails, and the second makes the change. The position of the
+  // failed expectation then says whether the key was absent, had another revision, or still had `earlier_`.
+  [[nodiscard]] std::string items(const connection& client) const {
+    const std::string_view actor = client.who().actor, key = asked_.key;
+    std::string all;
+    append_item(all, {item_kind::note, actor.empty() ? control::unknown_actor : actor,
+                      forces(client) ? control::forced_mark : std::string_view()});
+    if (compares()) {
+      append_item(all, {item_kind::expect_revision, key, {}, asked_.expected_revision});
+    } else {
+      append_item(all, {item_kind::expect_present, key, {}});
+      append_item(all, {item_kind::expect_revision, key, {}, earlier_});
+      append_item(all, {item_kind::expect_revision, key, {}, forgotten_revision});
+      append_item(all, {item_kind::otherwise, {}, {}});
+    }
+    append_item(all, {puts(asked_) ? item_kind::put : item_kind::erase, key, asked_.value});
+    return all;
+  }
+
+  void commit(const call_pointer& waiting) {
+    const std::string all = items(*waiting->client);
+    std::string().swap(asked_.value);
+    route(waiting, write_request(route_kind::commit, {}, all, asked_.once),
+          [self = shared_from_this()](const call_pointer& call, route_answer&& done) {
+            self->committed(call, std::move(done));
+          });
+  }
+
+  void committed(const call_pointer& waiting, route_answer&& done) {
+    const bool mismatch = done.error.code == errc::compare_failed;
+    std::uint64_t previous = 0;
+    if (!done.error && compares())
+      previous = asked_.expected_revision;
+    else if (!done.error && done.committed.failed != 0u)
+      previous = done.committed.failed == 2u ? earlier_ : forgotten_revision;
+    if (!mismatch) return answer(*waiting, std::move(done), previous);
+    done.error.what = "key " + detail::quoted(asked_.key) + ": " + done.error.code.message();
+    version_vector at_least = done.versions;
+    // The comparison would have failed just as well when this read finds another revision.
+    route(waiting, read({}, std::move(at_least)),
+          [self = shared_from_this(), refused = std::move(done)](const call_pointer& call,
+                                                                 route_answer&& found) mutable {
+            const bool differs = !found.error && revision_in(found) != self->asked_.expected_revision;
+            answer(*call, std::move(refused), differs ? revision_in(found) : forgotten_revision);
+          });
+  }
+
+  static void answer(const call& waiting, route_answer&& done, std::uint64_t previous) {
+    done.applied.previous_revision = previous;
+    done.applied.existed = previous != 0;
+    answer_write(waiting, std::move(done));
+  }
+
+  protocol::write asked_;
+  std::uint64_t earlier_ = forgotten_revision;  // The key had this revision just before the write.
+};
+
+CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::write&& r) {
+  const bool puts = named_write::puts(r);
+  if (failure mistake = puts ? check_not_a_setting(o.client, r.key) : failure())
+    return o.refuse(std::move(mistake));
+  const result<call_pointer> waits =
+      begin_write(o, r.once.session, partition_of(r.key, o.client.home.partitions->count()));
+  if (!waits) return o.refuse(waits.error());
+  if (!o.client.who().actor.empty() || forces(o.client)) {
+    if (named_write::fits(r)) return std::make_shared<named_write>(std::move(r))->begin(*waits);
+    report_unnamed(o.client, r.key, errc::value_too_large,
+                   "only values of less than 16 MiB can have audit metadata");
+  }
+  const route_kind kind = r.kind == command_kind::put     ? route_kind::put
+                          : r.kind == command_kind::erase ? route_kind::erase
+                          : puts                          ? route_kind::compare_exchange
+                                                          : route_kind::compare_erase;
+  route_request request = write_request(kind, r.key, r.value, r.once);
+  request.expected = r.expected_revision;
+  route(*waits, std::move(request),
+        [](const call_pointer& waiting, route_answer&& done) { answer_write(*waiting, std::move(done)); });
+}
+
+[[nodiscard]] inline failure check_puts(const connection& client, std::string_view items) {
+  transaction_item item;
+  for (transaction_reader reader(items); reader.next(item);) {
+    if (item.kind != item_kind::put) continue;
+    if (failure wrong = validate_value(item.key, item.value.size(), client.home.settings.max_value_bytes))
+      return wrong;
+    if (failure mistake = check_not_a_setting(client, item.key)) return mistake;
+  }
+  return {};
+}
+
+CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::commit&& r) {
+  if (forces(o.client)) r.items = control::mark_as_forced(r.items);
+  const result<transaction> t = transaction::decoded(r.items, o.client.who().actor);
+  if (failure wrong = t ? t->problem() : t.error()) return o.refuse(std::move(wrong));
+  const std::string items = t->encoded();
+  if (failure wrong = check_puts(o.client, items)) return o.refuse(std::move(wrong));
+  const std::optional<partition_id> partition =
+      protocol::sole_partition(items, o.client.home.partitions->count());
+  if (!partition && r.once.session.id != 0)
+    return o.refuse({errc::bad_option,
+                     "a commit across partitions can't have a session, which would not keep it from being "
+                     "applied twice: check which program sends it"});
+  const result<call_pointer> waits = begin_write(o, r.once.session, partition);
+  if (!waits) return o.refuse(waits.error());
+  charge_items(o.client.home, items);
+  route(*waits, write_request(route_kind::commit, {}, items, r.once),
+        [](const call_pointer& waiting, route_answer&& done) {
+          waiting->answer(std::move(done.error),
+                          protocol::commit_answer{done.committed, placement_in(waiting->client->home, done)});
+        });
+}
+
+// --- the hosts
+
+CONFMAN_DECL void handle(const request_context& o, protocol::inspect_hosts&&) {
+  protocol::hosts_answer told{o.client.home.partitions->status()};
+  if (!told.status.shards.shards.empty()) told.shards = encode_shard_map(told.status.shards);
+  told.health = encode_health(told.status.health);
+  o.answer(std::move(told));
+}
+
+[[nodiscard]] inline std::string describe_change(const shard_change& change) {
+  using action = shard_change::action;
+  const std::string host = "host " + std::to_string(change.host.value());
+  const std::string partition = "partition " + std::to_string(change.partition);
+  const char* const forced = change.force ? ", by force" : "";
+  switch (change.what) {
+    case action::move:
+      return "move " + partition + " from " + host + " to host " + std::to_string(change.to.value());
+    case action::lead:
+      return "make " + host + " the preferred leader of " + partition;
+    case action::drain:
+      return "drain " + host + forced;
+    case action::resume:
+      return "resume " + host;
+    case action::remove:
+      return "remove " + host + forced;
+    case action::rebalance:
+      return "rebalance the partitions";
+    case action::cancel:
+      return "cancel the drain or removal of " + host;
+    case action::recover:
+      break;
+  }
+  std::string text =
+      change.force ? "recover from the loss of hosts" : "plan the recovery from the loss of hosts";
+  for (const node_id lost : change.lost) text += " " + std::to_string(lost.value());
+  return text;
+}
+
+CONFMAN_DECL void handle(const request_context& o, protocol::change_hosts&& r) {
+  if (r.change.lost.size() > max_hosts)
+    return o.refuse({errc::bad_change, "a recovery can name at most " + std::to_string(max_hosts) +
+                                           " hosts: name only the hosts that are lost"});
+  result<call_pointer> waits = o.begin_call();
+  if (!waits) return o.refuse(waits.error());
+  report_administration(o.client, describe_change(r.change));
+  using outcome = result<host_recovery_report>;
+  o.client.home.partitions->change(
+      std::move(r.change), once_on<outcome>(o.client.home.loop, [waiting = *std::move(waits)](outcome done) {
+        waiting->finish([&] {
+          done ? waiting->answer({}, protocol::hosts_changed{*std::move(done)})
+               : waiting->answer(done.error(), {});
+        });
+      }));
+}
+
+}  // namespace confman::detail::service
