@@ -146,9 +146,6 @@ class group_node : public Base, protected request_receiver {
     if (!this->running()) return done({failure(errc::stopped)});
     node().group_for_work().submit(std::move(call), request_deadline(), std::move(done));
   }
-  void accept_control(node_id peer, const shared_bytes& bytes) final {
-    if (this->active()) node().group_for_work().send_control(peer, bytes);
-  }
   [[nodiscard]] tick_count deadline_after(std::chrono::milliseconds time) {
     return node().raft()->now() + static_cast<tick_count>(time / options_.tick) + 1;
   }

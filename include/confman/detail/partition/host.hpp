@@ -86,6 +86,8 @@ class host {
   // Submits a user's write to the config space. Errors: those of a group's write, and of
   // check_config_command(), whose message is in `operation.why`.
   CONFMAN_DECL void submit_config(write_operation& operation);
+  // Sends a control_message of the directory group, which stays quiesced.
+  CONFMAN_DECL void send_control(node_id to, shared_bytes bytes);
   // To the listener of another host, on the ordinary lane; it may get lost. Precondition: service != 0.
   CONFMAN_DECL void send(node_id to, std::uint8_t service, shared_bytes bytes);
 

@@ -12,6 +12,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "confman/api/partition/backup_result.hpp"
 #include "confman/api/partition/partitioned_batch.hpp"
 #include "confman/api/partition/partitioned_results.hpp"
 #include "confman/api/partition/recovery.hpp"
@@ -25,10 +26,12 @@ namespace confman::detail {
 class partitioned_call : public route_operation, public node_request {
  public:
   std::unique_ptr<shard_change> change;  // If this is set, `request` is unused.
+  bool until_done = true;                // See partitioned_request.
 
   void take(partitioned_request&& what) {
     if (what.change) {
       change = std::make_unique<shard_change>(*std::move(what.change));
+      until_done = what.until_done;
       return;
     }
     bytes_ = std::move(what.bytes);
@@ -64,6 +67,16 @@ class partitioned_call : public route_operation, public node_request {
   std::string bytes_;
 };
 
+// A backup's call owns itself until it is finished.
+class backup_call : public completion<backup_result> {
+ public:
+  std::uint64_t id = 0;
+
+ protected:
+  ~backup_call() = default;
+};
+
+class host_backups;
 class partitioned_watcher;
 class replica_table;
 class watch_service;
@@ -74,6 +87,8 @@ class any_host_node : public any_node {
  public:
   // Completes the call on the queue, or at once if it is refused or can be answered from memory.
   virtual void submit(partitioned_call& call, partitioned_request&& what) = 0;
+  // Writes a backup to a new file, and finishes the call on any thread.
+  virtual void submit(backup_call& call, std::string path) = 0;
   virtual void cancel(std::uint64_t operation) = 0;
 
   // These three are to partitioned_map::ready() what ready(), when_ready() and stop_waiting() are to
@@ -92,6 +107,7 @@ class any_host_node : public any_node {
   [[nodiscard]] virtual std::string last_refusal() const = 0;
   [[nodiscard]] virtual const replica_table& replicas() const noexcept = 0;
   [[nodiscard]] virtual std::shared_ptr<watch_service> watches() const noexcept = 0;
+  [[nodiscard]] virtual std::shared_ptr<host_backups> backups() const noexcept = 0;
 
  protected:
   using any_node::any_node;
@@ -146,6 +162,18 @@ class initiate_partitioned : public initiation<any_host_node> {
     using operation = handler_completion<partitioned_completion<Result>, std::decay_t<Handler>>;
     const auto supported = what.change || what.route.writes() ? with_effects : without_effects;
     node_->submit(*make<operation, cancel_call>(supported, std::forward<Handler>(handler)), std::move(what));
+  }
+};
+
+class initiate_host_backup : public initiation<any_host_node> {
+ public:
+  using initiation<any_host_node>::initiation;
+
+  template <class Handler>
+  void operator()(Handler&& handler, std::string path) const {
+    using operation = handler_completion<backup_call, std::decay_t<Handler>>;
+    node_->submit(*make<operation, cancel_call>(with_effects, std::forward<Handler>(handler)),
+                  std::move(path));
   }
 };
 

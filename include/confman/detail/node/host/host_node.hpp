@@ -16,6 +16,7 @@
 #include "confman/detail/disk/disk_queue.hpp"
 #include "confman/detail/node/boot_clock.hpp"
 #include "confman/detail/node/group_node.hpp"
+#include "confman/detail/node/host/host_backups.hpp"
 #include "confman/detail/node/host/host_calls.hpp"
 #include "confman/detail/node/host/host_monitor.hpp"
 #include "confman/detail/node/host/host_node_options.hpp"
@@ -38,11 +39,13 @@ class host_node final : public group_node<host_node, any_host_node>, private hos
   CONFMAN_DECL ~host_node() override;
 
   CONFMAN_DECL void submit(partitioned_call& call, partitioned_request&& what) override;
+  CONFMAN_DECL void submit(backup_call& call, std::string path) override;
   CONFMAN_DECL void cancel(std::uint64_t operation) override;
   [[nodiscard]] CONFMAN_DECL partitioned_status host_status() const override;
   [[nodiscard]] CONFMAN_DECL std::string last_refusal() const override;
   [[nodiscard]] const replica_table& replicas() const noexcept override { return replicas_; }
   [[nodiscard]] std::shared_ptr<watch_service> watches() const noexcept override { return watches_; }
+  [[nodiscard]] std::shared_ptr<host_backups> backups() const noexcept override { return backups_; }
   [[nodiscard]] CONFMAN_DECL confman::metrics metrics() const override;
 
   [[nodiscard]] CONFMAN_DECL failure check_write_key(std::string_view key) const override;
@@ -94,6 +97,9 @@ class host_node final : public group_node<host_node, any_host_node>, private hos
   [[nodiscard]] const group& directory() const noexcept { return *host_->find(meta_group); }
   [[nodiscard]] group& group_for_work() { return host_->wake_directory(); }
   void submit_write(write_operation& operation) { host_->submit_config(operation); }
+  void accept_control(node_id peer, const shared_bytes& bytes) override {
+    if (active()) host_->send_control(peer, bytes);
+  }
   void accept_wake() override {
     if (active()) (void)host_->wake_directory();
   }
@@ -160,6 +166,7 @@ class host_node final : public group_node<host_node, any_host_node>, private hos
   const std::chrono::milliseconds change_timeout_;
   replica_table replicas_;
   const std::shared_ptr<watch_service> watches_;
+  const std::shared_ptr<host_backups> backups_;
   host_monitor health_{host_options_, options_.tick, [this](event what) { report(std::move(what)); },
                        [this](const failure& what) { report_failure(event_source::application, what); }};
   services listener_{*this};

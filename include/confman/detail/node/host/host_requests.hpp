@@ -20,7 +20,9 @@ struct partitioned_request {
   route_request route;  // Its views are still empty.
   std::string bytes;    // The key comes first. The value or the key to start after follows.
   std::size_t key_bytes = 0;
-  std::optional<shard_change> change;  // If this is set, the other fields are unused.
+  std::optional<shard_change> change;  // If this is set, `route` and `bytes` are unused.
+  // If this is false, a change completes as soon as the shard map has it, within options.request_timeout.
+  bool until_done = true;
 };
 
 [[nodiscard]] CONFMAN_DECL partitioned_request request_write(std::size_t max_value_bytes, route_kind kind,

@@ -171,6 +171,9 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
         return check_member_address(c.who.id.value(), c.who.address);
     return {};
   }
+  void accept_control(node_id peer, const shared_bytes& bytes) override {
+    if (active()) group_->send_control(peer, bytes);
+  }
   void accept_cancel(std::uint64_t operation) override {
     this->numbers_.cancelled(operation);
     if (group_) group_->cancel(operation, asio::error::operation_aborted);

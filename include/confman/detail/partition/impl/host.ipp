@@ -120,6 +120,10 @@ CONFMAN_DECL void host::submit_config(write_operation& operation) {
   wake_directory().submit(operation);
 }
 
+CONFMAN_DECL void host::send_control(node_id to, shared_bytes bytes) {
+  groups_->find(meta_group)->raft.send_control(to, std::move(bytes));
+}
+
 CONFMAN_DECL void host::send(node_id to, std::uint8_t service, shared_bytes bytes) {
   CONFMAN_ASSERT(service != 0, "service 0 is the host's own");
   groups_->send(to, service, std::move(bytes));

@@ -29,11 +29,13 @@ CONFMAN_DECL host_node::host_node(asio::any_io_executor callbacks, host_node_opt
       router_options_(options.router),
       tcp_options_(std::move(options.tcp)),
       change_timeout_(options.change_timeout),
-      watches_(make_watches()) {
+      watches_(make_watches()),
+      backups_(std::make_shared<host_backups>([this] { post([this] { runtime_.pump(); }); })) {
   machine_->hide_key(reserved_config_key);
 }
 
 CONFMAN_DECL host_node::~host_node() {
+  backups_->close();
   discard_requests();
 }
 
@@ -57,6 +59,8 @@ CONFMAN_DECL void host_node::services::on_message(node_id from, std::uint8_t ser
     node.watches_->receive(from, std::move(bytes));
   else if (service == health_service_number)
     node.health_.receive(from, bytes.view());
+  else if (service == backup_service_number)
+    node.backups_->receive(from, std::move(bytes));
 }
 
 CONFMAN_DECL void host_node::services::on_unreachable(node_id peer) {
@@ -88,7 +92,16 @@ CONFMAN_DECL void host_node::submit(partitioned_call& call, partitioned_request&
     refuse(forked() ? failure(errc::process_forked) : failure(errc::stopped));
 }
 
+CONFMAN_DECL void host_node::submit(backup_call& call, std::string path) {
+  if (refusal()) return call.finish(forked() ? failure(errc::process_forked) : failure(errc::stopped), {});
+  backups_->write(call.id, std::move(path), [&call](result<backup_result> written) {
+    written ? call.finish({}, *std::move(written)) : call.finish(written.error(), {});
+  });
+}
+
 CONFMAN_DECL void host_node::cancel(std::uint64_t operation) {
+  if (forked()) return;
+  backups_->cancel(operation);
   send_always(*new cancel_request(operation));
 }
 
@@ -165,6 +178,7 @@ CONFMAN_DECL void host_node::create_host() {
   router_->share_floors(replicas_.floors());
   held_.emplace(watches_->starts(), *host_, *router_, options_.mailbox_capacity);
   watches_->begin();
+  backups_->begin({.tick = options_.tick}, *host_, clock_);
   transport_handlers handlers = runtime_.default_handlers();
   handlers.on_event = [this](const failure& what) { report_and_note(event_source::transport, what); };
   monitor_.set_time(std::chrono::steady_clock::now());
@@ -200,12 +214,14 @@ CONFMAN_DECL void host_node::interrupt() {
 
 CONFMAN_DECL bool host_node::release() {
   watches_->close();  // Watchers must not wait for the last disk write.
+  backups_->close();
   return runtime_.release([this] { return numbered_write{host_->last_write(), {}}; });
 }
 
 CONFMAN_DECL void host_node::on_stopped() {
   all_ready_.end(errc::stopped);
   health_.stopped();
+  backups_->close();
   watches_->close();
   update_status();
   machine_->watches().close();
@@ -230,7 +246,8 @@ CONFMAN_DECL void host_node::accept_call(partitioned_call& call) {
   auto operation = std::make_unique<shard_request>(call);
   operation->id = call.id;
   operation->change = *call.change;
-  operation->deadline = deadline_after(change_timeout_);
+  operation->until_done = call.until_done;
+  operation->deadline = call.until_done ? deadline_after(change_timeout_) : request_deadline();
   host_->submit(*operation.release());
 }
 
@@ -250,7 +267,7 @@ CONFMAN_DECL void host_node::reclaim_memory() {
 
 CONFMAN_DECL tick_count host_node::quiet_ticks() const {
   const tick_count now = host_->now(), control_at = bridge_.next_work_at();
-  if (replicas_.retiring() || !held_->empty() || control_at <= now) return 1;
+  if (replicas_.retiring() || !held_->empty() || backups_->needs_every_tick() || control_at <= now) return 1;
   return std::min(router_->quiet_ticks(), control_at - now);
 }
 
@@ -259,7 +276,8 @@ CONFMAN_DECL bool host_node::work() {
   const bool might_become_ready = may_become_ready();
   work_on_config();
   runtime_.batching_queue().follow_answers();
-  const bool more = router_->pump();
+  bool more = router_->pump();
+  more = backups_->pump() || more;
   health_.work(*host_);
   runtime_.batching_queue().follow_answers();
   return more || (!might_become_ready && may_become_ready());

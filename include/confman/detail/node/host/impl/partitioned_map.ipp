@@ -196,7 +196,7 @@ CONFMAN_DECL std::optional<map_entry> partitioned_map::get(std::string_view key)
   return block<std::optional<map_entry>>(detail::request_read(detail::route_kind::get, key, local), nullptr);
 }
 
-// --- cluster changes ---
+// --- recovery and backup ---
 
 CONFMAN_DECL partitioned_map::request partitioned_map::recovering(const std::vector<std::uint64_t>& lost,
                                                                   lost_writes confirmation) {
@@ -219,6 +219,17 @@ CONFMAN_DECL result<host_recovery_report> partitioned_map::recover(const std::ve
   // The caller must learn what may be lost, even if the replicas have not been refilled in time.
   if (done.value.applied) done.error.what += ". " + done.value.what;
   return done.error;
+}
+
+CONFMAN_DECL result<backup_result> partitioned_map::backup(const std::string& path) {
+  if (failure error = check_blocking()) return error;
+  std::string whole_path = detail::from_here(path);
+  const auto pending = detail::make_blocking<detail::blocking_completion<detail::backup_call>>();
+  pending->id = node_->next_operation();
+  node_->submit(*pending, std::move(whole_path));
+  detail::call_outcome<backup_result> done = pending->wait();
+  if (done.error) return done.error;
+  return std::move(done.value);
 }
 
 // --- watches ---
