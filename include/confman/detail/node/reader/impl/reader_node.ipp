@@ -27,6 +27,7 @@ namespace confman::detail {
   members.request_timeout = o.request_timeout;
   members.max_pending_requests = o.max_pending_requests;
   members.on_log = of_map.on_log;
+  members.config_space = true;  // In a partitioned cluster, a reader writes to the space that it reads.
   return members;
 }
 
