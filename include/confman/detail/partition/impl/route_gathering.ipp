@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cmath>
 #include <map>
 #include <utility>
 
@@ -73,60 +74,105 @@ inline void get(const route_calls& calls, const route_request& request, tick_cou
 
 // --- list and barrier ---
 
+// A list with a limit first takes little more than an equal share from each partition. It then asks again
+// only those partitions that may have further keys before the last key of the result.
 struct listing : gathered {
-  std::size_t limit = 0;
+  struct source {
+    partition_id partition = 0;
+    partition_query query{};  // It asks for the partition's next page.
+    std::size_t taken = 0;
+    bool more = false;
+  };
+  std::size_t limit = 0;  // 0 means all. It shrinks if max_bytes ends the page first.
+  std::size_t max_bytes = 0;
+  std::size_t bytes = 0;  // All replies so far had this many bytes.
+  std::vector<source> sources{};
 
-  // Keeps the first `limit` keys.
+  // Keeps the first `limit` keys, with the greatest of them at the end.
   void cut() {
-    std::sort(answer.entries.begin(), answer.entries.end(),
-              [](const map_entry& a, const map_entry& b) { return a.key() < b.key(); });
-    if (limit == 0 || answer.entries.size() <= limit) return;
-    answer.entries.resize(limit);
-    answer.more = true;
+    std::vector<map_entry>& found = answer.entries;
+    if (max_bytes != 0 && bytes > max_bytes) {
+      std::sort(found.begin(), found.end(), by_key);
+      std::size_t count = 0, sum = 0;
+      while (count < found.size() && sum < max_bytes) sum += found[count++]->heap_bytes();
+      if (sum >= max_bytes) limit = std::min(limit, count);
+    }
+    if (limit == 0 || found.size() < limit) return;
+    std::nth_element(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(limit - 1), found.end(),
+                     by_key);
+    answer.more = answer.more || found.size() > limit;
+    found.resize(limit);
   }
+  // Precondition: cut() was the last change.
+  [[nodiscard]] bool needs(const source& from) const noexcept {
+    return from.more &&
+           (answer.entries.size() < limit || from.query.start_after < answer.entries.back().key());
+  }
+  static constexpr auto by_key = [](const map_entry& a, const map_entry& b) { return a.key() < b.key(); };
 };
 
-// `taken`: entries of this partition so far.
-inline void ask_page(const std::shared_ptr<listing>& all, partition_id partition, partition_query query,
-                     std::size_t taken) {
-  if (all->limit != 0)
-    query.limit = static_cast<std::uint32_t>(std::min<std::size_t>(all->limit - taken, max_page_entries));
-  auto got = [all, partition, query, taken](query_reply&& reply) mutable {
-    if (!all->take(partition, reply)) return;
+// Keys are hashed, so a partition rarely has more than its share plus two standard deviations.
+[[nodiscard]] inline std::size_t first_share(std::size_t limit, std::size_t partitions) noexcept {
+  const std::size_t mean = limit / partitions;
+  return std::min(limit, std::min<std::size_t>(mean, max_page_entries) +
+                             static_cast<std::size_t>(2 * std::sqrt(static_cast<double>(mean))) + 2);
+}
+
+inline void end_round(const std::shared_ptr<listing>& all);
+
+// Asks for at most `wanted` entries, where 0 means as many as a reply may have.
+inline void ask_page(const std::shared_ptr<listing>& all, listing::source& from, std::size_t wanted) {
+  from.query.limit = static_cast<std::uint32_t>(std::min<std::size_t>(wanted, max_page_entries));
+  all->calls.reads.ask(from.partition, from.query, all->deadline, [all, &from](query_reply&& reply) {
+    if (!all->take(from.partition, reply)) return;
     // The revision of the first page: a watch from there on misses nothing.
-    if (taken == 0) all->answer.versions.raise(partition, reply.at.index.value());
-    taken += reply.entries.size();
-    if (reply.more) query.start_after = reply.entries.back().key();
-    for (map_entry& entry : reply.entries) all->answer.entries.push_back(std::move(entry));
-    if (all->limit != 0 && all->answer.entries.size() / 2 > all->limit) all->cut();
-    if (reply.more && (all->limit == 0 || taken < all->limit)) {
-      // The first page has waited for the locks of all.
-      query.linearizable = false;
-      query.locks_until = 0;
-      query.at_least = reply.at.index.value();
-      return ask_page(all, partition, std::move(query), taken);
+    if (from.taken == 0) all->answer.versions.raise(from.partition, reply.at.index.value());
+    from.taken += reply.entries.size();
+    from.more = reply.more;
+    if (reply.more) from.query.start_after = reply.entries.back().key();
+    // The first page has waited for the locks of all.
+    from.query.linearizable = false;
+    from.query.locks_until = 0;
+    from.query.at_least = reply.at.index.value();
+    for (map_entry& entry : reply.entries) {
+      all->bytes += entry->heap_bytes();
+      all->answer.entries.push_back(std::move(entry));
     }
-    all->answer.more = all->answer.more || reply.more;
-    if (--all->pending != 0) return;
-    all->cut();
-    all->finish();
-  };
-  all->calls.reads.ask(partition, std::move(query), all->deadline, std::move(got));
+    if (reply.more && all->limit == 0) return ask_page(all, from, 0);
+    if (--all->pending == 0) end_round(all);
+  });
+}
+
+inline void end_round(const std::shared_ptr<listing>& all) {
+  all->cut();
+  for (listing::source& from : all->sources) {
+    if (from.taken >= all->limit || !all->needs(from)) continue;
+    ++all->pending;
+    ask_page(all, from, std::min(3 * from.taken, all->limit - from.taken));
+  }
+  if (all->pending != 0) return;
+  for (const listing::source& from : all->sources) all->answer.more = all->answer.more || from.more;
+  std::sort(all->answer.entries.begin(), all->answer.entries.end(), listing::by_key);
+  all->finish();
 }
 
 inline void list(const route_calls& calls, const route_request& request, tick_count deadline,
                  route_handler done) {
   const auto all = std::make_shared<listing>(listing{{calls, deadline, std::move(done)}, request.limit});
+  all->max_bytes = request.max_bytes;
+  if (request.limit == 0) all->limit = request.max_bytes;  // Every entry has at least one byte.
   const bool tagged = hash_tag(request.key).has_value();
-  const partition_id first = tagged ? partition_of(request.key, calls.links.partitions()) : 0;
+  partition_id partition = tagged ? partition_of(request.key, calls.links.partitions()) : 0;
+  all->answer.partition = partition;
   all->pending = tagged ? 1 : calls.links.partitions();
-  all->answer.partition = first;
-  for (partition_id partition = first; partition < first + all->pending; ++partition) {
-    partition_query query = as_fresh_as(request, partition, calls.links);
-    query.what = query_kind::list;
-    query.text = request.key;
-    query.start_after = request.start_after;
-    ask_page(all, partition, std::move(query), 0);
+  all->sources.resize(all->pending);
+  for (listing::source& from : all->sources) {
+    from.partition = partition++;
+    from.query = as_fresh_as(request, from.partition, calls.links);
+    from.query.what = query_kind::list;
+    from.query.text = request.key;
+    from.query.start_after = request.start_after;
+    ask_page(all, from, first_share(all->limit, all->sources.size()));
   }
 }
 
