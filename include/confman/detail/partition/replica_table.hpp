@@ -16,6 +16,7 @@
 #include "confman/detail/map/epoch.hpp"
 #include "confman/detail/map/map_reader.hpp"
 #include "confman/detail/partition/read_floors.hpp"
+#include "confman/detail/partition/read_hints.hpp"
 
 namespace confman::detail {
 
@@ -31,23 +32,8 @@ class replica_table {
   [[nodiscard]] timeline_id timeline() const noexcept { return timeline_id(timeline_.load()); }
 
   // Reads a key without a lock. False: its partition isn't served here, or the replica is behind floors().
-  [[nodiscard]] bool get(std::string_view key, std::optional<map_entry>& found) const {
-    const std::uint32_t count = partitions();
-    if (count == 0) return false;
-    const std::unique_ptr<reader_slot, leaving> inside(epochs_.enter());
-    const partition_id partition = partition_of(key, count);
-    const map_reader* const map = readable_[partition].load();
-    if (map == nullptr) return false;
-    // The floors are loaded after the replica, because its predecessor raises them. They are loaded before
-    // the view, because a concurrent write raises them above a view that is new enough for this read.
-    const std::uint64_t locks = floors_.locks(partition), floor = floors_.revision(partition);
-    const read_guard view = map->read();
-    // The floor doesn't cover what a replica applies after it has stopped serving.
-    if (readable_[partition].load() != map || view.revision() < floor) return false;
-    if (locks != 0 && awaits_commit(view, key, locks)) return false;
-    found = view.get(key);
-    return true;
-  }
+  // Precondition: `found` is empty.
+  [[nodiscard]] CONFMAN_DECL bool get(std::string_view key, std::optional<map_entry>& found) const;
   [[nodiscard]] bool serves(partition_id partition) const noexcept {
     return partition < partitions() && readable_[partition].load() != nullptr;
   }
@@ -83,15 +69,17 @@ class replica_table {
     void operator()(reader_slot* slot) const noexcept { epoch_domain::leave(slot); }
   };
 
-  [[nodiscard]] CONFMAN_DECL static bool awaits_commit(const map_view& view, std::string_view key,
-                                                       std::uint64_t locks);
+  [[nodiscard]] bool get_from(partition_id partition, std::string_view key, std::uint64_t hash,
+                              std::optional<map_entry>& found) const;
 
   epoch_domain epochs_;
   mutable read_floors floors_;
+  mutable read_hints hints_;
   std::array<std::atomic<bool>, max_partitions> quiesced_{};
   std::atomic<std::uint32_t> count_{0};
   std::atomic<std::uint64_t> timeline_{0};  // It is stored before count_.
-  std::array<std::atomic<const map_reader*>, max_partitions> readable_{};
+  // Each is the domain of a map in kept_. Going through the map would cost a read another cache miss.
+  std::array<std::atomic<const epoch_domain*>, max_partitions> readable_{};
   std::vector<std::pair<std::uint64_t, std::shared_ptr<map_reader>>>
       retired_;               // with the epoch that ended it
   mutable std::mutex mutex_;  // guards everything below

@@ -7,10 +7,42 @@
 
 namespace confman::detail {
 
-CONFMAN_DECL bool replica_table::awaits_commit(const map_view& view, std::string_view key,
-                                               std::uint64_t locks) {
-  const std::uint64_t lock = oldest_lock(root_of(view), key);
-  return lock != 0 && lock <= locks;
+#if defined(__GNUC__)
+[[gnu::always_inline]]
+#endif
+inline bool
+replica_table::get_from(partition_id partition, std::string_view key, std::uint64_t hash,
+                        std::optional<map_entry>& found) const {
+  hints_.prefetch_bucket(partition, hash);
+  const std::unique_ptr<reader_slot, leaving> inside(epochs_.enter());
+  const epoch_domain* const map = readable_[partition].load();
+  if (map == nullptr) return false;
+  // The floors are loaded after the replica, because its predecessor raises them. They are loaded before
+  // the state, because a concurrent write raises them above a state that is new enough for this read.
+  const std::uint64_t locks = floors_.locks(partition), floor = floors_.revision(partition);
+  const std::unique_ptr<reader_slot, leaving> guard(map->enter());
+  const auto& state = *static_cast<const published_state*>(map->load_published());
+  // The floor doesn't cover what a replica applies after it has stopped serving.
+  if (readable_[partition].load() != map || state.revision() < floor) return false;
+  if (const std::uint64_t lock = locks == 0 ? 0 : oldest_lock(state.root, key); lock != 0 && lock <= locks)
+    return false;
+  hints_.note_index(partition, state.index);
+  const record* value = state.index ? state.index.find(key, hash, state.revision()) : nullptr;
+  if (value == nullptr) value = find_record(state.root, key);
+  if (value != nullptr) found.emplace(*value);
+  return true;
+}
+
+CONFMAN_DECL bool replica_table::get(std::string_view key, std::optional<map_entry>& found) const {
+  const std::uint64_t hash = record_index::hash_of(key);
+  const partition_id hint = hints_.partition(hash);
+  if (hint != read_hints::none && get_from(hint, key, hash, found) && found) return true;
+  const std::uint32_t count = partitions();
+  if (count == 0) return false;
+  const partition_id partition = partition_of(key, count);
+  if (!get_from(partition, key, hash, found)) return false;
+  if (found) hints_.note_partition(hash, partition);
+  return true;
 }
 
 CONFMAN_DECL bool replica_table::try_show(partition_id partition, std::uint64_t revision) const {
@@ -57,7 +89,7 @@ CONFMAN_DECL void replica_table::serve(partition_id partition, std::shared_ptr<m
   {
     const std::lock_guard lock(mutex_);
     if (kept_[partition]) floors_.raise(partition, kept_[partition]->revision());
-    readable_[partition].store(map.get());
+    readable_[partition].store(map ? &map->epochs() : nullptr);
     kept_[partition].swap(map);
   }
   if (!map) return;
