@@ -281,7 +281,7 @@ class partitioned_map {
   // expectation that did not hold. Within one partition, a commit is one log entry. Across partitions it is a
   // two-phase commit, which local reads, lists and watches see one partition at a time; get_many() sees it
   // whole. Signature: void(std::error_code, partitioned_commit_result). Errors: those of every write and of
-  // transaction::problem(); bad_option also for owned_by() and erase_below("/").
+  // transaction::problem(); bad_option also for owned_by(), erase_below("/") and expect() of a lock.
   template <class CompletionToken>
   auto async_commit(const transaction& t, CompletionToken&& token) {
     return call<partitioned_commit_result>(committing(t), std::forward<CompletionToken>(token));

@@ -34,6 +34,10 @@ CONFMAN_DECL partitioned_request request_commit(std::size_t max_value_bytes, con
   partitioned_request r;
   r.route.kind = route_kind::commit;
   r.refused = t.problem();
+  if (!r.refused && expects_lock(t))
+    r.refused = {errc::bad_option,
+                 "nothing was changed: a transaction on partitioned keys cannot expect a lock, because locks "
+                 "are in config(). Store the lock's fence() in a key that the transaction compares instead"};
   if (r.refused) return r;
   r.bytes = t.encoded();
   transaction_item item;

@@ -1,0 +1,168 @@
+// Readers, clients' leases and safe changes use the config space of hosts that have opened their ports.
+#include "hosts.hpp"
+
+#include "confman/detail/features/control_access.hpp"
+#include "confman/lock.hpp"
+#include "confman/reader.hpp"
+#include "confman/setting.hpp"
+#include "net/client/harness.hpp"
+
+namespace confman::testing {
+namespace {
+
+struct shop_settings {
+  settings group;
+  setting<int> workers{group, "/shop/workers", 4, {.min = 1}};
+};
+
+transaction putting(std::string_view key, std::string_view value) {
+  transaction t;
+  t.put(key, value);
+  return t;
+}
+
+void open_port(options& o) {
+  o.clients.plain = client_role::everything();
+}
+
+void as_shop(options& o) {
+  open_port(o);
+  o.process = {.program = "shop", .name = "host-" + std::to_string(o.self)};
+}
+
+// The settings precede the hosts, which therefore end first.
+struct shop_hosts {
+  explicit shop_hosts(void (*change)(options&)) {
+    hosts.change = change;
+    hosts.before_start = [this](std::uint64_t id, partitioned_map& map) {
+      REQUIRE_GOOD(map.config().attach(values[id].group));
+    };
+    hosts.start_founders();
+  }
+  [[nodiscard]] bool all_show(const std::function<bool(const metrics&)>& holds) {
+    return eventually(
+        [&] { return holds(hosts[1].metrics()) && holds(hosts[2].metrics()) && holds(hosts[3].metrics()); },
+        40s);
+  }
+  template <class Request>
+  result<typename Request::answer> ask(std::uint64_t id, Request request) {
+    const auto done = std::make_shared<std::promise<result<typename Request::answer>>>();
+    control_access::ask(hosts[id].config(), std::move(request), "ann",
+                        [done](result<typename Request::answer> got) { done->set_value(std::move(got)); });
+    return done->get_future().get();
+  }
+
+  std::map<std::uint64_t, shop_settings> values;
+  socket_hosts hosts;
+};
+
+TEST_CASE("config(): a host's port is closed to readers until its options open it") {
+  socket_hosts hosts(1);
+  hosts.start_founders();
+  reader copy({.addresses = {hosts.address(1)}});
+  REQUIRE_GOOD(copy.start());
+  REQUIRE(eventually([&] { return copy.status().problem.code == errc::not_allowed; }));
+  CHECK_HAS(copy.status().problem.what, "options.clients.plain");
+
+  options o = hosts.options_of(1);
+  o.clients.roles["web"] = {};
+  CHECK_HAS(partitioned_map(o).start().what, "options.tls is not");
+}
+
+TEST_CASE("config(): a relay and its reader follow the hosts, and the reader's lock outlasts all restarts") {
+  shop_settings of_reader;
+  socket_hosts hosts;
+  hosts.change = open_port;
+  hosts.start_founders();
+  hosts[1].config().put("/shop/workers", "5");
+  const std::string relay_address = "127.0.0.1:" + std::to_string(free_ports(1).front());
+  reader relay({.addresses = {hosts.address(1)}, .cluster = "test", .listen = relay_address});
+  reader copy({.addresses = {relay_address}, .cluster = "test"});
+  REQUIRE_GOOD(copy.attach(of_reader.group));
+  for (reader* const each : {&relay, &copy}) {
+    REQUIRE_GOOD(each->start());
+    REQUIRE_GOOD(each->wait_until_ready(40s));
+    CHECK(each->list("/").size() == 1);
+    CHECK(each->as_map().timeline() == hosts[1].timeline());
+  }
+  CHECK(*of_reader.workers == 5);
+  failure why;
+  relay.put("/shards", "x", why);
+  CHECK_ENDS(why, errc::bad_option);
+  CHECK_HAS(why.what, "shard map");
+
+  const held_lock held = relay.lock("/locks/job", {.time_to_live = 30s, .who = "relay"});
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    hosts.destroy(id);
+    hosts.start(id);
+    hosts.wait_until_ready(id);
+    CHECK(value_of(hosts[id].config().holder("/locks/job")) == "relay");
+  }
+  relay.put("/shop/workers", "6");
+  CHECK(eventually([&] { return *of_reader.workers == 6; }, 40s));
+  CHECK(value_of(hosts[2].config().get("/shop/workers", linearizable)) == "6");
+  CHECK_FALSE(hosts[2].get("/shop/workers", linearizable));
+  CHECK(held.still_held());
+}
+
+TEST_CASE("config(): hosts that name their program validate writes, and finish a rollout after a failover") {
+  shop_hosts shop(as_shop);
+  REQUIRE(shop.all_show(
+      [](const metrics& m) { return m.format == 3 && m.live_processes == 3 && m.catalogs == 1; }));
+  CHECK_ENDS(shop.hosts[2].config().check(putting("/shop/workers", "0")), errc::bad_value);
+  reader copy({.addresses = {shop.hosts.address(2)}});
+  REQUIRE_GOOD(copy.start());
+  failure why;
+  copy.put("/shop/workers", "5oo", why);
+  CHECK_ENDS(why, errc::bad_value);
+
+  const rollout::plan stages{.stages = {{rollout::stage_kind::count, 1}}, .bake_ms = 1000};
+  rollout::plan forcing = stages;
+  forcing.forced = true;
+  const std::uint64_t leader = shop.hosts[1].config().status().leader.value(), other = leader % 3 + 1;
+  REQUIRE(eventually([&] { return shop.ask(other, control::summarize_fleet{})->complete; }));
+  transaction reserved = putting("/shop/workers", "8");
+  why = shop.ask(other, control::start_rollout{reserved.put("/shards", "x").encoded(), forcing, 76}).error();
+  CHECK_HAS(why.what, "shard map");
+  const auto started =
+      shop.ask(other, control::start_rollout{putting("/shop/workers", "8").encoded(), stages, 77});
+  REQUIRE_GOOD(started.error());
+  const auto now = [&] {
+    return shop.ask(other, control::list_rollouts{started->rollouts.at(0).id})->rollouts.at(0);
+  };
+  REQUIRE(eventually([&] { return now().stage_index == 2; }, 40s));
+  shop.hosts.destroy(leader);
+  REQUIRE(eventually([&] { return rollout::has_ended(now().state); }, 60s));
+  CHECK_MESSAGE(now().state == rollout::phase::promoted, now().reason);
+  CHECK(eventually([&] { return *shop.values[other].workers == 8; }));
+  CHECK(eventually([&] { return shop.ask(other, control::summarize_fleet{})->left == 1; }));
+}
+
+TEST_CASE("config(): an existing cluster keeps the format of 0.2.0 until it is upgraded") {
+  shop_hosts shop([](options&) {});
+  shop.hosts[1].config().put("/shop/workers", "5");
+  CHECK(shop.all_show([](const metrics& m) { return m.format == 2 && !m.awaits_upgrade; }));
+  shop.hosts.change = as_shop;
+  shop.hosts.destroy(2);
+  shop.hosts.start(2);
+  CHECK(shop.hosts.logs("confman upgrade"));
+  CHECK(shop.all_show([](const metrics& m) { return m.format == 2; }));
+  REQUIRE_GOOD(shop.ask(2, control::upgrade{}).error());
+  CHECK(shop.all_show(
+      [](const metrics& m) { return m.format == 3 && m.catalogs == 1 && m.live_processes == 1; }));
+
+  // The durable history needs no options.history_bytes, and a snapshot keeps it beside the shard map.
+  const std::uint64_t good = shop.hosts[3].config().put("/shop/workers", "6").revision;
+  shop.hosts[3].config().put("/shop/workers", "7");
+  REQUIRE_GOOD(shop.hosts[3].config().take_snapshot().error());
+  shop.hosts.destroy(3);
+  shop.hosts.start(3);
+  shop.hosts.wait_until_ready(3);
+  const result<transaction> undo = shop.hosts[3].config().revert("/shop/workers", good);
+  REQUIRE_GOOD(undo.error());
+  shop.hosts[3].config().commit(*undo);
+  CHECK(eventually([&] { return *shop.values[1].workers == 6; }));
+}
+
+}  // namespace
+}  // namespace confman::testing
