@@ -18,6 +18,7 @@
 #include "confman/detail/node/group_node.hpp"
 #include "confman/detail/node/host/host_backups.hpp"
 #include "confman/detail/node/host/host_calls.hpp"
+#include "confman/detail/node/host/host_clients.hpp"
 #include "confman/detail/node/host/host_monitor.hpp"
 #include "confman/detail/node/host/host_node_options.hpp"
 #include "confman/detail/node/host/host_watches.hpp"
@@ -51,6 +52,9 @@ class host_node final : public group_node<host_node, any_host_node>, private hos
   [[nodiscard]] CONFMAN_DECL failure check_write_key(std::string_view key) const override;
   [[nodiscard]] CONFMAN_DECL failure check_transaction(std::string_view items) const override;
   [[nodiscard]] CONFMAN_DECL failure check_backup() const override;
+  [[nodiscard]] std::shared_ptr<service::served_partitions> serve_partitions() override {
+    return make_host_clients(*this);
+  }
 
  private:
   using disk = host_disk<native_file_system>;
