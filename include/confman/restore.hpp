@@ -60,7 +60,7 @@ struct restore_options {
 // restore_options::keep_revisions is refused. o.cluster must be a new name, as for the other restore().
 //
 // Errors: those of the other restore(). Nothing has changed after state_full (the keys exceed the limit of
-// the config space or of a partition), or after bad_option for a key that cannot go where `how` sends it.
+// the config space), or after bad_option for a key that cannot go where `how` sends it.
 [[nodiscard]] CONFMAN_DECL failure restore(const std::string& backup, const options& o,
                                            const partitioning& shape, const restore_options& how = {});
 

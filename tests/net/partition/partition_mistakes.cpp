@@ -106,7 +106,7 @@ TEST_CASE("a partitioned map and a config_map refuse each other's directories") 
   anew.directory += "-anew";
   const auto recovered =
       recover_lost_majority(one.options_of(1).directory, anew, lost_writes::must_not_happen);
-  CHECK(says(recovered.error().what, "belongs to a partitioned_map"));
+  CHECK(says(recovered.error().what, "8 of 8 partitions are complete"));
   CHECK(
       (before == std::pair(image_of(one.options_of(1).directory), image_of(other.options_of(1).directory))));
 }
