@@ -155,13 +155,15 @@ CONFMAN_DECL std::error_code host_groups::deliver(message&& m, bool is_work) {
   if (r->quiesced && m.term <= r->core().term() && std::holds_alternative<heartbeat_response>(m.body))
     return {};
   // A host that was removed while it was down would keep waking the group. A quiesced group has a leader, so
-  // it can refuse the pre-vote.
-  if (r->quiesced && std::holds_alternative<pre_vote_request>(m.body) &&
-      !r->core().members().contains(m.from))
-    return errc::unknown_peer;
+  // it can refuse the pre-vote. A metadata notice precedes each pre-vote.
+  const bool campaigns =
+      std::holds_alternative<pre_vote_request>(m.body) || std::holds_alternative<metadata_notice>(m.body);
+  if (r->quiesced && campaigns && !r->core().members().contains(m.from)) return errc::unknown_peer;
   if (route.generation != 0 && would_pass_for_founder(r->core().members(), m)) return errc::wrong_incarnation;
   m.group = route.group;
   m.incarnation = m.incarnation + route.generation;
+  // The fleet's reports do not involve Raft, so they must not keep the group awake.
+  if (std::holds_alternative<control_message>(m.body)) return r->raft.receive(std::move(m));
   return (is_work ? busy(*r) : touch(*r)).receive(std::move(m));
 }
 
