@@ -27,6 +27,13 @@ struct noted_change final : shard_operation {
   std::optional<failure> outcome;
 };
 
+// Returns whether the text contains these words, and shows it if not.
+inline bool mentions(const std::string& text, const std::string& words) {
+  const bool found = text.find(words) != std::string::npos;
+  if (!found) MESSAGE(text);
+  return found;
+}
+
 // First, so that they outlive the cluster.
 struct noted_calls {
   std::deque<noted_write> writes;
@@ -73,6 +80,12 @@ class called_cluster : public noted_calls, public host_cluster {
   auto await(Call& call) {
     REQUIRE(run_until([&call] { return call.outcome.has_value(); }));
     return *call.outcome;
+  }
+  // Returns once the shard map has the change, or has refused it.
+  failure ask(std::uint64_t on, const shard_change& change) {
+    noted_change& c = begin(on, change);
+    c.until_done = false;
+    return await(c);
   }
 
   // Each host has just the replicas that the shard map says, they are the voters of their groups, and they

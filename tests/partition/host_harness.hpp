@@ -19,6 +19,7 @@
 #include "confman/detail/partition/host.hpp"
 #include "confman/detail/partition/host_disk.hpp"
 #include "confman/detail/partition/replica_table.hpp"
+#include "confman/detail/partition/shard_survey.hpp"
 #include "confman/storage/memory_file_system.hpp"
 
 namespace confman::testing {
@@ -73,6 +74,8 @@ class test_host final : public host_owner {
   host_cluster& cluster;
   bool joins = false;
   bool disk_stalls = false;
+  bool snapshots_fail = false;  // The host cannot write a snapshot of its own.
+  bool outdated = false;        // Like release 0.2.0, the host beats in format 2 and answers no survey.
   bool has_clock = true;
   std::int64_t clock_ahead = 0;  // microseconds
   std::shared_ptr<memory_file_system> files = std::make_shared<memory_file_system>();
@@ -182,6 +185,9 @@ class host_cluster {
   void settle() {
     for (int rounds = 0; round(); ++rounds) REQUIRE(rounds < 10000);
   }
+  // Does one round of settle(), so that a test can crash a host between any two. Returns false if nothing was
+  // left to do.
+  bool one_round() { return round(); }
   // A host hears of time only when it has asked for it, or gets an input.
   void step(tick_count ticks = 1) {
     for (; ticks > 0; --ticks) {
@@ -271,8 +277,14 @@ class host_cluster {
     for (auto& [id, h] : hosts_) {
       if (h.disk_stalls) continue;
       for (const disk_job& job : std::exchange(h.disk_jobs, {})) at(id).done(h.disk->run(job)), more = true;
-      for (snapshot_job& job : std::exchange(h.snapshot_jobs, {}))
-        at(id).done(h.disk->run(std::move(job))), more = true;
+      for (snapshot_job& job : std::exchange(h.snapshot_jobs, {})) {
+        if (h.snapshots_fail && std::holds_alternative<snapshot_job::take>(job.what))
+          at(id).done(snapshot_answer{
+              job.replica, snapshot_answer::taken{failure(errc::storage_failed, "the disk is full")}});
+        else
+          at(id).done(h.disk->run(std::move(job)));
+        more = true;
+      }
     }
     return more;
   }
@@ -286,6 +298,10 @@ class host_cluster {
 
 inline void test_host::send(message&& m) {
   ++cluster.messages;
+  if (const auto* const own = std::get_if<host_message>(&m.body); own && outdated) {
+    if (own->service == survey_service_number) return;
+    m.reads = 2;
+  }
   if (cluster.loses && cluster.loses(m)) return;
   const tick_count arrives = cluster.now_ + (cluster.delay ? cluster.delay(m) : 0);
   cluster.wire_.emplace(arrives, std::move(m));

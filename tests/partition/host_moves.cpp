@@ -145,13 +145,9 @@ TEST_CASE("host: a leader whose shard map is old doesn't undo a move") {
     c.calm_down();
   }
   // Host 2 sees the first move begin, and no more of the directory.
-  c.crash(4);
-  c.step(100);
-  noted_change& first = c.begin(1, move_of(0, 3, 4));
-  first.until_done = false;
-  CHECK(!c.await(first));
+  c.loses = [](const message& m) { return m.to == node_id(4) && group_of(m) == group_of(0); };
+  CHECK(!c.ask(1, move_of(0, 3, 4)));
   c.loses = [](const message& m) { return m.to == node_id(2) && group_of(m) == meta_group; };
-  c.start(4);
   REQUIRE(c.run_until([&] { return !c[1]->shards().shards[0].moving; }));
   CHECK(!c.await(c.begin(1, move_of(0, 4, 5))));
   CHECK(!c.await(c.begin(1, {shard_action::lead, 0, node_id(2)})));
@@ -184,11 +180,15 @@ TEST_CASE("host: a move goes on after a crash of any host at any moment") {
   }
 }
 
-TEST_CASE("host: a move to a host that is down waits at rest, and can be sent elsewhere") {
+TEST_CASE("host: a move whose target goes down waits at rest, and can be sent elsewhere") {
   called_cluster c({.hosts = 5, .partitions = 1});
   c.calm_down();
+  c[4].disk_stalls = true;
+  noted_change& move = c.begin(1, move_of(0, 3, 4), 100);
+  c.step(5);
   c.crash(4);
-  CHECK(c.await(c.begin(1, move_of(0, 3, 4), 300)).code == errc::timed_out);
+  c[4].disk_stalls = false;
+  CHECK(c.await(move).code == errc::timed_out);
   CHECK(c.run_until([&] { return c.all_rest(); }));
   CHECK(!c.await(c.put(3, 0)));
   CHECK(!c.await(c.begin(1, move_of(0, 4, 5))));

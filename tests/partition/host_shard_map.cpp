@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <array>
 #include <map>
 
 #include "confman/api/partition/shard_map.hpp"
@@ -71,7 +72,7 @@ TEST_CASE("shard map: it has these bytes, and damage gives an error or another g
   const shard_map map = *begin_change(map_of(4, 3, 2), {shard_change::action::drain, 0, node_id(2)});
   const std::string bytes = encode_shard_map(map);
   CHECK(*decode_shard_map(bytes) == map);
-  CHECK(decode_shard_map("\2" + bytes.substr(1)).error().code == errc::format_unsupported);
+  CHECK(decode_shard_map("\3" + bytes.substr(1)).error().code == errc::format_unsupported);
   for (std::size_t at = 0; at < bytes.size(); ++at) {
     CHECK(!decode_shard_map(bytes.substr(0, at)));
     std::string damaged = bytes;
@@ -127,8 +128,12 @@ TEST_CASE("shard map: after any changes it keeps its rules, and a rebalance even
     for (int i = 0; i < 40; ++i) {
       if (const node_id id = any_host(); !map.find(id)) add_host(map, id, i % 2 == 0);
       const auto partition = static_cast<partition_id>(random.below(12));
-      const auto what = static_cast<shard_change::action>(random.below(6));
-      if (result<shard_map> next = begin_change(map, {what, partition, any_host(), any_host()})) map = *next;
+      const auto what = static_cast<shard_change::action>(random.below(7));
+      const host_facts facts{{any_host()}, i % 3 == 0};
+      if (result<shard_map> next = begin_change(map, {what, partition, any_host(), any_host()}, facts)) {
+        CHECK(replicas_on(*next, facts.down[0]) == replicas_on(map, facts.down[0]));
+        map = *next;
+      }
       finish_move(map.shards[random.below(12)]);
       REQUIRE(decode_shard_map(encode_shard_map(map)));
     }
@@ -139,5 +144,59 @@ TEST_CASE("shard map: after any changes it keeps its rules, and a rebalance even
     CHECK(!replenish(map));
     for (const shard_host& h : map.hosts)
       CHECK((h.state == host_state::active || replicas_on(map, h.id) == 0));
+  }
+}
+
+TEST_CASE("shard map: it has version 2 only while a partition restarts") {
+  shard_map map = map_of(3, 2, 1);
+  map.shards[1].moving = map.shards[1].restarting = true;
+  const std::string bytes = encode_shard_map(map);
+  CHECK(bytes[0] == 2);
+  CHECK(*decode_shard_map(bytes) == map);
+  CHECK(begin_change(map, {shard_change::action::move, 1, node_id(2), node_id(3)}).error().code ==
+        errc::change_in_flight);
+  CHECK(begin_change(map, {shard_change::action::remove, 0, node_id(2)}).error().code == errc::last_voter);
+  map.shards[1].moving = false;
+  CHECK(!decode_shard_map(encode_shard_map(map)));
+  finish_moves(map);
+  CHECK(encode_shard_map(map)[0] == 1);
+}
+
+TEST_CASE("shard map: no change gives a dead host a replica or a leadership") {
+  using action = shard_change::action;
+  const host_facts facts{{node_id(4)}};
+  shard_map before = map_of(3, 24, 2);
+  add_host(before, node_id(4), false);
+  add_host(before, node_id(5), false);
+  shard_map joined = before;
+  add_host(joined, node_id(6), true, facts);
+  CHECK(replicas_on(joined, node_id(4)) == 0);
+  for (const action what : {action::drain, action::remove, action::rebalance})
+    CHECK(replicas_on(*begin_change(before, {what, 0, node_id(1)}, facts), node_id(4)) == 0);
+
+  before = map_of(5, 20, 3);
+  for (const action what : {action::drain, action::remove, action::rebalance}) {
+    const shard_map after = *begin_change(before, {what, 0, node_id(3)}, facts);
+    for (partition_id p = 0; p < 20; ++p)
+      CHECK((after.shards[p].leader != node_id(4) || before.shards[p].leader == node_id(4)));
+  }
+  CHECK(begin_change(before, {action::lead, 2, node_id(4)}, facts).error().code == errc::bad_change);
+}
+
+TEST_CASE("shard map: with hosts of release 0.2.0, cancellations never lead back to earlier replicas") {
+  using action = shard_change::action;
+  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
+    CAPTURE(seed);
+    random_source random(seed);
+    shard_map map = map_of(5, 1, 3);
+    std::vector<std::vector<shard_replica>> seen{map.shards[0].replicas};
+    for (int i = 0; i < 60; ++i) {
+      const action what =
+          std::array{action::drain, action::remove, action::cancel, action::cancel}[random.below(4)];
+      if (result<shard_map> next = begin_change(map, {what, 0, node_id(1 + random.below(5))})) map = *next;
+      if (map.shards[0].replicas == seen.back()) continue;
+      REQUIRE(std::find(seen.begin(), seen.end(), map.shards[0].replicas) == seen.end());
+      seen.push_back(map.shards[0].replicas);
+    }
   }
 }

@@ -271,4 +271,64 @@ TEST_CASE("routed hosts: a host with a backlog uses other replicas until it is r
   CHECK(c.is_local(3, key));
 }
 
+TEST_CASE("routed hosts: after a recovery no key stays locked, and floors and sessions block nothing") {
+  std::size_t doubtful = 0;
+  for (tick_count lives = 1; lives < 17; ++lives) {
+    CAPTURE(lives);
+    routed_cluster c(3, 5);
+    const std::string a = key_in(0, c.partitions), b = key_in(2, c.partitions);
+    // The transaction's home is lost, or its other partition. Host 3 has the surviving replica.
+    const std::uint64_t first = lives % 2 == 0 ? 1 : 4, caller = lives % 2 == 0 ? 4 : 1;
+    for (const std::string& key : {a, b})
+      REQUIRE(c.wait(c.begin(caller, route_kind::put, key, "old")).succeeded());
+    c.hosts.calm_down();
+    if (lives % 3 == 0)
+      c.hosts.loses = [](const message& m) { return m.to == node_id(3) && group_of(m) > meta_group; };
+    c.hosts.delay = [](const message&) { return tick_count{1}; };
+    transaction t;
+    c.begin(lives % 4 < 2 ? caller : first, route_kind::commit, {}, t.put(a, "new").put(b, "new").encoded());
+    c.hosts.step(lives);
+    c.hosts.crash(first);
+    c.hosts.crash(first + 1);
+    c.hosts.loses = nullptr;
+    testing::noted_change& call = c.hosts.begin(
+        caller,
+        {.what = shard_change::action::recover, .force = true, .lost = {node_id(first), node_id(first + 1)}});
+    REQUIRE(c.hosts.await(call).what == "");
+    for (const std::vector<std::string>& keys : call.report.doubtful_transactions) {
+      ++doubtful;
+      for (const std::string& key : keys) CHECK((key == a || key == b));
+    }
+    REQUIRE(c.hosts.run_until([&] { return c.hosts.steady() && c.hosts.all_rest() && !c.has_records(); }));
+    for (const std::string& key : {a, b}) {
+      CHECK(c.plain_get(caller, key) == c.entry_of(key).value().value());
+      CHECK(c.wait(c.begin(caller, route_kind::put, key, "later")).succeeded());
+      CHECK(c.plain_get(caller, key) == "later");
+    }
+  }
+  CHECK(doubtful >= 5);
+}
+
+TEST_CASE("routed hosts: a recovered partition is not read from lost hosts that return") {
+  routed_cluster c(3, 5);
+  const std::string key = key_in(2, c.partitions);
+  REQUIRE(!c.hosts.await(c.hosts.begin(1, {shard_change::action::lead, 2, node_id(4)})));
+  c.hosts.calm_down();
+  c.hosts.loses = [](const message& m) { return m.to == node_id(3) && group_of(m) == group_of(2); };
+  REQUIRE(c.wait(c.begin(2, route_kind::put, key, "lost")).succeeded());
+  c.hosts.crash(4);
+  c.hosts.crash(5);
+  c.hosts.loses = [](const message& m) { return m.to >= node_id(4) && group_of(m) == meta_group; };
+  c.hosts[3].snapshots_fail = true;
+  REQUIRE(!c.hosts.ask(
+      1, {.what = shard_change::action::recover, .force = true, .lost = {node_id(4), node_id(5)}}));
+  c.hosts.start(4);
+  c.hosts.start(5);
+  REQUIRE(c.hosts.run_until([&] { return c.hosts.leader(group_of(2)) >= node_id(4); }));
+  const asked& read = c.begin(2, route_kind::get, key, {}, route_freshness::read_index);
+  c.hosts[3].snapshots_fail = false;
+  REQUIRE(c.wait(read).succeeded());
+  CHECK(read.answer.value().entries.empty());
+}
+
 }  // namespace route_test

@@ -1,6 +1,7 @@
 // The shard map says which hosts store which partition. It is a value that pure functions change.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -121,6 +122,16 @@ struct shard_change {
   std::vector<node_id> lost{};
 };
 
+// Placement takes these facts about the hosts into account.
+struct host_facts {
+  std::vector<node_id> down{};  // These hosts are not heard.
+  bool all_upgraded = false;    // No host may be running release 0.2.0.
+
+  [[nodiscard]] bool is_down(node_id id) const noexcept {
+    return std::find(down.begin(), down.end(), id) != down.end();
+  }
+};
+
 // Returns a cluster's first map, which assigns replicas and leaders to the founders round-robin.
 // Preconditions: there are founders, sorted by id, and both numbers are between 1 and their limits.
 [[nodiscard]] CONFMAN_DECL shard_map found_shard_map(const std::vector<member>& founders,
@@ -132,17 +143,22 @@ struct shard_change {
 
 // Returns the map with the change begun, or the unchanged map if it had begun already. Errors: bad_change,
 // not_a_member, already_a_member, change_in_flight (a replica is still leaving that host), last_voter (a
-// partition would have no replica left).
-[[nodiscard]] CONFMAN_DECL result<shard_map> begin_change(shard_map map, const shard_change& change);
+// partition would have no replica left). check_change() says whether the result is safe, and a recovery
+// begins with begin_recovery().
+[[nodiscard]] CONFMAN_DECL result<shard_map> begin_change(shard_map map, const shard_change& change,
+                                                          const host_facts& facts = {});
 // Returns whether all moves for this change have finished. The change must have begun.
 [[nodiscard]] CONFMAN_DECL bool change_is_done(const shard_map& map, const shard_change& change);
+// Returns the partitions whose moves this change waits for, in order. The change must have begun.
+[[nodiscard]] CONFMAN_DECL std::vector<partition_id> awaited_partitions(const shard_map& map,
+                                                                        const shard_change& change);
 // Ends the shard's move. Call it once the group consists of the replicas that stay.
 CONFMAN_DECL void finish_move(shard& moved);
 
 // Adds an active host. With `rebalance`, the host gets its share of the replicas.
-CONFMAN_DECL void add_host(shard_map& map, node_id id, bool rebalance);
+CONFMAN_DECL void add_host(shard_map& map, node_id id, bool rebalance, const host_facts& facts = {});
 // Adds replicas to partitions that have too few, if there are hosts. Returns whether the map changed.
-CONFMAN_DECL bool replenish(shard_map& map);
+CONFMAN_DECL bool replenish(shard_map& map, const host_facts& facts = {});
 // Returns the number of replicas on the host, including those that are leaving.
 [[nodiscard]] CONFMAN_DECL std::size_t replicas_on(const shard_map& map, node_id host) noexcept;
 

@@ -4,10 +4,13 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "confman/config.hpp"
 #include "confman/detail/partition/host_groups.hpp"
+#include "confman/detail/partition/shard_restart.hpp"
+#include "confman/detail/partition/shard_survey.hpp"
 
 namespace confman::detail {
 
@@ -55,8 +58,8 @@ class shard_controller {
   CONFMAN_DECL void submit(shard_operation& operation);
   CONFMAN_DECL void cancel(std::uint64_t id, std::error_code code);
   // These return true if the input was for the controller.
-  [[nodiscard]] bool receive(const message&) { return false; }
-  [[nodiscard]] bool done(const snapshot_answer&) { return false; }
+  [[nodiscard]] CONFMAN_DECL bool receive(const message& m);
+  [[nodiscard]] bool done(const snapshot_answer& answer) { return restarter_.done(answer); }
   CONFMAN_DECL void hand_over();
   // Call this after the groups have stopped.
   CONFMAN_DECL void stop();
@@ -65,10 +68,20 @@ class shard_controller {
   struct request {
     shard_operation* operation;
     std::uint64_t ticket;
+    std::uint64_t survey;   // It needs the survey with this number, or a later one.
     bool sent = false;      // The edit in flight contains it.
     bool in_doubt = false;  // An earlier edit may have applied it.
     bool begun = false;
     std::uint64_t revision = 0;  // The map has the change from this revision on. This host may lag.
+    std::uint64_t subject = 0;   // It was the result of subject_of() when the change began.
+    std::size_t moves = 0;       // The change waited for this many partitions when it began.
+  };
+  // Only these properties of the meta group can make a step possible. Its users' writes change none.
+  struct directory_view {
+    std::uint64_t stored_revision = 0;
+    bool committed_in_term = false, change_under_way = false, transferring = false;
+
+    friend bool operator==(const directory_view&, const directory_view&) = default;
   };
   // A reconciler holds this host's work as the leader of one group.
   struct reconciler {
@@ -82,10 +95,15 @@ class shard_controller {
     bool proved = false;
     controller_read first_read;                  // ready() waits for it.
     std::optional<std::uint32_t> first_read_by;  // The generation of the replica that made the read.
+
+    [[nodiscard]] bool has_reached(const shard& wanted) const {
+      return arrived && arrived->replicas == wanted.replicas && arrived->generations == wanted.generations;
+    }
   };
 
   // --- the shard map: impl/shard_controller.ipp ---
 
+  [[nodiscard]] directory_view view_directory() const;
   [[nodiscard]] bool follow_map();
   void start_found();
   void place_replicas();
@@ -97,11 +115,24 @@ class shard_controller {
   [[nodiscard]] bool awaits_meta_vote() const;
   void end_edit();
   void edit();
+  [[nodiscard]] bool finish_moves(shard_map& next);
   void update_hosts(shard_map& next) const;
-  void begin_requests(shard_map& next);
-  void end_requests(bool current);
-  [[nodiscard]] bool is_done(const request& r) const;
-  [[nodiscard]] static failure unfinished(const request& r, errc unsent);
+  void replace_dead_targets(shard_map& next);
+  // Returns the hosts of the map that this host does not hear, and has not heard for so long.
+  [[nodiscard]] CONFMAN_DECL std::vector<node_id> silent_for(tick_count time) const;
+  // This host's own view suffices to choose among hosts, but not to take anything from one.
+  [[nodiscard]] host_facts facts() const { return {silent_for(0)}; }
+
+  // --- the operators' changes: impl/shard_requests.ipp ---
+
+  [[nodiscard]] std::uint64_t subject_of(const shard_map& map, const shard_change& change) const;
+  [[nodiscard]] result<shard_map> plan(request& r, const shard_map& from, const survey_result& survey) const;
+  CONFMAN_DECL void begin_requests(shard_map& next);
+  CONFMAN_DECL void end_requests(bool current);
+  [[nodiscard]] failure cancellation_of(const request& r) const;
+  [[nodiscard]] std::optional<failure> outcome_of(const request& r);
+  [[nodiscard]] std::string progress_of(const request& r) const;
+  [[nodiscard]] failure unfinished(const request& r, errc unsent) const;
 
   // --- the members of groups: impl/shard_reconciler.ipp ---
 
@@ -135,7 +166,9 @@ class shard_controller {
   hosted_replica* meta_ = nullptr;
   std::vector<recovered_replica> found_;  // They start when the shard map is known.
   shard_map map_;
-  std::uint64_t revision_ = 0;  // The modify revision of the shard map's key.
+  std::uint64_t revision_ = 0;            // The modify revision of the shard map's key.
+  log_index catch_up_to_;                 // The next map is taken once this entry is applied.
+  std::optional<directory_view> viewed_;  // It is unset while map_ is not the local meta replica's.
   bool waits_ = false;
   bool removal_told_ = false;
 
@@ -146,7 +179,10 @@ class shard_controller {
   bool ready_ = false;
 
   controller_write edit_;
-  tick_count edit_at_ = 0;  // The next edit must not begin earlier.
+  tick_count edit_at_ = 0;      // The next edit must not begin earlier.
+  tick_count retarget_at_ = 0;  // Dead targets are not looked for earlier.
+  host_survey survey_;
+  replica_restarter restarter_;
   std::vector<request> requests_;
   std::vector<std::unique_ptr<reconciler>> reconcilers_;  // The index is the group.
 };
@@ -156,4 +192,5 @@ class shard_controller {
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/partition/impl/shard_controller.ipp"
 #include "confman/detail/partition/impl/shard_reconciler.ipp"
+#include "confman/detail/partition/impl/shard_requests.ipp"
 #endif

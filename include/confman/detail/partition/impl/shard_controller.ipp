@@ -3,15 +3,17 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <variant>
 
 #include "confman/detail/partition/config_space.hpp"
 #include "confman/detail/partition/restore_seed.hpp"
 #include "confman/detail/partition/shard_controller.hpp"
+#include "confman/detail/partition/shard_safety.hpp"
 
 namespace confman::detail {
 
 CONFMAN_DECL shard_controller::shard_controller(host_groups& groups, std::vector<recovered_replica> found)
-    : groups_(groups) {
+    : groups_(groups), survey_(groups), restarter_(groups) {
   const configuration& founders = groups.options().founders;
   for (recovered_replica& r : found) {
     if (r.id.group == meta_group)
@@ -20,6 +22,8 @@ CONFMAN_DECL shard_controller::shard_controller(host_groups& groups, std::vector
       found_.push_back(std::move(r));
   }
   if (!meta_) meta_ = &groups.create({meta_group, 0}, founders, false);
+  catch_up_to_ = meta_->known_at_start;
+  groups.meta_has_news = [this] { return viewed_ != view_directory(); };
 }
 
 CONFMAN_DECL shard_controller::~shard_controller() {
@@ -30,6 +34,8 @@ CONFMAN_DECL void shard_controller::proceed() {
   waits_ = false;
   const bool current = follow_map();
   if (!groups_.running()) return;
+  viewed_ = current ? std::optional(view_directory()) : std::nullopt;
+  const bool surveys = survey_.proceed(map_, revision_), restarts = restarter_.proceed();
   end_edit();
   if (current) {
     refresh();
@@ -39,17 +45,37 @@ CONFMAN_DECL void shard_controller::proceed() {
     refresh();  // This covers the tickets that were just taken.
   }
   end_requests(current);
-  waits_ = waits_ || !requests_.empty();
+  waits_ = waits_ || surveys || restarts || !requests_.empty();
+}
+
+// A host with an emptied directory must not answer for the replicas that it has lost.
+CONFMAN_DECL bool shard_controller::receive(const message& m) {
+  const auto* const body = std::get_if<host_message>(&m.body);
+  if (!body || body->service != survey_service_number) return false;
+  const host_peer* const sender = groups_.peer(m.from);
+  if (groups_.running() && m.cluster == groups_.raft().cluster && m.to == self() && sender &&
+      sender->listed && (!sender->bound || sender->bound == m.incarnation))
+    survey_.receive(m.from, body->bytes.view(), revision_);
+  return true;
 }
 
 // --- following the map ---
 
+CONFMAN_DECL shard_controller::directory_view shard_controller::view_directory() const {
+  const raft_core& core = meta_->core();
+  const std::optional<map_entry> stored = stored_shard_map(*meta_->map);
+  return {stored ? stored->modify_revision() : 0, core.committed_in_term(), core.change_under_way(),
+          bool(core.transferring_to())};
+}
+
 // Returns true if map_ is the local meta replica's. A replica must never be created twice, because it would
 // forget its promises. So a map's commit is made durable before any step for that map, and a restart never
-// finds an older map.
+// finds an older map. Under steady writes the replica never has everything applied and durable, so each
+// condition names a fixed entry. The map must not be older than the configuration, or than a leader's term.
 CONFMAN_DECL bool shard_controller::follow_map() {
   const raft_core& core = meta_->core();
-  if (core.applied() < core.commit()) return false;
+  if (core.applied() < std::max(catch_up_to_, std::min(core.commit(), core.members_at()))) return false;
+  if (core.committed_in_term() && meta_->map->applied().term != core.term()) return false;
   const std::optional<map_entry> stored = stored_shard_map(*meta_->map);
   if (!stored || stored->modify_revision() == revision_) return true;
   if (const std::optional<restore_seed> seed = decode_restore_seed(stored->value())) {
@@ -57,7 +83,9 @@ CONFMAN_DECL bool shard_controller::follow_map() {
     if (!agreed) groups_.fail(agreed.error());
     return bool(agreed);
   }
-  if (meta_->raft.write_in_flight() || core.stable() < core.applied()) return false;
+  // A replica that catches up skips the maps that were replaced long ago.
+  if (catch_up_to_.value() < stored->modify_revision()) catch_up_to_ = core.commit();
+  if (core.applied() < catch_up_to_ || core.stable().value() < stored->modify_revision()) return false;
   result<shard_map> next = decode_shard_map(stored->value());
   if (next && !map_.shards.empty() && next->shards.size() != map_.shards.size())
     next = failure(errc::bad_command,
@@ -90,28 +118,44 @@ CONFMAN_DECL void shard_controller::start_found() {
   }
 }
 
+// Replicas of earlier generations have left the group, or belong to the group before its restart.
+[[nodiscard]] inline std::uint32_t oldest_generation_of(const shard& s) {
+  std::uint32_t oldest = s.generations;
+  for (const shard_replica& r : s.replicas)
+    if (!s.restarting || !r.leaving) oldest = std::min(oldest, r.generation);
+  return oldest;
+}
+
 // A host that reuses the id of a removed one sees that host's maps while it catches up.
 CONFMAN_DECL void shard_controller::place_replicas() {
   const member* const me = meta_->core().members().find_member(self());
   const bool is_me = me && (!me->incarnation || me->incarnation == groups_.raft().incarnation);
+  std::vector<replica_id> restarts;
   for (partition_id p = 0; p < map_.shards.size() && groups_.running(); ++p) {
     const shard& wanted = map_.shards[p];
     const shard_replica* const place = wanted.find(self());
     hosted_replica* r = groups_.find(group_of(p));
+    if (r) r->oldest_generation = oldest_generation_of(wanted);
+    if (wanted.restarting && wanted.leader == self() && (!r || r->id.generation != place->generation)) {
+      if (is_me) restarts.push_back({group_of(p), place->generation});
+      continue;
+    }
     if (r && (!place || place->generation != r->id.generation)) groups_.drop(std::exchange(r, nullptr)->id);
     if (!place || (!r && !is_me)) continue;
     if (!r)
       r = &groups_.create({group_of(p), place->generation},
                           place->generation == 0 ? founding_members(map_, p) : configuration{},
                           wanted.leader == self());
+    r->oldest_generation = oldest_generation_of(wanted);
     if (std::exchange(r->leaving, place->leaving) == place->leaving) continue;
     r->current = ready_ && r->serving;  // Readiness doesn't wait for a leaving replica.
     r->changed = true;
     groups_.touch(*r);
   }
+  restarter_.want(std::move(restarts));
   const shard_host* const listed = map_.find(self());
   const bool gone = is_me && listed && listed->state == host_state::leaving && replicas_on(map_, self()) == 0;
-  if (gone && !std::exchange(removal_told_, true))
+  if (!std::exchange(removal_told_, gone) && gone)
     groups_.owner().on_event({errc::not_a_member,
                               "this host is being removed from the cluster and has no partitions left: stop "
                               "this host; to rejoin, start it with options.join and an empty directory"});
@@ -204,12 +248,12 @@ CONFMAN_DECL void shard_controller::edit() {
     }
     next = found_shard_map(core.members().incoming, shape.partitions, shape.replicas);
   }
-  for (partition_id p = 0; p < map_.shards.size(); ++p) {
-    reconciler& s = reconciler_of(group_of(p));
-    s.proved = s.proved && s.arrived->replicas == map_.shards[p].replicas && map_.shards[p].moving;
-    if (s.proved) finish_move(next.shards[p]);
+  // A change is done when nothing moves, so the moves that must follow begin in the same edit.
+  if (finish_moves(next) && !updates_hosts) (void)replenish(next, facts());
+  if (updates_hosts) {
+    update_hosts(next);
+    replace_dead_targets(next);
   }
-  if (updates_hosts) update_hosts(next);
   if (!map_.shards.empty()) begin_requests(next);
   if (next == map_) {
     for (request& r : requests_) r.begun = r.begun || std::exchange(r.sent, false);
@@ -229,103 +273,62 @@ CONFMAN_DECL void shard_controller::edit() {
   call(*meta_, edit_);
 }
 
-// The meta group's leader keeps the list of hosts equal to its committed configuration.
+// Returns whether any move has finished.
+CONFMAN_DECL bool shard_controller::finish_moves(shard_map& next) {
+  bool any = false;
+  for (partition_id p = 0; p < map_.shards.size(); ++p) {
+    reconciler& s = reconciler_of(group_of(p));
+    s.proved = s.proved && s.has_reached(map_.shards[p]) && map_.shards[p].moving;
+    if (s.proved) finish_move(next.shards[p]);
+    any = any || s.proved;
+  }
+  return any;
+}
+
+// The meta group's leader keeps the list of hosts equal to its committed configuration. If the cancellation
+// of a removal has come too late for that configuration, the removal resumes.
 CONFMAN_DECL void shard_controller::update_hosts(shard_map& next) const {
   const configuration& hosts = meta_->core().members();
+  const host_facts known = facts();
+  for (const shard_host& h : map_.hosts) {
+    if (h.state == host_state::leaving || hosts.contains(h.id)) continue;
+    if (result<shard_map> vacated = begin_change(next, {shard_change::action::remove, 0, h.id}, known))
+      next = *std::move(vacated);
+  }
   std::erase_if(next.hosts, [&](const shard_host& h) {
     return h.state == host_state::leaving && !hosts.contains(h.id) && replicas_on(next, h.id) == 0;
   });
   for (const node_id id : hosts.ids())
     if (!next.find(id) && next.hosts.size() < max_hosts && groups_.alive(id))
-      add_host(next, id, groups_.options().rebalance_on_join);
-  (void)replenish(next);
+      add_host(next, id, groups_.options().rebalance_on_join, known);
+  (void)replenish(next, known);
 }
 
-// Returns whether the map shows the change as done. It covers the changes that are refused once they are
-// done.
-[[nodiscard]] inline bool has_happened(const shard_map& map, const shard_change& change) {
-  if (change.what == shard_change::action::remove) return !map.find(change.host);
-  if (change.what != shard_change::action::move) return false;
-  const shard& moved = map.shards[change.partition];
-  return !moved.find(change.host) && moved.find(change.to);
+// The meta group's leader gives up a target that no host has heard for ten election timeouts.
+CONFMAN_DECL void shard_controller::replace_dead_targets(shard_map& next) {
+  const auto is_awaited = [&next](node_id id) {
+    return std::any_of(next.shards.begin(), next.shards.end(),
+                       [id](const shard& s) { return s.moving && s.find(id) && !s.find(id)->leaving; });
+  };
+  const std::vector<node_id> silent = silent_for(0);
+  if (std::none_of(silent.begin(), silent.end(), is_awaited)) return;
+  waits_ = true;
+  const std::vector<node_id> absent = silent_for(10 * election());
+  if (groups_.now() < retarget_at_ || std::none_of(absent.begin(), absent.end(), is_awaited)) return;
+  const survey_result* const survey = survey_.recent(0);
+  if (!survey) return;
+  retarget_at_ = groups_.now() + 3 * election();
+  for (const node_id id : absent)
+    if (survey->facts.is_down(id)) retarget_moves(next, id, *survey);
 }
 
-// A stale map could refuse a valid change, so each request waits for a fresh map.
-CONFMAN_DECL void shard_controller::begin_requests(shard_map& next) {
-  std::vector<std::pair<shard_operation*, failure>> refused;
-  std::erase_if(requests_, [&](request& r) {
-    if (r.begun || r.ticket > fresh_) return false;
-    result<shard_map> changed = begin_change(next, r.operation->change);
-    if (changed) {
-      next = *std::move(changed);
-      r.sent = true;
-    } else if (!r.in_doubt) {
-      refused.emplace_back(r.operation, changed.error());
-    } else if (has_happened(next, r.operation->change)) {
-      r.begun = true;
-    } else {
-      refused.emplace_back(r.operation, unfinished(r, errc::no_leader));
-    }
-    return !r.sent && !r.begun;
-  });
-  for (const auto& [operation, why] : refused) operation->complete(why);
-}
-
-// A host that removes itself never learns of the last step.
-CONFMAN_DECL bool shard_controller::is_done(const request& r) const {
-  const shard_change& change = r.operation->change;
-  if (!r.operation->until_done) return true;
-  if (revision_ < r.revision) return false;
-  if (change.what == shard_change::action::remove && change.host == self())
-    return replicas_on(map_, self()) == 0;
-  return change_is_done(map_, change);
-}
-
-CONFMAN_DECL failure shard_controller::unfinished(const request& r, errc unsent) {
-  if (r.begun)
-    return {errc::timed_out,
-            "the shard map was changed, but replicas are still moving; if they make no progress, check for "
-            "hosts that are down"};
-  if (r.sent || r.in_doubt)
-    return {errc::outcome_unknown,
-            "the change to the shard map was not confirmed, and may or may not be applied; check the shard "
-            "map in status(), or retry"};
-  if (unsent != errc::no_leader) return failure(unsent);
-  return {unsent,
-          "the shard map wasn't changed: its Raft group has no leader; check that a majority of its hosts "
-          "are running"};
-}
-
-CONFMAN_DECL void shard_controller::end_requests(bool current) {
-  std::vector<std::pair<shard_operation*, failure>> over;
-  std::erase_if(requests_, [&](const request& r) {
-    const bool done = current && r.begun && is_done(r);
-    if (!done && groups_.now() < r.operation->deadline) return false;
-    over.emplace_back(r.operation, done ? failure{} : unfinished(r, errc::no_leader));
-    return true;
-  });
-  for (const auto& [operation, outcome] : over) operation->complete(outcome);
-}
-
-CONFMAN_DECL void shard_controller::submit(shard_operation& operation) {
-  constexpr std::size_t most_requests = 4096;
-  if (!groups_.running()) return operation.complete(failure(errc::stopped));
-  if (requests_.size() >= most_requests) return operation.complete(failure(errc::busy));
-  requests_.push_back({&operation, take_ticket()});
-  groups_.news = true;
-}
-
-CONFMAN_DECL void shard_controller::cancel(std::uint64_t id, std::error_code code) {
-  const auto named = [id](const request& r) { return r.operation->id == id; };
-  const auto found = std::find_if(requests_.begin(), requests_.end(), named);
-  if (found == requests_.end()) return;
-  shard_operation* const operation = found->operation;
-  requests_.erase(found);
-  operation->complete({code, code.message()});
-}
-
-CONFMAN_DECL void shard_controller::stop() {
-  for (const request& r : std::exchange(requests_, {})) r.operation->complete(unfinished(r, errc::stopped));
+CONFMAN_DECL std::vector<node_id> shard_controller::silent_for(tick_count time) const {
+  std::vector<node_id> silent;
+  for (const shard_host& h : map_.hosts) {
+    const host_peer* const p = groups_.peer(h.id);
+    if (!groups_.alive(h.id) && (!p || groups_.now() - p->heard_at >= time)) silent.push_back(h.id);
+  }
+  return silent;
 }
 
 }  // namespace confman::detail

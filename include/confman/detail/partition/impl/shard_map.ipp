@@ -1,148 +1,30 @@
 #pragma once
 
 #include <algorithm>
-#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "confman/api/partition/shard_map.hpp"
+#include "confman/detail/partition/shard_planner.hpp"
+#include "confman/detail/partition/shard_texts.hpp"
 #include "confman/detail/wire/archive.hpp"
 
 namespace confman::detail {
 
-// The planner changes a shard map so that the active hosts have about equal loads.
-class shard_planner {
- public:
-  explicit shard_planner(shard_map& map) : map_(map) {
-    for (const shard_host& h : map.hosts)
-      if (h.state == host_state::active) loads_[h.id] = 0;
-    for (const shard& s : map.shards)
-      for (const shard_replica& r : s.replicas)
-        if (!r.leaving) count(r.host, 1);
-  }
-
-  [[nodiscard]] static std::size_t staying(const shard& s) {
-    const auto stays = [](const shard_replica& r) { return !r.leaving; };
-    return static_cast<std::size_t>(std::count_if(s.replicas.begin(), s.replicas.end(), stays));
-  }
-  [[nodiscard]] static bool stays_on(const shard& s, node_id host) {
-    const shard_replica* r = s.find(host);
-    return r && !r->leaving;
-  }
-
-  // Returns the active host with the fewest replicas that can take one of this shard, or 0.
-  [[nodiscard]] node_id taker(const shard& s) const {
-    node_id best;
-    for (const auto& [id, load] : loads_)
-      if (can_take(s, id) && (!best || load < loads_.at(best))) best = id;
-    return best;
-  }
-
-  void give(shard& s, node_id to) {
-    s.replicas.push_back({to, ++s.generations, false});
-    s.moving = true;
-    count(to, 1);
-  }
-  // Moves the replica to the host `to`, or drops it if `to` is 0. Precondition: one replica remains.
-  void move(shard& s, node_id from, node_id to) {
-    if (to) give(s, to);
-    for (shard_replica& r : s.replicas) r.leaving = r.leaving || r.host == from;
-    s.moving = true;
-    count(from, -1);
-    if (s.leader != from) return;
-    for (const shard_replica& r : s.replicas)
-      if (!r.leaving) s.leader = r.host;
-  }
-
-  void balance_replicas() {
-    while (move_one()) {
-    }
-  }
-
-  void balance_leaders() {
-    std::map<node_id, int> led;
-    for (const auto& host : loads_) led[host.first] = 0;
-    for (const shard& s : map_.shards) ++led[s.leader];
-    for (bool again = true; again;) {
-      again = false;
-      for (const auto& host : loads_)
-        while (shed_leader(host.first, led)) again = true;
-    }
-  }
-
- private:
-  [[nodiscard]] static bool can_take(const shard& s, node_id host) {
-    return !s.find(host) && s.generations < max_generation;
-  }
-  void count(node_id host, int more) {
-    if (const auto found = loads_.find(host); found != loads_.end()) found->second += more;
-  }
-
-  // Moves one replica from a more loaded host to a less loaded one, if some shard allows it.
-  bool move_one() {
-    std::vector<std::pair<int, node_id>> order;
-    order.reserve(loads_.size());
-    for (const auto& [id, load] : loads_) order.emplace_back(load, id);
-    std::sort(order.begin(), order.end());
-    for (const auto& [least, to] : order)
-      for (auto from = order.rbegin(); from != order.rend() && from->first > least + 1; ++from)
-        if (shard* s = movable(from->second, to)) return move(*s, from->second, to), true;
-    return false;
-  }
-  // Prefers a shard that isn't moving, so that each shard has a single learner to fill.
-  [[nodiscard]] shard* movable(node_id from, node_id to) {
-    shard* found = nullptr;
-    for (shard& s : map_.shards) {
-      if (!stays_on(s, from) || !can_take(s, to)) continue;
-      if (!s.moving) return &s;
-      if (!found) found = &s;
-    }
-    return found;
-  }
-
-  // Moves one leadership from `from` to a host that leads at least two fewer. The two may share no group, so
-  // the search passes through hosts that take one group and give another.
-  bool shed_leader(node_id from, std::map<node_id, int>& led) {
-    std::map<node_id, shard*> reached_by{{from, nullptr}};
-    std::vector<node_id> open{from};
-    for (std::size_t next = 0; next < open.size(); ++next) {
-      for (shard& s : map_.shards) {
-        if (s.leader != open[next]) continue;
-        for (const shard_replica& r : s.replicas) {
-          if (r.leaving || loads_.count(r.host) == 0 || !reached_by.emplace(r.host, &s).second) continue;
-          open.push_back(r.host);
-          if (led[r.host] + 1 >= led[from]) continue;
-          --led[from];
-          ++led[r.host];
-          for (node_id at = r.host; at != from;) at = std::exchange(reached_by[at]->leader, at);
-          return true;
-        }
-      }
-    }
-    return false;
-  }
-
-  shard_map& map_;
-  std::map<node_id, int> loads_;  // It counts each active host's staying replicas.
-};
-
-[[nodiscard]] inline std::string host_name(node_id id) {
-  return "host " + std::to_string(id.value());
+[[nodiscard]] inline failure host_is_down(node_id id) {
+  return {errc::bad_change,
+          host_name(id) + " is down: no other host hears it. Start that host, or choose another host"};
 }
 
-[[nodiscard]] inline failure no_such_host(node_id id) {
-  return {errc::not_a_member, "there is no " + host_name(id) + " in this cluster; status() lists the hosts"};
-}
-
-inline void rebalance_shards(shard_map& map) {
-  (void)replenish(map);
-  shard_planner planner(map);
+inline void rebalance_shards(shard_map& map, const host_facts& facts) {
+  (void)replenish(map, facts);
+  shard_planner planner(map, facts);
   planner.balance_replicas();
   planner.balance_leaders();
 }
 
-[[nodiscard]] inline failure begin_move(shard_map& map, const shard_change& change) {
+[[nodiscard]] inline failure begin_move(shard_map& map, const shard_change& change, const host_facts& facts) {
   shard& s = map.shards[change.partition];
   const std::string what = "partition " + std::to_string(change.partition);
   const shard_replica* const from = s.find(change.host);
@@ -151,6 +33,8 @@ inline void rebalance_shards(shard_map& map) {
   if (!from)
     return {errc::not_a_member, host_name(change.host) + " has no replica of " + what +
                                     "; the shard map in status() shows which hosts have one"};
+  if (s.restarting)
+    return {errc::change_in_flight, what + " is being recovered; retry when the recovery has finished"};
   if (from->leaving && shard_planner::stays_on(s, change.to)) return {};
   if (shard_planner::stays_on(s, change.to))
     return {errc::already_a_member,
@@ -163,53 +47,69 @@ inline void rebalance_shards(shard_map& map) {
     return {errc::bad_change, host_name(change.to) +
                                   " is being drained or removed, and can't take partitions; resume that "
                                   "host, or choose another host"};
+  if (facts.is_down(change.to)) return host_is_down(change.to);
   if (s.generations == max_generation)
     return {errc::bad_change,
             what + " can't be moved again: it has reached the maximum number of moves for a partition"};
-  shard_planner(map).move(s, change.host, change.to);
+  shard_planner(map, facts).move(s, change.host, change.to);
   return {};
 }
 
-[[nodiscard]] inline failure begin_lead(shard_map& map, const shard_change& change) {
+[[nodiscard]] inline failure begin_lead(shard_map& map, const shard_change& change, const host_facts& facts) {
   shard& s = map.shards[change.partition];
   if (!shard_planner::stays_on(s, change.host))
     return {errc::not_a_member, host_name(change.host) + " has no replica of partition " +
                                     std::to_string(change.partition) +
                                     ", or its replica is moving away; first move a replica to that host"};
+  if (s.leader != change.host && facts.is_down(change.host)) return host_is_down(change.host);
   s.leader = change.host;
   return {};
 }
 
-// Draining must preserve the number of replicas. Removal need not, because the host may be dead.
-[[nodiscard]] inline failure vacate_host(shard_map& map, shard_host& host, host_state state) {
+// With `may_drop`, a replica that no host can take is dropped, unless it is the last one.
+[[nodiscard]] inline failure vacate_host(shard_map& map, shard_host& host, host_state state, bool may_drop,
+                                         const host_facts& facts) {
   host.state = state;
-  shard_planner planner(map);
+  shard_planner planner(map, facts);
   for (std::size_t p = 0; p < map.shards.size(); ++p) {
     shard& s = map.shards[p];
-    if (!shard_planner::stays_on(s, host.id)) continue;
-    const node_id to = planner.taker(s);
-    if (!to && (state == host_state::draining || shard_planner::staying(s) == 1))
-      return {state == host_state::draining ? errc::bad_change : errc::last_voter,
-              "no other host can take the replica of partition " + std::to_string(p) + " from " +
-                  host_name(host.id) +
-                  "; let another host join first, or wait for the current moves to finish"};
-    planner.move(s, host.id, to);
+    if (!shard_planner::stays_on(s, host.id) || planner.replace(s, host.id)) continue;
+    if (!may_drop || shard_planner::staying(s) == 1)
+      return {
+          may_drop ? errc::last_voter : errc::bad_change,
+          "no other host can take the replica of partition " + std::to_string(p) + " from " +
+              host_name(host.id) + "; " +
+              (facts.down.empty() ? "" : "start the hosts that are down (" + name_hosts(facts.down) + "), ") +
+              "let another host join first, or wait for the current moves to finish"};
+    planner.move(s, host.id, {});
   }
   planner.balance_leaders();
   return {};
 }
 
-[[nodiscard]] inline failure begin_host_change(shard_map& map, const shard_change& change) {
+// The moves away from a host that is down go on, because its replicas may have to be filled again.
+inline void reinstate_host(shard_map& map, shard_host& host, const host_facts& facts) {
+  if (std::exchange(host.state, host_state::active) == host_state::active) return;
+  shard_planner planner(map, facts);
+  for (shard& s : map.shards) planner.keep(s, host.id);
+  rebalance_shards(map, facts);
+}
+
+[[nodiscard]] inline failure begin_host_change(shard_map& map, const shard_change& change,
+                                               const host_facts& facts) {
   const auto named = [&](const shard_host& h) { return h.id == change.host; };
   const auto host = std::find_if(map.hosts.begin(), map.hosts.end(), named);
   if (host == map.hosts.end()) return no_such_host(change.host);
-  if (change.what == shard_change::action::remove) return vacate_host(map, *host, host_state::leaving);
-  if (host->state == host_state::leaving)
-    return {errc::bad_change, host_name(host->id) +
-                                  " is being removed, so it can't be drained or resumed; after the removal "
-                                  "has finished, it can rejoin with an empty directory"};
-  if (change.what == shard_change::action::drain) return vacate_host(map, *host, host_state::draining);
-  if (std::exchange(host->state, host_state::active) != host_state::active) rebalance_shards(map);
+  if (change.what == shard_change::action::remove)
+    return vacate_host(map, *host, host_state::leaving, true, facts);
+  if (host->state == host_state::leaving && change.what != shard_change::action::cancel)
+    return {errc::bad_change,
+            host_name(host->id) +
+                " is being removed, so it can't be drained or resumed; cancel the removal, or "
+                "let the host rejoin with an empty directory after it has finished"};
+  if (change.what == shard_change::action::drain)
+    return vacate_host(map, *host, host_state::draining, change.force, facts);
+  reinstate_host(map, *host, facts);
   return {};
 }
 
@@ -245,19 +145,22 @@ CONFMAN_DECL timeline_id founding_timeline(const shard_map& map) noexcept {
   return timeline_id(std::max<std::uint64_t>(sum, 1));
 }
 
-CONFMAN_DECL result<shard_map> begin_change(shard_map map, const shard_change& change) {
+CONFMAN_DECL result<shard_map> begin_change(shard_map map, const shard_change& change,
+                                            const host_facts& facts) {
   using action = shard_change::action;
   failure error;
   if (change.what == action::rebalance)
-    rebalance_shards(map);
+    rebalance_shards(map, facts);
+  else if (change.what == action::recover)
+    error = {errc::bad_change, "a recovery needs the hosts' answers; this is a bug, please report it"};
   else if (change.what != action::move && change.what != action::lead)
-    error = begin_host_change(map, change);
+    error = begin_host_change(map, change, facts);
   else if (change.partition >= map.shards.size())
     error = {errc::bad_change, "there is no partition " + std::to_string(change.partition) +
                                    "; the cluster has " + std::to_string(map.shards.size()) +
                                    ", numbered from 0"};
   else
-    error = change.what == action::move ? begin_move(map, change) : begin_lead(map, change);
+    error = change.what == action::move ? begin_move(map, change, facts) : begin_lead(map, change, facts);
   if (error) return error;
   return map;
 }
@@ -275,30 +178,51 @@ CONFMAN_DECL bool change_is_done(const shard_map& map, const shard_change& chang
       return !host || host->state == host_state::active || replicas_on(map, change.host) == 0;
     case shard_change::action::remove:
       return !host || host->state != host_state::leaving;
+    case shard_change::action::recover:
+      for (const node_id id : change.lost)
+        if (map.find(id) && map.find(id)->state == host_state::leaving) return false;
+      break;
     case shard_change::action::resume:
     case shard_change::action::rebalance:
     case shard_change::action::cancel:
-    case shard_change::action::recover:
       break;
   }
   return std::none_of(map.shards.begin(), map.shards.end(), [](const shard& s) { return s.moving; });
 }
 
+CONFMAN_DECL std::vector<partition_id> awaited_partitions(const shard_map& map, const shard_change& change) {
+  using action = shard_change::action;
+  const bool of_host = change.what == action::drain || change.what == action::remove;
+  const bool of_partition = change.what == action::move || change.what == action::lead;
+  std::vector<partition_id> awaited;
+  for (partition_id p = 0; p < map.shards.size(); ++p)
+    if (of_host ? map.shards[p].find(change.host) != nullptr
+                : map.shards[p].moving && (!of_partition || p == change.partition))
+      awaited.push_back(p);
+  return awaited;
+}
+
 CONFMAN_DECL void finish_move(shard& moved) {
   std::erase_if(moved.replicas, [](const shard_replica& r) { return r.leaving; });
-  moved.moving = false;
+  moved.moving = moved.restarting = false;
 }
 
-CONFMAN_DECL void add_host(shard_map& map, node_id id, bool rebalance) {
+CONFMAN_DECL void add_host(shard_map& map, node_id id, bool rebalance, const host_facts& facts) {
   const auto later = [id](const shard_host& h) { return h.id > id; };
   map.hosts.insert(std::find_if(map.hosts.begin(), map.hosts.end(), later), {id, host_state::active});
-  if (rebalance) rebalance_shards(map);
+  if (rebalance) rebalance_shards(map, facts);
 }
 
-CONFMAN_DECL bool replenish(shard_map& map) {
-  shard_planner planner(map);
+CONFMAN_DECL bool replenish(shard_map& map, const host_facts& facts) {
+  shard_planner planner(map, facts);
   bool changed = false;
   for (shard& s : map.shards) {
+    // A recovery may have restarted the partition on a host that is being drained or removed.
+    for (std::size_t i = 0; i < s.replicas.size(); ++i) {
+      const shard_replica r = s.replicas[i];
+      if (!r.leaving && map.find(r.host)->state != host_state::active && planner.replace(s, r.host))
+        changed = true;
+    }
     while (shard_planner::staying(s) < map.replicas) {
       const node_id to = planner.taker(s);
       if (!to) break;
@@ -315,7 +239,8 @@ CONFMAN_DECL std::size_t replicas_on(const shard_map& map, node_id host) noexcep
   return static_cast<std::size_t>(std::count_if(map.shards.begin(), map.shards.end(), has));
 }
 
-inline constexpr std::uint8_t shard_map_version = 1;
+// Release 0.2.0 would drop the replica from which a partition restarts, so it must refuse such a map.
+inline constexpr std::uint8_t shard_map_version = 1, restarting_shard_map_version = 2;
 
 // Reads a count, and calls `each` for that many items. `least` is the size in bytes of the smallest item.
 template <class T, class Each>
@@ -336,6 +261,8 @@ void read_shard_list(bounded_reader& a, std::vector<T>& list, std::size_t least,
     if (r.generation > s.generations) return "a replica's generation number is too high";
     if (r.leaving && !s.moving) return "a replica is marked as leaving, but its partition is not moving";
   }
+  if (s.restarting && (!s.moving || shard_planner::staying(s) != 1))
+    return "a partition is restarting, but not from exactly one replica";
   const shard_replica* const leader = s.find(s.leader);
   return leader && !leader->leaving
              ? nullptr
@@ -354,7 +281,9 @@ CONFMAN_DECL std::string encode_shard_map(const shard_map& map) {
   std::string bytes;
   bounded_writer a(bytes);
   const auto count = [&a](const auto& list) { a(static_cast<std::uint32_t>(list.size())); };
-  a(shard_map_version, map.replicas);
+  const bool restarts =
+      std::any_of(map.shards.begin(), map.shards.end(), [](const shard& s) { return s.restarting; });
+  a(restarts ? restarting_shard_map_version : shard_map_version, map.replicas);
   count(map.founders);
   for (const member& m : map.founders) a(m.id, m.incarnation);
   count(map.hosts);
@@ -362,6 +291,7 @@ CONFMAN_DECL std::string encode_shard_map(const shard_map& map) {
   count(map.shards);
   for (const shard& s : map.shards) {
     a(s.leader, s.generations, s.moving);
+    if (restarts) a(s.restarting);
     count(s.replicas);
     for (const shard_replica& r : s.replicas) a(r.host, r.generation, r.leaving);
   }
@@ -373,7 +303,7 @@ CONFMAN_DECL result<shard_map> decode_shard_map(std::string_view bytes) {
   shard_map map;
   std::uint8_t written = 0;
   a(written);
-  if (written > shard_map_version)
+  if (written > restarting_shard_map_version)
     return failure(errc::format_unsupported,
                    "the shard map was written by a newer confman: run that version on this host, with the "
                    "same data directory");
@@ -388,6 +318,7 @@ CONFMAN_DECL result<shard_map> decode_shard_map(std::string_view bytes) {
     a.fail("the host ids are not in ascending order");
   read_shard_list(a, map.shards, 30, max_partitions, [&](shard& s) {
     a(s.leader, s.generations, s.moving);
+    if (written == restarting_shard_map_version) a(s.restarting);
     read_shard_list(a, s.replicas, 13, max_hosts,
                     [&](shard_replica& r) { a(r.host, r.generation, r.leaving); });
     if (const char* fault = fault_of_shard(map, s)) a.fail(fault);

@@ -64,7 +64,9 @@ CONFMAN_DECL void shard_controller::reconcile_all() {
   if (map_.shards.empty() || groups_.stopping) return;
   std::uint32_t filling = 0;
   const auto led = [this](const hosted_replica& r) {
-    return r.leads() && !r.is_meta_group() ? &map_.shards[partition_of(r.id.group)] : nullptr;
+    return r.leads() && !r.is_meta_group() && r.id.generation >= r.oldest_generation
+               ? &map_.shards[partition_of(r.id.group)]
+               : nullptr;
   };
   groups_.for_each([&](const hosted_replica& r) {
     if (const shard* const wanted = led(r))
@@ -157,7 +159,7 @@ CONFMAN_DECL bool shard_controller::move_replicas(hosted_replica& r, const shard
 CONFMAN_DECL void shard_controller::prove_arrival(hosted_replica& r, const shard& wanted) {
   reconciler& s = reconciler_of(r.id.group);
   if (s.proof.waits) return;
-  const bool same = s.arrived && s.arrived->replicas == wanted.replicas;
+  const bool same = s.has_reached(wanted);
   if (std::exchange(s.proof.ended, false) && same) {
     s.proved = !s.proof.outcome && s.proof_term == r.core().term();
     waits_ = waits_ || !s.proved;
@@ -174,6 +176,10 @@ CONFMAN_DECL void shard_controller::prove_arrival(hosted_replica& r, const shard
 
 CONFMAN_DECL void shard_controller::reconcile_meta_group() {
   const std::optional<member_change> next = next_for_meta_group();
+  // A learner's acknowledgement is no news, so the next turn looks for it.
+  for (const shard_host& h : map_.hosts)
+    if (!next && h.state == host_state::leaving && groups_.alive(h.id) && replicas_on(map_, h.id) == 0)
+      waits_ = true;
   if (!next || !may_reconcile(*meta_, reconciler_of(meta_group))) return;
   if (next->who.id != self()) return change(*meta_, *next);
   const auto active = [this](node_id id) {
@@ -198,7 +204,7 @@ CONFMAN_DECL std::optional<member_change> shard_controller::next_for_meta_group(
     if (active(m) && there && voters < groups_.options().meta_voters)
       return member_change{action::add_voter, m};
     if (is(m, host_state::leaving) && replicas_on(map_, m.id) == 0 &&
-        (!there || core.progress_of(m.id)->match == core.commit()))
+        (!there || core.progress_of(m.id)->match.value() >= revision_))
       return member_change{action::remove, m};
   }
   const member* spare = nullptr;

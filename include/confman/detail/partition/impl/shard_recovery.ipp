@@ -1,0 +1,204 @@
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/core/quorum.hpp"
+#include "confman/detail/map/revision_skip.hpp"
+#include "confman/detail/partition/shard_planner.hpp"
+#include "confman/detail/partition/shard_recovery.hpp"
+#include "confman/detail/partition/shard_safety.hpp"
+#include "confman/detail/partition/shard_texts.hpp"
+
+namespace confman::detail {
+
+namespace recoveries {
+
+static_assert(restart_revision(1) % restore_alignment == 0 &&
+              restart_revision(max_generation) < restored_revision_limit);
+
+[[nodiscard]] inline failure refusal(errc code, const std::string& why) {
+  return {code, "recovery: " + why + ". Nothing was changed"};
+}
+
+// Returns the partitions that have no majority without the lost hosts.
+[[nodiscard]] inline result<std::vector<partition_id>> find_lost(const shard_map& map,
+                                                                 const survey_result& survey,
+                                                                 const host_facts& lost) {
+  std::vector<partition_id> partitions;
+  std::set<node_id> unanswered;
+  for (partition_id p = 0; p < map.shards.size(); ++p) {
+    if (has_majority(survey, p, map.shards[p], lost).value_or(false)) continue;
+    partitions.push_back(p);
+    for (const shard_replica& r : map.shards[p].replicas)
+      if (!lost.is_down(r.host) && survey.answers.count(r.host) == 0) unanswered.insert(r.host);
+  }
+  std::vector<node_id> outdated = survey.outdated;
+  std::erase_if(outdated, [&](node_id id) { return lost.is_down(id) || !map.find(id); });
+  if (!partitions.empty() && !outdated.empty())
+    return refusal(errc::format_unsupported,
+                   "every surviving host must run release 0.3.0 or later, which is not known of " +
+                       name_hosts(outdated) + "; upgrade or start each of them, or name it as lost");
+  if (!unanswered.empty())
+    return refusal(errc::bad_change,
+                   name_hosts({unanswered.begin(), unanswered.end()}) +
+                       " did not answer, but may have the most recent replica of a partition; start "
+                       "or reconnect each such host, or name it as lost");
+  return partitions;
+}
+
+// Without a survivor, only the other groups tell how far a restore has moved the revisions. It lets all
+// groups begin within 2^42 of each other.
+[[nodiscard]] inline std::uint64_t highest_plausible_revision(const survey_result& survey) {
+  std::uint64_t highest = survey.revision;
+  for (const auto& answer : survey.answers)
+    for (const auto& replica : answer.second.replicas)
+      highest = std::max(highest, replica.second.last.index.value());
+  return std::min(highest, restored_revision_limit) + (std::uint64_t{1} << 43);
+}
+
+[[nodiscard]] inline restarted_partition inspect(const survey_result& survey, partition_id partition,
+                                                 const shard& s, const host_facts& lost) {
+  restarted_partition found;
+  found.partition = partition;
+  for (const shard_replica& r : s.replicas)
+    if (lost.is_down(r.host)) found.missing.push_back(r.host);
+  found.from = most_recent(survey, partition, s);
+  const surveyed_replica* const best = find_surveyed(survey, found.from, partition);
+  if (!best) return found;
+  found.last = best->last;
+  found.known_committed = best->commit;
+  found.keys = best->keys;
+  const auto is_gone = [&](const member& m) -> std::optional<bool> {
+    const surveyed_replica* const voter = find_surveyed(survey, m.id, partition);
+    return !voter || voter->incarnation != m.incarnation;
+  };
+  found.complete = best->settled && !s.restarting && !best->members.incoming.empty() &&
+                   count_votes(best->members, is_gone) != vote_result::won;
+  return found;
+}
+
+// The other survivors keep their replicas until the restart has succeeded, in case its host is lost too.
+inline void restart(shard& s, node_id on, std::uint32_t generation, const host_facts& lost) {
+  std::erase_if(s.replicas, [&](const shard_replica& r) { return r.host == on || lost.is_down(r.host); });
+  for (shard_replica& r : s.replicas) r.leaving = true;
+  s.replicas.push_back({on, generation, false});
+  s.leader = on;
+  s.generations = generation;
+  s.moving = s.restarting = true;
+}
+
+[[nodiscard]] inline std::vector<std::vector<std::string>> doubtful_transactions(
+    const survey_result& survey, const std::vector<partition_id>& restarted) {
+  constexpr std::size_t most_transactions = 64, most_keys = 16;
+  const auto restarts = [&](partition_id p) {
+    return std::binary_search(restarted.begin(), restarted.end(), p);
+  };
+  std::map<std::string, std::set<std::string>> keys;
+  std::set<std::string> doubtful;
+  for (const auto& answer : survey.answers) {
+    for (const surveyed_transaction& t : answer.second.transactions) {
+      keys[t.name].insert(t.keys.begin(), t.keys.end());
+      if (std::any_of(t.partitions.begin(), t.partitions.end(), restarts)) doubtful.insert(t.name);
+    }
+  }
+  std::vector<std::vector<std::string>> all;
+  for (const std::string& name : doubtful) {
+    if (all.size() == most_transactions) break;
+    const std::set<std::string>& known = keys[name];
+    all.emplace_back(known.begin(), known.end()).resize(std::min(known.size(), most_keys));
+  }
+  return all;
+}
+
+[[nodiscard]] inline std::string describe(const restarted_partition& p) {
+  const std::string name = "Partition " + std::to_string(p.partition);
+  if (!p.from) return name + " has no surviving replica: ALL ITS KEYS ARE LOST, and it restarts empty.";
+  return name + " restarts from " + host_name(p.from) + ", with " + std::to_string(p.keys) +
+         " keys. That log ends at revision " + std::to_string(p.last.index.value()) +
+         ", and is known to be committed up to " + std::to_string(p.known_committed.value()) +
+         (p.complete ? ". No acknowledged write is lost."
+                     : ". Later writes are lost, even if they were acknowledged.");
+}
+
+[[nodiscard]] inline std::string describe(const host_recovery_report& report) {
+  if (report.lost.empty())
+    return "None of the named hosts is in the cluster, so there is nothing to recover.";
+  std::string text = report.applied ? "The recovery removes "
+                                    : "Nothing was changed. With the confirmation, the recovery removes ";
+  text += name_hosts(report.lost) + ".";
+  if (report.partitions.empty()) return text + " No partition needs a new restart.";
+  for (const restarted_partition& p : report.partitions) text += "\n" + describe(p);
+  text +=
+      "\nWrites that reached a survivor take effect, even if they were not acknowledged. A transaction "
+      "across "
+      "partitions that wrote to one of these partitions may be partly applied.";
+  for (const std::vector<std::string>& keys : report.doubtful_transactions) {
+    text += keys.empty() ? "\nAn open transaction has no known keys."
+                         : "\nCheck the keys of this open transaction:";
+    for (const std::string& key : keys) text += " " + detail::quoted(key);
+  }
+  return text + "\nNever start the lost hosts with their old data directories again.";
+}
+
+}  // namespace recoveries
+
+CONFMAN_DECL bool covers_recovery(const shard_map& map, const shard_change& change,
+                                  const survey_result& survey) {
+  for (const node_id id : change.lost) {
+    if (!map.find(id)) continue;
+    if (!survey.map.find(id)) return false;
+    for (partition_id p = 0; p < map.shards.size(); ++p)
+      if (map.shards[p].find(id) && !is_surveyed(survey, p, map.shards[p])) return false;
+  }
+  return true;
+}
+
+CONFMAN_DECL result<shard_map> begin_recovery(const shard_map& map, const shard_change& change,
+                                              const survey_result& survey, host_recovery_report& report) {
+  if (change.lost.empty()) return recoveries::refusal(errc::bad_change, "name the hosts that are lost");
+  host_facts lost;
+  for (const shard_host& h : map.hosts) {
+    if (std::find(change.lost.begin(), change.lost.end(), h.id) == change.lost.end()) continue;
+    if (!survey.facts.is_down(h.id))
+      return recoveries::refusal(errc::bad_change,
+                                 host_name(h.id) + " is alive; name only hosts that are lost for good");
+    lost.down.push_back(h.id);
+  }
+  const result<std::vector<partition_id>> partitions = recoveries::find_lost(map, survey, lost);
+  if (!partitions) return partitions.error();
+  host_recovery_report planned{
+      change.force, lost.down, {}, recoveries::doubtful_transactions(survey, *partitions), {}};
+  shard_map next = map;
+  for (const partition_id p : *partitions) {
+    shard& s = next.shards[p];
+    restarted_partition& found = planned.partitions.emplace_back(recoveries::inspect(survey, p, s, lost));
+    const std::uint64_t used =
+        found.from ? found.last.index.value() : recoveries::highest_plausible_revision(survey);
+    const std::uint64_t generation = std::max<std::uint64_t>(s.generations, used >> restart_revision_shift) +
+                                     1 + (least_restore_skip >> restart_revision_shift);
+    if (generation > max_generation - max_hosts)
+      return recoveries::refusal(errc::bad_change,
+                                 name_partitions({p}) + " can't skip any more revisions; restore a backup");
+    node_id on = found.from ? found.from : shard_planner(next, survey.facts).taker(shard{});
+    if (!on) on = survey.answers.begin()->first;
+    recoveries::restart(s, on, static_cast<std::uint32_t>(generation), lost);
+    found.first_revision = restart_revision(s.generations);
+  }
+  for (const node_id id : lost.down) {
+    result<shard_map> vacated =
+        begin_change(std::move(next), {shard_change::action::remove, 0, id}, survey.facts);
+    if (!vacated) return recoveries::refusal(errc::last_voter, vacated.error().what);
+    next = *std::move(vacated);
+  }
+  planned.what = recoveries::describe(planned);
+  report = std::move(planned);
+  if (!change.force) return map;
+  return next;
+}
+
+}  // namespace confman::detail

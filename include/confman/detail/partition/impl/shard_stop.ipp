@@ -1,0 +1,111 @@
+#pragma once
+
+#include <algorithm>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/partition/health_text.hpp"
+#include "confman/detail/partition/shard_stop.hpp"
+#include "confman/detail/partition/shard_texts.hpp"
+
+namespace confman::detail {
+
+namespace stopping {
+
+// Returns whether the group has a majority without the host `id`. If not, it adds the voters that do not
+// count to `unfit`.
+[[nodiscard]] inline bool can_spare(const cluster_health& health, const group_health& of, node_id id,
+                                    std::set<node_id>& unfit) {
+  std::size_t voters = 0, fit = 0;
+  std::vector<node_id> others;
+  for (const replica_health& r : of.replicas) {
+    if (!r.voter) continue;
+    ++voters;
+    if (r.host == id) continue;
+    const host_health* const on = health.find(r.host);
+    if (r.state == replica_state::caught_up && on && on->liveness == host_liveness::live && !on->stopping)
+      ++fit;
+    else
+      others.push_back(r.host);
+  }
+  if (2 * fit > voters) return true;
+  unfit.insert(others.begin(), others.end());
+  return false;
+}
+
+// A report about other members than the shard map's is out of date.
+[[nodiscard]] inline bool is_current(const group_health& of, const shard& s) {
+  const auto votes = [&of](const shard_replica& r) { return of.find(r.host) && of.find(r.host)->voter; };
+  return of.reported && of.replicas.size() == s.replicas.size() &&
+         std::all_of(s.replicas.begin(), s.replicas.end(), votes);
+}
+
+[[nodiscard]] inline std::string needs_host(const std::string& groups, node_id id,
+                                            const std::set<node_id>& unfit) {
+  const std::string text = groups + " would have no majority without " + host_name(id);
+  if (unfit.empty()) return text + ", because there are too few voters; add hosts, or drain this host first";
+  return text + "; wait for " + name_hosts({unfit.begin(), unfit.end()}) + " to run and catch up";
+}
+
+[[nodiscard]] inline std::string unreported(const std::string& groups) {
+  return "there is no current report about " + groups +
+         "; ask again in a moment, and check that a leader exists and does not run release 0.2.0";
+}
+
+inline void judge_partitions(const shard_map& map, const cluster_health& health, node_id id,
+                             std::vector<std::string>& reasons) {
+  std::vector<partition_id> moving, unknown, needing;
+  std::set<node_id> unfit;
+  for (partition_id p = 0; p < map.shards.size(); ++p) {
+    const shard& s = map.shards[p];
+    const group_health& of = health.partitions[p];
+    if (!s.find(id) && !of.find(id)) continue;
+    if (s.moving)
+      moving.push_back(p);
+    else if (!is_current(of, s))
+      unknown.push_back(p);
+    else if (!can_spare(health, of, id, unfit))
+      needing.push_back(p);
+  }
+  if (!needing.empty()) reasons.push_back(needs_host(name_partitions(needing), id, unfit));
+  if (!moving.empty())
+    reasons.push_back(host_name(id) + " takes part in moving " + name_partitions(moving) +
+                      "; wait until the moves have finished");
+  if (!unknown.empty()) reasons.push_back(unreported(name_partitions(unknown)));
+}
+
+}  // namespace stopping
+
+CONFMAN_DECL stop_verdict judge_stop(const shard_map& map, const cluster_health& health, node_id id) {
+  if (!health.known || map.shards.empty() || health.partitions.size() != map.shards.size())
+    return {false, {"this host does not know the cluster's state; ask a host that is running and ready"}};
+  if (health.cut_off)
+    return {false,
+            {host_name(health.observer) + " hears too few of the other hosts to tell; ask another host"}};
+  if (!map.find(id) && !health.directory.find(id)) return {false, {no_such_host(id).what}};
+  std::vector<std::string> reasons;
+  std::set<node_id> unfit;
+  if (!health.directory.reported)
+    reasons.push_back(stopping::unreported("the shard map's group"));
+  else if (!stopping::can_spare(health, health.directory, id, unfit))
+    reasons.push_back(stopping::needs_host("the shard map's group", id, unfit));
+  stopping::judge_partitions(map, health, id, reasons);
+  const bool safe = reasons.empty();
+  return {safe, std::move(reasons)};
+}
+
+CONFMAN_DECL std::string change_progress(const shard_map& map, const cluster_health& health,
+                                         const shard_change& change) {
+  const std::vector<partition_id> awaited = awaited_partitions(map, change);
+  std::vector<move_health> moves;
+  for (const move_health& m : health.moves)
+    if (std::binary_search(awaited.begin(), awaited.end(), m.partition)) moves.push_back(m);
+  std::stable_partition(moves.begin(), moves.end(),
+                        [](const move_health& m) { return m.stalled || m.total != 0; });
+  std::string text;
+  for (std::size_t i = 0; i < std::min<std::size_t>(moves.size(), 3); ++i) text += "; " + move_text(moves[i]);
+  return text;
+}
+
+}  // namespace confman::detail

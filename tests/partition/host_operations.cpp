@@ -1,0 +1,268 @@
+// Changes of the cluster avoid dead hosts, refuse to endanger the data, and can be cancelled.
+#include <doctest/doctest.h>
+
+#include "partition/host_callers.hpp"
+
+using namespace confman;
+using namespace confman::detail;
+using namespace confman::testing;
+
+namespace {
+
+using operator_action = shard_change::action;
+
+shard_change change_of(operator_action what, std::uint64_t id, bool force = false) {
+  return {what, 0, node_id(id), {}, force};
+}
+shard_change first_partition_moves(std::uint64_t from, std::uint64_t to) {
+  return {operator_action::move, 0, node_id(from), node_id(to)};
+}
+
+// The host keeps beating and following the shard map, but its new replicas receive nothing.
+void starve_new_replicas(called_cluster& c) {
+  c.loses = [&c](const message& m) {
+    if (group_of(m) <= meta_group) return false;
+    const shard_replica* const place = c[m.from]->shards().shards[partition_of(group_of(m))].find(m.to);
+    return place && place->generation != 0;
+  };
+}
+
+void check_full_replication(called_cluster& c) {
+  c.calm_down();
+  const shard_map& map = (*c.running().front())->shards();
+  for (const shard& s : map.shards) CHECK(s.replicas.size() == map.replicas);
+  c.check_placement();
+}
+
+}  // namespace
+
+TEST_CASE("operations: a removal gives no replica to another dead host") {
+  called_cluster c({.hosts = 6, .partitions = 6});
+  c.calm_down();
+  const std::size_t had = replicas_on(c[2]->shards(), node_id(4));
+  c.crash(1);
+  c.crash(4);
+  CHECK(!c.await(c.begin(2, change_of(operator_action::remove, 1))));
+  CHECK(replicas_on(c[2]->shards(), node_id(4)) == had);
+}
+
+TEST_CASE("operations: a move to a host that has just died is refused, but one broken link refuses nothing") {
+  called_cluster c({.hosts = 5, .partitions = 1});
+  c.calm_down();
+  c.crash(4);
+  const failure refused = c.await(c.begin(1, first_partition_moves(3, 4)));
+  CHECK(refused.code == errc::bad_change);
+  CHECK(mentions(refused.what, "host 4 is down"));
+  c.start(4);
+  c.calm_down();
+  const std::uint64_t asker = c.leader(meta_group) == node_id(2) ? 3 : 2;
+  const std::uint64_t target = c.leader(meta_group) == node_id(4) ? 5 : 4;
+  c.cut(asker, target);
+  c.step(100);
+  CHECK(!c.await(c.begin(asker, first_partition_moves(3, target))));
+}
+
+TEST_CASE("operations: a move whose target dies gets another one, or else stays") {
+  for (const std::uint64_t hosts : {5u, 4u}) {
+    CAPTURE(hosts);
+    called_cluster c({.hosts = hosts, .partitions = 1});
+    c.calm_down();
+    CHECK(!c.await(c.put(1, 0)));
+    starve_new_replicas(c);
+    noted_change& move = c.begin(1, first_partition_moves(3, 4));
+    c.step(20);
+    c.crash(4);
+    c.loses = nullptr;
+    c.step(250);
+    CHECK(!move.outcome);
+    const failure outcome = c.await(move);
+    CHECK(outcome.code ==
+          (hosts == 5 ? std::error_code() : std::make_error_code(std::errc::operation_canceled)));
+    check_full_replication(c);
+    CHECK(c[1]->shards().shards[0].find(node_id(hosts == 5 ? 5 : 3)));
+  }
+}
+
+TEST_CASE("operations: a target that only the directory's leader misses is not replaced") {
+  called_cluster c({.hosts = 6, .partitions = 1});
+  c.calm_down();
+  const std::uint64_t target = c.leader(meta_group) == node_id(6) ? 4 : 6;
+  starve_new_replicas(c);
+  REQUIRE(!c.ask(1, first_partition_moves(3, target)));
+  const shard_map map = c[1]->shards();
+  c.cut(c.leader(meta_group).value(), target);
+  c.step(800);
+  CHECK(c[1]->shards() == map);
+}
+
+TEST_CASE("operations: a removal that leaves too few replicas needs force, unless the host is dead") {
+  called_cluster c({.partitions = 2});
+  c.calm_down();
+  const shard_map before = c[1]->shards();
+  const std::uint64_t live = c.leader(meta_group).value() % 3 + 1, asker = live % 3 + 1;
+  for (const bool link_is_broken : {false, true}) {
+    if (link_is_broken) c.cut(asker, live);
+    c.step(100);
+    const failure refused = c.await(c.begin(asker, change_of(operator_action::remove, live)));
+    CHECK(refused.code == errc::majority_at_risk);
+    CHECK(
+        mentions(refused.what, "was not removed: partitions 0 and 1 would have fewer than 3 live replicas"));
+    CHECK(mentions(refused.what, "force"));
+  }
+  c.heal();
+  CHECK(c.await(c.begin(1, change_of(operator_action::drain, 3))).code == errc::bad_change);
+  CHECK(c[1]->shards() == before);
+  CHECK(!c.await(c.begin(1, change_of(operator_action::drain, 3, true))));
+  CHECK(!c.await(c.begin(1, change_of(operator_action::cancel, 3))));
+  check_full_replication(c);
+  CHECK(!c.await(c.begin(1, change_of(operator_action::remove, 3, true))));
+  CHECK(!c[1]->shards().find(node_id(3)));
+}
+
+TEST_CASE("operations: removing the wrong host of three, while one is dead, is refused") {
+  for (const std::uint32_t replicas : {3u, 1u}) {
+    CAPTURE(replicas);
+    called_cluster c({.partitions = 2, .replicas = replicas});
+    c.calm_down();
+    c.crash(3);
+    const failure refused = c.await(c.begin(1, change_of(operator_action::remove, 2)));
+    CHECK(refused.code == errc::majority_at_risk);
+    CHECK(mentions(refused.what, "the shard map's group would have no majority; host 3 is down"));
+    if (replicas == 3) CHECK(mentions(refused.what, "partitions 0 and 1 would have no majority"));
+    CHECK(!c.await(c.begin(1, change_of(operator_action::remove, 3))));
+  }
+}
+
+TEST_CASE("operations: of two removals at once, only the one that is safe happens") {
+  called_cluster c({.hosts = 4, .partitions = 4});
+  c.calm_down();
+  c.delay = [](const message&) { return tick_count{1}; };
+  noted_change& first = c.begin(1, change_of(operator_action::remove, 3));
+  noted_change& second = c.begin(2, change_of(operator_action::remove, 4));
+  const std::set<std::error_code> outcomes{c.await(first).code, c.await(second).code};
+  CHECK(outcomes == std::set<std::error_code>{{}, errc::majority_at_risk});
+  c.crash(c[1]->shards().find(node_id(3)) ? 4 : 3);
+  check_full_replication(c);
+}
+
+TEST_CASE("operations: a change that needs a partition without a majority says so at once") {
+  called_cluster c({.hosts = 5, .partitions = 5});
+  c.calm_down();
+  c.crash(4);
+  c.crash(5);
+  const tick_count began = c.now();
+  const failure refused = c.await(c.begin(1, change_of(operator_action::remove, 4)));
+  CHECK(refused.code == errc::majority_at_risk);
+  CHECK(c.await(c.begin(1, {operator_action::move, 2, node_id(4), node_id(1)})).code ==
+        errc::majority_at_risk);
+  const failure stuck = c.await(c.begin(1, change_of(operator_action::remove, 4, true)));
+  CHECK(stuck.code == errc::timed_out);
+  CHECK(c.now() - began < 300);
+  for (const failure& f : {refused, stuck}) {
+    CHECK(mentions(f.what, "partitions 2 and 3 have no majority, because hosts 4 and 5 are down"));
+    CHECK(mentions(f.what, "recover()"));
+  }
+}
+
+TEST_CASE("operations: a change that times out says how far it is") {
+  called_cluster c({.hosts = 4, .partitions = 4});
+  c.calm_down();
+  c.loses = [](const message& m) { return group_of(m) == group_of(0) && m.to == node_id(4); };
+  const failure late = c.await(c.begin(2, change_of(operator_action::drain, 1), 200));
+  CHECK(late.code == errc::timed_out);
+  CHECK(mentions(late.what, "2 of 3 partitions have finished, and the change waits for partition 0"));
+}
+
+TEST_CASE("operations: a cancelled drain or removal keeps the replicas that have not moved yet") {
+  for (const operator_action what : {operator_action::drain, operator_action::remove}) {
+    called_cluster c({.hosts = 4, .partitions = 4});
+    c.calm_down();
+    c[2].outdated = what == operator_action::remove;
+    c.step(30);
+    for (partition_id p = 0; p < 4; ++p) CHECK(!c.await(c.put(p + 1, p)));
+    starve_new_replicas(c);
+    noted_change& begun = c.begin(1, change_of(what, 4));
+    c.step(100);
+    CHECK(!c.await(c.begin(3, change_of(operator_action::cancel, 4))));
+    CHECK(c.await(begun).code == std::errc::operation_canceled);
+    c[2].outdated = false;
+    check_full_replication(c);
+    CHECK(c[4]->replicas().size() == 4);
+    for (const replica_id id : c[4]->replicas()) CHECK(id.generation == 0);
+    CHECK(c[4]->find(meta_group)->core().members().is_voter(node_id(4)));
+  }
+}
+
+TEST_CASE("operations: a forced removal that hangs can be cancelled") {
+  for (const std::uint32_t replicas : {3u, 1u}) {
+    CAPTURE(replicas);
+    called_cluster c({.partitions = 2, .replicas = replicas});
+    c.calm_down();
+    c.crash(3);
+    const failure late = c.await(c.begin(1, change_of(operator_action::remove, 2, true), 400));
+    CHECK(late.code == errc::timed_out);
+    CHECK(mentions(late.what, "host 3 is down"));
+    CHECK(!c.await(c.begin(1, change_of(operator_action::cancel, 2))));
+    CHECK(!c.await(c.put(c.leader(group_of(0)).value(), 0)));
+    c.start(3);
+    check_full_replication(c);
+    CHECK(c[1]->shards().find(node_id(2))->state == host_state::active);
+  }
+}
+
+TEST_CASE("operations: a cancellation at any moment loses nothing, also with a crash and with old hosts") {
+  std::size_t cancelled = 0;
+  for (tick_count moment = 0; moment < 60; moment += 2) {
+    CAPTURE(moment);
+    const std::uint64_t hosts = moment % 4 == 0 ? 3 : 4;
+    called_cluster c({.hosts = hosts, .partitions = 2, .seed = moment + 1});
+    c.calm_down();
+    c[2].outdated = moment % 3 == 0;
+    c.step(30);
+    c.delay = [&c](const message&) { return tick_count{c.random.below(3)}; };
+    REQUIRE(!c.ask(1, change_of(operator_action::remove, 3, true)));
+    for (tick_count i = 0; i < moment; ++i, c.step()) c.put(2, static_cast<partition_id>(i % 2));
+    const failure outcome = c.ask(1, change_of(operator_action::cancel, 3));
+    CHECK((!outcome || outcome.code == errc::bad_change || outcome.code == errc::not_a_member));
+    if (moment % 5 == 0) c.crash(1), c.start(1);
+    c.step(200);
+    c[2].outdated = false;
+    const shard_host* const listed = c[1]->shards().find(node_id(3));
+    CHECK((!listed || listed->state == host_state::active));
+    const bool stays = listed != nullptr;
+    cancelled += stays ? 1 : 0;
+    if (!stays) c.crash(3);
+    c.calm_down();
+    for (const shard& s : c[1]->shards().shards) CHECK(s.replicas.size() == (stays || hosts == 4 ? 3 : 2));
+    c.check_placement();
+  }
+  CHECK(cancelled >= 10);
+}
+
+TEST_CASE("operations: hosts join, drain and leave under steady writes to the config space") {
+  called_cluster c({.hosts = 4, .partitions = 4});
+  c.calm_down();
+  c.delay = [](const message&) { return tick_count{1}; };
+  // Each disk works only at every third tick, and writes arrive at every tick.
+  const auto under_load = [&c](const std::function<bool()>& done) {
+    for (int i = 0; !done(); ++i, c.step()) {
+      REQUIRE(i < 1000);
+      for (test_host* h : c.running()) h->disk_stalls = (c.now() + h->id.value()) % 3 != 0;
+      noted_write& w = c.writes.emplace_back();
+      command_view command;
+      command.key = command.value = "/load";
+      w.command = encode(command);
+      w.deadline = c.at(1).now() + 500;
+      c.at(1).submit_config(w);
+    }
+  };
+  c.start(5);
+  under_load([&] { return c[5]->ready(); });
+  for (const shard_change& change :
+       {change_of(operator_action::drain, 2), change_of(operator_action::remove, 3)}) {
+    const noted_change& call = c.begin(4, change);
+    under_load([&] { return call.outcome.has_value(); });
+    CHECK(call.outcome.value_or(failure(errc::busy)).what == "");
+  }
+  CHECK(c[1]->state(meta_group)->get("/load"));
+}
