@@ -17,9 +17,10 @@ configure_file(completion_scripts.hpp.in completion_scripts.hpp @ONLY)
 
 # What does no I/O, for the tests, too.
 add_library(confman_cli_parts STATIC amounts.cpp arguments.cpp command_text.cpp completion.cpp dump.cpp
-            entries.cpp exit_code.cpp fleet_health.cpp fleet_views.cpp health.cpp invocation.cpp json.cpp
-            key_views.cpp layout_records.cpp layouts.cpp lease_views.cpp member_views.cpp plan.cpp
-            rollout_views.cpp secrets.cpp settings_views.cpp text.cpp txn_text.cpp usage.cpp wording.cpp)
+            entries.cpp exit_code.cpp fleet_health.cpp fleet_views.cpp health.cpp host_health.cpp
+            host_views.cpp invocation.cpp json.cpp key_views.cpp layout_records.cpp layouts.cpp
+            lease_views.cpp member_views.cpp plan.cpp rollout_views.cpp secrets.cpp settings_views.cpp
+            spaces.cpp text.cpp txn_text.cpp usage.cpp wording.cpp)
 target_link_libraries(confman_cli_parts PUBLIC confman::confman confman::files)
 target_include_directories(confman_cli_parts PUBLIC . PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_include_directories(confman_cli_parts SYSTEM PRIVATE "${CLI11_INCLUDE_DIR}" "${RAPIDJSON_INCLUDE_DIR}")
@@ -30,8 +31,9 @@ if(CONFMAN_SANITIZE MATCHES "undefined")
 endif()
 
 add_executable(confman_cli backup_command.cpp backup_file.cpp catalogs.cpp change_commands.cpp cluster.cpp
-               file_commands.cpp gate.cpp key_commands.cpp layout_store.cpp lease_commands.cpp
-               lock_command.cpp main.cpp member_commands.cpp rollouts.cpp settings_commands.cpp terminal.cpp
+               file_commands.cpp gate.cpp host_commands.cpp key_commands.cpp layout_store.cpp
+               lease_commands.cpp lock_command.cpp main.cpp member_commands.cpp rollouts.cpp
+               settings_commands.cpp space_hints.cpp surveys.cpp terminal.cpp watch_command.cpp
                writer.cpp)
 if(WIN32)
   target_sources(confman_cli PRIVATE child_windows.cpp system_windows.cpp)
@@ -53,7 +55,7 @@ foreach(target confman_cli_parts confman_cli)
   # Most of the time of each file would go into the headers that all read.
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 endforeach()
-set_source_files_properties(arguments.cpp cluster.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(arguments.cpp cluster.cpp surveys.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # It runs once, on a few words; optimising CLI11 takes long.
 set_source_files_properties(arguments.cpp PROPERTIES
                             COMPILE_OPTIONS $<$<CXX_COMPILER_ID:GNU,Clang>:${confman_unoptimised}>)

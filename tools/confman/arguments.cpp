@@ -10,6 +10,7 @@
 
 #include "exit_code.hpp"
 #include "invocation.hpp"
+#include "spaces.hpp"
 #include "text.hpp"
 
 namespace confman::cli {
@@ -27,6 +28,8 @@ std::string see_help(const command_usage& command) {
     wrong_usage(
         "the command line can't restore a backup. To start a member from a backup, call confman::restore() "
         "in your program, or run `confmand --restore`");
+  if (parent.name == "hosts" && typed == "add")
+    wrong_usage("no command adds a host: start it with a new id and the option `join`, and it adds itself");
   const std::string_view meant = meant_command(parent.name, typed);
   const std::string before = parent.name.empty() ? "" : std::string(parent.name) + ' ';
   wrong_usage(
@@ -140,12 +143,14 @@ invocation parse_arguments(const std::vector<std::string>& words, const environm
     asked.dashes = asked.arguments.size();
     asked.arguments.insert(asked.arguments.end(), dashes + 1, found.rest.end());
   }
+  const bool names_space = asked.has("space");
   for (const flag_usage* f : command.all_flags()) {
     const char* const value = f->variable.empty() ? nullptr : variable(std::string(f->variable).c_str());
     if (value && *value) asked.flags.emplace(f->name, value);  // doesn't replace a flag that was given
   }
   if (!found.command || asked.has("help")) return asked;
   check_count(command, asked.arguments);
+  settle_space(asked, !names_space);
   check_ambiguity(asked, found.greedy_flag);
   return asked;
 }

@@ -47,6 +47,7 @@ backup_source up_to_date_member(const invocation& asked) {
   std::optional<std::uint64_t> confirmed;
   for (;; std::this_thread::sleep_for(100ms)) {
     const survey all = in.ask_members();
+    if (all.is_partitioned()) return {};  // Every host gives a backup with all acknowledged writes, or none.
     const node_status& best = all.best().node;
     if (best.leader && !confirmed) confirmed = confirmed_revision(in);
     const std::uint64_t needed = std::max(best.applied.value(), confirmed.value_or(0));
@@ -74,7 +75,7 @@ void run_backup(const invocation& asked) {
   backup_source source;
   if (!asked.has("stale")) {
     source = up_to_date_member(asked);
-    from.flags["address"] = source.address;
+    if (!source.address.empty()) from.flags["address"] = source.address;
   }
   hold_signals();
   {  // The bar must end before the summary is printed.
@@ -83,6 +84,14 @@ void run_backup(const invocation& asked) {
         path, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); }, throw_if_interrupted);
   }
   const backup_contents made = value_of(read_backup(path, nullptr));
+  if (made.partitions != 0) {
+    json_line json;
+    json.text("file", path).number("bytes", made.bytes).number("partitions", made.partitions);
+    return print(asked.has("json")
+                     ? json.time("time", made.time).finish()
+                     : fmt::format("{}: {}, with {} and the config space\n", phrase(path),
+                                   size_in_words(made.bytes), counted(made.partitions, "partition")));
+  }
   const std::uint64_t revision = made.meta.at.index.value();
   if (revision < source.revision) {  // the client has gone on to another member
     (void)native_file_system().remove(path);

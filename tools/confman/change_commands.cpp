@@ -1,11 +1,8 @@
-// watch, history, diff and rollback.
+// history, diff and rollback.
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <future>
 #include <iterator>
-#include <limits>
-#include <mutex>
 #include <set>
 
 #include "amounts.hpp"
@@ -13,7 +10,7 @@
 #include "commands.hpp"
 #include "exit_code.hpp"
 #include "layout_records.hpp"
-#include "system.hpp"
+#include "space_hints.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
 #include "views.hpp"
@@ -21,59 +18,6 @@
 
 namespace confman::cli {
 namespace {
-
-using namespace std::chrono_literals;
-
-// Prints on the client's thread, so that a slow reader holds the member's stream back.
-class watch_printer {
- public:
-  explicit watch_printer(const invocation& asked)
-      : left_(asked.number("count").value_or(std::numeric_limits<std::uint64_t>::max())),
-        values_(!asked.has("keys-only")),
-        json_(asked.has("json")) {
-    if (left_ == 0) wrong_usage("--count must be 1 or more");
-  }
-
-  void on_changes(const std::vector<key_change>& changes, timeline_id timeline) {
-    const std::lock_guard wait(opening);
-    try {
-      if (left_ == 0) return;
-      std::string lines;
-      for (auto c = changes.begin(); c != changes.end() && left_ != 0; ++c, --left_) {
-        lines += event_view(secrets.marked({*c}).front(), timeline, values_, json_);
-        last_ = {std::max(last_.revision, c->made.revision), timeline};
-      }
-      print(lines);
-      if (left_ == 0) ended_.set_value();
-    } catch (const std::exception&) {
-      left_ = 0;
-      ended_.set_exception(std::current_exception());
-    }
-  }
-  void on_end(failure why) {
-    if (std::exchange(left_, 0) == 0) return;
-    if (last_.revision != 0 && why.code != errc::compacted)
-      why.what += ". To resume: --after " + resume_text(last_);
-    ended_.set_exception(std::make_exception_ptr(command_error(why)));
-  }
-  [[nodiscard]] std::future<void> end() { return ended_.get_future(); }
-
-  std::mutex opening;   // held until the line that says where the watch begins is written
-  secret_keys secrets;  // It is set while `opening` is held.
-
- private:
-  std::uint64_t left_;  // 0: it has ended
-  const bool values_, json_;
-  resume_point last_;
-  std::promise<void> ended_;
-};
-
-// A directory that was typed without its slash would just seem quiet.
-void mention_directory(cluster& in, const std::string& key) {
-  if (!key.ends_with('/') && in.has_keys_below(key + '/'))
-    tell(fmt::format("confman: {} selects only that key; to select the keys below it, write {}", word(key),
-                     word(key + '/')));
-}
 
 void purge_history(cluster& in, const invocation& asked, const std::string& key) {
   if (asked.has("limit")) wrong_usage("--limit can't be combined with --purge, which erases all versions");
@@ -174,39 +118,11 @@ plan plan_rollback_to(cluster& in, const std::string& key, std::uint64_t revisio
 
 }  // namespace
 
-void run_watch(const invocation& asked) {
-  watch_options what;
-  for (const std::string& name : asked.arguments)
-    (name.ends_with('/') ? what.prefixes : what.keys).push_back(checked_key(name));
-  if (asked.has("after")) {
-    const std::optional<resume_point> point = parse_resume_point(asked.text("after"));
-    if (!point)
-      wrong_usage(
-          "--after needs a revision, or a revision and its timeline such as 1200@6f1c09a2d4e87b35, not " +
-          excerpt(asked.text("after")));
-    what.after = point->revision;
-    what.timeline = point->timeline;
-  }
-  const auto printer = std::make_shared<watch_printer>(asked);
-  std::future<void> ended = printer->end();
-  cluster in(asked);
-  std::unique_lock opening(printer->opening);
-  const resume_point after = in.watch(
-      what, {[printer](const auto& changes, timeline_id line) { printer->on_changes(changes, line); },
-             [printer](const failure& why) { printer->on_end(why); }});
-  if (!asked.has("json") && !asked.has("keys-only")) printer->secrets = read_secrets(in, "/");
-  for (const std::string& key : what.keys) mention_directory(in, key);
-  tell(fmt::format("watching after revision {}{}", after.revision,
-                   after.timeline ? " (--after " + resume_text(after) + ")" : ""));
-  opening.unlock();
-  while (ended.wait_for(100ms) != std::future_status::ready) end_if_output_is_closed();
-  ended.get();
-}
-
 void run_history(const invocation& asked) {
   const std::string key = checked_key(asked.arguments[0]);
   const std::optional<std::uint64_t> limit = asked.number("limit");
   cluster in(asked);
+  require_config_history(in, asked, key);
   if (asked.has("purge")) return purge_history(in, asked, key);
   const bool durable = in.is_upgraded();
   const std::string directory = key.ends_with('/') ? key : key + '/';
@@ -254,6 +170,7 @@ void run_diff(const invocation& asked) {
   };
   const std::optional<std::uint64_t> given_from = given(1, "FROM"), given_to = given(2, "TO");
   cluster in(asked);
+  require_config_history(in, asked, key);
   const std::uint64_t to = given_to ? *given_to : in.revision(key);
   const std::uint64_t from = given_from ? *given_from : std::min(in.oldest_revision(), to);
   std::vector<key_change> changes = in.diff(key, from, to);
@@ -269,6 +186,7 @@ void run_rollback(const invocation& asked) {
   const std::string key = checked_key(asked.arguments[0]);
   const std::uint64_t revision = checked_number(asked.arguments[1], "REVISION");
   cluster in(asked);
+  require_config_history(in, asked, key);
   invocation explained = asked;
   explained.flags.emplace("comment", fmt::format("rollback to revision {}", revision));
   writer out(in, explained);

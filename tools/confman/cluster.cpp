@@ -5,25 +5,20 @@
 #include <algorithm>
 #include <atomic>
 #include <future>
-#include <map>
 #include <mutex>
-#include <set>
-#include <thread>
 
 #include "confman/client.hpp"
 #include "confman/detail/client/command_line.hpp"
 #include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/timeline_label.hpp"
-#include "confman/detail/transport/name_lookup.hpp"
-#include "confman/detail/transport/tcp_context.hpp"
-#include "confman/transport/address.hpp"
 #include "entries.hpp"
 #include "exit_code.hpp"
 #include "layout_records.hpp"
+#include "spaces.hpp"
+#include "surveys.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
 #include "views.hpp"
-#include "wording.hpp"
 #if defined(CONFMAN_CLI_TLS)
 #include "confman/tls.hpp"
 #endif
@@ -47,35 +42,6 @@ std::shared_ptr<security> security_of(const invocation& asked) {
       "this confman was built without TLS, so it can't use --ca, --cert and --key or the corresponding "
       "environment variables: build confman with -DCONFMAN_TLS=ON");
 #endif
-}
-
-// Replaces each name that seems to stand for several members, such as a headless service, with its numeric
-// addresses. A request to the name reaches only one of those members, and that one may hang.
-std::set<std::string> each_host(const std::vector<std::string>& given, std::chrono::milliseconds limit) {
-  const auto deadline = std::chrono::steady_clock::now() + limit;
-  std::set<std::string> all(given.begin(), given.end());
-  std::map<std::string, std::future<result<host_addresses>>> look_ups;
-  for (const std::string& address : all) {
-    const result<host_port> named = parse_address(address);
-    if (!named || detail::numeric_address(named->host)) continue;
-    std::packaged_task<result<host_addresses>()> task(
-        [host = named->host] { return detail::look_up_host(host); });
-    look_ups.emplace(address, task.get_future());
-    std::thread(std::move(task)).detach();  // A look-up can't be cancelled.
-  }
-  for (auto& [address, look_up] : look_ups) {
-    if (look_up.wait_until(deadline) != std::future_status::ready) continue;
-    const result<host_addresses> found = look_up.get();
-    // One address of each family is one machine, such as localhost.
-    if (!found || found->size() < 2 ||
-        (found->size() == 2 && found->front().is_v4() != found->back().is_v4()))
-      continue;
-    all.erase(address);
-    const std::string port = address.substr(address.rfind(':'));
-    for (const asio::ip::address& ip : *found)
-      all.insert((ip.is_v4() ? ip.to_string() : '[' + ip.to_string() + ']') + port);
-  }
-  return all;
 }
 
 // The client's thread stores here what becomes of the announced key.
@@ -102,6 +68,7 @@ client_options options_of(const invocation& asked) {
   o.addresses = asked.addresses();
   o.wait_for_cluster = asked.waits_for_cluster;
   o.cluster = asked.text("cluster");
+  o.config_space = !asked.command || !works_on_partitions(*asked.command) || asked.text("space") == "config";
   o.tls = security_of(asked);
   o.request_timeout = asked.time("timeout").value_or(o.request_timeout);
   if (o.request_timeout < 10ms || o.request_timeout > 1h)
@@ -117,108 +84,16 @@ client_options options_of(const invocation& asked) {
   return o;
 }
 
-std::vector<member_report> ask_each(client& through, const std::set<std::string>& addresses,
-                                    std::optional<std::uint64_t> hash_at = {}) {
-  std::vector<std::future<member_report>> waiting;
-  for (const std::string& address : addresses)
-    waiting.push_back(std::async(std::launch::async, [&through, address, hash_at]() -> member_report {
-      const auto [error, s] = detail::command_line::status(through, address, hash_at);
-      if (error) return {address, failure(error.code, in_terms_of_flags(error.what))};
-      member_report r{address, {}, s.node, s.cluster, s.build, s.state_hash, s.hash_revision, s.metrics};
-      r.hides_hash = s.state_hash == 0 && s.keys != 0;
-      r.plain_beyond_loopback = s.plain_beyond_loopback;
-      r.timeline = s.timeline;
-      r.client_leases = s.client_leases;
-      r.renewed_here = s.renewed_here;
-      r.certificate_issued = std::chrono::seconds(s.certificate_issued);
-      r.authority_issued = std::chrono::seconds(s.authority_issued);
-      r.authority_id = s.authority_id;
-      r.holders_on_other_authority = s.holders_on_other_authority;
-      return r;
-    }));
-  std::vector<member_report> reports;
-  for (auto& one : waiting) reports.push_back(one.get());
-  return reports;
+template <class WatchOptions>
+bool hides_records(const WatchOptions& what) {
+  const auto names_records = [](const std::string& name) { return name.starts_with(layout_root); };
+  return std::ranges::none_of(what.prefixes, names_records) && std::ranges::none_of(what.keys, names_records);
 }
 
-// Throws unless at least one of the addresses answers.
-survey first_answers(client& through, const client_options& o) {
-  const auto deadline = std::chrono::steady_clock::now() + (o.wait_for_cluster ? o.request_timeout : 0ms);
-  for (;; std::this_thread::sleep_for(100ms)) {
-    survey all{ask_each(through, each_host(o.addresses, o.connect_timeout))};
-    if (!all.best().silent) return all;
-    for (const member_report& r : all.reports)
-      if (exit_code_of(r.silent.code) != exit_code::not_done) throw command_error(r.silent);
-    if (std::chrono::steady_clock::now() < deadline) continue;
-    failure why(errc::unreachable, "no member answers");  // the constructor would escape the line ends
-    for (const member_report& r : all.reports) why.what += "\n  " + r.silent.what;
-    throw command_error(why);
-  }
-}
-
-// While a member that hangs was waited for, the others may have noticed it, or have elected another leader.
-void refresh(client& through, survey& all) {
-  std::set<std::string> addresses;
-  for (const member_report& r : all.reports)
-    if (!r.silent) addresses.insert(r.address);
-  for (const member_report& again : ask_each(through, addresses))
-    for (member_report& r : all.reports)
-      if (r.address == again.address && !again.silent) r = again;
-}
-
-// Hashes that differ say something only if they are of one revision. Members with a history can tell an
-// earlier one; the others may be at the same revision a moment later.
-void align_hashes(client& through, survey& all) {
-  for (int round = 0; round < 4; ++round) {
-    std::set<std::string> addresses;
-    std::set<std::uint64_t> hashes, revisions;
-    for (const member_report* r : all.holders())
-      addresses.insert(r->address), hashes.insert(r->state_hash), revisions.insert(r->hash_revision);
-    if (hashes.size() <= 1 || revisions.size() == 1) return;
-    const auto hash_at = round == 0 ? std::optional(*revisions.begin()) : std::nullopt;
-    for (const member_report& again : ask_each(through, addresses, hash_at))
-      for (member_report& r : all.reports)
-        if (r.address == again.address && !again.silent)
-          r.state_hash = again.state_hash, r.hash_revision = again.hash_revision;
-  }
-}
-
-// A member counts its syncs from its start, so a disk that was slow once would stay a problem. If one looks
-// slow, the members are asked again, and those that are well now keep only the syncs in between.
-void forget_past_slowness(client& through, survey& all) {
-  const std::vector<finding> found = examine(all);
-  const auto slow = [](const finding& f) { return f.check == "disk" && f.is == finding::result::problem; };
-  if (std::none_of(found.begin(), found.end(), slow)) return;
-  std::this_thread::sleep_for(1s);
-  std::set<std::string> addresses;
-  for (const member_report& r : all.reports)
-    if (!r.silent) addresses.insert(r.address);
-  for (const member_report& again : ask_each(through, addresses)) {
-    for (member_report& r : all.reports) {
-      if (r.address != again.address || again.silent) continue;
-      histogram& before = r.figures.disk_sync_duration;
-      histogram since = again.figures.disk_sync_duration;
-      for (std::size_t i = 0; i < since.buckets.size(); ++i)
-        since.buckets[i] -= std::min(since.buckets[i], before.buckets[i]);
-      // Without a sync the disk is idle or stalled, and only the member knows which.
-      if (since.count() == 0 ? !again.figures.disk_is_slow : since.quantile(0.99) <= 100ms) before = since;
-    }
-  }
-}
-
-// A member of 0.2.0 doesn't say where it listens. The address at which it has answered, and its address in
-// the cluster, are what can be known.
-bool seems_beyond_loopback(const member_report& r) {
-  const auto beyond = [](const asio::ip::address& ip) { return !detail::unmapped(ip).is_loopback(); };
-  if (const result<host_port> reached = parse_address(r.address))
-    if (const result<host_addresses> found = detail::look_up_host(reached->host))
-      if (std::any_of(found->begin(), found->end(), beyond)) return true;
-  const member* const self = r.node.members.find_member(r.node.id);
-  const result<host_port> own = parse_address(self ? self->address : r.address);
-  if (!own || !self || self->address == r.address) return false;
-  // This name isn't looked up: it may be known in the cluster's network alone.
-  const std::optional<asio::ip::address> ip = detail::numeric_address(own->host);
-  return ip ? beyond(*ip) : own->host != "localhost";
+std::vector<key_change> shown_changes(const std::vector<change>& all, bool hides) {
+  std::vector<key_change> changes = changes_of(all);
+  if (hides) std::erase_if(changes, [](const key_change& c) { return is_hidden(c.key, "/"); });
+  return changes;
 }
 
 // Passes a handler to start(), and calls go_on() until that handler has run.
@@ -261,25 +136,42 @@ auto at_revision(client& through, std::uint64_t revision, const Read& read) {
 
 struct cluster::state {
   explicit state(const invocation& asked)
-      : options(options_of(asked)),
+      : line(asked),
+        options(options_of(asked)),
         revision(asked.number("revision")),
         stale(asked.has("stale")),
-        uses_tls(asked.has("ca")),
         freshness(stale ? local : linearizable),
         through(options) {
     detail::command_line::skip_checks(through, skipped_checks_of(asked));
   }
 
+  // The first member that answers says what kind of cluster this is.
+  const detail::full_status& kind() {
+    if (first_status) return *first_status;
+    auto [error, told] = detail::command_line::status(through, {}, {});
+    // The user has not asked for the status.
+    if (constexpr std::string_view call = "status: "; error.what.starts_with(call))
+      error.what.erase(0, call.size());
+    require_success(error);
+    return first_status.emplace(std::move(told));
+  }
+  // A host that is starting does not know the number of partitions, but it does once it has served a key.
+  std::uint32_t partitions() {
+    if (kind().partitions == 0) first_status.reset();
+    return std::max(kind().partitions, 1u);
+  }
+
+  const invocation line;
   const std::shared_ptr<announcement_box> announced = std::make_shared<announcement_box>();
   const client_options options;
   const std::optional<std::uint64_t> revision;
   const bool stale;
-  const bool uses_tls;
   const consistency freshness;
   client through;
   client_watch watch;
   client_lock lock;
-  std::optional<bool> upgraded;
+  std::optional<detail::full_status> first_status;
+  std::optional<client> other_space;
 };
 
 control::skipped_checks skipped_checks_of(const invocation& asked) {
@@ -293,9 +185,40 @@ control::skipped_checks skipped_checks_of(const invocation& asked) {
 cluster::cluster(const invocation& asked) : state_(std::make_unique<state>(asked)) {}
 cluster::~cluster() = default;
 
+bool cluster::is_partitioned() {
+  return state_->kind().partitioned;
+}
+
+bool cluster::on_partitions() {
+  if (state_->options.config_space) return false;
+  if (is_partitioned()) return refuse_config_flags(state_->line), true;
+  if (state_->line.has("space"))
+    wrong_usage("this cluster is not partitioned: leave out --space partitioned, and unset CONFMAN_SPACE");
+  return false;
+}
+
+std::optional<std::uint32_t> cluster::partition_of(std::string_view key) {
+  if (!on_partitions()) return std::nullopt;
+  return detail::partition_of(key, state_->partitions());
+}
+
+bool cluster::other_space_has(const std::string& name) {
+  client_options o = state_->options;
+  o.config_space = !o.config_space;
+  o.request_timeout = std::min<std::chrono::milliseconds>(o.request_timeout, 3s);  // It is only a hint.
+  o.connect_timeout = std::min(o.connect_timeout, o.request_timeout);
+  client& other = state_->other_space ? *state_->other_space : state_->other_space.emplace(std::move(o));
+  failure ignored;
+  if (!name.ends_with('/')) return other.get(name, local, ignored).has_value();
+  const list_options first{.prefix = name, .limit = 1, .keys_only = true, .freshness = local};
+  return !other.list(first, ignored).entries.empty();
+}
+
 std::optional<item> cluster::get(const std::string& key) {
-  return state_->revision ? get_at(key, *state_->revision)
-                          : item_of(state_->through.get(key, state_->freshness));
+  if (!on_partitions() && state_->revision) return get_at(key, *state_->revision);
+  std::optional<item> found = item_of(state_->through.get(key, state_->freshness));
+  if (found) found->written.partition = partition_of(key);
+  return found;
 }
 
 std::optional<item> cluster::get_at(const std::string& key, std::uint64_t revision) {
@@ -305,6 +228,7 @@ std::optional<item> cluster::get_at(const std::string& key, std::uint64_t revisi
 
 key_list cluster::list(const list_request& what) {
   key_list all;
+  const bool partitioned = on_partitions();
   const std::optional<std::uint64_t> at = what.revision ? what.revision : state_->revision;
   const list_options how{.prefix = what.prefix,
                          .limit = what.limit,
@@ -312,7 +236,9 @@ key_list cluster::list(const list_request& what) {
                          .one_level = what.one_level,
                          .revision = at,
                          .freshness = state_->freshness};
-  const auto take = [&](const listing& page) {
+  version_vector versions;
+  const auto take = [&](const listing& page, const version_vector& read_at) {
+    versions = read_at;
     if (what.progress && !all.items.empty()) what.progress(all.items.size());
     all.revision = page.at.index.value();
     for (std::size_t i = 0; i < page.entries.size(); ++i) {
@@ -322,12 +248,20 @@ key_list cluster::list(const list_request& what) {
     for (const std::string& name : page.directories) all.items.push_back({.key = name, .directory = true});
     return true;
   };
-  const auto read = [&] { state_->through.list_pages(how, take); };
+  const auto read = [&] {
+    if (failure error = detail::command_line::list_pages(state_->through, how, take))
+      throw failure_exception(std::move(error));
+  };
   if (at && !state_->stale)
     at_revision(state_->through, *at, read);
   else
     read();
   std::erase_if(all.items, [&](const item& one) { return is_hidden(one.key, what.prefix); });
+  if (partitioned) {
+    all.position = {std::move(versions), partitioned_client(state_->through).timeline()};
+    for (item& one : all.items)
+      if (!one.directory) one.written.partition = partition_of(one.key);
+  }
   if (what.one_level)
     std::sort(all.items.begin(), all.items.end(), [](const item& a, const item& b) { return a.key < b.key; });
   return all;
@@ -371,12 +305,7 @@ transaction cluster::revert(const std::string& what, std::uint64_t to) {
 }
 
 bool cluster::is_upgraded() {
-  if (const std::optional<bool> known = state_->upgraded) return *known;
-  const result<member_status> now = state_->through.status();
-  // The user has not asked for the status.
-  if (constexpr std::string_view call = "status: "; now.error().what.starts_with(call))
-    throw command_error(failure(now.error().code, now.error().what.substr(call.size())));
-  return state_->upgraded.emplace(value_of(now).metrics.format >= detail::system_keys_format);
+  return state_->kind().metrics.format >= detail::system_keys_format;
 }
 
 result<control::answer> cluster::ask_any(const control::request& request) {
@@ -406,21 +335,21 @@ written cluster::write(const std::string& key, const std::optional<std::string>&
   return {error, done.revision, done.existed};
 }
 
-commit_result cluster::commit(const transaction& t, failure& error) {
-  return state_->through.commit(t, error);
+committed cluster::commit(const transaction& t, failure& error) {
+  if (!on_partitions()) return {state_->through.commit(t, error)};
+  const partitioned_commit_result done = partitioned_client(state_->through).commit(t, error);
+  committed result{static_cast<const commit_result&>(done), done.partition};
+  if (done.versions.entries().size() > 1) result.revision = 0, result.partition.reset();
+  return result;
 }
 
 resume_point cluster::watch(watch_options what, watch_listener listener) {
   const timeline_id given = what.timeline;
   what.every_change = true;  // a script could not tell a difference from the changes themselves
-  const auto names_records = [](const std::string& name) { return name.starts_with(layout_root); };
-  const bool hides =
-      std::ranges::none_of(what.prefixes, names_records) && std::ranges::none_of(what.keys, names_records);
+  const bool hides = hides_records(what);
   state_->watch = state_->through.watch(
       std::move(what), [listener = std::move(listener), hides](const watch_batch& batch) {
-        std::vector<key_change> changes = changes_of(batch.changes);
-        if (hides) std::erase_if(changes, [](const key_change& c) { return is_hidden(c.key, "/"); });
-        listener.on_changes(changes, batch.timeline);
+        listener.on_changes(shown_changes(batch.changes, hides), batch.timeline);
         if (batch.error) listener.on_end(batch.error);
       });
   const std::uint64_t after = value_of(state_->watch.wait_until_begun());
@@ -428,6 +357,32 @@ resume_point cluster::watch(watch_options what, watch_listener listener) {
   // If the timeline has changed meanwhile, the watch fails.
   const auto [error, told] = detail::command_line::status(state_->through, {}, {});
   return {after, error ? timeline_id() : detail::timeline_label(told.timeline)};
+}
+
+partition_position cluster::watch(partitioned_watch_options what, watch_listener listener) {
+  const partitioned_client keys(state_->through);
+  version_vector now;
+  if (!what.after) {  // These reads find the current position and the timeline.
+    for (const std::string& prefix : what.prefixes) now.merge(keys.list(prefix, {.limit = 1}).versions);
+    if (!what.keys.empty()) now.merge(keys.get_many(what.keys).versions);
+    what.timeline = keys.timeline();
+  }
+  partition_position after{what.after.value_or(now), what.timeline};
+  what.after = after.versions;
+  const bool hides = hides_records(what);
+  state_->watch =
+      keys.watch(std::move(what), [listener = std::move(listener), hides](const partitioned_batch& batch) {
+        if (batch.error) return listener.on_end(batch.error);
+        partition_changes shown{batch.partition,
+                                shown_changes(batch.changes, hides),
+                                {batch.through, batch.timeline},
+                                batch.anew,
+                                batch.from_snapshot};
+        for (key_change& c : shown.changes) c.made.partition = batch.partition;
+        listener.on_partition(shown);
+      });
+  (void)value_of(state_->watch.wait_until_begun());
+  return after;
 }
 
 granted_lock cluster::lock(const std::string& key, const std::string& who,
@@ -510,30 +465,21 @@ node_id cluster::node_at(const std::string& address) {
 }
 
 survey cluster::ask_members() {
-  const auto began = std::chrono::steady_clock::now();
-  survey all = first_answers(state_->through, state_->options);
-  // The first answers name the members; theirs may know of newer ones.
-  for (int round = 0; round < 2; ++round) {
-    std::set<std::string> next;
-    for (const node_id id : all.members().ids())
-      if (!all.answer_of(id)) next.insert(all.members().find_member(id)->address);
-    for (const member_report& r : all.reports) next.erase(r.address);
-    for (member_report& r : ask_each(state_->through, next)) all.reports.push_back(std::move(r));
-  }
-  if (std::chrono::steady_clock::now() - began > 500ms) refresh(state_->through, all);
-  return all;
+  return survey_members(state_->through, state_->options);
 }
 
 survey cluster::ask_all() {
-  survey all = ask_members();
-  for (member_report& r : all.reports)
-    if (!r.silent && !r.plain_beyond_loopback)
-      r.plain_beyond_loopback = !state_->uses_tls && seems_beyond_loopback(r);
-  align_hashes(state_->through, all);
-  all.now =
-      std::chrono::duration_cast<std::chrono::seconds>(std::chrono::system_clock::now().time_since_epoch());
-  forget_past_slowness(state_->through, all);
-  return all;
+  return survey_in_depth(state_->through, state_->options);
+}
+
+member_report cluster::ask_one(const std::string& address) {
+  return report_of(state_->through, address);
+}
+
+result<host_recovery_report> cluster::change_hosts(const detail::shard_change& change) {
+  auto [error, report] = detail::command_line::change_hosts(state_->through, change);
+  if (error) return std::move(error);
+  return std::move(report);
 }
 
 std::uint64_t cluster::authority_id() const {

@@ -1,5 +1,6 @@
-// The cluster, as the commands ask it. confman::client and Asio stay in cluster.cpp, which keeps the other
-// files quick to compile. A call that returns no failure throws it, as command_error or failure_exception.
+// The cluster, as the commands ask it. confman::client and Asio stay in cluster.cpp and surveys.cpp, so the
+// other files compile quickly. A call that returns no failure throws it, as command_error or
+// failure_exception.
 #pragma once
 
 #include <chrono>
@@ -13,9 +14,11 @@
 #include "amounts.hpp"
 #include "confman/api/core/joint_change.hpp"
 #include "confman/api/map/watch_options.hpp"
+#include "confman/api/partition/partitioned_batch.hpp"
+#include "confman/api/partition/recovery.hpp"
 #include "confman/detail/control/answer_to.hpp"
 #include "confman/transaction.hpp"
-#include "health.hpp"
+#include "host_health.hpp"
 #include "invocation.hpp"
 #include "model.hpp"
 
@@ -43,9 +46,15 @@ struct written {
   std::string failed_key{};  // An expectation of this key made a transaction fail.
 };
 
-// Both run on another thread, and must not throw.
+// A commit in several partitions has no revision and no partition.
+struct committed : commit_result {
+  std::optional<std::uint32_t> partition{};
+};
+
+// All run on another thread, and must not throw.
 struct watch_listener {
   std::function<void(const std::vector<key_change>& changes, timeline_id timeline)> on_changes;
+  std::function<void(const partition_changes&)> on_partition;
   std::function<void(const failure&)> on_end;
 };
 
@@ -72,6 +81,16 @@ class cluster {
   // leave out the layout records, unless they are asked for a prefix among those.
   explicit cluster(const invocation& asked);
   ~cluster();
+
+  // Asks once, in a way that every release understands.
+  [[nodiscard]] bool is_partitioned();
+  // Returns whether the calls below use partitioned keys. Throws if the flags contradict that.
+  [[nodiscard]] bool on_partitions();
+  // Returns nothing unless on_partitions().
+  [[nodiscard]] std::optional<std::uint32_t> partition_of(std::string_view key);
+  // Returns whether the other space of a partitioned cluster has this key or, if `name` ends with '/', keys
+  // below it. It is false also if that can't be found out: it serves hints.
+  [[nodiscard]] bool other_space_has(const std::string& name);
 
   [[nodiscard]] std::optional<item> get(const std::string& key);
   [[nodiscard]] std::optional<item> get_at(const std::string& key, std::uint64_t revision);
@@ -102,10 +121,11 @@ class cluster {
   // Without a transaction. No value: erase.
   [[nodiscard]] written write(const std::string& key, const std::optional<std::string>& value,
                               std::optional<std::uint64_t> if_revision);
-  [[nodiscard]] commit_result commit(const transaction& t, failure& error);
+  [[nodiscard]] committed commit(const transaction& t, failure& error);
 
   // Returns the revision after which the listener is told of each change, until this object is destroyed.
   resume_point watch(watch_options what, watch_listener listener);
+  partition_position watch(partitioned_watch_options what, watch_listener listener);
 
   // Calls go_on() again and again while it waits; what that throws ends the wait. One lock at a time.
   [[nodiscard]] granted_lock lock(const std::string& key, const std::string& who,
@@ -135,6 +155,9 @@ class cluster {
   [[nodiscard]] survey ask_members();
   // The same, and asks again where examine() needs it: for hashes of one revision, and about slow disks.
   [[nodiscard]] survey ask_all();
+  [[nodiscard]] member_report ask_one(const std::string& address);
+  // Returns once the shard map has the change. Only a recovery fills in the report.
+  [[nodiscard]] result<host_recovery_report> change_hosts(const detail::shard_change& change);
   // Returns security::authority_id() of the command's own certificate, or 0 without TLS.
   [[nodiscard]] std::uint64_t authority_id() const;
   void change_members(const member_change& change, bool force);

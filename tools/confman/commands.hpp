@@ -13,8 +13,9 @@ void run_erase(const invocation& asked);
 void run_ls(const invocation& asked);
 void run_tree(const invocation& asked);
 void run_txn(const invocation& asked);
-// change_commands.cpp
+// watch_command.cpp
 void run_watch(const invocation& asked);
+// change_commands.cpp
 void run_history(const invocation& asked);
 void run_diff(const invocation& asked);
 void run_rollback(const invocation& asked);
@@ -42,5 +43,7 @@ void run_status(const invocation& asked);
 void run_check(const invocation& asked);
 void run_members(const invocation& asked);  // and the commands below it
 void run_leader(const invocation& asked);
+// host_commands.cpp
+void run_hosts(const invocation& asked);  // and the commands below it
 
 }  // namespace confman::cli

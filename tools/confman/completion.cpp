@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "completion_scripts.hpp"
+#include "spaces.hpp"
 #include "text.hpp"
 
 namespace confman::cli {
@@ -32,7 +33,9 @@ completions values_of(const flag_usage& flag, const std::vector<std::string>& wo
                       const completion_sources& sources) {
   if (flag.name == "program") return {false, sources.programs(connection_flags(words))};
   if (flag.name == "format") return {false, strings_of(split(format_names, ' '))};
-  if (flag.name == "skip") return {false, strings_of(split(check_names, ' '))};
+  if (flag.name == "space") return {false, strings_of(split(space_names, ' '))};
+  if (flag.name == "skip")
+    return {false, strings_of(split(std::string(check_names).append(" ").append(host_check_names), ' '))};
   return {flag.value == "FILE"};
 }
 
@@ -63,11 +66,15 @@ completions candidates(const std::vector<std::string>& words, const std::string&
   if (wanted == "PROGRAM") all.words = sources.programs(connection_flags(words));
   if (wanted == "ID" && command.name.starts_with("rollout"))
     add(sources.rollout_ids);
-  else if (wanted == "ID" && command.name != "members add")
+  else if ((wanted == "ID" && command.name != "members add") ||
+           (command.name == "hosts move" && (wanted == "FROM" || wanted == "TO")))
     all.words = sources.member_ids(connection_flags(words));
   if (wanted == "ID" && command.name == "leader") all.words.emplace_back("any");
   if ((wanted == "KEY" || wanted == "DIRECTORY" || wanted == "PREFIX") && (begun.empty() || begun[0] == '/'))
-    add([&](const auto& flags) { return sources.keys(flags, begun.empty() ? "/" : begun); });
+    add([&](std::vector<std::string> flags) {
+      if (needs_config_space(command)) flags.emplace_back("--space=config");
+      return sources.keys(flags, begun.empty() ? "/" : begun);
+    });
   if (wanted == "DIRECTORY") std::erase_if(all.words, [](const std::string& w) { return !w.ends_with('/'); });
   return all;
 }

@@ -14,8 +14,10 @@
 #include "exit_code.hpp"
 #include "json.hpp"
 #include "layout_store.hpp"
+#include "space_hints.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
+#include "views.hpp"
 #include "wording.hpp"
 #include "writer.hpp"
 
@@ -254,6 +256,34 @@ std::string exported_text(const files::file_tree& tree, const layouts& live,
   return to_dump(tree);
 }
 
+// Each partition is read at a moment of its own. If a second listing finds the same revisions, the keys had
+// those values together between the two listings. Only a linearizable listing waits for open transactions.
+bool is_snapshot(cluster& in, const invocation& asked, const std::string& directory, const key_list& read) {
+  if (!read.position) return true;
+  const auto same = [](const item& a, const item& b) {
+    return a.key == b.key && a.written.revision == b.written.revision;
+  };
+  if (!asked.has("stale") && std::ranges::equal(read.items, in.list({directory}).items, same)) return true;
+  tell(
+      fmt::format("confman: warning: this export is not a snapshot of one moment, because {}. It may hold a "
+                  "part of a transaction; `confman backup` never does",
+                  asked.has("stale") ? "--stale reads each partition as far as one replica has it"
+                                     : "keys changed while the partitions were read"));
+  return false;
+}
+
+void print_export(const invocation& asked, const std::string& path, std::size_t keys, const key_list& read,
+                  bool snapshot, const std::string& space) {
+  if (asked.has("json")) {
+    json_line json;
+    add_read_at(json.text("file", path).number("keys", keys), read);
+    if (read.position) json.boolean("snapshot", snapshot);
+    return print(json.finish());
+  }
+  print(fmt::format("{}: {}{}{}\n", phrase(path), counted(keys, "key"), space,
+                    read.position ? "" : fmt::format(" at revision {}", read.revision)));
+}
+
 }  // namespace
 
 files::file_tree keys_of_import(const invocation& asked) {
@@ -277,6 +307,7 @@ void run_import(const invocation& asked) {
   if (asked.has("no-layout")) file.types = layouts();
   if (is_store(layout.format) && asked.arguments.size() == 1) narrow_to_keys(tree, layout);
   std::vector<item> current = read_keys(in, tree.prefix).items;
+  mention_config_space(in, asked, tree.prefix);
   const std::vector<std::string> nulls = nulls_of(file.document);
   const bool prune = asked.has("prune");
   // A failed command or template leaves such a file. Comments and {} are the ways to say "no keys".
@@ -308,6 +339,7 @@ void run_export(const invocation& asked) {
   cluster in(asked);
   keys_with_layouts read = read_with_layouts(in, tree.prefix, [&] { return read_keys(in, tree.prefix); });
   key_list& all = read.keys;
+  const bool snapshot = is_snapshot(in, asked, tree.prefix, all);
   for (item& one : all.items)
     if (!one.owned) tree.entries.push_back({std::move(one.key), std::move(one.value)});
   if (tree.entries.size() != all.items.size())
@@ -317,7 +349,9 @@ void run_export(const invocation& asked) {
   if (tree.entries.empty() && tree.prefix != "/" && (!typed || read.live.empty()))
     throw command_error(exit_code::no,
                         "there are no keys below " + word(tree.prefix) +
-                            (read.live.empty() ? "" : ": add --typed to export its nulls and empty maps"));
+                            (read.live.empty() ? where_missing(in, tree.prefix)
+                                               : ": add --typed to export its nulls and empty maps"));
+  mention_config_space(in, asked, tree.prefix);
   if (typed && read.denied)
     tell("confman: the stored types and names can't be read, so types are inferred from the values: " +
          layout_permission("read", tree.prefix));
@@ -329,13 +363,7 @@ void run_export(const invocation& asked) {
   if (path.empty()) return print(text);
   if (const failure why = folder ? files::write_file(path, tree, {format}) : files::replace_file(path, text))
     refuse_file(why);
-  print(asked.has("json") ? json_line()
-                                .text("file", path)
-                                .number("keys", tree.entries.size())
-                                .number("revision", all.revision)
-                                .finish()
-                          : fmt::format("{}: {} at revision {}\n", phrase(path),
-                                        counted(tree.entries.size(), "key"), all.revision));
+  print_export(asked, path, tree.entries.size(), all, snapshot, in_which_space(in));
 }
 
 }  // namespace confman::cli

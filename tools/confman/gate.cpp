@@ -12,6 +12,7 @@
 #include "confman/detail/rollout/plan.hpp"
 #include "fleet_views.hpp"
 #include "rollouts.hpp"
+#include "space_hints.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
 #include "writer.hpp"
@@ -139,10 +140,24 @@ bool gate::has_catalogs() {
 }
 
 void gate::check(const transaction& t) {
+  if (to_.on_partitions()) {
+    std::vector<std::string> keys;
+    const auto nothing = [](const std::string&) { return std::vector<item>(); };
+    if (!t.problem())
+      for (const branch_values& values : branches_of(t, nothing))
+        for (const auto& one : values) keys.push_back(one.first);
+    return refuse_settings(to_, asked_, keys);
+  }
   if (has_catalogs()) check_parts({t});
 }
 
 void gate::check(const plan& changes) {
+  if (to_.on_partitions()) {
+    std::vector<std::string> keys;
+    keys.reserve(changes.size());
+    for (const key_change& c : changes) keys.push_back(c.key);
+    return refuse_settings(to_, asked_, keys);
+  }
   if (!has_catalogs()) return;
   std::vector<transaction> parts;
   // Expectations do not affect the verdict, and would need the permission to read.

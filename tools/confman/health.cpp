@@ -9,7 +9,9 @@
 
 #include "amounts.hpp"
 #include "fleet_health.hpp"
+#include "host_health.hpp"
 #include "text.hpp"
+#include "usage.hpp"
 
 namespace confman::cli {
 namespace {
@@ -23,6 +25,10 @@ constexpr auto certificate_notice = 14 * 24h;
 
 std::string node(node_id id) {
   return fmt::format("node {}", id.value());
+}
+
+bool is_nearly_full(std::uint64_t used, std::uint64_t limit) {
+  return limit != 0 && used >= limit - limit / 10;
 }
 
 // A cluster may be given its name one member after the other.
@@ -88,11 +94,18 @@ class examination {
   }
 
   std::vector<finding> run() {
-    check("leader", &examination::leader);
-    check("answers", &examination::answers);
-    check("spare", &examination::spare);
+    if (all_.sees_hosts()) {
+      found_ = examine_hosts(all_);
+    } else {
+      check("leader", &examination::leader);
+      check("answers", &examination::answers);
+      check("spare", &examination::spare);
+    }
     check("members", &examination::members);
-    check("lag", &examination::lag);
+    if (!all_.sees_hosts()) check("lag", &examination::lag);
+    if (all_.is_partitioned() && !all_.sees_hosts())
+      for (const std::string_view name : split(host_check_names, ' '))
+        found_.push_back({name, finding::result::skipped, "this check needs a role that may administer"});
     check("states", &examination::states);
     check("disk", &examination::disk);
     check("bounds", &examination::bounds);
@@ -292,8 +305,9 @@ class examination {
       return skip(
           "could not compare the members: they were at different revisions on every attempt. Set the option "
           "history_bytes on the members, so that they keep past revisions to compare");
-    return fmt::format("{} members hold the same {}", holders.size(),
-                       counted(holders[0]->figures.keys, "key"));
+    return fmt::format("{} members hold the same {}{}", holders.size(),
+                       counted(holders[0]->figures.keys, "key"),
+                       all_.is_partitioned() ? " in the config space" : "");
   }
 
   std::string disk() {
@@ -315,8 +329,14 @@ class examination {
       for (std::size_t i = 0; i < queue_kind_count; ++i) {
         const auto kind = static_cast<queue_kind>(i);
         const queue_use q = r->figures.queue(kind);
-        if (q.bound == 0 || q.used < q.bound - q.bound / 10) continue;
-        if (kind == queue_kind::state)
+        if (!is_nearly_full(q.used, q.bound)) continue;
+        if (kind == queue_kind::state && r->host)
+          problem(
+              fmt::format("the config space of {} uses {} of {}; puts to it fail once it is full: erase keys "
+                          "with --space "
+                          "config, or raise partitioning.max_config_bytes on every host",
+                          node(r->node.id), size_in_words(q.used), size_in_words(q.bound)));
+        else if (kind == queue_kind::state)
           problem(
               fmt::format("the map of {} uses {} of {}; puts fail once it is full: erase keys, or raise "
                           "max_state_bytes on every member",
@@ -327,6 +347,13 @@ class examination {
               "the member can process it. Reduce the load, or see \"Queues\" in the metrics reference",
               to_string(kind), node(r->node.id), q.used, q.bound));
       }
+      const host_usage usage = r->host ? r->host->health.usage : host_usage();
+      if (is_nearly_full(usage.largest_partition_bytes, usage.partition_limit_bytes))
+        problem(fmt::format(
+            "a partition on {} uses {} of {}; puts to it fail once it is full: erase keys, or raise "
+            "max_state_bytes on every host",
+            node(r->node.id), size_in_words(usage.largest_partition_bytes),
+            size_in_words(usage.partition_limit_bytes)));
     }
     return of_those_asked("no queue and no map is near its limit");
   }
@@ -422,6 +449,10 @@ const member_report& survey::best() const {
                            [&](const member_report& a, const member_report& b) { return rank(a) < rank(b); });
 }
 
+bool survey::sees_hosts() const {
+  return is_partitioned() && !best().host->denied;
+}
+
 const member_report* survey::answer_of(node_id id) const {
   const member_report& first = best();
   if (first.node.id == id) return &first;
@@ -502,7 +533,11 @@ std::vector<std::string> warnings(const survey& all) {
     if (const member_report* r = all.answer_of(id); r && r->plain_beyond_loopback.value_or(false))
       exposed.push_back(node(id));
   std::vector<std::string> found;
-  if (const std::string reach = reach_in_words(all); !reach.empty())
+  if (all.is_partitioned() && !all.sees_hosts())
+    found.emplace_back(
+        "this cluster is partitioned, and the table shows only its config space: to see the hosts and "
+        "partitions, use a role that may administer");
+  if (const std::string reach = reach_in_words(all); !reach.empty() && !all.sees_hosts())
     found.push_back(fmt::format("{}; the table shows what {} knows", reach, node(all.best().node.id)));
   if (exposed.empty()) return found;
   found.push_back(

@@ -15,6 +15,8 @@
 
 namespace confman::cli {
 
+struct host_view;
+
 // What one address has answered.
 struct member_report {
   std::string address;
@@ -36,6 +38,8 @@ struct member_report {
   std::chrono::seconds authority_issued{};       // since 1970
   std::uint64_t authority_id = 0;                // It is 0 without TLS.
   std::uint64_t holders_on_other_authority = 0;  // These connections renew leases.
+  // It is null unless the cluster is partitioned. The other fields then describe the config space.
+  std::shared_ptr<const host_view> host{};
 };
 
 struct fleet_report;
@@ -55,6 +59,9 @@ struct survey {
   // The leader's, or else that of the member that is furthest ahead.
   [[nodiscard]] const member_report& best() const;
   [[nodiscard]] const configuration& members() const { return best().node.members; }
+  [[nodiscard]] bool is_partitioned() const { return best().host != nullptr; }
+  // Whether the cluster is partitioned, and the role may see its hosts and partitions.
+  [[nodiscard]] bool sees_hosts() const;
   // Null if that member hasn't answered.
   [[nodiscard]] const member_report* answer_of(node_id id) const;
   // The answers of the members that hold the cluster's keys: not one that is refused or has nothing yet.
@@ -101,6 +108,7 @@ struct finding {
 [[nodiscard]] std::string waiting_to_join(node_id id);
 
 // At least one finding for each check, in the order of check_names. `rotation` needs survey::rotated_to.
+// With sees_hosts(), the checks of examine_hosts() take the place of leader, answers, spare and lag.
 [[nodiscard]] std::vector<finding> examine(const survey& all);
 
 // What an operator should know although the cluster is healthy. These change no exit code.

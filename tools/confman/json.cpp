@@ -82,6 +82,12 @@ json_line& json_line::texts(std::string_view name, const std::vector<std::string
   return end();
 }
 
+json_line& json_line::ids(std::string_view name, const std::vector<node_id>& values) {
+  array(name);
+  for (const node_id id : values) state_->writer.Uint64(id.value());
+  return end();
+}
+
 json_line& json_line::time(std::string_view name, std::int64_t microseconds) {
   return microseconds != 0 ? text(name, utc_time(microseconds)) : number(name, std::nullopt);
 }
@@ -92,6 +98,7 @@ json_line& json_line::bytes(std::string_view name, std::optional<std::string_vie
 }
 
 json_line& json_line::origin(const cli::origin& made) {
+  if (made.partition) number("partition", *made.partition);
   number("revision", made.revision).time("time", made.time);
   return text("actor", made.actor).text("comment", made.comment);
 }

@@ -28,6 +28,7 @@ class json_line {
   json_line& boolean(std::string_view name, bool value);
   json_line& text(std::string_view name, std::string_view value);
   json_line& texts(std::string_view name, const std::vector<std::string>& values);
+  json_line& ids(std::string_view name, const std::vector<node_id>& values);
   json_line& time(std::string_view name, std::int64_t microseconds);  // since 1970; 0: null
   // JSON has no strings that aren't UTF-8: those go into the member NAME_base64 instead. Nothing: null.
   json_line& bytes(std::string_view name, std::optional<std::string_view> value);

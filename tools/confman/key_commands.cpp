@@ -7,6 +7,8 @@
 #include "confman/api/map/limits.hpp"
 #include "exit_code.hpp"
 #include "json.hpp"
+#include "space_hints.hpp"
+#include "spaces.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
 #include "txn_text.hpp"
@@ -17,11 +19,15 @@ namespace confman::cli {
 namespace {
 
 // `command`: what to type for the directory of that name, if there is one.
-[[noreturn]] void no_such_key(cluster& in, const std::string& key, std::string_view command) {
+[[noreturn]] void no_such_key(cluster& in, const invocation& asked, const std::string& key,
+                              std::string_view command) {
   const std::string directory = key.ends_with('/') ? key : key + '/';
   std::string text = "there is no key " + word(key);
   if (in.has_keys_below(directory))
-    text += fmt::format(", but there are keys below it: try `confman {} {}`", command, word(directory));
+    text += fmt::format("{}, but there are keys below it: try `confman {} {}{}`", in_which_space(in), command,
+                        word(directory), space_flag(asked));
+  else
+    text += where_missing(in, key);
   throw command_error(exit_code::no, text);
 }
 
@@ -34,7 +40,7 @@ void write_and_print(cluster& to, const invocation& asked, const std::string& ke
   value ? t.put(key, *value) : t.erase(key);
   out.checks().check(t);
   if (out.checks().rolls_out()) {
-    if (!value && !to.get(key)) no_such_key(to, key, "erase");
+    if (!value && !to.get(key)) no_such_key(to, asked, key, "erase");
     out.add_note(t);
     return out.checks().roll_out(t);
   }
@@ -43,19 +49,23 @@ void write_and_print(cluster& to, const invocation& asked, const std::string& ke
     const std::optional<item> now = to.get(key);
     throw command_error(
         exit_code::no,
-        fmt::format("{} {}, so the condition --if-revision {} failed. Nothing was changed", word(key),
+        fmt::format("{} {}{}, so the condition --if-revision {} failed. Nothing was changed", word(key),
                     now ? fmt::format("is at revision {}", now->written.revision) : "doesn't exist",
-                    *expected));
+                    in_which_space(to), *expected));
   }
   if (exit_code_of(done.error.code) == exit_code::unknown)
-    throw command_error(
-        exit_code::unknown,
-        fmt::format("{}. `confman get {} --json` shows who last wrote the key", done.error.what, word(key)));
+    throw command_error(exit_code::unknown,
+                        fmt::format("{}. `confman get {} --json{}` shows who last wrote the key",
+                                    done.error.what, word(key), space_flag(asked)));
   throw_if_refused(done.error);
   require_success(done.error);
-  if (!value && !done.existed) no_such_key(to, key, "erase");
-  out.checks().report(done.revision, fmt::format("revision {}\n", done.revision),
-                      [&](json_line& json) { json.bytes("key", key).number("revision", done.revision); });
+  if (!value && !done.existed) no_such_key(to, asked, key, "erase");
+  const std::optional<std::uint32_t> partition = to.partition_of(key);
+  out.checks().report(done.revision, revision_text(done.revision, partition) + '\n', [&](json_line& json) {
+    json.bytes("key", key).number("revision", done.revision);
+    if (partition) json.number("partition", *partition);
+  });
+  mention_config_space(to, asked, key);
 }
 
 // `revision` is 0 if there is no such key.
@@ -100,13 +110,15 @@ void show_txn(const invocation& asked, const transaction& t) {
 }
 
 // The line of a failed expectation may have the value of a secret.
-[[noreturn]] void refuse_txn(cluster& in, const std::string& path, const txn_text::line& failed,
-                             const std::string& key) {
+[[noreturn]] void refuse_txn(cluster& in, const invocation& asked, const std::string& path,
+                             const txn_text::line& failed, const std::string& key) {
   const result<secret_keys> secrets = attempt([&] { return read_secrets(in, key); });
   const std::string condition =
       secrets && !secrets->covers(key) ? '`' + failed.text + '`' : "on " + word(key);
-  throw command_error(exit_code::no, fmt::format("{}:{}: the condition {} failed. Nothing was changed",
-                                                 input_name(path), failed.number, condition));
+  mention_config_space(in, asked, key);
+  throw command_error(exit_code::no,
+                      fmt::format("{}:{}: the condition {} failed{}. Nothing was changed", input_name(path),
+                                  failed.number, condition, in_which_space(in)));
 }
 
 // `echo` ends its output with a newline. Text of several lines is a document, which usually should end so.
@@ -122,15 +134,16 @@ void mention_final_newline(const std::string& key, std::string_view value) {
 key_list list_directory(cluster& in, const invocation& asked, bool values, bool one_level) {
   const std::string directory = asked.directory(0);
   key_list all = in.list({directory, values, one_level});
+  if (!all.items.empty() || directory == "/") mention_config_space(in, asked, directory);
   if (!all.items.empty() || directory == "/") return all;
   const std::string& named = asked.arguments[0];
   if (std::optional<item> key = named == directory ? std::nullopt : in.get(named)) {
-    if (asked.command->name == "ls") return {all.revision, {*std::move(key)}};
-    throw command_error(
-        exit_code::no,
-        fmt::format("{0} is a key, not a directory: read it with `confman get {0}`", word(named)));
+    if (asked.command->name == "ls") return {all.revision, {*std::move(key)}, all.position};
+    throw command_error(exit_code::no,
+                        fmt::format("{0} is a key, not a directory: read it with `confman get {0}{1}`",
+                                    word(named), space_flag(asked)));
   }
-  throw command_error(exit_code::no, "there are no keys below " + word(directory));
+  throw command_error(exit_code::no, "there are no keys below " + word(directory) + where_missing(in, named));
 }
 
 }  // namespace
@@ -142,7 +155,7 @@ void run_get(const invocation& asked) {
   if (const auto revision = asked.number("revision"); revision && !found)
     throw command_error(exit_code::no,
                         fmt::format("there was no key {} at revision {}", word(key), *revision));
-  if (!found) no_such_key(in, key, "ls");
+  if (!found) no_such_key(in, asked, key, "ls");
   if (asked.has("json")) return print(item_json(*found));
   print(found->value);
   if (prints_to_terminal() && !found->value.ends_with('\n')) print("\n");
@@ -185,11 +198,12 @@ void run_erase(const invocation& asked) {
   else if (const std::optional<item> one = in.get(key))
     found = {*one};
   else
-    no_such_key(in, key, "erase");
+    no_such_key(in, asked, key, "erase");
   layout_update update(in, {key, {}, true});
   // A file that has only nulls and empty maps leaves a layout without keys.
   if (found.empty() && !update.plan_after({}).differs)
-    throw command_error(exit_code::no, "there are no keys below " + word(key));
+    throw command_error(exit_code::no, "there are no keys below " + word(key) + where_missing(in, key));
+  mention_config_space(in, asked, key);
   if (!directory) require_expected_revision(asked, key, found[0].written.revision);
   plan changes = plan_erase(found);
   if (changes.size() != found.size())
@@ -227,20 +241,25 @@ void run_txn(const invocation& asked) {
   out.checks().check(parsed.all);
   if (out.checks().rolls_out()) return out.checks().roll_out(parsed.all);
   failure error;
-  const commit_result done = in.commit(parsed.all, error);
+  const committed done = in.commit(parsed.all, error);
   const txn_text::line* const failed =
       done.failed && *done.failed < parsed.expectations.size() ? &parsed.expectations[*done.failed] : nullptr;
-  if (error.code == errc::compare_failed && failed) refuse_txn(in, path, *failed, done.failed_key);
+  if (error.code == errc::compare_failed && failed) refuse_txn(in, asked, path, *failed, done.failed_key);
   throw_if_refused(error);
   require_success(error);
   if (failed && !asked.has("json"))
     tell(fmt::format("the condition on line {} failed, so `otherwise` branch {} was applied", failed->number,
                      done.branch));
   const auto add_json = [&](json_line& json) {
-    json.number("revision", done.revision).number("branch", done.branch);
+    json.number("revision", done.revision != 0 ? std::optional(done.revision) : std::nullopt);
+    if (in.on_partitions()) json.number("partition", done.partition);
+    json.number("branch", done.branch);
     json.number("failed_line", failed ? std::optional(failed->number) : std::nullopt);
   };
-  out.checks().report(done.revision, fmt::format("revision {}\n", done.revision), add_json, done.branch);
+  const std::string text = in.on_partitions() && !done.partition
+                               ? "committed in several partitions"
+                               : revision_text(done.revision, done.partition);
+  out.checks().report(done.revision, text + '\n', add_json, done.branch);
 }
 
 }  // namespace confman::cli

@@ -6,6 +6,7 @@
 #include "amounts.hpp"
 #include "json.hpp"
 #include "secrets.hpp"
+#include "spaces.hpp"
 #include "text.hpp"
 #include "views.hpp"
 
@@ -55,6 +56,11 @@ std::string before_and_after(const key_change& c) {
 
 }  // namespace
 
+void add_read_at(json_line& json, const key_list& all) {
+  if (!all.position) return void(json.number("revision", all.revision));
+  json.number("revision", std::nullopt).text("position", position_text(*all.position));
+}
+
 std::string item_json(const item& one) {
   json_line json;
   add_item(json, one, true);
@@ -63,7 +69,8 @@ std::string item_json(const item& one) {
 
 std::string listing_json(const key_list& all, bool values) {
   json_line json;
-  json.number("revision", all.revision).array("keys");
+  add_read_at(json, all);
+  json.array("keys");
   for (const item& one : all.items)
     if (!one.directory) add_item(json.object(), one, values), json.end();
   json.end().array("directories");
@@ -75,6 +82,7 @@ std::string listing_json(const key_list& all, bool values) {
 std::string listing_text(const key_list& all, bool long_form) {
   table rows;
   if (long_form) rows.push_back({"KEY", "SIZE", "REVISION", "TIME", "ACTOR"});
+  if (long_form && all.position) rows.back().emplace_back("PARTITION");
   for (const item& one : all.items) {
     if (!long_form)
       rows.push_back({phrase(one.key)});
@@ -83,6 +91,9 @@ std::string listing_text(const key_list& all, bool long_form) {
     else
       rows.push_back({word(one.key), std::to_string(one.size), std::to_string(one.written.revision),
                       utc_time(one.written.time), word_or_nothing(one.written.actor)});
+    if (!long_form || !all.position) continue;
+    const std::optional<std::uint32_t> partition = one.written.partition;
+    rows.back().push_back(partition ? std::to_string(*partition) : "");
   }
   return aligned(rows);
 }
@@ -113,6 +124,22 @@ std::string event_view(const key_change& change, timeline_id timeline, bool valu
              word_or_nothing(change.made.actor), change.after ? "put" : "erase", word(change.key)}};
   if (values && change.after) row[0].push_back(excerpt(change.secret ? hidden_value : *change.after));
   return aligned(row);
+}
+
+std::string partition_event_view(const key_change& change, const partition_position& after, bool values,
+                                 bool json) {
+  if (!json)
+    return fmt::format("{}:{}", change.made.partition.value_or(0), event_view(change, {}, values, false));
+  json_line line;
+  add_event(line, change, values);
+  return line.timeline(after.timeline).text("position", position_text(after)).finish();
+}
+
+std::string resync_view(std::uint32_t partition, const partition_position& after, bool json) {
+  if (!json) return aligned({{fmt::format("{}:-", partition), "", "", "resync", ""}});
+  json_line line;
+  line.text("kind", "resync").number("partition", partition);
+  return line.timeline(after.timeline).text("position", position_text(after)).finish();
 }
 
 std::string history_view(const std::vector<key_change>& changes, std::uint64_t oldest, bool json,

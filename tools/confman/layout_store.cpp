@@ -13,10 +13,18 @@
 namespace confman::cli {
 namespace {
 
+// The revisions of different partitions cannot be compared, so there a record applies to every key that
+// exists.
+key_list with_comparable_ages(key_list keys) {
+  if (keys.position)
+    for (item& one : keys.items) one.created = 0;
+  return keys;
+}
+
 // Returns the error only if the role may not list these keys, and throws any other.
 result<key_list> list_if_allowed(cluster& in, const list_request& what) {
   try {
-    return in.list(what);
+    return with_comparable_ages(in.list(what));
   } catch (const failure_exception& error) {
     if (error.code() != errc::not_allowed) throw;
     return failure(error.code(), error.what());
@@ -64,7 +72,7 @@ keys_with_layouts read_with_layouts(cluster& in, const std::string& directory,
   // Without a history, two listings can't be read at one revision. An import between them shows as a change
   // of the records.
   for (int attempt = 1;; ++attempt) {
-    read.keys = read_keys();
+    read.keys = with_comparable_ages(read_keys());
     if (!stored) break;
     const key_list before = *std::exchange(stored, list_records(in, directory));
     if (!stored || same_records(before, *stored)) break;

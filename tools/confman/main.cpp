@@ -49,6 +49,7 @@ void offer_completions(const std::vector<std::string>& words) {
     cluster in(asking(flags));
     const list_request level{.prefix = begun, .one_level = true, .limit = 2000};
     for (item& one : in.list(level).items) keys.insert(std::move(one.key));
+    if (in.on_partitions()) return std::vector(keys.begin(), keys.end());
     // A setting has no key until somebody changes it.
     for (const setting_row& row : setting_rows(read_catalogs(in), begun, {})) {
       const std::size_t slash = row.declared.key.find('/', begun.size());
@@ -89,7 +90,8 @@ int run(const invocation& asked) {
       {"status", run_status},   {"members", run_members}, {"leader", run_leader},
       {"backup", run_backup},   {"check", run_check},     {"completion", run_completion},
       {"leases", run_leases},   {"unlock", run_unlock},   {"settings", run_settings},
-      {"fleet", run_fleet},     {"rollout", run_rollout}, {"upgrade", run_upgrade}};
+      {"fleet", run_fleet},     {"rollout", run_rollout}, {"upgrade", run_upgrade},
+      {"hosts", run_hosts}};
   if (asked.has("version"))
     return print(fmt::format("confman {}, {}\n", CONFMAN_VERSION_STRING, tls_support)), 0;
   if (asked.has("help")) return print(help_text(asked.command)), 0;

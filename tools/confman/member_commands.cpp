@@ -63,6 +63,19 @@ void refuse_other_kinds(const std::string& path) {
     if (head.starts_with(magic)) wrong_usage(phrase(path) + " is compressed: unpack it first");
 }
 
+std::string partitioned_backup_view(const std::string& path, const backup_contents& found, bool json) {
+  if (json) {
+    json_line line;
+    line.boolean("healthy", true).text("file", path).number("bytes", found.bytes).number("keys", found.keys);
+    line.number("partitions", found.partitions).number("config_keys", found.config_keys);
+    return line.time("time", found.time).finish();
+  }
+  return fmt::format("{}: a valid backup of {}, taken at {}, with {} in {} and {} in the config space\n",
+                     phrase(path), size_in_words(found.bytes), utc_time(found.time),
+                     counted(found.keys, "key"), counted(found.partitions, "partition"),
+                     counted(found.config_keys, "key"));
+}
+
 void check_backup(const invocation& asked) {
   const std::string& path = asked.arguments[0];
   progress_bar bar("checking", progress_bar::unit::bytes);
@@ -75,6 +88,7 @@ void check_backup(const invocation& asked) {
                                            ". No cluster can be restored from this file: use another copy");
   }
   const backup_contents found = value_of(read);
+  if (found.partitions != 0) return print(partitioned_backup_view(path, found, asked.has("json")));
   const std::uint64_t revision = found.meta.at.index.value();
   if (asked.has("json")) {
     json_line json;
@@ -95,6 +109,16 @@ void check_move(cluster& in, const member& who, const std::string& address) {
                                   who.id.value(), word(who.address), word(address)));
 }
 
+[[noreturn]] void refuse_on_hosts(std::string_view verb, node_id id) {
+  const std::string remedy = verb == "remove" ? fmt::format("run `confman hosts remove {}`", id.value())
+                             : verb == "add" ? "start the new host with the option `join`, and it adds itself"
+                             : verb == "address"
+                                 ? "restart the host with its new address"
+                                 : "the hosts choose their voters themselves; see `confman hosts --help`";
+  wrong_usage(
+      fmt::format("this cluster is partitioned, so `confman members {}` does not apply: {}", verb, remedy));
+}
+
 // Nothing: the member is as wanted already.
 std::optional<member_change> change_asked_for(cluster& in, const invocation& asked) {
   const std::string_view verb = split(asked.command->name, ' ').back();
@@ -102,6 +126,7 @@ std::optional<member_change> change_asked_for(cluster& in, const invocation& ask
   if (verb == "add" || verb == "address") who.address = checked_address(asked.arguments[1]);
   if (verb == "priority") who.priority = checked_priority(asked.arguments[1]);
   if (asked.has("priority")) who.priority = checked_priority(asked.text("priority"));
+  if (in.is_partitioned()) refuse_on_hosts(verb, who.id);
   const configuration members = overview_of_cluster(in).members;
   if (verb == "add") {
     // The library would take this for a promotion or demotion, and keep the old address.
@@ -190,10 +215,11 @@ void run_status(const invocation& asked) {
 void run_check(const invocation& asked) {
   if (!asked.arguments.empty()) return check_backup(asked);
   const std::string skip = asked.text("skip");
-  const std::vector<std::string_view> skipped = split(skip, ','), known = split(check_names, ' ');
+  const std::string names = fmt::format("{} {}", check_names, host_check_names);
+  const std::vector<std::string_view> skipped = split(skip, ','), known = split(names, ' ');
   for (const std::string_view name : skipped)
     if (std::find(known.begin(), known.end(), name) == known.end())
-      wrong_usage(fmt::format("there is no check named {}: the checks are {}", excerpt(name), check_names));
+      wrong_usage(fmt::format("there is no check named {}: the checks are {}", excerpt(name), names));
   const auto deadline = std::chrono::steady_clock::now() + asked.time("wait").value_or(0ms);
   const auto is_skipped = [&](std::string_view name) { return std::ranges::count(skipped, name) != 0; };
   const auto is_problem = [&](const finding& f) {
@@ -263,6 +289,10 @@ void run_members(const invocation& asked) {
     tell("confman: " + waiting_to_join(now.id));
   else if (!now.leader && !changes)
     tell("confman: there is no leader, so this list may be out of date");
+  if (!changes && in.is_partitioned())
+    tell(
+        "confman: this cluster is partitioned, and these are the members of its config space: see `confman "
+        "hosts`");
   print(members_view(now.members, now.leader, asked.has("json")));
 }
 
@@ -270,6 +300,13 @@ void run_leader(const invocation& asked) {
   const bool change = !asked.arguments.empty();
   const node_id to = change && asked.arguments[0] != "any" ? checked_id(asked.arguments[0]) : node_id();
   cluster in(asked);
+  if (in.is_partitioned()) {
+    if (change)
+      wrong_usage(
+          "this cluster is partitioned, so each partition has a leader of its own: run `confman hosts prefer "
+          "PARTITION ID`. A host that stops hands over its leaderships by itself");
+    tell("confman: this is the leader of the config space; `confman hosts partitions` shows the others");
+  }
   node_status now = overview_of_cluster(in);
   if (to && !now.members.is_voter(member_of(now.members, to).id))
     throw command_error(

@@ -3,6 +3,7 @@
 
 #include "amounts.hpp"
 #include "fleet_health.hpp"
+#include "host_views.hpp"
 #include "json.hpp"
 #include "text.hpp"
 #include "views.hpp"
@@ -75,6 +76,13 @@ std::vector<std::string> status_row(const survey& all, node_id id) {
   return row;
 }
 
+std::string status_table(const survey& all) {
+  table rows{
+      {"ID", "ADDRESS", "ROLE", "TERM", "REVISION", "LAG", "KEYS", "MAP", "LOG", "SNAPSHOT", "VERSION"}};
+  for (const node_id id : all.members().ids()) rows.emplace_back(status_row(all, id)).resize(rows[0].size());
+  return aligned(rows);
+}
+
 std::optional<std::uint64_t> id_or_null(node_id id) {
   return id ? std::optional(id.value()) : std::nullopt;
 }
@@ -108,7 +116,8 @@ std::string status_view(const survey& all, bool json) {
     add_findings(line, "problems", problems);
     line.array("warnings");
     for (const std::string& text : warned) line.object().text("text", text).end();
-    line.end();
+    line.end().boolean("partitioned", all.is_partitioned());
+    if (all.sees_hosts()) return add_hosts_status(line, all), line.finish();
     line.array("members");
     for (const node_id id : all.members().ids()) {
       add_member(line.object(), all.members(), id);
@@ -117,10 +126,8 @@ std::string status_view(const survey& all, bool json) {
     }
     return line.finish();
   }
-  table rows{
-      {"ID", "ADDRESS", "ROLE", "TERM", "REVISION", "LAG", "KEYS", "MAP", "LOG", "SNAPSHOT", "VERSION"}};
-  for (const node_id id : all.members().ids()) rows.emplace_back(status_row(all, id)).resize(rows[0].size());
-  std::string out = aligned(rows) + (problems.empty() && warned.empty() ? "" : "\n");
+  std::string out = all.sees_hosts() ? hosts_status_text(all) : status_table(all);
+  if (!problems.empty() || !warned.empty()) out += '\n';
   for (const finding& f : problems) out += printable(f.text) + '\n';
   for (const std::string& text : warned) out += "warning: " + text + '\n';
   return out;

@@ -7,6 +7,9 @@
 #include <string>
 #include <vector>
 
+#include "confman/api/core/ids.hpp"
+#include "confman/clock/version_vector.hpp"
+
 namespace confman::cli {
 
 // Who made a change, when and why.
@@ -15,6 +18,7 @@ struct origin {
   std::int64_t time = 0;  // microseconds since 1970; 0: not known
   std::string actor{};
   std::string comment{};
+  std::optional<std::uint32_t> partition{};  // The revision of a partitioned key belongs to this partition.
 };
 
 struct item {
@@ -39,9 +43,16 @@ struct leased_key {
   [[nodiscard]] const std::string& name() const { return lock.empty() ? entry.key : lock; }
 };
 
+// A watch of partitioned keys resumes after these revisions, which belong to this timeline unless that is 0.
+struct partition_position {
+  version_vector versions{};
+  timeline_id timeline{};
+};
+
 struct key_list {
   std::uint64_t revision = 0;
-  std::vector<item> items{};  // in the order of their keys
+  std::vector<item> items{};                     // in the order of their keys
+  std::optional<partition_position> position{};  // Partitioned keys have this in place of `revision`.
 };
 
 // A key before and after: a change that was made, or one to make.
@@ -56,6 +67,15 @@ struct key_change {
   bool owned = false;
   bool secret = false;      // The views hide `before` and `after`.
   bool value_lost = false;  // The history has not kept the value of this put, so `after` is empty.
+};
+
+// A watch of partitioned keys delivers these. The flags are those of partitioned_batch.
+struct partition_changes {
+  std::uint32_t partition = 0;
+  std::vector<key_change> changes{};
+  partition_position through{};
+  bool anew = false;
+  bool from_snapshot = false;
 };
 
 }  // namespace confman::cli

@@ -122,7 +122,8 @@ plan plan_erase(const std::vector<item>& current) {
   return changes;
 }
 
-std::vector<std::span<const key_change>> parts_of(const plan& changes, std::size_t most_bytes) {
+std::vector<std::span<const key_change>> parts_of(const plan& changes, std::size_t most_bytes,
+                                                  std::size_t most_changes) {
   constexpr std::size_t note_bytes = detail::item_header_bytes + max_actor_bytes + max_comment_bytes;
   std::vector<std::span<const key_change>> parts;
   std::size_t bytes = 0;
@@ -130,7 +131,7 @@ std::vector<std::span<const key_change>> parts_of(const plan& changes, std::size
     // An expectation with its revision, and the change.
     const std::size_t more =
         2 * (detail::item_header_bytes + c.key.size()) + 8 + (c.after ? c.after->size() : 0);
-    if (parts.empty() || parts.back().size() == max_transaction_items / 2 || bytes + more > most_bytes) {
+    if (parts.empty() || parts.back().size() == most_changes || bytes + more > most_bytes) {
       parts.emplace_back(&c, 0);
       bytes = note_bytes;
     }

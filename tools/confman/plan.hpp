@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "confman/api/map/limits.hpp"
 #include "confman/files/file_layout.hpp"
 #include "confman/files/file_tree.hpp"
 #include "confman/transaction.hpp"
@@ -33,7 +34,8 @@ using plan = std::vector<key_change>;
 
 // The plan in as few parts as transactions of `most_bytes` allow. A change that is too large for any is a
 // part of its own.
-[[nodiscard]] std::vector<std::span<const key_change>> parts_of(const plan& changes, std::size_t most_bytes);
+[[nodiscard]] std::vector<std::span<const key_change>> parts_of(
+    const plan& changes, std::size_t most_bytes, std::size_t most_changes = max_transaction_items / 2);
 // Adds the changes to `t`, which then changes nothing if any of the keys was written since the plan was made.
 [[nodiscard]] transaction transaction_of(std::span<const key_change> part, transaction t = {});
 

@@ -39,8 +39,14 @@ void tell(std::string_view line) {
   write_all(standard::error, printable(in_terms_of_flags(line)) + '\n');
 }
 
-tell_if_interrupted::tell_if_interrupted(std::string_view line) : text_('\n' + printable(line) + '\n') {
-  write_if_interrupted(text_.c_str());
+tell_if_interrupted::tell_if_interrupted(std::string_view line) {
+  replace(line);
+}
+
+void tell_if_interrupted::replace(std::string_view line) {
+  constexpr std::size_t kept = 64;
+  write_if_interrupted(texts_.emplace_back('\n' + printable(line) + '\n').c_str());
+  if (texts_.size() > kept) texts_.pop_front();
 }
 
 tell_if_interrupted::~tell_if_interrupted() {

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,8 +27,10 @@ class tell_if_interrupted {
   tell_if_interrupted& operator=(const tell_if_interrupted&) = delete;
   ~tell_if_interrupted();
 
+  void replace(std::string_view line);
+
  private:
-  const std::string text_;
+  std::deque<std::string> texts_;  // A signal handler on another thread may still read a recent one.
 };
 
 // A suggested command must reach the same cluster. Returns " --name VALUE" for each of these flags that was

@@ -12,12 +12,14 @@
 namespace confman::cli {
 namespace {
 
-constexpr std::string_view common_flags = "address cluster timeout ca cert key json help";
+constexpr std::string_view common_flags = "address cluster space timeout ca cert key json help";
 
 // clang-format off
 constexpr flag_usage flags[] = {
     {"address", 'a', "HOST:PORT,...", "CONFMAN_ADDRESS", "members to connect to; default 127.0.0.1:7401"},
     {"cluster", 0, "NAME", "CONFMAN_CLUSTER", "connect only to a cluster with this name"},
+    {"space", 0, "NAME", "CONFMAN_SPACE",
+     "keys of a partitioned cluster: partitioned (the default) or config"},
     {"timeout", 0, "TIME", "CONFMAN_TIMEOUT",
      "time limit for each request, such as 500ms or 1m; default 10s"},
     {"ca", 0, "FILE", "CONFMAN_CA", "TLS: the certificate of the cluster's CA"},
@@ -40,8 +42,8 @@ constexpr flag_usage flags[] = {
     {"long", 'l', "", "", "show size, revision, time and actor"},
     {"recursive", 'r', "", "", "list keys at every depth, not just one level"},
     {"keys-only", 0, "", "", "omit values"},
-    {"after", 0, "REVISION", "",
-     "start after this revision instead of now; REVISION@TIMELINE also detects a restore"},
+    {"after", 0, "POSITION", "",
+     "start after this revision, or a position that watch has printed, instead of now"},
     {"count", 0, "NUMBER", "", "exit after this many changes"},
     {"limit", 0, "NUMBER", "", "show only the newest NUMBER changes"},
     {"format", 0, "FORMAT", "",
@@ -62,7 +64,9 @@ constexpr flag_usage flags[] = {
     {"learner", 0, "", "", "add it as a learner, which does not vote"},
     {"priority", 0, "NUMBER", "",
      "0 to 255; the voter with the highest priority is the preferred leader; default 1"},
-    {"force", 0, "", "", "make the change even if it leaves too few members reachable"},
+    {"force", 0, "", "", "make the change even if it leaves too few members reachable, or too few replicas"},
+    {"detach", 0, "", "", "exit once the change has begun; the replicas continue to move"},
+    {"problems", 0, "", "", "show only partitions that have a problem or are moving"},
     {"skip", 0, "CHECK,...", "", "skip these checks"},
     {"rotation", 0, "", "", "also check that members and lease holders use the CA of --cert"},
     {"purge", 0, "", "", "erase the key's durable history"},
@@ -106,7 +110,8 @@ const std::vector<command_usage> commands = {
     {"watch", "KEY...", "after count keys-only", "print changes as they happen",
      "If KEY ends with /, all keys below it are watched. If the connected member\n"
      "fails, the watch resumes on another member. It reports on standard error when\n"
-     "no member serves it, and when it has resumed.",
+     "no member serves it, and when it has resumed. On partitioned keys, a `resync`\n"
+     "line means that all existing keys of that partition follow.",
      "watch /billing/\nwatch /billing/timeout --count 1\nwatch / --after 1200 --json"},
     {"history", "KEY", "limit purge yes", "show who changed a key, when and why",
      "Lists changes oldest first, as far back as the history reaches. After `upgrade`\n"
@@ -201,7 +206,7 @@ const std::vector<command_usage> commands = {
     {"leases", "[PREFIX]", "", "list lock holders, waiters and ephemeral keys",
      "Lists each lock's holder first, and then its waiters in the order of the queue.",
      "leases\nleases /locks/ --json"},
-    {"status", "", "", "show all members and any problems", "",
+    {"status", "", "", "show all members or hosts, and any problems", "",
      "status\nstatus -a 10.0.0.1:7401 --json"},
     {"members", "", "", "list or change the members", "", "members\nmembers add 4 10.0.0.4:7401"},
     {"members add", "ID ADDRESS", "learner priority force", "add a member",
@@ -220,6 +225,39 @@ const std::vector<command_usage> commands = {
     {"leader", "[ID]", "", "show the leader, or transfer leadership",
      "With an ID, that member becomes the leader. With `any`, the cluster chooses\nanother voter.",
      "leader\nleader 2\nleader any"},
+    {"hosts", "", "", "list or change the hosts of a partitioned cluster",
+     "A change waits until the replicas have moved, and reports its progress. It\n"
+     "continues if the command ends. To add a host, start it with `join`.",
+     "hosts\nhosts drain 4\nhosts can-stop 2 --wait 5m"},
+    {"hosts partitions", "[ID]", "problems", "list the partitions and their replicas",
+     "With an ID, lists only the partitions that have a replica on that host.",
+     "hosts partitions\nhosts partitions 2\nhosts partitions --problems --json"},
+    {"hosts locate", "KEY", "", "show the partition of a key", "", "hosts locate /carts/alice"},
+    {"hosts can-stop", "ID", "wait", "check that a host may be stopped",
+     "The exit code is 0 if every partition and the config space keep their majority\n"
+     "without the host, and 1 otherwise. --wait repeats the check until it passes.",
+     "hosts can-stop 2\nhosts can-stop 2 --wait 5m"},
+    {"hosts drain", "ID", "force yes detach wait", "move all replicas off a host",
+     "The host stays in the cluster, and gets no replicas until it is resumed.\n"
+     "With --force the command asks for confirmation.",
+     "hosts drain 4\nhosts drain 4 --detach"},
+    {"hosts resume", "ID", "detach wait", "give a drained host replicas again", "", "hosts resume 4"},
+    {"hosts remove", "ID", "force yes detach wait", "remove a host, running or not",
+     "Asks for confirmation. Other hosts first take over its replicas.",
+     "hosts remove 4\nhosts remove 4 --yes --detach"},
+    {"hosts cancel", "ID", "detach wait", "cancel a host's drain or removal", "", "hosts cancel 4"},
+    {"hosts rebalance", "", "detach wait", "spread replicas and leaders evenly", "", "hosts rebalance"},
+    {"hosts move", "PARTITION FROM TO", "detach wait", "move one replica to another host",
+     "FROM and TO are the ids of hosts.", "hosts move 17 1 4"},
+    {"hosts prefer", "PARTITION ID", "", "set a partition's preferred leader",
+     "The host must have a replica of the partition, and leads it whenever possible.", "hosts prefer 17 4"},
+    {"hosts wait", "", "wait", "wait until no replica is moving",
+     "Without --wait there is no time limit.", "hosts wait\nhosts wait --wait 10m"},
+    {"hosts recover", "ID...", "yes dry-run detach wait", "recover from permanently lost hosts",
+     "Name all hosts that are lost. Partitions without a majority then continue from\n"
+     "their surviving replicas, and can lose acknowledged writes. The command prints\n"
+     "what may be lost, and asks for confirmation.",
+     "hosts recover 4 5 --dry-run\nhosts recover 4 5"},
     {"backup", "FILE", "stale", "back up the whole state to a new local file",
      "The file is verified, and only you can read it. A new cluster can be restored\n"
      "from it. Without --stale it contains every write committed before the command\nstarted.",
@@ -227,6 +265,7 @@ const std::vector<command_usage> commands = {
     {"check", "[FILE]", "skip wait rotation", "check the cluster or a backup; exit code 1 on a problem",
      "The checks: leader, answers, spare, members, lag, states, disk, bounds,\n"
      "certificates, versions, leases, values, splits, strays, rollouts, limits.\n"
+     "A partitioned cluster also has: hosts, partitions, replicas, moves.\n"
      "With --wait it repeats the checks until they all pass. Run that between the\n"
      "restarts of a rolling restart. Add --rotation before you remove an old CA.",
      "check\ncheck --wait 2m\ncheck --skip spare,versions --json\ncheck billing.backup"},
@@ -249,7 +288,8 @@ constexpr std::pair<std::string_view, std::string_view> other_names[] = {
     {"release", "unlock"}, {"locks", "leases"}, {"register", "announce"},
     {"catalog", "settings"}, {"schema", "settings"}, {"processes", "fleet"}, {"cancel", "abort"},
     {"stop", "abort"}, {"rollback", "abort"}, {"undo", "abort"}, {"validate", "check"}, {"rm", "forget"},
-    {"remove", "forget"}, {"erase", "forget"}};
+    {"remove", "forget"}, {"erase", "forget"}, {"partitions", "hosts"}, {"shards", "hosts"},
+    {"undrain", "resume"}, {"balance", "rebalance"}, {"leader", "prefer"}, {"abort", "cancel"}};
 // clang-format on
 
 std::vector<const flag_usage*> flags_named(std::string_view names) {

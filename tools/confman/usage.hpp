@@ -54,5 +54,6 @@ inline constexpr std::string_view format_names =
 inline constexpr std::string_view check_names =
     "leader answers spare members lag states disk bounds certificates versions leases values splits strays "
     "rollouts limits";
+inline constexpr std::string_view host_check_names = "hosts partitions replicas moves";
 
 }  // namespace confman::cli

@@ -11,6 +11,8 @@
 
 namespace confman::cli {
 
+// Adds the revision or the position at which the keys were read.
+void add_read_at(json_line& json, const key_list& all);
 [[nodiscard]] std::string item_json(const item& one);
 [[nodiscard]] std::string listing_json(const key_list& all, bool values);
 [[nodiscard]] std::string listing_text(const key_list& all, bool long_form);
@@ -18,6 +20,10 @@ namespace confman::cli {
 
 // One line of `watch`.
 [[nodiscard]] std::string event_view(const key_change& change, timeline_id timeline, bool values, bool json);
+// These two are lines of a watch of partitioned keys, which can resume at `after` once it has printed them.
+[[nodiscard]] std::string partition_event_view(const key_change& change, const partition_position& after,
+                                               bool values, bool json);
+[[nodiscard]] std::string resync_view(std::uint32_t partition, const partition_position& after, bool json);
 [[nodiscard]] std::string history_view(const std::vector<key_change>& changes, std::uint64_t oldest,
                                        bool json, bool with_keys = false);
 [[nodiscard]] std::string diff_view(const std::vector<key_change>& changes, std::uint64_t from,

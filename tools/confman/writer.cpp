@@ -8,6 +8,7 @@
 #include "amounts.hpp"
 #include "catalogs.hpp"
 #include "exit_code.hpp"
+#include "space_hints.hpp"
 #include "system.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
@@ -59,7 +60,7 @@ std::optional<written> writer::try_transaction(transaction t) {
   if (plain_) return std::nullopt;
   add_note(t);
   failure error;
-  const commit_result done = to_.commit(t, error);
+  const committed done = to_.commit(t, error);
   if (error.code == errc::compare_failed) error.what = word(done.failed_key) + " has changed";
   if (error.code != errc::format_unsupported) return written{error, done.revision, true, done.failed_key};
   tell(
@@ -94,6 +95,12 @@ written writer::write(const std::string& key, const std::optional<std::string>& 
   return plain;
 }
 
+// A commit across partitions also stores its locks, so it has room for fewer changes.
+std::vector<std::span<const key_change>> writer::steps_of(const plan& changes) {
+  if (!to_.on_partitions()) return parts_of(changes, max_transaction_bytes);
+  return parts_of(changes, max_transaction_bytes / 2, max_transaction_items / 4);
+}
+
 std::uint64_t writer::carry_out(const plan& changes) {
   progress_bar bar("writing", progress_bar::unit::keys);
   std::size_t done = 0;
@@ -103,7 +110,7 @@ std::uint64_t writer::carry_out(const plan& changes) {
     revision = outcome.revision;
     bar.show(done += keys, changes.size());
   };
-  for (const std::span<const key_change> part : parts_of(changes, max_transaction_bytes)) {
+  for (const std::span<const key_change> part : steps_of(changes)) {
     if (const auto outcome = part.size() > 1 ? try_transaction(transaction_of(part)) : std::nullopt)
       count(*outcome, part.size());
     else
@@ -143,7 +150,7 @@ std::optional<std::uint64_t> writer::carry_out_together(const plan& changes, lay
 
 written writer::write_records(const plan& records) {
   written last;
-  for (const std::span<const key_change> part : parts_of(records, max_transaction_bytes)) {
+  for (const std::span<const key_change> part : steps_of(records)) {
     if (const auto outcome = part.size() > 1 ? try_transaction(transaction_of(part)) : std::nullopt) {
       last = *outcome;
       if (last.error) return last;
@@ -223,6 +230,7 @@ void writer::roll_out(const plan& changes, layout_update* update) {
 void writer::propose(plan changes, layout_update* update, const std::vector<std::string>& notes) {
   const bool json = asked_.has("json");
   gate_.check(changes);
+  const std::string space = in_which_space(to_);
   if (!changes.empty()) {
     // The plan is sorted, so all of its keys begin with what the first and the last have in common.
     std::string common = changes.front().key;
@@ -233,16 +241,16 @@ void writer::propose(plan changes, layout_update* update, const std::vector<std:
     print(json ? plan_json(changes, 0, notes) : plan_text(changes, changes.size()));
     if (changes.empty() && update) return propose_only_layouts(*update);
     return tell(changes.empty() ? "there is nothing to change"
-                                : "this would " + plan_summary(changes, false));
+                                : "this would " + plan_summary(changes, false) + space);
   }
-  const std::size_t steps = parts_of(changes, max_transaction_bytes).size();
+  const std::size_t steps = steps_of(changes).size();
   const std::string in_steps = steps == 1 ? "" : fmt::format(", in {} steps (not atomically)", steps);
   if (!asked_.has("yes")) {
     std::string shown = plan_text(changes, changes_shown);
     shown.pop_back();
     tell(shown);
   }
-  confirm(asked_, fmt::format("This will {}{}. Continue?", plan_summary(changes, false),
+  confirm(asked_, fmt::format("This will {}{}{}. Continue?", plan_summary(changes, false), space,
                               gate_.rolls_out() ? ", by a rollout" : in_steps));
   if (gate_.rolls_out()) return roll_out(changes, update);
   const std::optional<std::uint64_t> together =
@@ -250,7 +258,9 @@ void writer::propose(plan changes, layout_update* update, const std::vector<std:
   std::uint64_t revision = together ? *together : carry_out(changes);
   // A rollback to the printed revision must find the layouts, too.
   if (update && !together) revision = std::max(revision, store_layouts(*update).value_or(0));
-  gate_.report(revision, fmt::format("{}{}: revision {}\n", plan_summary(changes, true), in_steps, revision),
+  if (to_.on_partitions()) revision = 0;  // Each partition has its own.
+  const std::string at = revision == 0 ? "" : fmt::format(": revision {}", revision);
+  gate_.report(revision, fmt::format("{}{}{}{}\n", plan_summary(changes, true), space, in_steps, at),
                [&](json_line& line) { add_plan(line, changes, revision, notes); });
 }
 

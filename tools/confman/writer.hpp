@@ -35,6 +35,7 @@ class writer {
  private:
   // Nothing: the cluster takes no transactions yet.
   std::optional<written> try_transaction(transaction t);
+  [[nodiscard]] std::vector<std::span<const key_change>> steps_of(const plan& changes);
   std::uint64_t carry_out(const plan& changes);
   // Returns nothing, and changes nothing, if the keys and the layouts can't be written in one transaction.
   std::optional<std::uint64_t> carry_out_together(const plan& changes, layout_update& update);

@@ -13,11 +13,13 @@ import traceback
 
 import cluster_cases
 import file_cases
+import host_cases
 import key_cases
 import layout_cases
 import lease_cases
 import lock_cases
 import network_cases
+import partition_cases
 import rollout_cases
 import setting_cases
 import shell_cases
@@ -51,10 +53,11 @@ def run_file(module, build, directory, wanted):
 def main():
     build, wanted = os.path.abspath(sys.argv[1]), sys.argv[2:]
     directory = tempfile.mkdtemp(prefix="confman-cli-")
-    with concurrent.futures.ThreadPoolExecutor(11) as pool:
+    with concurrent.futures.ThreadPoolExecutor(13) as pool:
         results = pool.map(lambda m: run_file(m, build, directory, wanted),
                            (key_cases, cluster_cases, lock_cases, lease_cases, network_cases, shell_cases,
-                            file_cases, layout_cases, setting_cases, rollout_cases, upgrade_cases))
+                            file_cases, layout_cases, setting_cases, rollout_cases, upgrade_cases,
+                            partition_cases, host_cases))
         passed = [one for some in results for one in some]
     if all(passed):
         shutil.rmtree(directory)

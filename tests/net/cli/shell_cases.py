@@ -7,7 +7,7 @@ import threading
 from harness import equal, require
 
 COMMANDS = ("get put erase ls tree watch history diff rollback import export txn lock unlock announce leases "
-            "status members leader backup check completion settings fleet rollout upgrade").split()
+            "status members leader backup check completion settings fleet rollout upgrade hosts").split()
 
 # What is typed before the tab, and the words that the line has after it.
 COMPLETIONS = (("rollb", "rollback"), ("members prom", "members|promote"),
@@ -16,6 +16,7 @@ COMPLETIONS = (("rollb", "rollback"), ("members prom", "members|promote"),
                ("get /shop/tw", "get|/shop/two words"), ("get /shop/host:8", "get|/shop/host:80"),
                ("get /shop/ev", "get|/shop/evil$(touch ran);'\""), ("leader a", "leader|any"),
                ("leases /shop/ti", "leases|/shop/timeout"), ("unlock /l --fe", "unlock|/l|--fence"),
+               ("hosts can-s", "hosts|can-stop"), ("ls --space c", "ls|--space|config"),
                ("import unique", "import|unique-name.yaml"))
 
 

@@ -3,18 +3,24 @@
 //   confman_cli_host self=1 directory=DIR 1=HOST:PORT 2=HOST:PORT ... [history=BYTES] [max_state=BYTES]
 //                    [join=learner] [majority=1] [certificates=DIR] [restore=FILE] [cluster=NAME]
 //                    [max_value=BYTES] [settings=VERSION [program=NAME [name=NAME] [zone=NAME]]]
+//   confman_cli_host self=1 directory=DIR 1=HOST:PORT ... partitions=NUMBER [replicas=NUMBER] [join=1]
+//                    [closed=1] [max_config=BYTES] [metrics=FILE], and the other arguments of a member
 //   confman_cli_host reader=1 1=HOST:PORT ... settings=VERSION [program=NAME ...]
 //   confman_cli_host catalog=1 settings=VERSION program=NAME
 #include <atomic>
 #include <cereal/cereal.hpp>
 #include <csignal>
 #include <cstdio>
+#include <fstream>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <thread>
 
 #include "confman/config_map.hpp"
+#include "confman/partitioned_map.hpp"
+#include "confman/prometheus.hpp"
 #include "confman/reader.hpp"
 #include "confman/restore.hpp"
 #include "confman/setting.hpp"
@@ -82,11 +88,12 @@ void log_event(const confman::event& e) {
 }
 
 template <class Map>
-int serve(Map& map, bool has_settings) {
+int serve(Map& map, bool has_settings, const std::function<void()>& now_and_then = {}) {
   if (has_settings)
     if (const confman::failure failed = map.attach(confman::settings::of_process())) return complain(failed);
   if (const confman::failure failed = map.start()) return complain(failed);
-  while (!told_to_end) std::this_thread::sleep_for(20ms);
+  for (int round = 0; !told_to_end; ++round, std::this_thread::sleep_for(20ms))
+    if (now_and_then && round % 10 == 0) now_and_then();
   map.stop();
   return map.wait() ? 1 : 0;
 }
@@ -99,6 +106,25 @@ int run_reader(arguments& given, const confman::options& cluster) {
   options.on_log = log_event;
   confman::reader map(options);
   return serve(map, true);
+}
+
+int run_host(arguments& given, confman::options& options) {
+  confman::partitioning how{.partitions = static_cast<std::uint32_t>(std::stoul(given["partitions"]))};
+  if (given.contains("replicas")) how.replicas = static_cast<std::uint32_t>(std::stoul(given["replicas"]));
+  if (given.contains("max_config")) how.max_config_bytes = std::stoull(given["max_config"]);
+  options.join_as_learner = false;
+  if (!options.tls && !given.contains("closed")) options.clients.plain = confman::client_role::everything();
+  if (given.contains("restore"))
+    if (const confman::failure failed = confman::restore(given["restore"], options, how))
+      return complain(failed);
+  confman::partitioned_map map(options, how);
+  const auto write_metrics = [&map, path = given["metrics"]] {
+    if (path.empty()) return;
+    std::ofstream(path + ".new") << confman::to_prometheus(map.metrics());
+    (void)std::rename((path + ".new").c_str(), path.c_str());
+  };
+  // The config space's start() and stop() apply to the whole host.
+  return serve(map.config(), given.contains("settings"), write_metrics);
 }
 
 int run_member(arguments& given, confman::options& options) {
@@ -129,6 +155,7 @@ int run_member(arguments& given, confman::options& options) {
                              {"service", {.write = {"/up"}}}};
   }
 #endif
+  if (given.contains("partitions")) return run_host(given, options);
   if (given.contains("restore"))
     if (const confman::failure failed = confman::restore(given["restore"], options)) return complain(failed);
 

@@ -1,0 +1,205 @@
+"""The hosts of a partitioned cluster: health, changes, failures, backups and roles."""
+
+import subprocess
+
+from harness import PATIENCE, equal, eventually, free_port, require
+
+OPTIONS = {"partitions": 8}
+
+
+def hosts(c):
+    return {host["id"]: host for host in c("hosts", "--json").json()["hosts"]}
+
+
+def partitions(c, *words):
+    return c("hosts", "partitions", *words, "--json").json()["partitions"]
+
+
+def problems(c, check):
+    found = c("check", "--json", code=None).json()["checks"]
+    return " ".join(f["text"] for f in found if f["check"] == check and f["result"] == "problem")
+
+
+def fill(c):
+    c("txn", stdin="".join(f"put /k/{i} {i}\n" for i in range(40)))
+    return c("export", "/k/").data
+
+
+def join(c, host):
+    c.addresses[host] = f"127.0.0.1:{free_port()}"
+    c.start(host, join=1)
+    eventually(lambda: hosts(c).get(host, {}).get("replicas"), "the host gets replicas")
+    c("hosts", "wait").prints("no replica is moving")
+    c.wait_healthy()
+
+
+def case_status_of_hosts(c):
+    shown = c("status").prints(
+        "partitioned keys: 8 partitions with 3 replicas each; 8 healthy", "config space (--space config): "
+    )
+    equal(shown.rows()[0], "ID ADDRESS STATE LIVENESS LAG REPLICAS LEADS MEMORY VERSION".split())
+    equal(
+        [row[:6] for row in shown.rows()[1:4]],
+        [[str(i), address, "active", "live", "0", "8"] for i, address in c.addresses.items()],
+    )
+    status = c("status", "--json").json()
+    equal((status["partitioned"], status["partitions"]["healthy"], status["moves"]), (True, 8, []))
+    equal(sum(host["leads"] for host in status["hosts"]), 8)
+    c("check", "--skip", "disk").prints("all 3 hosts are live", "any 1 host may fail", "in the config space")
+    equal(c("hosts", "partitions").rows()[8][::4], ["7", "1,2,3"])
+    equal(partitions(c, "--problems"), [])
+    c("hosts", "can-stop", 2).prints("host 2 can be stopped")
+    for words in (("can-stop", 9), ("drain", 9), ("remove", 9, "-y"), ("partitions", 9), ("move", 0, 1, 9)):
+        c("hosts", *words, code=1).says("the hosts are 1, 2 and 3")
+    c("hosts", "move", 8, 1, 2, code=2).says("the partitions are 0 to 7")
+
+
+def case_members_and_hosts_point_to_each_other(c):
+    equal(len(c("members").says("confman hosts").rows()), 4)
+    c("members", "remove", 2, "--yes", code=2).says("confman hosts remove 2")
+    c("members", "add", 4, "127.0.0.1:1", code=2).says("join")
+    c("leader").says("config space")
+    c("leader", 2, code=2).says("confman hosts prefer")
+    with c.another("whole", [1]).start().wait_healthy("disk,spare") as whole:
+        whole("hosts", code=2).says("confman members")
+        whole("hosts", "recover", 2, code=2).says("confman members")
+        whole("put", "/a", "1", "--space", "config")
+        whole("get", "/a", "--space", "partitioned", code=2).says("not partitioned")
+
+
+def case_a_closed_port(c):
+    with c.another("closed", [1], partitions=2, closed=1).start() as closed:
+        for words in (("get", "/a"), ("status",), ("hosts",)):
+            closed(*words, code=5).says("clients")
+
+
+def case_the_config_space_is_nearly_full(c):
+    with c.another("small", [1], partitions=2, max_config=64 << 10).start() as small:
+        small.wait_healthy("disk,spare").put("/large", "x" * 60_000, "--space", "config")
+        eventually(lambda: "max_config_bytes" in problems(small, "bounds"), "the check")
+
+
+def case_backup_of_partitions(c):
+    keys = fill(c)
+    c.put("/small", "1", "--space", "config")
+    equal(c("backup", "all.backup", "--json").json()["partitions"], 8)
+    c("backup", "all.backup", code=2)
+    c("check", "all.backup").prints("40 keys in 8 partitions and 1 key in the config space")
+    damaged = bytearray(c.read("all.backup"))
+    damaged[len(damaged) // 2] ^= 1
+    c("check", c.file("damaged", bytes(damaged)), code=1).says("use another copy")
+    c("check", c.file("cut", c.read("all.backup")[:-9]), "--json", code=1)
+    with c.another("restored", [1], partitions=3, cluster="shop2", restore=c.path("all.backup")) as restored:
+        restored.start().wait_healthy("disk,spare")
+        equal(restored("export", "/k/").data, keys)
+        equal(restored("get", "/small", "--space", "config").out, "1")
+
+
+def case_replicas_move(c):
+    keys = fill(c)
+    c("hosts", "remove", 3, "--yes", code=1).says("--force")
+    c("hosts", "drain", 3, code=1).says("--force")
+    c("hosts", "drain", 3, "--force", code=2).says("too few replicas", "--yes")
+    join(c, 4)
+    c("hosts", "drain", 4).prints("host 4 is drained")
+    equal((hosts(c)[4]["state"], partitions(c, 4)), ("drained", []))
+    c("hosts", "resume", 4, "--detach").prints("hosts wait")
+    c("hosts", "wait", "--wait", f"{PATIENCE}s")
+    require(partitions(c, 4))
+    one = partitions(c, 1)[0]
+    free = ({1, 2, 3, 4} - {replica["host"] for replica in one["replicas"]}).pop()
+    equal(c("hosts", "move", one["partition"], 1, free, "--json").json()["finished"], True)
+    c("hosts", "prefer", one["partition"], free)
+    eventually(lambda: partitions(c)[one["partition"]]["leader"] == free, "the preferred leader leads")
+    c("hosts", "prefer", one["partition"], 1, code=None).says("replica")
+    c("hosts", "rebalance")
+    equal({host["replicas"] for host in hosts(c).values()}, {6})
+    c("hosts", "drain", 4, "--detach")
+    c("hosts", "cancel", 4).prints("host 4 is active")
+    c.terminal("hosts", "remove", 4).expect("remove host 4 (127.0.0.1:").type("n\n").end(1)
+    c("hosts", "remove", 4, "--yes", "-a", c.addresses[4]).prints("host 4 was removed")
+    c.kill(4)
+    del c.addresses[4]
+    eventually(lambda: list(hosts(c)) == [1, 2, 3], "the host is gone")
+    equal(c.wait_healthy()("export", "/k/").data, keys)
+
+
+def case_a_host_is_dead(c):
+    c.kill(3)
+    eventually(lambda: "host 3 has been silent" in problems(c, "hosts"), "the check")
+    eventually(lambda: "8 partitions" in problems(c, "replicas"), "under-replicated partitions")
+    shown = c("status").prints("8 under-replicated", "3(silent)", "confman hosts remove 3")
+    equal(shown.rows()[3][3], "silent")
+    c("check", code=1)
+    c.put("/during", "1")
+    require(c("hosts", "can-stop", 1, "--json", code=1).json()["reasons"])
+    c("hosts", "can-stop", 1, "--wait", "300ms", code=1).says("not safe")
+    waiting = c.spawn("hosts", "can-stop", 1, "--wait", f"{PATIENCE}s")
+    c.start(3)
+    equal(waiting.wait(PATIENCE + 5), 0)
+    c.wait_healthy()
+
+
+def case_recovery_from_lost_hosts(c):
+    with c.another("five", [1, 2, 3, 4, 5], partitions=5).start().wait_healthy() as five:
+        fill(five)
+        five("hosts", "recover", 4, 5, "-y", code=2).says("host")
+        # These two are a majority of some partition, but not of the config space.
+        voters = {i for i, host in hosts(five).items() if host["voter"]}
+        pairs = ([replica["host"] for replica in one["replicas"]][:2] for one in partitions(five))
+        lost = next(pair for pair in pairs if 2 * len(voters - set(pair)) > len(voters))
+        keys = five.wait_healthy()("export", "/k/").data
+        five.kill(*lost)
+        eventually(lambda: "hosts recover" in problems(five, "partitions"), "the check")
+        five("status").prints("without a majority", "no_majority")
+        planned = eventually(lambda: five("hosts", "recover", *lost, "-n", "--json", code=None).out, "a plan")
+        require('"applied":false' in planned and '"partition":' in planned, planned)
+        five("hosts", "recover", *lost, code=2).says("partition", "may be lost", "--yes")
+        require(problems(five, "partitions"))
+        five("hosts", "recover", *lost, "--yes").prints("partition").says("has finished")
+        equal(five.wait_healthy()("export", "/k/").data, keys)
+
+
+def case_roles_in_a_partitioned_cluster(c):
+    if "without TLS" in c("--version").out:
+        return
+    subprocess.run(
+        ["tools/make-certificates.sh", c.path("certs"), "shop", "1", "admin/ann", "billing", "reader"],
+        check=True,
+        capture_output=True,
+        timeout=PATIENCE,
+    )
+
+    def flags(name):
+        own = c.path(f"certs/client-{name}")
+        return "--ca", c.path("certs/ca.crt"), "--cert", own + ".crt", "--key", own + ".key"
+
+    with c.another("secure", [1], partitions=4, certificates=c.path("certs")).start() as s:
+        s.environment.update(
+            zip(("CONFMAN_CA", "CONFMAN_CERT", "CONFMAN_KEY"), flags("admin-ann")[1::2], strict=True)
+        )
+        s.wait_healthy("disk,spare").put("/other", "1", "--actor", "somebody else")
+        require("ann" in s("get", "/other", "--json", *flags("reader")).json()["actor"])
+        billing = flags("billing")
+        s("import", s.file("in.json", '{"a": "1", "b": 2, "c": 3}'), "/billing/", "-y", *billing)
+        equal(s("ls", "/billing/", *billing).out, "/billing/a\n/billing/b\n/billing/c\n")
+        s("export", "/billing/", "--typed", "--format", "json", *billing).prints('"1"')
+        for words in (
+            ("get", "/other"),
+            ("put", "/other", "2"),
+            ("ls",),
+            ("watch", "/"),
+            ("export",),
+            ("put", "/other", "2", "--space", "config"),
+            ("hosts",),
+            ("hosts", "rebalance"),
+            ("hosts", "can-stop", 1),
+            ("hosts", "recover", 2, "-y"),
+            ("backup", "b"),
+        ):
+            s(*words, *billing, code=5)
+        s("txn", *billing, stdin="put /billing/a 5\nput /other 5\n", code=5)
+        s("put", "/billing/a", "5", *flags("reader"), code=5)
+        equal((s.value("/billing/a"), s.value("/other")), ("1", "1"))
+        s("status", *billing).prints("only its config space")
+        s("check", "--skip", "disk,spare", *billing).prints("needs a role that may administer")

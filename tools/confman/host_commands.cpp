@@ -1,0 +1,304 @@
+// hosts, and the commands below it.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <thread>
+
+#include "amounts.hpp"
+#include "cluster.hpp"
+#include "commands.hpp"
+#include "confman/detail/partition/health_text.hpp"
+#include "confman/detail/partition/shard_stop.hpp"
+#include "exit_code.hpp"
+#include "host_views.hpp"
+#include "terminal.hpp"
+#include "text.hpp"
+
+namespace confman::cli {
+namespace {
+
+using namespace std::chrono_literals;
+using detail::shard_change;
+using host_action = shard_change::action;
+using host_clock = std::chrono::steady_clock;
+
+constexpr auto host_poll = 200ms;
+
+node_id checked_host(std::string_view text) {
+  const node_id id(parse_number(text).value_or(0));
+  if (!id)
+    wrong_usage(
+        fmt::format("a host's ID must be a positive integer, not {}: see `confman hosts`", excerpt(text)));
+  return id;
+}
+
+survey survey_hosts(cluster& in) {
+  survey all = in.ask_members();
+  if (!all.is_partitioned())
+    wrong_usage("this cluster is not partitioned, so it has no hosts: use `confman members`");
+  require_success(all.best().host->denied);
+  return all;
+}
+
+// The report has a view that is known().
+member_report observe_hosts(cluster& in) {
+  const survey all = survey_hosts(in);
+  const member_report& observer = best_observer(all);
+  if (!observer.host->known()) throw command_error(exit_code::not_done, without_shard_map(observer.node.id));
+  return observer;
+}
+
+void require_host(const host_view& view, node_id id) {
+  if (view.shards.find(id)) return;
+  std::vector<std::string> ids;
+  for (const shard_host& h : view.shards.hosts) ids.push_back(std::to_string(h.id.value()));
+  throw command_error(exit_code::no,
+                      fmt::format("there is no host {}: the hosts are {}", id.value(), listed(ids)));
+}
+
+void mention_cut_off(const member_report& observer) {
+  if (observer.host->health.cut_off)
+    tell(fmt::format("confman: host {} hears only a minority of the hosts, so this may be out of date",
+                     observer.node.id.value()));
+}
+
+std::optional<host_clock::time_point> deadline_of_wait(const invocation& asked) {
+  const std::optional<std::chrono::milliseconds> limit = asked.time("wait");
+  return limit ? std::optional(host_clock::now() + *limit) : std::nullopt;
+}
+
+// A move_follower waits until a change of the shard map has finished, and reports the progress.
+class move_follower {
+ public:
+  move_follower(cluster& in, const invocation& asked, shard_change change)
+      : in_(in), change_(std::move(change)), deadline_(deadline_of_wait(asked)) {}
+
+  // Returns the view after the change.
+  std::shared_ptr<const host_view> run() {
+    constexpr std::string_view continues = "the replicas continue to move: `confman hosts wait` follows them";
+    const tell_if_interrupted note(continues);
+    // A host shows a new shard map a moment after it has applied it, so one look is not enough.
+    for (int done = 0;; std::this_thread::sleep_for(host_poll)) {
+      const result<member_report> seen = attempt([this] { return look(); });
+      if (!seen) throw command_error(exit_code::unknown, fmt::format("{}; {}", seen.error().what, continues));
+      done = is_done(*seen) ? done + 1 : 0;
+      if (done == 2) return seen->host;
+      if (done != 0) continue;
+      report(seen->host->health);
+      if (deadline_ && host_clock::now() >= *deadline_)
+        throw command_error(exit_code::unknown, fmt::format("--wait has expired, and {}", continues));
+    }
+  }
+
+ private:
+  [[nodiscard]] bool is_leaving(node_id id) const {
+    return change_.what == host_action::remove && id == change_.host;
+  }
+
+  // Asks one host for as long as its view is good. A host that is removed may never hear that it is gone.
+  member_report look() {
+    if (!address_.empty())
+      if (member_report again = in_.ask_one(address_); again.host && !again.host->health.cut_off)
+        return again;
+    survey all = survey_hosts(in_);
+    for (const member_report& r : all.reports) needed_ = std::max(needed_, r.node.applied);
+    const auto stays = [this](const member_report& r) { return r.host && !is_leaving(r.node.id); };
+    if (std::ranges::any_of(all.reports, stays))
+      std::erase_if(all.reports, [&](const member_report& r) { return !stays(r); });
+    address_ = best_observer(all).address;
+    return best_observer(all);
+  }
+
+  [[nodiscard]] bool is_done(const member_report& seen) const {
+    if (seen.node.applied < needed_ || !seen.host->known()) return false;
+    if (is_leaving(seen.node.id) && detail::replicas_on(seen.host->shards, seen.node.id) == 0) return true;
+    return detail::change_is_done(seen.host->shards, change_);
+  }
+
+  void report(const cluster_health& health) {
+    std::string line = moves_progress(health);
+    if (line.empty() || host_clock::now() < next_line_) return;
+    // A stalled move says the most, and otherwise one that is being copied.
+    const auto rank = [](const move_health& move) { return std::pair(move.stalled, move.total != 0); };
+    if (const auto shown = std::ranges::max_element(health.moves, {}, rank); shown != health.moves.end())
+      line += "; " + detail::move_text(*shown);
+    if (line == last_line_) return;
+    tell(last_line_ = std::move(line));
+    next_line_ = host_clock::now() + 1s;
+  }
+
+  cluster& in_;
+  const shard_change change_;
+  const std::optional<host_clock::time_point> deadline_;
+  std::string address_, last_line_;
+  log_index needed_;  // A host that has applied this much of the directory group's log knows the change.
+  host_clock::time_point next_line_{};
+};
+
+void begin_host_change(cluster& in, const invocation& asked, const shard_change& change) {
+  const failure why = in.change_hosts(change).error();
+  if (why.code == errc::majority_at_risk && why.what.ends_with("force the change"))
+    throw command_error(exit_code::no, why.what + " (--force)");
+  if (exit_code_of(why.code) == exit_code::unknown)
+    throw command_error(exit_code::unknown, fmt::format("{}. It is safe to run `confman {}` again", why.what,
+                                                        asked.command->name));
+  require_success(why);
+}
+
+partition_id checked_partition(const host_view& view, std::string_view text) {
+  const std::uint64_t number = checked_number(text, "PARTITION");
+  if (number >= view.shards.shards.size())
+    wrong_usage(fmt::format("there is no partition {}: the partitions are 0 to {}", number,
+                            view.shards.shards.size() - 1));
+  return static_cast<partition_id>(number);
+}
+
+shard_change host_change_of(const invocation& asked, const host_view& view) {
+  constexpr std::pair<std::string_view, host_action> verbs[] = {
+      {"hosts drain", host_action::drain},   {"hosts resume", host_action::resume},
+      {"hosts remove", host_action::remove}, {"hosts cancel", host_action::cancel},
+      {"hosts move", host_action::move},     {"hosts prefer", host_action::lead}};
+  shard_change change{.force = asked.has("force")};
+  for (const auto& [name, what] : verbs)
+    if (asked.is(name)) change.what = what;
+  const std::vector<std::string>& words = asked.arguments;
+  if (words.size() > 1) change.partition = checked_partition(view, words[0]);
+  if (!words.empty()) require_host(view, change.host = checked_host(words[words.size() > 1 ? 1 : 0]));
+  if (words.size() > 2) require_host(view, change.to = checked_host(words[2]));
+  return change;
+}
+
+void confirm_host_change(const invocation& asked, const member_report& observer, const shard_change& change) {
+  const bool removes = change.what == host_action::remove;
+  if (!removes && !change.force) return;
+  const member* const known = observer.node.members.find_member(change.host);
+  const host_health* const seen = observer.host->health.find(change.host);
+  confirm(
+      asked,
+      fmt::format("This will {} host {} ({}, {}), which has {}{}. Continue?", removes ? "remove" : "drain",
+                  change.host.value(), word(known ? known->address : ""),
+                  to_string(seen ? seen->liveness : host_liveness::unknown),
+                  counted(detail::replicas_on(observer.host->shards, change.host), "replica"),
+                  change.force ? ", even if partitions lose their majority or have too few replicas" : ""));
+}
+
+// Both a drain and a removal also end when somebody cancels them.
+std::string outcome_of_change(const shard_change& change, const host_view& view) {
+  const std::uint64_t id = change.host.value();
+  const shard_host* const host = view.shards.find(change.host);
+  const bool drains = change.what == host_action::drain, removes = change.what == host_action::remove;
+  if (host &&
+      ((drains && host->state == host_state::active) || (removes && host->state != host_state::leaving)))
+    throw command_error(exit_code::no,
+                        fmt::format("the {} of host {} was cancelled", drains ? "drain" : "removal", id));
+  if (drains) return fmt::format("host {} is drained", id);
+  if (removes) return fmt::format("host {} was removed: stop its process, and delete its data directory", id);
+  if (change.what == host_action::rebalance) return "the replicas are spread evenly";
+  if (change.what == host_action::move)
+    return fmt::format("partition {} has moved from host {} to host {}", change.partition, id,
+                       change.to.value());
+  if (change.what == host_action::lead)
+    return fmt::format("host {} is the preferred leader of partition {}", id, change.partition);
+  return fmt::format("host {} is active, and has {}", id,
+                     counted(detail::replicas_on(view.shards, change.host), "replica"));
+}
+
+void print_host_outcome(const invocation& asked, bool finished, const std::string& text) {
+  print(asked.has("json") ? json_line().boolean("finished", finished).text("text", text).finish()
+                          : text + '\n');
+}
+
+constexpr std::string_view has_begun = "the change has begun: `confman hosts wait` follows it";
+
+void change_hosts(cluster& in, const invocation& asked) {
+  const member_report observer = observe_hosts(in);
+  const shard_change change = host_change_of(asked, *observer.host);
+  confirm_host_change(asked, observer, change);
+  begin_host_change(in, asked, change);
+  if (asked.has("detach")) return print_host_outcome(asked, false, std::string(has_begun));
+  print_host_outcome(asked, true, outcome_of_change(change, *move_follower(in, asked, change).run()));
+}
+
+void recover_hosts(cluster& in, const invocation& asked) {
+  shard_change change{.what = host_action::recover};
+  for (const std::string& id : asked.arguments) change.lost.push_back(checked_host(id));
+  (void)survey_hosts(in);
+  const auto show = [&](const host_recovery_report& report) {
+    print(asked.has("json") ? recovery_json(report)
+                            : report.what + (report.what.ends_with('\n') ? "" : "\n"));
+  };
+  const host_recovery_report planned = value_of(in.change_hosts(change));
+  if (planned.lost.empty()) throw command_error(exit_code::no, planned.what);
+  if (asked.has("dry-run")) return show(planned);
+  if (!asked.has("yes")) tell(planned.what);
+  confirm(asked,
+          fmt::format("This will remove {}, and restart {} from what survives. Acknowledged writes may "
+                      "be lost for good. Continue?",
+                      counted(planned.lost.size(), "host"), counted(planned.partitions.size(), "partition")));
+  change.force = true;
+  show(value_of(in.change_hosts(change)));
+  if (asked.has("detach")) return tell(has_begun);
+  (void)move_follower(in, asked, change).run();
+  tell("the recovery has finished");
+}
+
+void can_stop_host(cluster& in, const invocation& asked) {
+  const node_id id = checked_host(asked.arguments[0]);
+  const host_clock::time_point deadline = deadline_of_wait(asked).value_or(host_clock::now());
+  for (bool told = false;; std::this_thread::sleep_for(host_poll)) {
+    const bool last = host_clock::now() >= deadline;
+    member_report observer;
+    try {
+      observer = observe_hosts(in);
+    } catch (const command_error& error) {
+      if (last || error.code() != exit_code::not_done) throw;
+      continue;
+    }
+    require_host(*observer.host, id);
+    const stop_verdict verdict = detail::judge_stop(observer.host->shards, observer.host->health, id);
+    if (!verdict.safe && !last) {
+      if (!std::exchange(told, true) && !verdict.reasons.empty()) tell("waiting: " + verdict.reasons.front());
+      continue;
+    }
+    print(stop_view(id, verdict, asked.has("json")));
+    if (verdict.safe) return;
+    throw command_error(exit_code::no, fmt::format("it is not safe to stop host {} now", id.value()));
+  }
+}
+
+void show_partitions(cluster& in, const invocation& asked) {
+  const bool locates = asked.is("hosts locate");
+  const std::string key = locates ? checked_key(asked.arguments[0]) : "";
+  const node_id only = locates || asked.arguments.empty() ? node_id() : checked_host(asked.arguments[0]);
+  const member_report observer = observe_hosts(in);
+  const host_view& view = *observer.host;
+  if (only) require_host(view, only);
+  mention_cut_off(observer);
+  const auto count = static_cast<std::uint32_t>(view.shards.shards.size());
+  print(partitions_view(view,
+                        locates ? std::vector{detail::partition_of(key, count)}
+                                : select_partitions(view, only, asked.has("problems")),
+                        asked.has("json")));
+}
+
+}  // namespace
+
+void run_hosts(const invocation& asked) {
+  if (asked.has("detach") && asked.has("wait")) wrong_usage("--detach can't be combined with --wait");
+  (void)asked.time("wait");  // A mistyped time must fail before anything changes.
+  cluster in(asked);
+  if (asked.is("hosts")) {
+    const survey all = survey_hosts(in);
+    mention_cut_off(best_observer(all));
+    return print(hosts_view(all, asked.has("json")));
+  }
+  if (asked.is("hosts partitions") || asked.is("hosts locate")) return show_partitions(in, asked);
+  if (asked.is("hosts can-stop")) return can_stop_host(in, asked);
+  if (asked.is("hosts recover")) return recover_hosts(in, asked);
+  if (!asked.is("hosts wait")) return change_hosts(in, asked);
+  (void)observe_hosts(in);
+  (void)move_follower(in, asked, {.what = host_action::rebalance}).run();
+  print_host_outcome(asked, true, "no replica is moving");
+}
+
+}  // namespace confman::cli

@@ -1,0 +1,34 @@
+// What is wrong with a partitioned cluster, in plain words, from what its hosts say. No I/O.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "confman/api/partition/cluster_health.hpp"
+#include "confman/api/partition/shard_map.hpp"
+#include "health.hpp"
+
+namespace confman::cli {
+
+// One host of a partitioned cluster has this view of the whole cluster.
+struct host_view {
+  shard_map shards{};
+  cluster_health health{};
+  failure denied{};  // The role may not ask for the view, so it is empty.
+
+  // Returns whether the shard map and the health describe the same partitions.
+  [[nodiscard]] bool known() const noexcept {
+    return health.known && !shards.shards.empty() && health.partitions.size() == shards.shards.size();
+  }
+};
+
+// Returns the report of the host with the most reliable view. Precondition: all.is_partitioned().
+[[nodiscard]] const member_report& best_observer(const survey& all);
+
+// Returns at least one finding for each of the checks leader, answers and spare, and of host_check_names.
+[[nodiscard]] std::vector<finding> examine_hosts(const survey& all);
+
+// Explains why a host has no view yet.
+[[nodiscard]] std::string without_shard_map(node_id id);
+
+}  // namespace confman::cli

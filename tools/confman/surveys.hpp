@@ -1,0 +1,18 @@
+// These functions ask the members of a cluster about themselves. The functions of `cluster` describe them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "confman/client.hpp"
+#include "health.hpp"
+
+namespace confman::cli {
+
+[[nodiscard]] member_report report_of(client& through, const std::string& address,
+                                      std::optional<std::uint64_t> hash_at = {});
+[[nodiscard]] survey survey_members(client& through, const client_options& o);
+[[nodiscard]] survey survey_in_depth(client& through, const client_options& o);
+
+}  // namespace confman::cli
