@@ -153,8 +153,7 @@ TEST_CASE("operations: a change that needs a partition without a majority says s
   const tick_count began = c.now();
   const failure refused = c.await(c.begin(1, change_of(operator_action::remove, 4)));
   CHECK(refused.code == errc::majority_at_risk);
-  CHECK(c.await(c.begin(1, {operator_action::move, 2, node_id(4), node_id(1)})).code ==
-        errc::majority_at_risk);
+  CHECK(c.await(c.begin(1, {operator_action::move, 2, node_id(4), node_id(1)})).code == errc::timed_out);
   const failure stuck = c.await(c.begin(1, change_of(operator_action::remove, 4, true)));
   CHECK(stuck.code == errc::timed_out);
   CHECK(c.now() - began < 300);

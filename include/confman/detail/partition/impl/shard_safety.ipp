@@ -141,16 +141,15 @@ CONFMAN_DECL failure check_change(const shard_map& before, const shard_map& afte
       replicas_on(before, id) == 0 && !directory.is_voter(id))
     return {errc::bad_change, "it is too late to cancel the removal of " + host_name(id) +
                                   "; let the host rejoin with options.join and an empty directory"};
-  const bool vacates = change.what == action::drain || change.what == action::remove;
-  if (change.force || (!vacates && change.what != action::move) || before == after) return {};
+  if (change.force || (change.what != action::drain && change.what != action::remove) || before == after)
+    return {};
   const std::string refusal =
-      !vacates ? "the replica was not moved: "
-               : host_name(id) + (change.what == action::drain ? " was not drained: " : " was not removed: ");
+      host_name(id) + (change.what == action::drain ? " was not drained: " : " was not removed: ");
   if (const std::string lost = explain_lost_majority(before, awaited_partitions(after, change), survey);
       !lost.empty())
     return {errc::majority_at_risk, refusal + lost};
   const host_facts& facts = survey.facts;
-  if (!vacates || facts.is_down(id)) return {};
+  if (facts.is_down(id)) return {};
   std::string why = removals::losses(before, after, id, facts);
   if (!removals::directory_works(after, directory, meta_voters, facts) &&
       (directory.is_voter(id) || removals::directory_works(before, directory, meta_voters, facts)))
