@@ -19,6 +19,7 @@
 #include "confman/api/map/key_prefix.hpp"
 #include "confman/api/partition/backup_result.hpp"
 #include "confman/api/partition/recovery.hpp"
+#include "confman/api/partition/stop_verdict.hpp"
 #include "confman/config_map.hpp"
 #include "confman/detail/async/update.hpp"
 #include "confman/detail/node/host/host_calls.hpp"
@@ -578,6 +579,10 @@ class partitioned_map {
   }
   // Rebalances the cluster, and blocks until the replicas have moved.
   [[nodiscard]] failure rebalance() { return wait_for(changing(action::rebalance)).error; }
+
+  // Says whether the cluster keeps serving every key if the host `host_id` stops now. Any host answers from
+  // its own knowledge, which is up to half an election timeout old, and does not wait.
+  [[nodiscard]] CONFMAN_DECL stop_verdict safe_to_stop(std::uint64_t host_id) const;
 
   // --- recovery and backup ---
 

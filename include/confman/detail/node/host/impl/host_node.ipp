@@ -6,19 +6,24 @@
 
 #include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/node/host/host_node.hpp"
+#include "confman/detail/partition/shard_stop.hpp"
 
 namespace confman::detail {
 
 struct host_node::shard_request final : shard_operation {
-  explicit shard_request(partitioned_call& of) : call(of) {}
+  shard_request(host_node& on, partitioned_call& of) : node(on), call(of) {}
   void complete(const failure& error) override {
     const std::unique_ptr<shard_request> own(this);
-    call.complete_change(error, std::move(report));
+    failure why = error;
+    if (why.code == errc::timed_out)
+      why.what += change_progress(node.host_->shards(), node.health_.refresh(*node.host_), change);
+    call.complete_change(why, std::move(report));
   }
   void abandon() noexcept override {
     call.abandon();
     delete this;
   }
+  host_node& node;
   partitioned_call& call;
 };
 
@@ -243,7 +248,7 @@ CONFMAN_DECL void host_node::accept_call(partitioned_call& call) {
     call.deadline = request_deadline();
     return held_->submit(call);
   }
-  auto operation = std::make_unique<shard_request>(call);
+  auto operation = std::make_unique<shard_request>(*this, call);
   operation->id = call.id;
   operation->change = *call.change;
   operation->until_done = call.until_done;

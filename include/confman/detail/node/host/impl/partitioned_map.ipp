@@ -10,6 +10,7 @@
 #include "confman/detail/node/host/host_watches.hpp"
 #include "confman/detail/partition/replica_table.hpp"
 #include "confman/detail/partition/route_texts.hpp"
+#include "confman/detail/partition/shard_stop.hpp"
 #include "confman/detail/partition/transaction_records.hpp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/partitioned_map.hpp"
@@ -196,7 +197,12 @@ CONFMAN_DECL std::optional<map_entry> partitioned_map::get(std::string_view key)
   return block<std::optional<map_entry>>(detail::request_read(detail::route_kind::get, key, local), nullptr);
 }
 
-// --- recovery and backup ---
+// --- cluster changes, recovery and backup ---
+
+CONFMAN_DECL stop_verdict partitioned_map::safe_to_stop(std::uint64_t host_id) const {
+  const partitioned_status now = status();
+  return detail::judge_stop(now.shards, now.health, node_id(host_id));
+}
 
 CONFMAN_DECL partitioned_map::request partitioned_map::recovering(const std::vector<std::uint64_t>& lost,
                                                                   lost_writes confirmation) {
