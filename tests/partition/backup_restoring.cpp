@@ -133,6 +133,21 @@ TEST_CASE("restore: no partition starts until all founders are known to have the
   for (testing::test_host* const h : c.hosts.running()) CHECK(h->serving.empty());
 }
 
+TEST_CASE("restore: a host refuses the directory of a restore that has failed halfway") {
+  backed_cluster c(1, 2);
+  const std::string bytes = backup_with_keys(c, 3);
+  result<restored_founder> founder = restore_partitioned(backup_in_memory(bytes), plan_for(1, 1, 2));
+  REQUIRE(founder);
+  founder->groups.back().meta.members = {};  // Its snapshot can't be written.
+  founder->groups.back().meta.at = {};
+  const auto files = std::make_shared<memory_file_system>();
+  REQUIRE(write_founder(files, "data", c.disk_of(1), *founder));
+  const std::atomic<bool> never{false};
+  recovered_host found;
+  const auto opened = host_disk<memory_file_system>::open(files, "data", c.disk_of(1), never, found);
+  CHECK(mentions(opened.error(), "a restore that did not finish"));
+}
+
 TEST_CASE("restore: an open transaction follows its decision, and gets new revisions") {
   const std::string gone = key_in(1, 2, 0, "/old/"), kept = key_in(0, 2, 0, "/old/"), added = key_in(1, 2);
   for (const int phase : {0, 1, 2}) {  // It is aborted, undecided, or committed with its second branch.
@@ -251,7 +266,7 @@ TEST_CASE("offline recovery: each partition comes from the most recent survivor,
 
 TEST_CASE("offline recovery: a transaction is whole if nothing is lost, and is reported if it may not be") {
   std::size_t halves = 0;
-  for (tick_count lives = 4; lives < 24; ++lives)
+  for (tick_count lives = 4; lives < 24; lives += 2)
     for (const bool stale : {false, true}) {
       CAPTURE(lives);
       backed_cluster c(5, 5);

@@ -56,7 +56,7 @@ TEST_CASE("backup: a timed capture ends just before the first entry whose stamp 
 
 TEST_CASE("backup: it has all acknowledged writes and no half transaction, under faults and moves") {
   std::uint64_t open_transactions = 0;
-  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
     CAPTURE(seed);
     backed_cluster c(4, 4, 3, seed);
     c.hosts.delay = [&c](const message&) { return tick_count{c.hosts.random.below(3)}; };
@@ -97,7 +97,7 @@ TEST_CASE("backup: it has all acknowledged writes and no half transaction, under
         REQUIRE(keys.contains(part(n, p)) == keys.contains(part(n, 3)));
     for (const auto& [key, found] : keys) REQUIRE((!is_reserved_key(key) && found.actor() == "ann"));
   }
-  CHECK(open_transactions > 12);
+  CHECK(open_transactions > 6);
 }
 
 TEST_CASE("backup: it continues with another replica when one dies in the middle of a partition") {

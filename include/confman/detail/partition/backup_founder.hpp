@@ -13,16 +13,21 @@
 
 namespace confman::detail {
 
-// `directory` must be new. One write adds all replicas to the log after their snapshots are durable, so a
-// crash leaves none of them or all. Errors: those of host_disk.
+// `directory` must be new. Until it is complete, a marker keeps a host from starting with it, because the
+// other founders would accept that host and its empty partitions. Errors: those of host_disk.
 template <file_system FileSystem>
-[[nodiscard]] failure write_founder(std::shared_ptr<FileSystem> system, const std::string& directory,
+[[nodiscard]] failure write_founder(const std::shared_ptr<FileSystem>& system, const std::string& directory,
                                     host_disk_options options, const restored_founder& founder) {
   options.log.fresh_incarnation = restored_incarnation(founder.origin, options.log.fresh_incarnation);
   options.log.prepare_ahead = false;
+  options.restoring = true;
+  const std::string marker = directory + '/' + log_format::restoring_name;
+  if (failure f = system->make_directory(directory)) return f;
+  if (const auto made = system->open_file(marker, open_mode::create); !made) return made.error();
+  if (failure f = system->sync_directory(directory)) return f;
   const std::atomic<bool> never{false};
   recovered_host found;
-  const auto disk = host_disk<FileSystem>::open(std::move(system), directory, options, never, found);
+  const auto disk = host_disk<FileSystem>::open(system, directory, options, never, found);
   if (!disk) return disk.error();
   host_write steps;
   for (const restored_group& each : founder.groups) {
@@ -38,7 +43,9 @@ template <file_system FileSystem>
     steps.push_back({replica_write::action::write, id, std::move(start)});
   }
   if (failure f = (*disk)->append(steps)) return f;
-  return (*disk)->sync();
+  if (failure f = (*disk)->sync()) return f;
+  if (failure f = system->remove(marker)) return f;
+  return system->sync_directory(directory);
 }
 
 }  // namespace confman::detail

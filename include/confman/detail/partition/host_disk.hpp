@@ -65,6 +65,7 @@ struct host_disk_options {
   std::function<std::shared_ptr<map_state>(group_id)> make_map;
   // This optional function sees each entry that the start applies.
   std::function<void(group_id, const entry&, const apply_result&)> on_applied;
+  bool restoring = false;  // Only the restore itself may open a directory whose restore is incomplete.
 };
 
 // Every call blocks. The class has no thread and no clock. Three threads may call it at once, one for each
@@ -91,7 +92,7 @@ class host_disk {
           new host_disk(system, directory, options, cancelled, *std::move(opened)));
       found = {whole.cluster, whole.incarnation, whole.boot, {}};
       if (failure f = disk->recover(options, found)) return f;
-      if (failure f = disk->remove_strays()) return f;
+      if (failure f = disk->remove_strays(options.restoring)) return f;
       return result<std::unique_ptr<host_disk>>(std::move(disk));
     });
   }
@@ -219,14 +220,20 @@ class host_disk {
   }
 
   // A crash came before the files of a dropped replica were removed, or before a new one was in the log.
-  [[nodiscard]] failure remove_strays() {
+  [[nodiscard]] failure remove_strays(bool restoring) {
     std::set<std::string, std::less<>> kept;
     for (const replica_id& id : replicas()) kept.insert(prefix_of(id));
-    const result<bool> any = remove_if([&kept](std::string_view name) {
+    bool incomplete = false;
+    const result<bool> any = remove_if([&](std::string_view name) {
+      incomplete = incomplete || name == log_format::restoring_name;
       const std::size_t own = name.find(log_format::snapshot_prefix);
       return name.starts_with(any_prefix) && own != name.npos && !kept.contains(name.substr(0, own));
     });
     if (!any) return any.error();
+    if (incomplete && !restoring)
+      return {errc::log_damaged, directory_ +
+                                     " is left from a restore that did not finish: remove the "
+                                     "directory, and restore it again"};
     // The removal must be durable, because a replica that was never in the log may be created again.
     return *any ? system_->sync_directory(directory_) : failure();
   }
