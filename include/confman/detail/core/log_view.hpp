@@ -28,12 +28,13 @@ class log_view {
  public:
   log_view() : log_view(version{}, chain_hash{}) {}
   // A log that begins after `base`, whose chain hash is `base_hash` (a snapshot's end; 0:0 for a whole log).
-  log_view(version base, chain_hash base_hash) : base_(base), base_hash_(base_hash), terms_{base} {}
+  log_view(version base, chain_hash base_hash)
+      : base_(base), base_hash_(base_hash), floor_(base), terms_{base} {}
 
   // The last place before the entries in memory.
   [[nodiscard]] version base() const noexcept { return base_; }
   // The first place whose term is known.
-  [[nodiscard]] version floor() const noexcept { return terms_.front(); }
+  [[nodiscard]] version floor() const noexcept { return floor_; }
   // What the entries in memory cost, see cost().
   [[nodiscard]] std::size_t bytes() const noexcept { return bytes_; }
   [[nodiscard]] log_index first_index() const noexcept { return base_.index + 1; }
@@ -136,6 +137,7 @@ class log_view {
                                             [i](const version& begin) { return begin.index <= i; });
     terms_.erase(terms_.begin(), std::prev(after));
     terms_.front().index = i;
+    floor_ = terms_.front();
   }
   // Begins anew after a snapshot's end.
   void reset(const log_place& end) { *this = log_view(end.at, end.hash); }
@@ -149,6 +151,7 @@ class log_view {
  private:
   version base_;
   chain_hash base_hash_;
+  version floor_;               // a copy of terms_.front(), which saves a cache miss
   std::vector<version> terms_;  // where each term begins in [floor, base]; never empty
   std::deque<entry> entries_;
   std::size_t bytes_ = 0;

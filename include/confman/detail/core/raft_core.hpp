@@ -203,6 +203,12 @@ class raft_core {
   // Takes the work to be done. With storage_idle false no write is taken: what arrives meanwhile joins the
   // next one.
   [[nodiscard]] CONFMAN_DECL ready take_ready(bool storage_idle);
+  // Returns a ready's list of messages, whose memory the next ready may use.
+  void give_back(std::vector<message>&& messages) noexcept {
+    constexpr std::size_t most_kept = 16;
+    messages.clear();
+    if (outbox_.empty() && messages.capacity() <= most_kept) outbox_ = std::move(messages);
+  }
   // See write_window.
   [[nodiscard]] write_batch commit_note() const { return writes_.commit_note(state_); }
   [[nodiscard]] write_batch last_write() const { return writes_.last_write(log_, state_); }

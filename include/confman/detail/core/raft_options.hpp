@@ -39,6 +39,8 @@ struct raft_options {
   // Entries kept in memory for followers, see cost(). What is not applied or not durable yet stays whatever
   // it costs.
   std::size_t max_cached_bytes = 64 << 20;
+  // The cache also drops entries beyond this size if no follower is known to need them.
+  std::size_t max_spare_bytes = SIZE_MAX;
 };
 
 }  // namespace confman::detail

@@ -296,6 +296,7 @@ class group {
   tick_count now_ = 0;
   bool write_in_flight_ = false;
   bool writes_held_ = false;
+  bool has_leases_ = false;  // A lease has existed or was asked for. Until then pump() skips their work.
   disk_monitor disk_;
   bool stopped_ = false;
   failure failed_;
@@ -306,6 +307,8 @@ class group {
   node_id refused_by_;
   std::optional<log_index> members_at_;
   std::optional<term_t> members_term_;
+  std::optional<log_index>
+      members_floor_;  // The log's floor, if the entry at members_at_ was committed then.
   std::uint64_t lease_changes_ = 0;
 };
 

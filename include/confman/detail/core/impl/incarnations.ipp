@@ -145,6 +145,12 @@ CONFMAN_DECL void raft_core::bind_answered() {
   const bool founded_by_majority =
       options_.first_election_by_majority && configurations_.at(state_.commit).first == log_index{};
   if (!committed_in_term() && !founded_by_majority) return;
+  // Each acknowledgement comes here, and the copy below allocates.
+  const auto unbound = [this](const progress& p) {
+    const member* const listed = p.answered_by ? members().find_member(p.id) : nullptr;
+    return listed && !listed->incarnation;
+  };
+  if (std::none_of(self.peers.begin(), self.peers.end(), unbound)) return;
   configuration next = members();
   const bool bound =
       detail::bind_members({&next.incoming, &next.outgoing, &next.learners, &next.learners_next},

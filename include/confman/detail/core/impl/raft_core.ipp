@@ -314,8 +314,8 @@ CONFMAN_DECL ready raft_core::take_ready(bool storage_idle) {
   work.apply_last = apply_handed_;
   work.reads = std::move(answered_reads_);
   answered_reads_.clear();
-  work.snapshots_wanted = std::exchange(snapshots_wanted_, {});
-  work.fetches = std::exchange(fetches_, {});
+  work.snapshots_wanted.swap(snapshots_wanted_);
+  work.fetches.swap(fetches_);
   return work;
 }
 

@@ -132,6 +132,13 @@ CONFMAN_DECL void raft_core::trim(std::size_t just_droppable) {
   while (log_.bytes() > options_.max_cached_bytes && log_.base().index < limit) {
     log_.compact_to(log_.base().index + 1);
   }
+  if (log_.bytes() > options_.max_spare_bytes) {
+    log_index spare = limit;
+    if (const leader_role* const self = as_leader())
+      for (const progress& p : self->peers) spare = std::min(spare, p.match);
+    while (log_.bytes() > options_.max_spare_bytes && log_.base().index < spare)
+      log_.compact_to(log_.base().index + 1);
+  }
   log_.raise_floor(stored_first_ - 1);
 }
 

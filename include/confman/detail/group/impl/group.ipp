@@ -86,8 +86,10 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
     return writes_.receive(std::move(m));
   if (std::holds_alternative<live_request>(m.body) || std::holds_alternative<live_response>(m.body) ||
       std::holds_alternative<lease_renewal_request>(m.body) ||
-      std::holds_alternative<lease_renewal_response>(m.body))
+      std::holds_alternative<lease_renewal_response>(m.body)) {
+    has_leases_ = true;
     return live_.receive(m, now_);
+  }
   if (joins) return receive_join(m);
   if (std::holds_alternative<control_message>(m.body)) return receive_control(std::move(m));
   if (auto* offered = std::get_if<snapshot_erasures>(&m.body)) {
@@ -198,6 +200,7 @@ CONFMAN_DECL void group::heard_at(node_id peer, const std::string& address) {
 CONFMAN_DECL void group::submit(write_operation& operation) {
   if (!running()) return operation.complete(errc::stopped, {});
   if (operation.live) {
+    has_leases_ = true;
     const shared_bytes open = live_.begin(operation.live);
     if (operation.command.empty()) operation.command = open;
   }
@@ -247,6 +250,7 @@ CONFMAN_DECL void group::submit(cluster_operation& operation) {
 
 CONFMAN_DECL void group::submit(lease_call call, tick_count deadline, lease_handler done) {
   if (!running()) return done({failure(errc::stopped)});
+  has_leases_ = true;
   if (call.what == lease_call::action::renew)
     live_.of_clients().add(std::move(call.leases), deadline, std::move(done));
   else
@@ -283,9 +287,9 @@ CONFMAN_DECL bool group::pump() {
   }
   notice_changes();
   if (running()) {
-    lease_writes_.proceed();
+    if (has_leases_) lease_writes_.proceed();
     writes_.pass_on();
-    live_.proceed(now_);
+    if (has_leases_) live_.proceed(now_);
   }
   return running() && core_.has_ready(may_write());
 }
@@ -323,6 +327,7 @@ CONFMAN_DECL void group::pump_once() {
     metadata_.before_send(m, now_);
     owner_.send(std::move(m));
   }
+  core_.give_back(std::move(work.messages));
   for (const entry_fetch& f : work.fetches) owner_.fetch(f);
   snapshots_.wanted(work.snapshots_wanted);
   if (!work.write.empty()) {
@@ -373,8 +378,9 @@ CONFMAN_DECL void group::notify_stamp() {
 
 CONFMAN_DECL void group::notify_leases() {
   const live_table& leases = map_.live();
-  if (std::exchange(lease_changes_, leases.changes()) != leases.changes())
-    owner_.on_leases({leases.image(), map_.fence_base()});
+  if (std::exchange(lease_changes_, leases.changes()) == leases.changes()) return;
+  has_leases_ = has_leases_ || leases.size() != 0;
+  owner_.on_leases({leases.image(), map_.fence_base()});
 }
 
 CONFMAN_DECL void group::wait_until_applied(log_index index, read_operation& operation) {
@@ -418,6 +424,10 @@ CONFMAN_DECL failure group::check_addresses(const std::vector<member_change>& ch
 }
 
 CONFMAN_DECL void group::notice_members() {
+  // A committed entry keeps its term, and looking up an old entry costs cache misses.
+  const log_index floor = core_.log().floor().index;
+  if (members_at_ == core_.members_at() && members_floor_ == floor) return metadata_.publish();
+  members_floor_ = core_.members_at() <= core_.commit() ? std::optional(floor) : std::nullopt;
   if (members_at_ != core_.members_at() || members_term_ != core_.log().term_at(core_.members_at())) {
     members_at_ = core_.members_at();
     members_term_ = core_.log().term_at(*members_at_);
@@ -428,7 +438,7 @@ CONFMAN_DECL void group::notice_members() {
 }
 
 CONFMAN_DECL void group::end_cluster_operations() {
-  changes_.proceed();
+  if (changes_.size() != 0) changes_.proceed();
   if (transfers_.empty()) return;
   const bool leads = core_.role() == role::leader;
   if (leads ? bool(core_.transferring_to()) : !core_.leader()) return;
