@@ -27,7 +27,7 @@ class handler_call {
   // Destroys the handler, because the executor has refused or discarded it.
   virtual void drop() noexcept = 0;
 
-  // The executor stores its record of this call here, and so needs no allocation.
+  // The executor or a post_batch stores its record of this call here, and so needs no allocation.
   alignas(void*) unsigned char buffer[6 * sizeof(void*)];
 
  protected:
@@ -66,6 +66,31 @@ void post_call(const Executor& executor, handler_call& call) noexcept {
   (void)post_to_application(executor, posted_call(call));
 }
 CONFMAN_DECL void post_call(const asio::any_io_executor& executor, handler_call& call) noexcept;
+
+// While this guard exists, the calls that its thread posts to one executor are collected. The destructor
+// posts them as one, so that the executor's thread wakes once. They run in order, one after the other, so
+// the executor should have a single thread.
+class post_batch {
+ public:
+  // `executor` must outlive the guard. If it is null, the guard has no effect.
+  CONFMAN_DECL explicit post_batch(const asio::any_io_executor* executor) noexcept;
+  post_batch(const post_batch&) = delete;
+  post_batch& operator=(const post_batch&) = delete;
+  CONFMAN_DECL ~post_batch();
+
+  // Returns false if no guard of this thread collects the executor's calls.
+  [[nodiscard]] static CONFMAN_DECL bool add(const asio::any_io_executor& executor,
+                                             handler_call& call) noexcept;
+
+ private:
+  class calls;
+  [[nodiscard]] static CONFMAN_DECL post_batch*& current() noexcept;
+
+  const asio::any_io_executor* const executor_;
+  post_batch* const outer_;
+  handler_call* first_ = nullptr;
+  handler_call* last_ = nullptr;
+};
 
 // Allocates with the handler's allocator. handler_owner::take() frees the memory before the handler runs.
 template <class Operation, class Handler, class... Arguments>

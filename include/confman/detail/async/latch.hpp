@@ -1,8 +1,10 @@
 // These classes block callers until their results are ready, and wake many of them with one system call.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <utility>
 
@@ -69,8 +71,9 @@ class wake_batch {
   CONFMAN_DECL void wake() noexcept;
 
   wake_batch* const outer_;
-  futex* futex_ = nullptr;
-  std::uint32_t bits_ = 0;
+  // Partitions complete their writes in any order, so the latches of a batch alternate between futexes.
+  std::array<std::pair<futex*, std::uint32_t>, 8> places_;
+  std::size_t size_ = 0;
 };
 
 }  // namespace confman::detail

@@ -6,6 +6,8 @@
 #include <memory>
 #include <vector>
 
+#include "confman/detail/platform/prefetch.hpp"
+
 namespace confman::detail {
 
 // T has a member `id`: its slot in the lower half, and a count in the upper one, so that a late answer finds
@@ -25,6 +27,7 @@ class route_table {
     T& added = *slots_[free_.back()];
     added.id = free_.back();
     free_.pop_back();
+    if (!free_.empty()) prefetch(slots_[free_.back()].get(), sizeof(T) / 64 + 1);
     rename(added);
     return added;
   }

@@ -1,6 +1,8 @@
 // Hints that the processor should begin to load a cache line. Any address will do: none is accessed.
 #pragma once
 
+#include <cstddef>
+
 #if defined(_MSC_VER) && !defined(__clang__)
 #include <intrin.h>
 #endif
@@ -16,6 +18,9 @@ namespace confman::detail {
 [[gnu::always_inline]] inline void prefetch_to_write(const void* at) noexcept {
   __builtin_prefetch(at, 1);
 }
+[[gnu::always_inline]] inline void prefetch(const void* from, std::size_t lines) noexcept {
+  for (std::size_t i = 0; i < lines; ++i) prefetch(static_cast<const char*>(from) + i * 64);
+}
 
 #else
 
@@ -26,6 +31,9 @@ inline void prefetch([[maybe_unused]] const void* at) noexcept {
 }
 inline void prefetch_to_write(const void* at) noexcept {
   prefetch(at);
+}
+inline void prefetch(const void* from, std::size_t lines) noexcept {
+  for (std::size_t i = 0; i < lines; ++i) prefetch(static_cast<const char*>(from) + i * 64);
 }
 
 #endif

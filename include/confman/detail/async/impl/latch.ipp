@@ -52,13 +52,15 @@ CONFMAN_DECL wake_batch*& wake_batch::current() noexcept {
 }
 
 CONFMAN_DECL void wake_batch::add(futex& place, std::uint32_t bit) noexcept {
-  if (futex_ != &place) wake();
-  futex_ = &place;
-  bits_ |= bit;
+  for (std::size_t i = 0; i < size_; ++i)
+    if (places_[i].first == &place) return void(places_[i].second |= bit);
+  if (size_ == places_.size()) wake();
+  places_[size_++] = {&place, bit};
 }
 
 CONFMAN_DECL void wake_batch::wake() noexcept {
-  if (bits_ != 0) futex_->wake(std::exchange(bits_, 0));
+  for (std::size_t i = 0; i < size_; ++i) places_[i].first->wake(places_[i].second);
+  size_ = 0;
 }
 
 }  // namespace confman::detail

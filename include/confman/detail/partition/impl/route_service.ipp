@@ -8,6 +8,7 @@
 #include "confman/detail/partition/route_operation.hpp"
 #include "confman/detail/partition/route_service.hpp"
 #include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/platform/prefetch.hpp"
 
 namespace confman::detail {
 
@@ -98,6 +99,7 @@ CONFMAN_DECL void route_service::receive(node_id from, routed_write&& request) {
   if (spare_.empty()) spare_.emplace_back(std::make_unique<served_write>())->service = self_;
   served_write& w = *spare_.back().release();
   spare_.pop_back();
+  if (!spare_.empty()) prefetch(spare_.back().get(), sizeof w / 64 + 1);
   ++waiting_;
   w.from = from;
   w.id = request.head.request;
