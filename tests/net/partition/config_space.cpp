@@ -50,8 +50,9 @@ TEST_CASE("config(): every host reads and writes one space, apart from the parti
 
   std::error_code error;
   const once token{one.open_session(60s, error), 1, 0};
-  CHECK_FALSE(two.put("/app/c", "once", token, error).replayed);
-  CHECK(three.put("/app/c", "once", token, error).replayed);
+  const write_result attempt = two.put("/app/c", "once", token, error);
+  CHECK(three.put("/app/c", "once", token, error).revision == attempt.revision);
+  CHECK_FALSE(error);
 
   // A change of the shard map is no change of the space.
   REQUIRE_GOOD(hosts[1].prefer_leader(0, 3));
