@@ -16,7 +16,7 @@ namespace confman::detail {
 // `Owner` provides queue(), the executor; running(), which is false if no request should wait; drain(), which
 // calls waits() and take(); and waiting_writes(), the number of writes that are taken but unanswered.
 // Thread safety: any thread may call send(), send_always() and size(). The rest runs on the Raft thread.
-template <class Request, class Owner>
+template <class Request, class Owner, class Policy = group_commit>
 class asio_batching_queue {
  public:
   asio_batching_queue(Owner& owner, std::size_t capacity) noexcept : owner_(owner), requests_(capacity) {}
@@ -52,7 +52,7 @@ class asio_batching_queue {
 
   // Tells the policy how many writes are unanswered. It returns true if the round continues and expects more.
   bool follow_answers() {
-    group_commit& policy = requests_.policy();
+    Policy& policy = requests_.policy();
     if (!policy.in_round() || !owner_.running()) return false;
     const clock::time_point now = clock::now();
     policy.observe(now, owner_.waiting_writes(), requests_.size());
@@ -70,7 +70,7 @@ class asio_batching_queue {
 
  private:
   using clock = std::chrono::steady_clock;
-  using pushed = typename basic_batching_queue<Request>::pushed;
+  using pushed = typename basic_batching_queue<Request, Policy>::pushed;
 
   bool wake(pushed outcome) {
     if (outcome == pushed::wake_queue) asio::post(owner_.queue(), [this] { owner_.drain(); });
@@ -86,7 +86,7 @@ class asio_batching_queue {
   }
 
   Owner& owner_;
-  basic_batching_queue<Request> requests_;
+  basic_batching_queue<Request, Policy> requests_;
   std::optional<asio::steady_timer> timer_;
   bool drain_posted_ = false;
 };

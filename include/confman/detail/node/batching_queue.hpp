@@ -91,10 +91,10 @@ class group_commit {
   int bypass_ = 16;  // The number of further batches that do not wait.
 };
 
-// Small writes wait here as group_commit decides, and their senders do not wake the Raft thread meanwhile.
+// Small writes wait here as `Policy` decides, and their senders do not wake the Raft thread meanwhile.
 // Any other request ends the wait. Requests keep their order, and need `next_item` and may_wait().
 // Thread safety: any thread may call push(), push_always() and size(). The rest runs on the Raft thread.
-template <class Request>
+template <class Request, class Policy = group_commit>
 class basic_batching_queue {
  public:
   using time_point = group_commit::time_point;
@@ -130,7 +130,7 @@ class basic_batching_queue {
   }
 
   [[nodiscard]] std::size_t size() const noexcept { return mailbox_.size(); }
-  [[nodiscard]] group_commit& policy() noexcept { return policy_; }
+  [[nodiscard]] Policy& policy() noexcept { return policy_; }
 
  private:
   [[nodiscard]] pushed announce(bool may_wait, typename mailbox<Request>::pushed outcome) noexcept {
@@ -145,7 +145,7 @@ class basic_batching_queue {
   mailbox<Request> mailbox_;
   std::atomic<bool> urgent_{false};      // A queued request must not wait.
   std::atomic<std::size_t> wake_at_{0};  // The size that wakes the Raft thread; at 0, the first request does.
-  group_commit policy_;
+  Policy policy_;
 };
 
 using batching_queue = basic_batching_queue<node_request>;

@@ -183,9 +183,13 @@ class node_base : public std::enable_shared_from_this<node_base> {
   // Passes a failure to on_log and on_event. Any thread may call these two functions.
   CONFMAN_DECL void report_failure(event_source source, const failure& what);
   CONFMAN_DECL void count_events(metrics& m) const;
+  // Returns null if the callbacks run on an executor of the application.
+  [[nodiscard]] const asio::any_io_executor* own_callback_executor() const noexcept {
+    return own_callbacks_ ? &callbacks_ : nullptr;
+  }
 
  private:
-  template <class, class, class, class>
+  template <class, class, class, class, class>
   friend class raft_runtime;
 
   CONFMAN_DECL void start_thread(state initial);

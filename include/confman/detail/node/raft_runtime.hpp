@@ -124,7 +124,7 @@ class maintenance_timer {
 //
 // Thread safety: any thread may call enqueue() and the functions that the returned objects allow. Everything
 // else runs on the Raft thread.
-template <class Owner, class Transport, class Disk, class Request>
+template <class Owner, class Transport, class Disk, class Request, class Policy = group_commit>
 class raft_runtime {
  public:
   // The options must outlive the runtime.
@@ -322,7 +322,7 @@ class raft_runtime {
 
  private:
   using state = node_base::state;
-  friend asio_batching_queue<Request, raft_runtime>;
+  friend asio_batching_queue<Request, raft_runtime, Policy>;
 
   [[nodiscard]] node_base& base() const noexcept { return owner_; }
   [[nodiscard]] auto queue() const noexcept { return base().queue(); }
@@ -367,7 +367,7 @@ class raft_runtime {
 
   Owner& owner_;
   const node_options& options_;
-  asio_batching_queue<Request, raft_runtime> requests_;
+  asio_batching_queue<Request, raft_runtime, Policy> requests_;
   std::atomic<bool> cancelled_{false};
   // open() creates the timer, because a forked child must not share its descriptors.
   std::optional<asio::steady_timer> timer_;

@@ -43,6 +43,9 @@ class host_owner {
   // --- time: as in group_owner, but for on_time() ---
 
   [[nodiscard]] virtual detail::boot_time boot_time() const { return detail::boot_time(1); }
+  // Asks for a pump() after about this time or earlier, which is usually less than a tick. Returns false if
+  // the owner has no timer that is precise enough.
+  [[nodiscard]] virtual bool pump_within(std::chrono::microseconds) { return false; }
   [[nodiscard]] virtual std::int64_t wall_time() const { return 0; }
   // The cluster's time of day is boot_time() plus `correction`. So the router's clock has to read
   // boot_time() and add this: a clock that can be set would take the cluster's stamps along.

@@ -23,6 +23,7 @@
 #include "confman/detail/node/host/host_node_options.hpp"
 #include "confman/detail/node/host/host_watches.hpp"
 #include "confman/detail/node/raft_runtime.hpp"
+#include "confman/detail/node/round_pacing.hpp"
 #include "confman/detail/partition/host.hpp"
 #include "confman/detail/partition/host_disk.hpp"
 #include "confman/detail/partition/router.hpp"
@@ -61,7 +62,8 @@ class host_node final : public group_node<host_node, any_host_node>, private hos
   struct numbered_write : host_write {
     write_seq seq;  // disk_queue requires it, but a host has only one write at a time.
   };
-  using runtime = raft_runtime<host_node, tcp_transport, disk_queue<disk, numbered_write>, node_request>;
+  using runtime =
+      raft_runtime<host_node, tcp_transport, disk_queue<disk, numbered_write>, node_request, round_pacing>;
   friend runtime;
   friend group_node;
   using group_node::send;
@@ -150,6 +152,7 @@ class host_node final : public group_node<host_node, any_host_node>, private hos
   void on_dropped(replica_id, std::shared_ptr<map_state>&& map) override { runtime_.destroy(std::move(map)); }
   [[nodiscard]] detail::boot_time boot_time() const override { return boot_now(); }
   [[nodiscard]] std::int64_t wall_time() const override { return microseconds_since_1970(); }
+  [[nodiscard]] CONFMAN_DECL bool pump_within(std::chrono::microseconds time) override;
   void on_time(std::chrono::microseconds correction) override { clock_.correct(correction); }
   void on_stamp(std::int64_t stamp) override { clock_.start_after(hybrid_time(stamp)); }
   CONFMAN_DECL void on_replica(replica_id id, const std::shared_ptr<map_state>& map) override;
@@ -184,6 +187,7 @@ class host_node final : public group_node<host_node, any_host_node>, private hos
   cluster_metadata recovered_metadata_;
   std::shared_ptr<native_file_system> files_;  // After the start, only the snapshot thread uses it.
   disk* opened_disk_ = nullptr;                // The disk queue owns it, and the snapshot thread uses it too.
+  std::optional<asio::steady_timer> round_timer_;  // See pump_within().
   std::optional<host> host_;
   std::optional<router> router_;
   std::optional<held_writes> held_;

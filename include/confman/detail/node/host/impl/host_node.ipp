@@ -281,11 +281,26 @@ CONFMAN_DECL bool host_node::work() {
   const bool might_become_ready = may_become_ready();
   work_on_config();
   runtime_.batching_queue().follow_answers();
+  // The map's own thread for callbacks would otherwise wake up for each completed write.
+  const post_batch callbacks(own_callback_executor());
   bool more = router_->pump();
   more = backups_->pump() || more;
   health_.work(*host_);
   runtime_.batching_queue().follow_answers();
   return more || (!might_become_ready && may_become_ready());
+}
+
+CONFMAN_DECL bool host_node::pump_within(std::chrono::microseconds time) {
+  if (timer_step > std::chrono::milliseconds(1) || !running()) return false;
+  if (!round_timer_) round_timer_.emplace(queue());
+  const auto now = std::chrono::steady_clock::now();
+  if (const auto expiry = round_timer_->expiry(); now < expiry && expiry <= now + time + time / 8)
+    return true;
+  round_timer_->expires_at(now + time);
+  round_timer_->async_wait([this](std::error_code error) {
+    if (!error) runtime_.pump();
+  });
+  return true;
 }
 
 CONFMAN_DECL void host_node::publish() {
