@@ -147,9 +147,11 @@ CONFMAN_DECL failure shard_controller::unfinished(const request& r, errc unsent)
     return {unsent,
             "the shard map wasn't changed: the time ran out while this host was checking which hosts are "
             "alive; retry"};
+  const bool recovers = r.operation->change.what == shard_change::action::recover;
   return {unsent,
-          "the shard map wasn't changed: its Raft group has no leader; check that a majority of its hosts "
-          "are running"};
+          std::string("the shard map wasn't changed: its Raft group has no leader; check that a majority of "
+                      "its hosts are running") +
+              (recovers ? ". If that majority is lost for good, use recover_lost_majority() offline" : "")};
 }
 
 CONFMAN_DECL void shard_controller::end_requests(bool current) {
