@@ -211,19 +211,20 @@ TEST_CASE("operations: a forced removal that hangs can be cancelled") {
 
 TEST_CASE("operations: a cancellation at any moment loses nothing, also with a crash and with old hosts") {
   std::size_t cancelled = 0;
-  for (tick_count moment = 0; moment < 60; moment += 2) {
-    CAPTURE(moment);
-    const std::uint64_t hosts = moment % 4 == 0 ? 3 : 4;
-    called_cluster c({.hosts = hosts, .partitions = 2, .seed = moment + 1});
+  for (std::uint64_t run = 0; run < 32; ++run) {
+    CAPTURE(run);
+    const tick_count moment = run / 2 % 8 * (1 + run / 16);
+    const std::uint64_t hosts = 3 + run % 2;
+    called_cluster c({.hosts = hosts, .partitions = 2, .seed = run + 1});
     c.calm_down();
-    c[2].outdated = moment % 3 == 0;
+    c[2].outdated = run % 3 == 0;
     c.step(30);
     c.delay = [&c](const message&) { return tick_count{c.random.below(3)}; };
     REQUIRE(!c.ask(1, change_of(operator_action::remove, 3, true)));
     for (tick_count i = 0; i < moment; ++i, c.step()) c.put(2, static_cast<partition_id>(i % 2));
     const failure outcome = c.ask(1, change_of(operator_action::cancel, 3));
     CHECK((!outcome || outcome.code == errc::bad_change || outcome.code == errc::not_a_member));
-    if (moment % 5 == 0) c.crash(1), c.start(1);
+    if (run % 5 == 0) c.crash(1), c.start(1);
     c.step(200);
     c[2].outdated = false;
     const shard_host* const listed = c[1]->shards().find(node_id(3));

@@ -113,6 +113,8 @@ CONFMAN_DECL std::optional<failure> shard_controller::outcome_of(const request& 
   std::erase_if(awaited, [&](partition_id p) { return down_hosts_of(map_, {p}, absent).empty(); });
   const survey_result* const survey = awaited.empty() ? nullptr : survey_.recent(r.survey);
   if (!survey) return std::nullopt;
+  for (const partition_id p : awaited)
+    if (!is_surveyed(*survey, p, map_.shards[p])) return (void)survey_.ask(), std::nullopt;
   std::erase_if(awaited, [&](partition_id p) {
     return has_majority(*survey, p, map_.shards[p], absent).value_or(true);
   });
