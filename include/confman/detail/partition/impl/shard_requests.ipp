@@ -172,6 +172,7 @@ CONFMAN_DECL void shard_controller::submit(shard_operation& operation) {
   if (!groups_.running()) return operation.complete(failure(errc::stopped));
   if (requests_.size() >= most_requests) return operation.complete(failure(errc::busy));
   requests_.push_back({&operation, take_ticket(), survey_.ask()});
+  groups_.news = true;
 }
 
 CONFMAN_DECL void shard_controller::cancel(std::uint64_t id, std::error_code code) {

@@ -84,7 +84,7 @@ inline std::uint64_t list_transactions(const map_view& view, partition_id partit
 }  // namespace surveys
 
 CONFMAN_DECL std::uint64_t host_survey::ask() {
-  groups_.news = true;
+  if (wanted_ <= begun_) groups_.news = true;
   return wanted_ = begun_ + 1;
 }
 
