@@ -20,6 +20,7 @@
 #include "confman/detail/partition/host_disk.hpp"
 #include "confman/detail/partition/replica_table.hpp"
 #include "confman/detail/partition/shard_survey.hpp"
+#include "confman/detail/partition/shared_round.hpp"
 #include "confman/storage/memory_file_system.hpp"
 
 namespace confman::testing {
@@ -56,6 +57,7 @@ class test_host final : public host_owner {
   void destroy(loaded_map&&) override {}
   [[nodiscard]] detail::boot_time boot_time() const override;
   [[nodiscard]] std::int64_t wall_time() const override;
+  [[nodiscard]] bool pump_within(std::chrono::microseconds) override { return gathers; }
   void on_time(std::chrono::microseconds correction) override { cluster_time = correction; }
   void on_installed(replica_id, const snapshot_meta&) override { ++installed; }
   void on_refused(node_id by) override { refused_by = by; }
@@ -77,6 +79,7 @@ class test_host final : public host_owner {
   bool snapshots_fail = false;  // The host cannot write a snapshot of its own.
   bool outdated = false;        // Like release 0.2.0, the host beats in format 2 and answers no survey.
   bool has_clock = true;
+  bool gathers = false;          // A write may wait for the appends of other hosts, until the next step.
   std::int64_t clock_ahead = 0;  // microseconds
   std::shared_ptr<memory_file_system> files = std::make_shared<memory_file_system>();
 
@@ -240,6 +243,7 @@ class host_cluster {
   std::function<bool(const message&)> loses;
   std::function<tick_count(const message&)> delay;
   std::uint64_t messages = 0;  // that were sent
+  std::uint64_t shared_rounds = 0;
 
  private:
   friend test_host;
@@ -302,9 +306,19 @@ inline void test_host::send(message&& m) {
     if (own->service == survey_service_number) return;
     m.reads = 2;
   }
-  if (cluster.loses && cluster.loses(m)) return;
-  const tick_count arrives = cluster.now_ + (cluster.delay ? cluster.delay(m) : 0);
-  cluster.wire_.emplace(arrives, std::move(m));
+  const auto transmit = [this](message one) {
+    if (cluster.loses && cluster.loses(one)) return;
+    const tick_count arrives = cluster.now_ + (cluster.delay ? cluster.delay(one) : 0);
+    cluster.wire_.emplace(arrives, std::move(one));
+  };
+  const auto* const shared = std::get_if<host_message>(&m.body);
+  if (!shared || shared->service != round_service_number) return transmit(std::move(m));
+  ++cluster.shared_rounds;
+  if (!cluster.loses && !cluster.delay) return transmit(std::move(m));
+  // The filters see each partition's messages separately.
+  round_reader round(shared->bytes.view());
+  for (message one = m; round.next_route() && round.read(one, nullptr);) transmit(one);
+  CHECK(round.complete());
 }
 
 inline detail::boot_time test_host::boot_time() const {
