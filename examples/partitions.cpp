@@ -1,7 +1,8 @@
 // Three hosts of a partitioned map, in one process for the show: keys, a transaction across partitions, a
-// watch, and a host that gives its partitions away.
+// watch, a host that gives its partitions away, and the cluster's health and metrics.
 //   cd build/release/examples && ./partitions
 #include <chrono>
+#include <fstream>
 #include <future>
 #include <iostream>
 #include <memory>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "confman/partitioned_map.hpp"
+#include "confman/prometheus.hpp"
 
 namespace {
 
@@ -43,6 +45,18 @@ void pay(confman::partitioned_map& map, const std::string& from, const std::stri
   }
 }
 
+void show_health(const confman::partitioned_map& map) {
+  const confman::cluster_health health = map.status().health;
+  for (const confman::host_health& host : health.hosts)
+    std::cout << "host " << host.id.value() << " is " << to_string(host.liveness) << "\n";
+  std::cout << health.partition_counts.under_replicated << " partitions are under-replicated\n";
+}
+
+// Your server answers GET /metrics with this text, and with the type confman::prometheus_content_type.
+std::string metrics_page(const confman::partitioned_map& map) {
+  return confman::to_prometheus(map.metrics(), {{"cluster", "shop"}});
+}
+
 }  // namespace
 
 int main() try {
@@ -72,6 +86,10 @@ int main() try {
   check(map.resume(1));
   for (const confman::map_entry& account : map.list("/accounts/", confman::linearizable).entries)
     std::cout << account.key() << " = " << account.value() << "\n";
+
+  show_health(map);
+  std::ofstream("data/partitions/metrics.txt") << metrics_page(map);
+  std::cout << "the metrics of host 1 are in data/partitions/metrics.txt\n";
 } catch (const std::exception& failed) {
   std::cerr << failed.what() << "\n";
   return 1;

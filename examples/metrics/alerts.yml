@@ -29,7 +29,7 @@ groups:
           summary: "{{ $labels.job }} stops if one more voter fails"
 
       - alert: ConfmanMemberLags
-        expr: max by (job, peer) (confman_peer_lag_seconds) > 10
+        expr: max by (job, peer) (confman_peer_lag_seconds or confman_host_lag_seconds) > 10
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -82,3 +82,50 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "a rollout of {{ $labels.job }} was rolled back: confman rollout says why"
+
+  # These rules are for the hosts of a partitioned_map, to which the rules above apply too. Every host reports
+  # on the whole cluster, except for one that is cut off.
+  - name: confman-partitions
+    rules:
+      - alert: ConfmanHostDown
+        expr: min by (job, peer) (confman_host_up) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "host {{ $labels.peer }} of {{ $labels.job }} is down, hangs or is unreachable"
+
+      - alert: ConfmanHostCutOff
+        expr: confman_cut_off == 1 or confman_health_known == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not see most of its cluster: check its network and its log"
+
+      - alert: ConfmanPartitionsUnavailable
+        expr: max by (job) (sum without (kind) (confman_partitions{kind=~"no_leader|no_majority"})) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have no leader or no majority"
+
+      - alert: ConfmanPartitionsUnderReplicated
+        expr: max by (job) (confman_partitions{kind="under_replicated"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have too few working replicas"
+
+      # Partitions are unknown while a host of release 0.2.0 leads them.
+      - alert: ConfmanPartitionsUnknown
+        expr: max by (job) (confman_partitions{kind="unknown"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "the leaders of {{ $value }} partitions of {{ $labels.job }} send no health reports"
+
+      - alert: ConfmanMoveStalled
+        expr: max by (job) (confman_moves{kind="stalled"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partition moves of {{ $labels.job }} make no progress"

@@ -140,3 +140,78 @@ tests:
           - exp_labels: {severity: warning, job: bad}
             exp_annotations: {summary: "a rollout of bad was rolled back: confman rollout says why"}
       - {eval_time: 20m, alertname: ConfmanRolledBack}
+
+  # A partitioned cluster. In `good`, a host restarts within two minutes.
+  - interval: 1m
+    input_series:
+      - {series: 'confman_host_up{job="bad",instance="a",peer="3"}', values: 1 0x9}
+      - {series: 'confman_host_up{job="bad",instance="b",peer="3"}', values: 1x10}
+      - {series: 'confman_host_up{job="good",instance="a",peer="3"}', values: 1 0 0 1x7}
+      - {series: 'confman_cut_off{job="bad",instance="c"}', values: 0 1x9}
+      - {series: 'confman_health_known{job="bad",instance="d"}', values: 1 0x9}
+      - {series: 'confman_cut_off{job="good",instance="c"}', values: 0 1 0x8}
+      - {series: 'confman_health_known{job="good",instance="c"}', values: 0 1x9}
+      - {series: 'confman_host_lag_seconds{job="bad",instance="b",peer="1"}', values: 0+60x10}
+      - {series: 'confman_host_lag_seconds{job="good",instance="a",peer="3"}', values: _ 60 120 stale}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: ConfmanHostDown}
+      - eval_time: 3m
+        alertname: ConfmanHostDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad, peer: "3"}
+            exp_annotations: {summary: "host 3 of bad is down, hangs or is unreachable"}
+      - {eval_time: 2m, alertname: ConfmanHostCutOff}
+      - eval_time: 3m
+        alertname: ConfmanHostCutOff
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad, instance: c}
+            exp_annotations: {summary: "c does not see most of its cluster: check its network and its log"}
+          - exp_labels: {severity: warning, job: bad, instance: d}
+            exp_annotations: {summary: "d does not see most of its cluster: check its network and its log"}
+      - eval_time: 6m
+        alertname: ConfmanMemberLags
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad, peer: "1"}
+            exp_annotations: {summary: node 1 of bad is 6m 0s behind}
+
+  # Each host counts all partitions, so the rules must not add up the hosts.
+  - interval: 1m
+    input_series:
+      - {series: 'confman_partitions{job="bad",instance="a",kind="no_leader"}', values: 0 1x39}
+      - {series: 'confman_partitions{job="bad",instance="a",kind="no_majority"}', values: 0 2x39}
+      - {series: 'confman_partitions{job="bad",instance="b",kind="no_majority"}', values: 0 2x39}
+      - {series: 'confman_partitions{job="bad",instance="a",kind="under_replicated"}', values: 0 8x39}
+      - {series: 'confman_partitions{job="bad",instance="b",kind="under_replicated"}', values: 0 8x39}
+      - {series: 'confman_partitions{job="bad",instance="a",kind="unknown"}', values: 0 4x39}
+      - {series: 'confman_moves{job="bad",instance="a",kind="stalled"}', values: 0 2x39}
+      - {series: 'confman_partitions{job="good",instance="a",kind="healthy"}', values: 64x40}
+      - {series: 'confman_partitions{job="good",instance="a",kind="no_leader"}', values: 0 21 0x38}
+      - {series: 'confman_partitions{job="good",instance="a",kind="under_replicated"}', values: 0 64x5 0x33}
+      - {series: 'confman_partitions{job="good",instance="a",kind="unknown"}', values: 0 21x20 0x18}
+      - {series: 'confman_moves{job="good",instance="a",kind="moving"}', values: 9x40}
+      - {series: 'confman_moves{job="good",instance="a",kind="stalled"}', values: 0 1 0x38}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: ConfmanPartitionsUnavailable}
+      - eval_time: 2m
+        alertname: ConfmanPartitionsUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: bad}
+            exp_annotations: {summary: 3 partitions of bad have no leader or no majority}
+      - {eval_time: 10m, alertname: ConfmanPartitionsUnderReplicated}
+      - eval_time: 11m
+        alertname: ConfmanPartitionsUnderReplicated
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations: {summary: 8 partitions of bad have too few working replicas}
+      - {eval_time: 30m, alertname: ConfmanPartitionsUnknown}
+      - eval_time: 31m
+        alertname: ConfmanPartitionsUnknown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations: {summary: the leaders of 4 partitions of bad send no health reports}
+      - {eval_time: 5m, alertname: ConfmanMoveStalled}
+      - eval_time: 6m
+        alertname: ConfmanMoveStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations: {summary: 2 partition moves of bad make no progress}

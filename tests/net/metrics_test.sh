@@ -11,7 +11,7 @@ directory=$(mktemp -d)
 trap 'rm -rf "$directory"' EXIT
 CONFMAN_METRICS_TEXTS=$directory "${BUILD_DIR:-build/release}/tests/confman_metrics_tests" \
   --test-case='the texts of a leader*' --minimal
-for text in leader follower; do
+for text in leader follower host; do
   grep -q '^confman_running.* 1$' "$directory/$text.txt"
   promtool check metrics <"$directory/$text.txt"
 done
@@ -19,7 +19,7 @@ done
 promtool check rules examples/metrics/alerts.yml
 promtool test rules examples/metrics/alerts_test.yml
 
-awk '$2 == "TYPE" { print $3 }' "$directory/leader.txt" | sort >"$directory/names"
+awk '$2 == "TYPE" { print $3 }' "$directory/leader.txt" "$directory/host.txt" | sort -u >"$directory/names"
 unknown=$(grep -o 'confman_[a-z_]*' examples/metrics/alerts.yml | sed 's/_bucket$//' | sort -u |
   comm -23 - "$directory/names")
 if [ -n "$unknown" ]; then

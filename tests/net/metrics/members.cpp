@@ -341,9 +341,22 @@ TEST_CASE("the texts of a leader and of a follower") {
   metrics m = leader.metrics();
   m.certificate_expiry = m.authority_expiry = 2'000'000'000s;  // as with TLS
   const std::string text = to_prometheus(m, {{"k8s.pod", "a \"b\"\n\\\xff"}, {"peer", "x"}});
-  for (const metric_family& family : metric_families(m)) CHECK_MESSAGE(!family.series.empty(), family.name);
+  // A host has further families, some of them only while another host is silent or behind.
+  metrics of_host = m;
+  cluster_summary& summary = of_host.cluster.emplace();
+  summary.known = true;
+  summary.hosts.push_back({.id = node_id(3), .liveness = host_liveness::silent, .replicas_behind = 1});
+  summary.usage.partition_limit_bytes = 1;
+  const std::vector<metric_family> families = metric_families(m), host_families = metric_families(of_host);
+  bool only_on_hosts = false;
+  for (std::size_t i = 0; i < families.size(); ++i) {
+    only_on_hosts = only_on_hosts || families[i].name == "confman_health_known";
+    CHECK_MESSAGE(families[i].series.empty() == only_on_hosts, families[i].name);
+    if (only_on_hosts) CHECK_MESSAGE(!host_families[i].series.empty(), families[i].name);
+  }
   if (const char* const directory = std::getenv("CONFMAN_METRICS_TEXTS")) {
     std::ofstream(std::string(directory) + "/leader.txt") << text;
+    std::ofstream(std::string(directory) + "/host.txt") << to_prometheus(of_host);
     std::ofstream(std::string(directory) + "/follower.txt")
         << to_prometheus(cluster[cluster.follower()].metrics());
   }

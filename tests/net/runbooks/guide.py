@@ -15,6 +15,7 @@ STEP = re.compile(r"^```(\w*)\n(.*?)^```$|^\| where \| what you see \|\n\|---\|-
                   re.MULTILINE | re.DOTALL)
 PROMPT = re.compile(r"(desk|node\d)[$#] (.*?)(?:  +# (.*))?")
 BEGINNING = "runbooks"  # the section before the first runbook
+HOSTS_BEGINNING = "partitioned_clusters"  # the section before the first runbook for hosts
 
 
 @dataclass
@@ -37,7 +38,7 @@ class Step:
         self.used = True
         if node is None:
             return self.text
-        return re.sub(r"(node|member-|10\.0\.0\.|certs billing-2 )2\b", rf"\g<1>{node}", self.text)
+        return re.sub(r"(node|member-|10\.0\.0\.|certs billing-2 |can-stop |host )2\b", rf"\g<1>{node}", self.text)
 
 
 def commands(text):
@@ -88,6 +89,6 @@ def read(path):
     """{"member_lost": [Step, ...], ...}"""
     with open(path, encoding="utf-8") as page:
         parts = re.split(r"^##? (.*)\n", page.read(), flags=re.MULTILINE)
-    return {title.lower().replace(" ", "_"):
+    return {re.sub("[ -]", "_", title.lower()):
             [Step(kind, block) if block else Step("signs", rows) for kind, block, rows in STEP.findall(body)]
             for title, body in zip(parts[1::2], parts[2::2])}

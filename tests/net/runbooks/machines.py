@@ -61,6 +61,8 @@ class Machine:
 
 
 class Node(Machine):
+    unit = "confmand"
+
     def __init__(self, site, number, id_in_file):
         super().__init__(site, f"node{number}")
         self.number, self.host = number, site.network.address(number)
@@ -88,13 +90,13 @@ class Node(Machine):
         self.write_config(guide.edited(self.config(), [self.translate(line) for line in diff]))
 
     def run(self, line):
-        if line.startswith("journalctl -u confmand"):
+        if line.startswith(f"journalctl -u {self.unit}"):
             return 0, self.log()
         if not line.startswith("systemctl "):
             return super().run(line)
         verbs = {"start": [self.start], "enable --now": [self.start], "restart": [self.stop, self.start],
                  "stop": [self.stop], "disable --now": [self.stop], "reload": [self.reload]}
-        for action in verbs[line.removeprefix("systemctl ").removesuffix(" confmand")]:
+        for action in verbs[line.removeprefix("systemctl ").removesuffix(" " + self.unit)]:
             action()
         return 0, ""
 
@@ -106,11 +108,14 @@ class Node(Machine):
         return [f"{word}" for name in ("id", "cluster", "directory", "http", "members")
                 for word in ("--" + name, file[name])]
 
+    def command(self):
+        return [self.path(PROGRAM), *self.settings(), *self.flags]
+
     def launch(self):
         with open(self.path("/journal"), "ab") as journal:
             self.began = journal.tell()
             self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", self.path(PROGRAM), *self.settings(), *self.flags],
+                ["setpriv", "--pdeathsig", "KILL", *self.command()],
                 env=self.environment | self.preload, stdin=subprocess.DEVNULL, stdout=journal, stderr=journal)
 
     def start(self):
@@ -180,10 +185,12 @@ class Node(Machine):
 class Site:
     """node1 to node3, a spare node4 with the file of node2, and the desk."""
 
+    machine_type, numbers = Node, (1, 2, 3, 4)
+
     def __init__(self, build, directory):
-        self.directory, self.network = directory, Loopback(4, None)
+        self.directory, self.network = directory, Loopback(len(self.numbers), None)
         self.confmand = os.path.join(build, "examples/cluster/confmand")
-        self.nodes = {n: Node(self, n, 2 if n == 4 else n) for n in (1, 2, 3, 4)}
+        self.nodes = {n: self.machine_type(self, n, 2 if n == 4 else n) for n in self.numbers}
         self.desk = Machine(self, "desk")
         self.desk.environment["CONFMAN_ADDRESS"] = f"{self.network.address(1)}:{PEER_PORT}"
         os.symlink(os.path.join(build, "tools/confman/confman"), self.desk.path("/usr/local/bin/confman"))

@@ -12,15 +12,17 @@ import traceback
 
 sys.path += [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", d) for d in ("faults", "http")]
 import guide  # noqa: E402
+import host_runbooks  # noqa: E402
 import runbooks  # noqa: E402
 from cluster import equal, eventually, require  # noqa: E402
+from hosts import HostSite, HostWriter  # noqa: E402
 from machines import PATIENCE, ROOT, Site  # noqa: E402
 from operator_on_call import Operator  # noqa: E402
 from place import place  # noqa: E402
 from writer import Writer  # noqa: E402
 
 GUIDE = os.path.join(ROOT, "docs/operate/runbooks.md")
-RUNBOOKS = {function.__name__: function for function in runbooks.ALL}
+RUNBOOKS = {function.__name__: function for function in runbooks.ALL + host_runbooks.ALL}
 SIDE_BY_SIDE = 4
 SKIPPED = 77
 
@@ -32,11 +34,13 @@ class Skipped(Exception):
 class Drill(Operator):
     """An operator, the machines, and a client that writes."""
 
+    site_type, writer_type = Site, Writer
+
     def __init__(self, arguments, directory, closing):
-        super().__init__(Site(os.path.abspath(arguments.build), directory), arguments.verbose)
+        super().__init__(self.site_type(os.path.abspath(arguments.build), directory), arguments.verbose)
         self.old, self.cannot_mount = os.path.abspath(arguments.old), arguments.cannot_mount
         self.sections, self.closing = guide.read(GUIDE), closing
-        self.nodes, self.writer = self.site.nodes, Writer(self.site)
+        self.nodes, self.writer = self.site.nodes, self.writer_type(self.site)
         self.voters = runbooks.FIRST  # in the end
 
     def keep(self, thing):
@@ -84,13 +88,47 @@ class Drill(Operator):
         return "; ".join([kept, *sorted(self.remarks)])
 
 
+class HostDrill(Drill):
+    """The same for a partitioned cluster."""
+
+    site_type, writer_type = HostSite, HostWriter
+    hosts = ()  # in the end
+
+    def begin(self, founders=host_runbooks.FOUNDERS):
+        self.hosts = self.site.founders = founders
+        for n in founders:
+            self.nodes[n].launch()
+        for n in founders:
+            self.nodes[n].start()
+        self.follow(*self.sections[guide.HOSTS_BEGINNING])
+        self.writer.start()
+        self.writer.goes_on()
+        self.all_is_well(with_metrics=True)
+
+    def run(self, line):
+        """Runs a command that is not in the guide, and must succeed."""
+        status, output = self.site.desk.run(line)
+        require(status == 0, line[:100], "has failed:", output)
+        return output
+
+    def end(self):
+        equal(tuple(node.number for node in self.site.running()), self.hosts, "the hosts that run")
+        kept = self.writer.nothing_is_lost()
+        for node in self.site.running():
+            eventually(lambda node=node: node.metrics().get('confman_partitions{kind="healthy"}') == 8,
+                       f"{node.name} sees only healthy partitions", PATIENCE)
+        for node in self.site.running():
+            node.stop()
+        return "; ".join([kept, *sorted(self.remarks)])
+
+
 def run_here(arguments):
     """Prints the result, and returns the exit status."""
     name = arguments.here
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended by SIGTERM"))
     with tempfile.TemporaryDirectory(prefix="confman-runbook-", dir=place()) as directory, \
             contextlib.ExitStack() as closing:
-        drill = Drill(arguments, directory, closing)
+        drill = (HostDrill if RUNBOOKS[name] in host_runbooks.ALL else Drill)(arguments, directory, closing)
         try:
             steps = drill.sections[name.partition("__")[0]]
             RUNBOOKS[name](drill, *steps)
@@ -122,7 +160,7 @@ def mount_namespace():
 
 
 def run_all(arguments):
-    sections = set(guide.read(GUIDE)) - {guide.BEGINNING}
+    sections = set(guide.read(GUIDE)) - {guide.BEGINNING, guide.HOSTS_BEGINNING}
     equal(sorted({name.partition("__")[0] for name in RUNBOOKS}), sorted(sections), "the guide's runbooks")
     prefix, cannot_mount = mount_namespace()
 

@@ -1,0 +1,129 @@
+"""A function for each runbook of partitioned clusters, as in runbooks.py.
+
+At first, partition p is on the hosts p + 1, p + 2 and p + 3, counted round the founders.
+"""
+import shutil
+
+from cluster import equal, eventually, require
+from machines import PATIENCE
+from troubles import Relays, SlowDisk
+
+FOUNDERS = (1, 2, 3, 4, 5)
+HANGS = 1_000_000  # milliseconds
+
+
+def disk_of(drill, number):
+    if not shutil.which("g++"):
+        drill.skip("g++ is missing, which builds the slow disk")
+    return SlowDisk(drill.nodes[number])
+
+
+def host_down(drill, signs, restart, all_clear):
+    drill.begin()
+    drill.nodes[3].freeze()
+    drill.writer.goes_on()
+    drill.follow(signs, restart, all_clear)
+
+
+def host_lags(drill, signs, look, check):
+    disk = disk_of(drill, 3)
+    drill.begin()
+    disk.takes(HANGS)
+    drill.follow(signs, look)
+    drill.writer.goes_on()
+    disk.takes(0)
+    drill.follow(check)
+
+
+def host_cut_off(drill, signs, check):
+    relays = drill.keep(Relays([drill.nodes[n] for n in FOUNDERS]))
+    drill.begin()
+    alone = relays.cut_off = drill.nodes[3]
+    drill.follow(signs)
+    require("has been silent" not in alone.log()[drill.logs_before[alone]:], "node3 blames the others")
+    require(not any(name.startswith("confman_host_up") for name in alone.metrics()), "its metrics blame them")
+    relays.cut_off = None
+    drill.follow(check)
+
+
+def under_replicated_partitions(drill, signs, remove, replace):
+    drill.begin()
+    drill.nodes[5].wipe()
+    drill.follow(signs, remove, replace)
+    drill.hosts = (1, 2, 3, 4, 6)
+
+
+def partitions_unavailable(drill, signs, start):
+    drill.begin()
+    drill.nodes[4].kill()
+    drill.nodes[5].kill()
+    drill.writer.goes_on(2)
+    drill.follow(signs, start)
+
+
+def recover_partitions(drill, plan, recover):
+    drill.begin()
+    with drill.writer.writing:  # The survivors get every write, so none may be lost.
+        for n in (1, 3):
+            eventually(lambda n=n: not drill.writer.missing_on(drill.nodes[n], "--stale"), "a copy", PATIENCE)
+        drill.nodes[4].wipe()
+        drill.nodes[5].wipe()
+    drill.follow(plan, recover)
+    drill.hosts = (1, 2, 3)
+
+
+def stalled_move(drill, signs, wait, remove):
+    disk = disk_of(drill, 4)
+    drill.begin()
+    with drill.writer.writing:  # Without writes, nobody notices the disk before the move has begun.
+        disk.takes(HANGS)
+        drill.run("confman hosts move 0 1 4 --detach")
+    drill.follow(signs)
+    disk.takes(0)
+    drill.follow(wait)
+    drill.run("confman check --wait 1m")
+    with drill.writer.writing:
+        disk.takes(HANGS)
+        drill.run("confman hosts move 4 5 4 --detach")
+    drill.nodes[4].freeze()
+    drill.follow(remove)
+    drill.hosts = (1, 2, 3, 5)
+
+
+def config_space_full(drill, signs, erase):
+    drill.begin()
+    drill.run(f"confman put /billing/report {'x' * 60_000} --space config")
+    drill.follow(signs)
+    require(drill.site.desk.run(f"confman put /billing/more {'x' * 9000} --space config")[0] != 0, "no limit")
+    drill.writer.goes_on()
+    drill.follow(erase)
+    drill.run(f"confman put /billing/more {'x' * 9000} --space config")
+
+
+def mistaken_removal(drill, cancel, check, join):
+    disk = disk_of(drill, 4)
+    drill.begin(founders=(1, 2, 3, 4))
+    with drill.writer.writing:  # Partition 0 must move to host 4, so the removal can't finish.
+        disk.takes(HANGS)
+        drill.run("confman hosts remove 3 --yes --detach")
+    eventually(lambda: "leaving" in drill.run("confman hosts"), "the removal has begun", PATIENCE)
+    drill.follow(cancel)
+    disk.takes(0)
+    drill.follow(check)
+    drill.run("confman hosts remove 3 --yes")
+    drill.follow(join)
+
+
+def rolling_restart(drill, restart, check):
+    drill.begin()
+    for n in FOUNDERS:
+        drill.follow(restart, node=n)
+    drill.follow(check)
+    for node in drill.site.running():
+        log = node.log()[drill.logs_before[node]:]
+        equal([word for word in ("no majority", "no leader", "cut off") if word in log], [], log)
+
+
+# The longest first.
+ALL = [stalled_move, host_lags, under_replicated_partitions, mistaken_removal, rolling_restart, host_down,
+       host_cut_off, partitions_unavailable, recover_partitions, config_space_full]
