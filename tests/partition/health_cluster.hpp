@@ -50,7 +50,9 @@ class monitored_cluster : public monitor_notes, public called_cluster {
  public:
   static constexpr tick_count election = 30;
 
-  explicit monitored_cluster(cluster_plan plan = {}) : called_cluster(with_monitors(std::move(plan), *this)) {
+  explicit monitored_cluster(cluster_plan plan = {}, bool settles = true)
+      : called_cluster(with_monitors(std::move(plan), *this)) {
+    if (!settles) return;
     calm_down();
     become_healthy();
   }

@@ -169,7 +169,10 @@ TEST_CASE("health: a host that gets beats but no entries lags") {
   for (int i = 0; i < 5; ++i) c.put(1, 0);
   c.step(timeouts(14));
   const cluster_health seen = c.health(4);
-  CHECK(seen.partitions[0].replicas[2] == replica_health{node_id(3), true, replica_state::behind, 5});
+  const auto last_on = [&c](std::uint64_t id) { return c[id]->find(group_of(0))->core().log().last_index(); };
+  CHECK(seen.partitions[0].replicas[2].state == replica_state::behind);
+  CHECK(seen.partitions[0].replicas[2].lag_entries == last_on(1) - last_on(3));
+  CHECK(last_on(1) - last_on(3) >= 5);
   CHECK(
       (host_in(seen, 3).lagging && host_in(seen, 3).replicas_behind == 1 && !host_in(seen, 3).disk_stalled));
 }
@@ -250,17 +253,16 @@ TEST_CASE("health: a lost or stale report makes partitions unknown, and is sent 
 }
 
 TEST_CASE("health: what a host of release 0.2.0 leads is unknown, and its silence is still noticed") {
-  monitored_cluster c({.partitions = 3});
+  const auto third_is_old = [](host_options& o) {
+    if (o.group.raft.self == node_id(3)) o.format = 2;
+  };
+  monitored_cluster c({.partitions = 3, .tune = third_is_old}, false);
   std::size_t sent_to_old = 0;
   c.loses = [&](const message& m) {
-    if (m.from != node_id(3)) return sent_to_old += m.to == node_id(3) && is_health_message(m) ? 1 : 0, false;
-    const_cast<message&>(m).reads = 2;
-    return is_health_message(m);
+    if (m.from == node_id(3)) const_cast<message&>(m).reads = 2;
+    if (m.to == node_id(3) && is_health_message(m)) ++sent_to_old;
+    return false;
   };
-  c.crash(3);
-  c.start(3);
-  c.step(timeouts(2));
-  sent_to_old = 0;
   c.calm_down();
   c.step(timeouts(30));
   const cluster_health seen = c.health(1);

@@ -38,7 +38,8 @@ class Step:
         self.used = True
         if node is None:
             return self.text
-        return re.sub(r"(node|member-|10\.0\.0\.|certs billing-2 |can-stop |host )2\b", rf"\g<1>{node}", self.text)
+        before = r"(node|member-|10\.0\.0\.|certs billing-2 |can-stop |host )"
+        return re.sub(before + r"2\b", rf"\g<1>{node}", self.text)
 
 
 def commands(text):

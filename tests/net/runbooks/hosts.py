@@ -25,11 +25,12 @@ class Host(Node):
 
     def command(self):
         members = {*self.site.founders, self.number}
+        flags = zip(self.flags[::2], self.flags[1::2], strict=True)
         return [self.site.server, f"self={self.number}", f"directory={self.path(DATA)}", "cluster=billing",
                 "partitions=8", "election_ms=400", "max_config=65536", f"metrics={self.path('/metrics')}",
                 *(f"{n}={self.site.network.address(n)}:{PEER_PORT}" for n in members),
                 *(["join=1"] if os.path.exists(self.path("/etc/billing/join")) else []),
-                *(f"{flag[2:]}={value}" for flag, value in zip(self.flags[::2], self.flags[1::2], strict=True))]
+                *(f"{flag[2:]}={value}" for flag, value in flags)]
 
     def launch(self):
         if os.path.exists(self.path("/metrics")):
@@ -99,7 +100,8 @@ class HostWriter:
             self.thread.join()
 
     def missing_on(self, node, flags=""):
-        status, listed = self.site.desk.run(f"confman ls '/written/' -a 10.0.0.{node.number}:{PEER_PORT} {flags}")
+        address = f"10.0.0.{node.number}:{PEER_PORT}"
+        status, listed = self.site.desk.run(f"confman ls '/written/' -a {address} {flags}")
         require(status == 0, node.name, "does not list the keys:", listed)
         return sorted(set(self.acknowledged) - set(listed.split()))
 

@@ -71,7 +71,7 @@ class health_monitor::parts {
                                     std::max<tick_count>(raft.election_ticks / 2 / raft.heartbeat_ticks, 1);
     if (below.stopped()) return false;
     const cluster_health& health = refresh(below);
-    send_reports(below, health);
+    if (below.options().format >= reports_since) send_reports(below, health);
     stages_->events.update(time_of(below), health);
     return true;
   }
@@ -102,6 +102,7 @@ class health_monitor::parts {
   }
 
  private:
+  static constexpr format_number reports_since = 3;
   // These intervals are in election timeouts.
   static constexpr int amounts_every = 2;  // A report in which only amounts have changed waits this long.
   static constexpr int ask_every = 2;
@@ -167,7 +168,7 @@ class health_monitor::parts {
     if (unpublished_) publish(now);
     std::array<shared_bytes, 4> encoded;  // All peers share the encodings of the four possible messages.
     for (const host_health& h : health.hosts) {
-      if (h.id == below.self() || h.liveness != host_liveness::live || h.format < 3) continue;
+      if (h.id == below.self() || h.liveness != host_liveness::live || h.format < reports_since) continue;
       link& l = links_[h.id];
       const bool asks = !l.report, with_report = l.sent_serial != serial_;
       if (!with_report && now - l.sent_at < (asks ? ask_every : confirm_every) * election_) continue;

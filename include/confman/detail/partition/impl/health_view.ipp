@@ -52,7 +52,7 @@ CONFMAN_DECL bool health_view::see_hosts(const host& below) {
     h.id = ids[i];
     h.liveness = self || heard ? host_liveness::live : host_liveness::unknown;
     if (!self && (!p || p->silent || (heard && p->broken))) h.liveness = host_liveness::silent;
-    h.format = self ? newest_format : heard ? p->reads : format_number{0};
+    h.format = self ? below.options().format : heard ? p->reads : format_number{0};
     h.stopping = p && p->stopping;
     h.silence = tick_ * static_cast<health_time::rep>(p ? below.now() - p->heard_at : 0);
     changed = changed || before != std::tuple(h.id, h.liveness, h.format);
