@@ -142,6 +142,14 @@ TEST_CASE("health: a quick restart, a failover and a longer orderly restart log 
   CHECK_MESSAGE(c.logged(1, severity::warning) == 2, c.log_of(1));
 }
 
+TEST_CASE("health: a broken connection shows at once") {
+  monitored_cluster c;
+  c.crash(3);
+  c.at(1).unreachable(node_id(3));
+  c.settle();
+  CHECK(c.health(1).failure_tolerance == 0);
+}
+
 TEST_CASE("health: a host whose disk hangs sends beats, and lags") {
   monitored_cluster c;
   c[3].disk_stalls = true;
@@ -261,7 +269,7 @@ TEST_CASE("health: what a host of release 0.2.0 leads is unknown, and its silenc
   c.loses = [&](const message& m) {
     if (m.from == node_id(3)) const_cast<message&>(m).reads = 2;
     if (m.to == node_id(3) && is_health_message(m)) ++sent_to_old;
-    return false;
+    return std::holds_alternative<metadata_notice>(m.body) && (m.from == node_id(3) || m.to == node_id(3));
   };
   c.calm_down();
   c.step(timeouts(30));
@@ -316,17 +324,15 @@ TEST_CASE("health: a move reports its progress on every host, stalls, and finish
   c.step(timeouts(4));
   CHECK(move().done > early.done);
 
-  SUBCASE("the target dies") {
-    c.crash(4);
-  }
-  SUBCASE("the pieces are lost") {
-    c.loses = [](const message& m) { return std::holds_alternative<snapshot_piece>(m.body); };
-  }
+  c.loses = [](const message& m) { return std::holds_alternative<snapshot_piece>(m.body); };
   c.step(timeouts(80));
   CHECK((move().stalled && move().idle >= 15s));
   CHECK(c.logged(5, severity::warning, "1 move has stalled") == 1);
   c.loses = nullptr;
-  if (!c[4].up()) c.start(4);
+  c.crash(4);
+  c.step(timeouts(20));
+  CHECK((move().to == node_id(5) && move().phase == move_phase::copying && !move().stalled));
+  c.start(4);
   REQUIRE(c.run_until([&] { return c.steady(); }, 20'000));
   c.become_healthy();
   CHECK(c.logged(5, severity::info, "no partition move is stalled") == 1);

@@ -60,7 +60,9 @@ class health_monitor::parts {
   }
 
   void unreachable(node_id peer) {
-    if (links_.erase(peer) != 0) reports_changed_ = true;
+    if (links_.erase(peer) == 0) return;
+    reports_changed_ = true;
+    next_round_ = 0;  // An operator who has just stopped that host must not be told to stop another.
   }
 
   bool poll(host& below) {
