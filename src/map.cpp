@@ -53,6 +53,7 @@
 #include "confman/detail/map/impl/map_history.ipp"
 #include "confman/detail/map/impl/map_live.ipp"
 #include "confman/detail/map/impl/map_mirror.ipp"
+#include "confman/detail/map/impl/map_prefetch.ipp"
 #include "confman/detail/map/impl/map_state.ipp"
 #include "confman/detail/map/impl/map_timed_captures.ipp"
 #include "confman/detail/map/impl/map_transactions.ipp"

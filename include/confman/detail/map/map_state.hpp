@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -140,21 +141,37 @@ class map_state : public map_reader {
   // The error to report for an entry that apply() didn't know.
   [[nodiscard]] CONFMAN_DECL failure unreadable(const entry& e) const;
 
+  // An entry that `map` is about to apply.
+  struct coming_entry {
+    const map_state* map;
+    const entry* what;
+  };
+  static constexpr std::size_t prepared_together = 16;
+  // The writer of all these maps: brings what the entries will touch into the cache, and changes nothing.
+  // Precondition: there are at most prepared_together.
+  CONFMAN_DECL static void prepare(std::span<const coming_entry> entries) noexcept;
+  // The same for maps that have left the cache altogether, as a host's partitions do between their rounds.
+  CONFMAN_DECL static void prepare_cold(std::span<const coming_entry> entries) noexcept;
+  // Writer: keeps freed records in `blocks`, which other maps of this thread use too. Call it with null
+  // before `blocks` is destroyed or the map passes to another thread.
+  void share_free_records(record_cache::free_blocks* blocks) noexcept { core_->records.use(blocks); }
+
   // Writer: applies the entries at(0) to at(count - 1) and calls `answered(const entry&, const
   // apply_result&)` for each. Faster than one by one when the map is larger than the cache: the places of a
   // group of entries are fetched together. Returns how many it has applied: fewer than `count` where the next
   // one is unreadable().
   template <class At, class Answered>
   std::size_t apply_all(std::size_t count, At&& at, Answered&& answered) {
-    const entry* group[prepared_together] = {};
+    constexpr std::size_t worth_it = std::size_t{256} << 10;  // smaller maps stay in the cache by themselves
+    coming_entry group[prepared_together];
     for (std::size_t first = 0; first < count; first += prepared_together) {
       const std::size_t size = std::min(prepared_together, count - first);
-      for (std::size_t i = 0; i < size; ++i) group[i] = &at(first + i);
-      prepare(group, size);
+      for (std::size_t i = 0; i < size; ++i) group[i] = {this, &at(first + i)};
+      if (next_.record_bytes >= worth_it) prepare({group, size});
       for (std::size_t i = 0; i < size; ++i) {
-        const apply_result answer = apply(*group[i]);
+        const apply_result answer = apply(*group[i].what);
         if (answer.code && answer.code == errc::format_unsupported) return first + i;
-        answered(*group[i], answer);
+        answered(*group[i].what, answer);
       }
     }
     return count;
@@ -236,15 +253,12 @@ class map_state : public map_reader {
     std::uint64_t record_bytes = 0;
   };
 
-  static constexpr std::size_t prepared_together = 16;
   static constexpr std::size_t expired_per_entry = 8;  // sessions
   static constexpr std::size_t kept_discarded = 16;    // large records, before publish() frees some
   // Records that go into a new index at a time. Few, because each may cost the writer a page fault.
   static constexpr std::size_t indexed_per_publish = 16;
   static constexpr std::size_t indexed_per_collect = 1024;
 
-  // Brings what the entries will touch into the cache; changes nothing.
-  CONFMAN_DECL void prepare(const entry* const* entries, std::size_t count) const noexcept;
   CONFMAN_DECL void advance(version to);
   CONFMAN_DECL void raise_format(format_number to);
   CONFMAN_DECL void capture_before(const entry& e);
@@ -319,6 +333,7 @@ class map_state : public map_reader {
 #include "confman/detail/map/impl/map_hidden_key.ipp"
 #include "confman/detail/map/impl/map_live.ipp"
 #include "confman/detail/map/impl/map_mirror.ipp"
+#include "confman/detail/map/impl/map_prefetch.ipp"
 #include "confman/detail/map/impl/map_state.ipp"
 #include "confman/detail/map/impl/map_timed_captures.ipp"
 #include "confman/detail/map/impl/map_transactions.ipp"

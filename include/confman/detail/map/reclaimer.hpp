@@ -47,6 +47,9 @@ class reclaimer {
   CONFMAN_DECL void replaced(const published_state* old, std::uint64_t epoch,
                              std::unique_ptr<trie_node_pool> pool);
 
+  // Prefetches what the next publication will touch here.
+  CONFMAN_DECL void prefetch_next() noexcept;
+
   // Of the current generation.
   [[nodiscard]] trie_node_pool& pool() noexcept { return *pools_.back().pool; }
   [[nodiscard]] std::uint64_t generation() const noexcept { return pools_.back().generation; }

@@ -100,6 +100,9 @@ class session_table {
   // The answer to the write that use() called fresh.
   CONFMAN_DECL void remember(const command_view& write, const apply_result& answer);
 
+  // Prefetches what use() and remember() will touch.
+  CONFMAN_DECL void prefetch_session(std::uint64_t id) const noexcept;
+
   // Returns whether a write with this sequence number could still take effect. That is false once it has an
   // answer or is acknowledged, and if there is no such session.
   [[nodiscard]] CONFMAN_DECL bool awaits(std::uint64_t id, std::uint64_t sequence) const noexcept;

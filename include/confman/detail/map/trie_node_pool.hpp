@@ -53,6 +53,11 @@ class trie_node_pool {
     return allocate_slow(bytes);
   }
 
+  // Prefetches the block that the next allocate(bytes) returns.
+  [[gnu::always_inline]] void prefetch_free(std::size_t bytes) const noexcept {
+    if (const free_block* const head = free_[bytes / 8]) prefetch(head, bytes / 64 + 1);
+  }
+
   CONFMAN_DECL void free(void* block, std::size_t bytes) noexcept;
 
   [[nodiscard]] std::size_t bytes_in_use() const noexcept {

@@ -139,6 +139,10 @@ class watch_hub {
   void purge(std::string what, std::uint64_t revision) { purges_.emplace_back(std::move(what), revision); }
   // Writer: `revision` is about to become visible to readers of the map.
   void announce(std::uint64_t revision) noexcept { announced_.store(revision, std::memory_order_release); }
+  // Writer: these prefetch what the next `count` changes push out of the history, first the changes and then
+  // their records.
+  CONFMAN_DECL void prefetch_changes(std::size_t count) const noexcept;
+  CONFMAN_DECL void prefetch_records(std::size_t count) const noexcept;
   // Writer: everything staged is visible up to the announced revision: into the history and to the watches.
   CONFMAN_DECL void dispatch();
   // Writer: the state `before` was replaced by `after`, which was announced and is visible. The history

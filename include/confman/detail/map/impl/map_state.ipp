@@ -16,19 +16,6 @@ namespace confman::detail {
   return ::new (pool.allocate(sizeof(published_state))) published_state();
 }
 
-inline void prefetch(const void* from, std::size_t lines) noexcept {
-  for (std::size_t i = 0; i < lines; ++i) prefetch(static_cast<const char*>(from) + i * 64);
-}
-
-// The key of a command, or nothing if the entry isn't a plausible one.
-[[nodiscard]] inline std::string_view peek_key(const entry& e) noexcept {
-  if (e.type != entry_type::command || e.payload.size() < command_codec::command_header_bytes) return {};
-  const std::size_t size = command_codec::load<std::uint16_t>(e.payload.data() + 2);
-  const auto tagged = command_codec::load<std::uint8_t>(e.payload.data() + 1);
-  const std::size_t before = command_codec::command_header_bytes + command_codec::section_bytes(tagged);
-  return e.payload.size() < before ? std::string_view() : e.payload.view().substr(before, size);
-}
-
 CONFMAN_DECL map_core::map_core() {
   published_state* const empty = make_state(garbage.pool());
   empty->epoch = epochs.current();
@@ -254,40 +241,6 @@ CONFMAN_DECL void map_state::expire() {
 
 CONFMAN_DECL void map_state::drop_upload(map_entry&& memory) {
   core_->records.release(memory.detach());
-}
-
-// Goes one step down the tree for each entry in turn: while the cache line of one is on its way, the others
-// go on.
-CONFMAN_DECL void map_state::prepare(const entry* const* entries, std::size_t count) const noexcept {
-  constexpr std::size_t worth_it = std::size_t{256} << 10;  // smaller maps stay in the cache by themselves
-  if (next_.record_bytes < worth_it) return;
-  struct walk {
-    std::string_view key;
-    detail::trie_ref at;
-  };
-  walk walks[prepared_together];
-  std::size_t active = 0;
-  for (std::size_t i = 0; i < count; ++i)
-    if (entries[i]->type == entry_type::command) detail::prefetch(entries[i]->payload.data());
-  for (std::size_t i = 0; i < count; ++i)
-    if (const std::string_view key = detail::peek_key(*entries[i]); !key.empty())
-      walks[active++] = {key, core_->tree.root()};
-  if (const detail::record_index& index = index_.current())
-    for (std::size_t i = 0; i < active; ++i) detail::prefetch(index.position_of(walks[i].key).in);
-  if (active == 1) return;  // a single walk has no other to overlap with
-  while (active != 0) {
-    for (std::size_t i = 0; i < active;) {
-      walk& w = walks[i];
-      if (w.at && !w.at.is_record()) w.at = detail::child_towards(w.at, w.key);
-      if (w.at && !w.at.is_record()) {
-        detail::prefetch(w.at.as_node(), 2);
-        ++i;
-        continue;
-      }
-      if (w.at) detail::prefetch(w.at.as_record(), 3);
-      w = walks[--active];
-    }
-  }
 }
 
 CONFMAN_DECL record::origin map_state::origin_of(const command_view& command, const record* existing,

@@ -60,6 +60,12 @@ CONFMAN_DECL void reclaimer::superseded(const published_state* old, std::uint64_
   bagged_ = waiting_.size();
 }
 
+CONFMAN_DECL void reclaimer::prefetch_next() noexcept {
+  if (!waiting_.empty()) prefetch(&waiting_.back());
+  if (!bags_.empty()) prefetch(&bags_.back(), 2);
+  pool().prefetch_free(sizeof(published_state));
+}
+
 CONFMAN_DECL std::size_t reclaimer::backlog() const noexcept {
   std::size_t held = held_;
   for (const abandoned& tree : abandoned_) held += static_cast<std::size_t>(tree.records);
@@ -164,6 +170,7 @@ CONFMAN_DECL std::size_t reclaimer::collect_waiting(std::size_t& work) {
   if (bags_.front().epoch > safe_epoch_) safe_epoch_ = epochs_.oldest_reader();
   std::size_t freed = 0;
   while (!bags_.empty() && bags_.front().epoch <= safe_epoch_ && work != 0) {
+    if (constexpr std::size_t ahead = 4; bags_.size() > ahead) prefetch(bags_[ahead].old, 3);
     bag& b = bags_.front();
     --work;
     // No guard can take a pin on this version any more, so whether it is pinned is now settled.
@@ -174,6 +181,11 @@ CONFMAN_DECL std::size_t reclaimer::collect_waiting(std::size_t& work) {
         free_state(old);
     }
     for (; b.count != 0 && work != 0; --b.count, --bagged_, --work) {
+      if (constexpr std::size_t ahead = 16; waiting_.size() > ahead) {
+        const trie_ref soon = waiting_[ahead];
+        const void* const at = soon.is_record() ? static_cast<const void*>(soon.as_record()) : soon.as_node();
+        prefetch(at, soon.is_record() ? 2 : 1);
+      }
       const trie_ref gone = waiting_.front();
       waiting_.pop_front();
       if (!keep_or_free(gone, pinned_.end(), b.generation)) ++freed;

@@ -5,6 +5,7 @@
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/map/content_hash.hpp"
 #include "confman/detail/map/session_table.hpp"
+#include "confman/detail/platform/prefetch.hpp"
 
 namespace confman::detail {
 
@@ -162,6 +163,16 @@ CONFMAN_DECL void session_table::remember(const command_view& write, const apply
   s.answers.insert(s.answers.begin() + offset, kept);
   hash_ += hash_answer(s.id, kept);
   bytes_ += sizeof(kept_answer);
+}
+
+CONFMAN_DECL void session_table::prefetch_session(std::uint64_t id) const noexcept {
+  const auto found = by_id_.find(id);
+  if (found == by_id_.end()) return;
+  prefetch(&*deadlines_.begin());
+  prefetch(&*found->second.used);
+  const session& s = at(found->second.slot);
+  prefetch(s.begin(), 2);
+  prefetch(s.end(), 2);
 }
 
 CONFMAN_DECL bool session_table::awaits(std::uint64_t id, std::uint64_t sequence) const noexcept {

@@ -448,6 +448,25 @@ CONFMAN_DECL void watch_hub::forget_purged() {
   }
 }
 
+CONFMAN_DECL void watch_hub::prefetch_changes(std::size_t count) const noexcept {
+  const std::lock_guard lock(mutex_);
+  detail::prefetch(staged_.data(), std::min(count, staged_.capacity()));
+  detail::prefetch(forgotten_.data());
+  if (history_.empty()) return;
+  detail::prefetch(&history_.back(), 2);
+  auto at = history_.begin();
+  for (std::size_t left = std::min(count + 9, history_.size()); left != 0; --left, ++at)
+    detail::prefetch(&*at);
+}
+
+CONFMAN_DECL void watch_hub::prefetch_records(std::size_t count) const noexcept {
+  const std::lock_guard lock(mutex_);
+  if (history_.size() + count <= limits_.max_changes) return;
+  auto at = history_.begin();
+  for (std::size_t left = std::min(count, history_.size()); left != 0; --left, ++at)
+    detail::prefetch(at->entry.operator->(), 4);
+}
+
 CONFMAN_DECL void watch_hub::forget_oldest() {
   // Old records have left the processor's cache. The writer fetches each one some changes before it drops it.
   constexpr std::size_t ahead = 8;
