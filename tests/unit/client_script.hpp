@@ -54,6 +54,7 @@ struct fake_member {
   protocol::welcome welcome{};
   log_index members_at{};
   std::uint64_t revision = 0;
+  std::uint32_t partitions = 0;
   std::deque<received> asked{};  // The test has not taken these requests yet.
   std::vector<std::shared_ptr<connection>> connections{};
   unsigned dials = 0, statuses = 0, mores = 0;
@@ -192,7 +193,7 @@ class network final : public confman_test::manual_loop {
       reply(w);
     } else if (std::holds_alternative<protocol::ping>(r.body)) {
       reply(protocol::pong{w.leader, m.revision, w.ready, protocol::incarnations_of(w.members), w.timeline,
-                           false, m.members_at, r.on->old_on_member});
+                           false, m.members_at, r.on->old_on_member, m.partitions});
     } else if (std::holds_alternative<protocol::status>(r.body)) {
       ++m.statuses;
       protocol::status_answer told;

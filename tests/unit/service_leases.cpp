@@ -81,7 +81,7 @@ TEST_CASE("service: a pong of version 2 tells whether the member has replaced th
   // The fields of version 2 have the documented order.
   std::string bytes;
   p::append_answer(bytes, {1, true, {}, p::pong{{}, 0, true, {}, timeline_id(7), false, log_index(5), true}});
-  CHECK(bytes.ends_with(std::string("\x07\0\0\0\0\0\0\0\0\x05\0\0\0\0\0\0\0\x01", 18)));
+  CHECK(bytes.ends_with(std::string("\x07\0\0\0\0\0\0\0\0\x05\0\0\0\0\0\0\0\x01\0\0\0\0", 22)));
 }
 
 TEST_CASE("service: a watch keeps the client's timeline until it has a position in the member's") {

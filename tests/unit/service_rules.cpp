@@ -33,7 +33,7 @@ p::answer there_and_back(const p::answer& sent) {
   std::set<std::size_t> older_sizes;
   if (std::holds_alternative<p::watch_answer>(sent.body)) older_sizes = {bytes.size() - 8};
   if (const auto* const status = std::get_if<p::status_answer>(&sent.body))
-    older_sizes = {bytes.size() - 161, bytes.size() - 161 - (status->plain_beyond_loopback ? 2 : 1)};
+    older_sizes = {bytes.size() - 165, bytes.size() - 165 - (status->plain_beyond_loopback ? 2 : 1)};
   for (std::size_t size = frame_header_bytes; size < bytes.size(); ++size)
     REQUIRE(static_cast<bool>(p::decode_answer(frame_of(bytes.substr(0, size)))) ==
             older_sizes.contains(size));
@@ -58,6 +58,8 @@ TEST_CASE("clients' protocol: a request has the bytes that the format's page sho
 }
 
 TEST_CASE("clients' protocol: requests come back as they went, and not when they are cut or go on") {
+  version_vector versions;
+  versions.raise(1, 2);
   const p::request_body all[] = {
       p::more{3},
       p::list{"/a/", {p::freshness::level::at_least, {term_t(1), log_index(2)}}, 3, "/a/b", 4, true, true},
@@ -73,6 +75,10 @@ TEST_CASE("clients' protocol: requests come back as they went, and not when they
       p::list_leases{"/a/", "/a/b"},
       p::revoke_lock{"/a", 1},
       p::control_call{"request"},
+      p::get_many{{"/a", "/b"}},
+      p::watch_partitions{{{"/a"}, {"/b/"}, versions, true, timeline_id(3)}, versions},
+      p::inspect_hosts{},
+      p::change_hosts{{shard_change::action::recover, 1, node_id(2), node_id(3), true, {node_id(4)}}},
       p::backup{}};
   for (const p::request_body& body : all) {
     const std::string bytes = bytes_of(body);
@@ -90,6 +96,10 @@ TEST_CASE("clients' protocol: requests come back as they went, and not when they
 TEST_CASE("clients' protocol: a request has the fields of version 2 only if they are set") {
   const std::pair<p::request_body, p::request_body> pairs[] = {
       {p::write{command_kind::put, "/a"}, p::write{command_kind::put, "/a", "", 0, {}, 1}},
+      {p::write{command_kind::put, "/a"}, p::write{.key = "/a", .partitioned = true}},
+      {p::commit{}, p::commit{.partitioned = true}},
+      {p::get{"/a"}, p::get{"/a", {}, {}, version_vector()}},
+      {p::open_session{1}, p::open_session{1, 2}},
       {p::commit{}, p::commit{"", {}, 0, {1, {2, 3}}}},
       {p::watch{{{"/a"}}}, p::watch{{{"/a"}, {}, {}, false, timeline_id(1)}}}};
   for (const auto& each : pairs) {

@@ -239,6 +239,7 @@ class fake_member final : public service::served_map {
   timeline_id timeline() const override { return map.timeline(); }
   std::string replaces() const override { return "old"; }
   cluster_id cluster() const override { return cluster_id(9); }
+  std::shared_ptr<service::served_partitions> partitions() override { return host; }
   metrics measure() const override { return {}; }
   void count_refused_write(std::error_code) override {}
   bool hosts_write() const noexcept override { return busy; }
@@ -320,6 +321,7 @@ class fake_member final : public service::served_map {
   void take_snapshot(std::string, cluster_done) override {}
 
   map_state map{history_limits{1000, 1 << 20, 16 << 20}};
+  std::shared_ptr<service::served_partitions> host;
   node_status shown;
   control::figures shown_figures;
   std::vector<event> events;
@@ -354,7 +356,8 @@ inline const p::hello bulk_hello{2, 1, {}, true};
 inline const p::hello old_hello{1, 1};
 
 struct served_world {
-  explicit served_world(const std::function<void(options&)>& change = {}) {
+  explicit served_world(const std::function<void(options&)>& change = {},
+                        std::shared_ptr<service::served_partitions> host = nullptr) {
     settings.self = 1;
     settings.cluster = "new";
     settings.max_value_bytes = max_large_value_bytes;
@@ -362,6 +365,7 @@ struct served_world {
     settings.clients.roles["writer"] = {{}, {"/"}};
     if (change) change(settings);
     backend.shown.running = true;
+    backend.host = std::move(host);
     front.emplace(loop, backend, settings, "", counters);
   }
   ~served_world() {

@@ -33,7 +33,7 @@ bool continues(const auto& a, bool is_set) {
 }
 inline constexpr const char* unset_addition = "it appends fields that are not set";
 
-// Appends an optional field of version 2 only if it has a value.
+// A request has this optional field of version 2 only if it has a value.
 void if_set(auto& a, auto& field) {
   if (!continues(a, field.has_value())) return;
   a(field);
@@ -122,34 +122,32 @@ void fields(auto& a, welcome& x) {
   if constexpr (requires { a.state(); })
     if (a.state().remaining() < sizeof(std::uint64_t)) return;  // the welcome of 0.2.0 ends here
   a(x.id);
-  if (!ends_here(a)) a(x.timeline, x.replaces, x.offers_leases);
-  if (continues(a, x.partitioned)) a(x.partitioned, x.partitions);
+  if (!ends_here(a)) a(x.timeline, x.replaces, x.offers_leases, x.partitioned, x.partitions);
   a.require(x.partitions <= max_partitions, "it has too many partitions");
 }
 void fields(auto& a, pong& x) {
   a(x.leader, x.revision, x.ready, x.incarnations);
-  if (!ends_here(a)) a(x.timeline, x.offers_leases, x.members_at, x.certificate_replaced);
-  if (continues(a, x.partitions != 0)) a(x.partitions);
+  if (!ends_here(a)) a(x.timeline, x.offers_leases, x.members_at, x.certificate_replaced, x.partitions);
   a.require(x.partitions <= max_partitions, "it has too many partitions");
 }
 void fields(auto& a, value_answer& x) {
   a(x.entry, x.at);
-  if_set(a, x.placed);
+  if (!ends_here(a)) a(x.placed);
 }
 void fields(auto& a, list_page& x) {
   a(x.entries, x.value_bytes, x.directories, x.at, x.truncated);
-  if_set(a, x.placed);
+  if (!ends_here(a)) a(x.placed);
   for (const map_entry& entry : x.entries) a.require(static_cast<bool>(entry), "an entry has no key");
   a.require(x.value_bytes.empty() || x.value_bytes.size() == x.entries.size(),
             "the number of value sizes differs from the number of keys");
 }
 void fields(auto& a, write_answer& x) {
   a(x.result.at, x.result.revision, x.result.previous_revision, x.result.existed, x.result.replayed);
-  if_set(a, x.placed);
+  if (!ends_here(a)) a(x.placed);
 }
 void fields(auto& a, commit_answer& x) {
   a(x.result.at, x.result.revision).size(x.result.branch).size(x.result.failed)(x.result.failed_key);
-  if_set(a, x.placed);
+  if (!ends_here(a)) a(x.placed);
 }
 void fields(auto& a, session_answer& x) {
   a(x.session, x.at);
@@ -184,8 +182,7 @@ void fields(auto& a, status_answer& x) {
   metrics& m = x.metrics;
   a(m.format, m.awaits_upgrade, m.refused_settings, m.refused_writes, m.live_processes, m.lost_processes);
   a(m.unknown_processes, m.unhealthy_processes, m.refusing_processes, m.split_keys, m.catalogs);
-  a(m.running_rollouts, m.holding_rollouts, m.rollbacks);
-  if (continues(a, !x.health.empty())) a(x.health);
+  a(m.running_rollouts, m.holding_rollouts, m.rollbacks, x.health);
 }
 void fields(auto& a, cluster_answer& x) {
   a(x.at, x.leader, x.leader_address);

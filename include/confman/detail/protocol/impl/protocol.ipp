@@ -165,6 +165,21 @@ class reader {
     plain_(bits);
     value = std::bit_cast<double>(bits);
   }
+  // A request has only one encoding, so its versions must already be in order.
+  void take(version_vector& versions) {
+    std::vector<version_vector::entry> all;
+    plain_(all);
+    for (std::size_t i = 0; i < all.size() && plain_.ok(); ++i) {
+      require(all[i].changes != 0 && (i == 0 || all[i - 1].writer < all[i].writer),
+              "its versions are not sorted, or one is 0");
+      versions.raise(all[i].writer, all[i].changes);
+    }
+  }
+  void take(std::optional<version_vector>& versions) {
+    bool present = false;
+    plain_(present);
+    if (present) take(versions.emplace());
+  }
   void take(map_entry& e) {
     bool present = false;
     plain_(present);

@@ -1,0 +1,140 @@
+// The client's core numbers, repeats and routes calls on partitioned keys.
+#include "unit/client_script.hpp"
+
+namespace confman::detail::scripted {
+namespace {
+
+struct hosts_fixture : fixture {
+  hosts_fixture() {
+    for (auto& [name, m] : net.members) m.welcome.partitioned = true, m.welcome.partitions = m.partitions = 4;
+  }
+
+  [[nodiscard]] static std::string key_of(partition_id partition) {
+    std::string key = "/k";
+    while (partition_of(key, 4) != partition) key += 'k';
+    return key;
+  }
+  void apply_in(const received& write, partition_id partition, std::uint64_t at) {
+    protocol::placement placed{partition, {}, {}, timeline_id(1)};
+    placed.versions.raise(partition, at);
+    net.answer(write, protocol::write_answer{{{}, {term_t(1), log_index(at)}, at}, placed});
+  }
+};
+
+TEST_CASE_FIXTURE(hosts_fixture,
+                  "client core: each partition has a session, and writes of a key take turns") {
+  put(key_of(1), "1");
+  put(key_of(1), "2");
+  put(key_of(2), "1");
+  REQUIRE(a.asked.size() == 2);
+  const received first = a.take(), other = a.take();
+  CHECK(first.as<protocol::write>().partitioned);
+  CHECK(first.as<protocol::write>().once.session.id != other.as<protocol::write>().once.session.id);
+  apply_in(first, 1, 70);
+  const protocol::write second = a.take().as<protocol::write>();
+  CHECK((second.value == "2" && second.after == 0 && second.once.sequence == 2));
+  CHECK(core().seen() == version());
+
+  start(call_kind::local_read, protocol::get{key_of(1)});
+  CHECK(a.take().as<protocol::get>().partitioned.value_or(version_vector()).changes_of(1) == 70);
+}
+
+TEST_CASE_FIXTURE(hosts_fixture,
+                  "client core: a partitioned write keeps its number, except after lock_taken") {
+  const started_call& write = put(key_of(1), "1");
+  const protocol::once_token token = a.take().as<protocol::write>().once;
+  net.cut(a, state::down);
+  net.pass(1s);
+  const received again = only_request();
+  CHECK(
+      (again.as<protocol::write>().once.sequence == token.sequence && again.as<protocol::write>().repeated));
+  refuse(again, errc::lock_taken);
+  const received renumbered = only_request();
+  CHECK(renumbered.as<protocol::write>().once.session.id == token.session.id);
+  CHECK(renumbered.as<protocol::write>().once.sequence == token.sequence + 1);
+  refuse(renumbered, errc::state_full);
+  CHECK(write.failed_with(errc::state_full));
+}
+
+TEST_CASE_FIXTURE(hosts_fixture, "client core: a commit across partitions is repeated only after a refusal") {
+  transaction t;
+  t.put(key_of(1), "1").put(key_of(2), "1");
+  const started_call& across = commit(t);
+  refuse(a.take(), errc::no_leader);
+  net.pass(1s);
+  const received again = only_request();
+  CHECK((again.as<protocol::commit>().once.session.id == 0 && net.sessions == 0));
+  SUBCASE("the connection breaks") {
+    net.cut(again.on);
+  }
+  SUBCASE("the host does not know the outcome") {
+    refuse(again, errc::outcome_unknown);
+  }
+  net.pass(1s);
+  CHECK(across.failed_with(errc::outcome_unknown));
+  CHECK(a.asked.size() + b.asked.size() + c.asked.size() == 0);
+}
+
+TEST_CASE_FIXTURE(hosts_fixture, "client core: a partition without a leader opens no breaker") {
+  o.breaker_failures = 1;
+  get(key_of(1));
+  for (int i = 0; i < 6; ++i) {
+    refuse(only_request(), errc::timed_out);
+    net.pass(300ms);
+  }
+  CHECK(events.empty());
+  (void)only_request();
+  get(key_of(2));
+  CHECK(only_request().as<protocol::get>().key == key_of(2));
+}
+
+TEST_CASE_FIXTURE(hosts_fixture, "client core: a partitioned watch resumes after its last whole batch") {
+  const std::shared_ptr<kept_watch> kept = watch({.prefixes = {"/"}});
+  const auto changes = [](std::uint64_t at, bool continues) {
+    const version v{term_t(1), log_index(at)};
+    protocol::partition_changes part{.partition = 1, .continues = continues, .timeline = timeline_id(1)};
+    part.changes.push_back(
+        {change_kind::put, v, map_entry::adopt(record::create("/k", "v", {at, v, 1, 0, node_id(1)}, 1))});
+    if (!continues) part.moved = {{1, at}, {2, 0}};
+    return part;
+  };
+  const received first = a.take();
+  net.answer(first, protocol::partition_changes{.moved = {{1, 5}, {2, 9}}, .timeline = timeline_id(1)}, {},
+             false);
+  net.answer(first, changes(6, false), {}, false);
+  net.answer(first, changes(7, true), {}, false);
+  net.cut(a, state::down);
+  net.pass(1s);
+  const received second = only_request();
+  const partitioned_watch_options& resumed = second.as<protocol::watch_partitions>().what;
+  CHECK(to_text(resumed.after.value_or(version_vector())) == "{1: 6}");
+  CHECK(resumed.timeline == timeline_id(1));
+  net.answer(second, changes(7, false), {}, false);
+  net.answer(second, protocol::partition_changes{.partition = 2, .anew = true}, {}, false);
+  const std::vector<watch_batch> got = kept->take_all();
+  REQUIRE(got.size() == 2);
+  CHECK((got[0].changes.size() == 2 && got[0].through == 0));
+  CHECK(got[1].error.code == errc::compacted);
+}
+
+TEST_CASE_FIXTURE(fixture,
+                  "client core: only a client of the config space follows a change of the cluster's kind") {
+  SUBCASE("the config space") {
+    o.config_space = true;
+  }
+  SUBCASE("the default") {}
+  get("/a");
+  net.answer(a.take(), protocol::value_answer{});
+  found("shop", 2, {"a", "b", "c"});
+  for (auto& [name, m] : net.members) m.welcome.partitioned = true, m.welcome.partitions = m.partitions = 4;
+  cut_all();
+  const started_call& read = get("/a");
+  net.pass(3s);
+  if (o.config_space)
+    CHECK_FALSE(only_request().as<protocol::get>().partitioned);
+  else
+    CHECK(read.failed_with(errc::wrong_cluster));
+}
+
+}  // namespace
+}  // namespace confman::detail::scripted

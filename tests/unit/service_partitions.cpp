@@ -1,0 +1,141 @@
+// The client service checks requests about partitioned keys, and bounds what they cost a host.
+#include "confman/detail/service/served_partitions.hpp"
+#include "unit/service_world.hpp"
+
+namespace service_test {
+namespace {
+
+// It has four partitions, and lists the keys "/10000" and up.
+struct fake_host final : service::served_partitions {
+  struct counted_watch final : service::served_watch {
+    void taken(partition_id) override { ++batches_taken; }
+    void report_position() override {}
+    std::size_t batches_taken = 0;
+  };
+
+  [[nodiscard]] std::uint32_t count() const noexcept override { return partitions; }
+  [[nodiscard]] timeline_id timeline() const noexcept override { return timeline_id(1); }
+  [[nodiscard]] partitioned_status status() const override { return {}; }
+  void route(route_request request, std::function<void(route_answer)> done) override {
+    route_answer answer;
+    answer.applied.revision = 7;
+    ++requests;
+    for (std::size_t i = 0; request.kind == route_kind::list && i < keys && !answer.more; ++i) {
+      const std::string key = "/" + std::to_string(10000 + i);
+      if (key <= request.start_after) continue;
+      answer.more = answer.entries.size() == request.limit;
+      if (!answer.more) answer.entries.push_back(map_entry::adopt(record::create(key, "v", {}, 1)));
+    }
+    entries_read += answer.entries.size();
+    done(std::move(answer));
+  }
+  [[nodiscard]] std::shared_ptr<service::served_watch> watch(
+      partitioned_watch_options, std::function<void(partitioned_batch)> to) override {
+    deliver = std::move(to);
+    return watched;
+  }
+  void change(shard_change, std::function<void(result<host_recovery_report>)> done) override {
+    done(host_recovery_report());
+  }
+  [[nodiscard]] std::unique_ptr<backup_stream> backup() override { return nullptr; }
+
+  std::uint32_t partitions = 4;
+  std::size_t keys = 0, requests = 0, entries_read = 0;
+  std::shared_ptr<counted_watch> watched = std::make_shared<counted_watch>();
+  std::function<void(partitioned_batch)> deliver;
+};
+
+struct host_world {
+  std::shared_ptr<fake_host> host = std::make_shared<fake_host>();
+  served_world world{[](options& o) { o.clients.max_watches = 9; }, host};
+};
+
+TEST_CASE_FIXTURE(host_world,
+                  "service: a host refuses the key requests of protocol 1, but serves its locks") {
+  test_peer& old = world.connect(old_hello);
+  for (const p::request_body& asked :
+       {p::request_body(p::get{"/a"}), p::request_body(p::list{}), p::request_body(p::open_session{1000}),
+        p::request_body(p::watch{{{"/a"}}}), p::request_body(p::backup{})}) {
+    const failure refused = old.ask(asked).error;
+    CHECK(refused.code == errc::protocol_mismatch);
+    CHECK(refused.what.find("upgrade") != std::string::npos);
+  }
+  CHECK_FALSE(old.ask(p::lock{"/job"}).error);
+  CHECK_FALSE(old.ask(p::status{}).error);
+}
+
+TEST_CASE_FIXTURE(host_world, "service: a host without the shard map is not ready") {
+  host->partitions = 0;
+  test_peer& peer = world.connect();
+  CHECK_FALSE(peer.must(p::ping{}).ready);
+  CHECK(peer.ask(p::get_many{{"/a"}}).error.code == errc::no_leader);
+  CHECK_FALSE(peer.ask(p::inspect_hosts{}).error);
+  host->partitions = 4;
+  CHECK(peer.must(p::ping{}).partitions == 4);
+}
+
+TEST_CASE_FIXTURE(host_world, "service: a session's proof holds only in its partition") {
+  test_peer& peer = world.connect();
+  const partition_id own = partition_of("/a", 4);
+  const auto put_in = [&](partition_id partition) {
+    const p::once_token token{peer.must(p::open_session{1000, partition}).session, 1, 1};
+    return peer.ask(p::write{.key = "/a", .once = token, .partitioned = true}).error.code;
+  };
+  CHECK_FALSE(put_in(own));
+  CHECK(put_in((own + 1) % 4) == errc::session_expired);
+  CHECK(peer.ask(p::open_session{1000, 4}).error.code == errc::bad_option);
+
+  transaction across;
+  across.erase_below("/d/");
+  const std::size_t before = host->requests;
+  CHECK(peer.ask(p::commit{.items = across.encoded(), .once = {{7, 0}, 1, 1}, .partitioned = true})
+            .error.code == errc::bad_option);
+  CHECK(peer.ask(p::commit{.items = across.encoded(), .lease = {3, {}}, .partitioned = true}).error.code ==
+        errc::bad_option);
+  CHECK(peer.ask(p::get{"/a", {}, 3, version_vector()}).error.code == errc::bad_option);
+  CHECK(host->requests == before);
+}
+
+TEST_CASE_FIXTURE(host_world, "service: a paged list reads each partitioned key once, and only on demand") {
+  host->keys = 30'000;
+  test_peer& peer = world.connect(bulk_hello);
+  const std::uint64_t id = peer.send(p::list{.partitioned = version_vector()});
+  world.loop.run_for(1s);
+  CHECK(host->entries_read <= 1024);
+  std::size_t listed = 0;
+  for (bool last = false; !last; peer.send(id, p::more{})) {
+    const p::answer page = peer.await(id).value_or(p::answer());
+    CHECK(p::answer_bytes(page) <= (256 << 10) + 100);
+    listed += std::get<p::list_page>(page.body).entries.size();
+    last = page.last;
+  }
+  CHECK((listed == host->keys && host->entries_read == host->keys));
+  CHECK(host->requests <= 5);
+}
+
+TEST_CASE_FIXTURE(host_world,
+                  "service: a partitioned watch waits for its client, and counts each partition") {
+  test_peer& peer = world.connect();
+  const p::watch_partitions all{{.prefixes = {"/"}, .after = version_vector()}};
+  (void)peer.must(all);
+  const std::uint64_t id = peer.send(all);
+  (void)peer.next<p::partition_changes>(id);
+  CHECK(peer.ask(all).error.code == errc::busy);
+
+  partitioned_batch batch;
+  const map_entry large = map_entry::adopt(record::create("/k", std::string(40'000, 'v'), {}, 1));
+  batch.changes.assign(2, {change_kind::put, {}, large});
+  batch.before.resize(2);
+  batch.through.raise(0, 5);
+  host->deliver(batch);
+  peer.send(id, p::more{});
+  const auto first = peer.next<p::partition_changes>(id);
+  world.loop.run_for(1s);
+  CHECK((first.continues && first.moved.empty() && host->watched->batches_taken == 0));
+  peer.send(id, p::more{});
+  CHECK(peer.next<p::partition_changes>(id).moved == batch.through.entries());
+  CHECK(host->watched->batches_taken == 1);
+}
+
+}  // namespace
+}  // namespace service_test
