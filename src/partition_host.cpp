@@ -10,6 +10,7 @@
 #include "confman/detail/partition/impl/host_groups.ipp"
 #include "confman/detail/partition/impl/host_quiescing.ipp"
 #include "confman/detail/partition/impl/host_replica.ipp"
+#include "confman/detail/partition/impl/host_rounds.ipp"
 #include "confman/detail/partition/impl/shard_controller.ipp"
 #include "confman/detail/partition/impl/shard_map.ipp"
 #include "confman/detail/partition/impl/shard_reconciler.ipp"

@@ -16,6 +16,8 @@
 #include "confman/detail/partition/coalesced_heartbeat.hpp"
 #include "confman/detail/partition/host_options.hpp"
 #include "confman/detail/partition/host_owner.hpp"
+#include "confman/detail/partition/round_gathering.hpp"
+#include "confman/detail/partition/shared_round.hpp"
 
 namespace confman::detail {
 
@@ -63,6 +65,7 @@ class hosted_replica final : private group_owner {
  public:
   CONFMAN_DECL hosted_replica(host_groups& on, const group_options& options, configuration bootstrap,
                               recovered_replica&& found);
+  ~hosted_replica() { map->share_free_records(nullptr); }
 
   [[nodiscard]] const raft_core& core() const noexcept { return raft.core(); }
   [[nodiscard]] bool leads() const noexcept { return core().role() == role::leader; }
@@ -85,7 +88,8 @@ class hosted_replica final : private group_owner {
   bool collects = false;  // Its state has memory left to free.
   tick_count worked_at = 0;
   std::uint32_t oldest_generation =
-      0;       // The shard map has no older replica of this group that may take part.
+      0;  // The shard map has no older replica of this group that may take part.
+  shared_bytes::packer received{round_reader::block_bytes};  // It holds the payloads from shared rounds.
   group raft;  // It comes after the flags, because its constructor reports.
   const log_index known_at_start;
 
@@ -146,6 +150,7 @@ struct host_peer {
   bool has_mine = false;
 
   std::vector<group_heartbeat> group_beats;  // The next beat carries them.
+  round_writer round;                        // end_round() sends it.
 };
 
 // This class does all work of class host except for the shard map, and follows the same rules.
@@ -223,7 +228,8 @@ class host_groups {
 
   // Pumps each group that is due, once.
   CONFMAN_DECL void pump();
-  // Quiesces idle groups, and issues the write and the beats. Returns true if groups are due again.
+  // Quiesces idle groups, and issues the write, the rounds and the beats. Returns true if groups are due
+  // again.
   CONFMAN_DECL bool end_round();
   [[nodiscard]] CONFMAN_DECL host_write last_write() const;
 
@@ -249,6 +255,17 @@ class host_groups {
   void notice(hosted_replica& r);
   void report(const failure& what);
   void tidy(hosted_replica& r);
+
+  // --- shared rounds: impl/host_rounds.ipp ---
+
+  // Adds a partition's message to the peer's round if both allow that, and otherwise sends it at once.
+  CONFMAN_DECL void send_in_round(message&& m);
+  CONFMAN_DECL void send_rounds();
+  CONFMAN_DECL std::error_code receive_round(const message& m, std::string_view bytes);
+  // Returns true if the next write waits for the appends of further hosts.
+  [[nodiscard]] CONFMAN_DECL bool awaits_appends();
+  // Prefetches for the next few groups of `pumped_`, from `first` on. Returns the position after them.
+  CONFMAN_DECL std::size_t prepare_entries(std::size_t first);
 
   // --- beats and quiescing: impl/host_quiescing.ipp ---
 
@@ -291,13 +308,16 @@ class host_groups {
   bool lists_stale_ = false;
   host_time time_;
   std::map<node_id, host_peer> peers_;
+  std::vector<node_id> open_rounds_;  // These peers may have a round that is not sent yet.
   std::map<std::error_code, tick_count> reported_at_;
 
   bool writing_ = false;
   tick_count writing_since_ = 0;
   host_write steps_;  // The steps of the next write.
   std::vector<unsynced> next_, in_flight_;
+  round_gathering gathering_;
 
+  record_cache::free_blocks free_records_;  // It precedes the replicas, whose maps use it.
   std::size_t size_ = 0;
   std::vector<hosted_replica*> awake_, due_, pumped_, held_;
   std::vector<std::unique_ptr<hosted_replica>> replicas_;  // The index is the group.
@@ -309,4 +329,5 @@ class host_groups {
 #include "confman/detail/partition/impl/host_groups.ipp"
 #include "confman/detail/partition/impl/host_quiescing.ipp"
 #include "confman/detail/partition/impl/host_replica.ipp"
+#include "confman/detail/partition/impl/host_rounds.ipp"
 #endif

@@ -36,6 +36,9 @@ CONFMAN_DECL hosted_replica& host_groups::start(recovered_replica&& found, confi
   own.raft.priority_check_ticks = 0;  // the shard map says who should lead
   own.assured_format = 2;             // the first that has hosts
   if (id.group == meta_group) own.state_limit = {"partitioning.max_config_bytes", reserved_config_key};
+  // A partition frees the entries that all followers have while their memory is still in the processor's
+  // cache.
+  if (id.group != meta_group) own.raft.max_spare_bytes = std::size_t{8} << 10;
   owner_.on_replica(id, found.map);
   if (replicas_.size() <= id.group.value()) replicas_.resize(id.group.value() + 1);
   std::unique_ptr<hosted_replica>& r = replicas_[id.group.value()];
@@ -107,7 +110,11 @@ CONFMAN_DECL bool host_groups::tick(tick_count passed) {
     ++group_turns;
     touch(*r).tick(whole);
     remind(*r);
-    tidy(*r);
+    // Collecting interrupts all threads of the process, so a busy partition does it only in every fourth
+    // turn.
+    const bool its_turn = (turn_at_ / raft().heartbeat_ticks + r->id.group.value()) % 4 == 0;
+    r->collects = !its_turn && !r->is_meta_group() && now_ - r->worked_at <= whole;
+    if (!r->collects) tidy(*r);
   }
   watch_peers();
   return true;
@@ -128,6 +135,8 @@ CONFMAN_DECL std::error_code host_groups::receive(message&& m) {
   if (m.cluster != raft().cluster) return errc::wrong_cluster;
   if (m.to != raft().self || m.from == m.to || !m.from) return errc::unknown_peer;
   if (own->service == 0) return receive_beat(m, own->bytes.view());
+  if (own->service == round_service_number && options_.format >= round_format)
+    return receive_round(m, own->bytes.view());
   // After a wipe that this host has survived, the sender's revisions belong to another timeline.
   const host_peer* const sender = own->service == watch_service_number ? peer(m.from) : nullptr;
   if (sender && sender->bound && sender->bound != m.incarnation) return errc::wrong_incarnation;
@@ -250,8 +259,9 @@ CONFMAN_DECL void host_groups::report(const failure& what) {
 CONFMAN_DECL void host_groups::pump() {
   const bool hold = writing_ && now_ - writing_since_ <= raft().heartbeat_ticks;
   pumped_.swap(due_);
-  for (hosted_replica* const r : pumped_) {
-    if (!running()) break;
+  for (std::size_t i = 0, prepared = 0; i < pumped_.size() && running(); ++i) {
+    if (i == prepared) prepared = prepare_entries(i);
+    hosted_replica* const r = pumped_[i];
     ++group_turns;
     r->raft.hold_writes(hold);
     r->due = r->raft.pump();
@@ -282,7 +292,8 @@ CONFMAN_DECL void host_groups::notice(hosted_replica& r) {
 }
 
 CONFMAN_DECL bool host_groups::end_round() {
-  if (!writing_ && !steps_.empty()) {
+  if (!writing_ && !steps_.empty() && !awaits_appends()) {
+    gathering_.begin_write(steps_.size());
     writing_ = true;
     writing_since_ = now_;
     ++writes;
@@ -292,6 +303,7 @@ CONFMAN_DECL bool host_groups::end_round() {
     steps.swap(steps_);
     owner_.run(disk_job(std::move(steps)));
   }
+  send_rounds();
   const bool in_turn = std::exchange(in_turn_, false);
   if (in_turn) quiesce_idle_groups();
   if (in_turn || heartbeats_wait_) send_beats(in_turn);

@@ -14,7 +14,9 @@ CONFMAN_DECL hosted_replica::hosted_replica(host_groups& on, const group_options
       id(found.id),
       map(std::move(found.map)),
       raft(options, std::move(bootstrap), std::move(found.log), *this, *map, found.newest, found.since),
-      known_at_start(core().commit()) {}
+      known_at_start(core().commit()) {
+  if (!is_meta_group()) map->share_free_records(&all.free_records_);
+}
 
 CONFMAN_DECL bool hosted_replica::votes() const noexcept {
   const raft_options& own = core().options();
@@ -41,7 +43,8 @@ CONFMAN_DECL void hosted_replica::send(message&& m) {
   m.group = to_follower ? route_to(m.to) : replica_route{id.group, id.generation, 0}.packed();
   m.incarnation = all.raft().incarnation;
   const auto* const answer = std::get_if<heartbeat_response>(&m.body);
-  if (!beat && !answer) return all.owner_.send(std::move(m));
+  if (!beat && !answer)
+    return is_meta_group() ? all.owner_.send(std::move(m)) : all.send_in_round(std::move(m));
   host_peer* const to = all.meet(m.to);
   if (!to) return;
   to->group_beats.push_back(

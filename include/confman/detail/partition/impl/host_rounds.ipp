@@ -1,0 +1,85 @@
+// These functions let the partitions of a host share their Raft rounds.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "confman/detail/partition/host_groups.hpp"
+
+namespace confman::detail {
+
+// Only a beat shows the peer's format. After a broken link, another release may be running there.
+CONFMAN_DECL void host_groups::send_in_round(message&& m) {
+  const auto found = peers_.find(m.to);
+  if (found == peers_.end()) return owner_.send(std::move(m));
+  host_peer& p = found->second;
+  const bool begins = p.round.empty();
+  if (p.speaks && !p.broken && std::min(p.reads, options_.format) >= round_format && p.round.add(m)) {
+    if (begins) open_rounds_.push_back(m.to);
+    if (p.round.full()) send(m.to, round_service_number, p.round.take());
+    return;
+  }
+  // An append that overtook an earlier one would be rejected.
+  if (!begins) send(m.to, round_service_number, p.round.take());
+  owner_.send(std::move(m));
+}
+
+CONFMAN_DECL void host_groups::send_rounds() {
+  for (const node_id id : open_rounds_)
+    if (const auto found = peers_.find(id); found != peers_.end() && !found->second.round.empty())
+      send(id, round_service_number, found->second.round.take());
+  open_rounds_.clear();
+}
+
+// A group that refuses its message does not affect the others. The owner reports only two_leaders.
+CONFMAN_DECL std::error_code host_groups::receive_round(const message& m, std::string_view bytes) {
+  round_reader round(bytes);
+  message one{m.cluster, {}, m.from, m.to, {}, {}, {}, m.reads};
+  std::error_code refused;
+  bool appended = false;
+  while (const std::optional<group_id> route = round.next_route()) {
+    hosted_replica* const r = find(replica_route::unpack(*route).group);
+    // NOLINTBEGIN(bugprone-use-after-move): read() replaces the body, and reuses what is left of it
+    if (!round.read(one, r ? &r->received : nullptr)) break;
+    one.incarnation = m.incarnation;
+    const bool appends = std::holds_alternative<append_request>(one.body);
+    const std::error_code error = deliver(std::move(one), true);
+    // NOLINTEND(bugprone-use-after-move)
+    appended = appended || (appends && !error);
+    if (error && refused != errc::two_leaders) refused = error;
+  }
+  if (appended && peer(m.from)) gathering_.appended(m.from);
+  return round.complete() ? refused : errc::bad_frame;
+}
+
+CONFMAN_DECL bool host_groups::awaits_appends() {
+  if (!gathering_.expects_more(steps_.size())) return false;
+  std::size_t entries = 0;
+  for (const replica_write& step : steps_) entries += step.batch.entries.size();
+  const std::chrono::microseconds left = gathering_.wait_left(since_boot(), entries);
+  return left.count() != 0 && owner_.pump_within(left);
+}
+
+// Each partition applies only a few entries in a round, and its state has left the processor's cache since
+// the last one. The entries of several partitions therefore wait for memory together.
+CONFMAN_DECL std::size_t host_groups::prepare_entries(std::size_t first) {
+  std::array<map_state::coming_entry, map_state::prepared_together> coming{};
+  std::size_t count = 0, end = first;
+  const auto prepare = [&] { map_state::prepare_cold({coming.data(), std::exchange(count, 0)}); };
+  for (std::size_t entries = 0; end < pumped_.size() && entries < coming.size(); ++end) {
+    const hosted_replica& r = *pumped_[end];
+    const raft_core& core = r.core();
+    const log_index last = std::min(core.commit(), core.applied() + raft().max_apply_entries);
+    for (log_index i = core.applied() + 1; i <= last; ++i, ++entries) {
+      coming[count++] = {r.map.get(), &core.log().at(i)};
+      if (count == coming.size()) prepare();
+    }
+  }
+  if (count > 1) prepare();
+  return end;
+}
+
+}  // namespace confman::detail
