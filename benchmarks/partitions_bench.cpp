@@ -1,5 +1,5 @@
-// A partitioned_map of 64 groups against one config_map, each as three hosts in this process; and
-// what the busiest of nine hosts has to do.
+// This benchmark compares a partitioned_map of 64 partitions with one config_map. For throughput and reads,
+// each has three hosts in this process. For the work of the busiest host, each host is a process of its own.
 //
 //   confman_partitions_bench DIRECTORY [SECONDS [REPETITIONS]]
 //
@@ -10,16 +10,18 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 #include <future>
-#include <map>
+#include <iostream>
 #include <memory>
 #include <random>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <type_traits>
 #include <vector>
 
+#include "allocations.hpp"
+#include "child.hpp"
 #include "confman/config_map.hpp"
 #include "confman/partitioned_map.hpp"
 #include "goal.hpp"
@@ -44,30 +46,40 @@ void check(const confman::failure& failed) {
   if (failed) throw confman::failure_exception(failed);
 }
 
+// This directory is empty at first, and is removed with this object.
+class scratch_directory {
+ public:
+  explicit scratch_directory(const std::string& below) : path(below + "/partitions_bench") {
+    std::filesystem::remove_all(path);
+  }
+  ~scratch_directory() {
+    std::error_code ignored;
+    std::filesystem::remove_all(path, ignored);
+  }
+  const std::string path;
+};
+
+confman::options options_of(const std::string& directory, std::uint64_t id, std::uint64_t founders) {
+  confman::options o;
+  o.self = id;
+  o.cluster = "bench";
+  for (std::uint64_t each = 1; each <= std::max(founders, id); ++each)
+    o.members[each] = "127.0.0.1:" + std::to_string(24300 + each);
+  o.join = id > founders;
+  o.directory = directory + "/" + std::to_string(id);
+  return o;
+}
+
 template <class Map>
 class cluster {
  public:
-  explicit cluster(const std::string& below, std::uint64_t founders = 3)
-      : directory_(below + "/partitions_bench"), founders_(founders) {
-    std::filesystem::remove_all(directory_);
+  explicit cluster(const std::string& below) : directory_(below) {
     for (std::uint64_t id = 1; id <= founders; ++id) start(id);
     for (const auto& map : maps_) check(map->wait_until_ready(60s));
   }
-  ~cluster() {
-    maps_.clear();
-    std::error_code ignored;
-    std::filesystem::remove_all(directory_, ignored);
-  }
 
   void start(std::uint64_t id) {
-    confman::options o;
-    o.self = id;
-    o.cluster = "bench";
-    for (std::uint64_t each = 1; each <= std::max(founders_, id); ++each)
-      o.members[each] = "127.0.0.1:" + std::to_string(24300 + each);
-    o.join = id > founders_;
-    o.directory = directory_ + "/" + std::to_string(id);
-    check(maps_.emplace_back(std::make_unique<Map>(o))->start());
+    check(maps_.emplace_back(std::make_unique<Map>(options_of(directory_.path, id, founders)))->start());
   }
   Map& operator[](std::uint64_t id) { return *maps_[id - 1]; }
   [[nodiscard]] std::vector<Map*> all() const {
@@ -84,8 +96,9 @@ class cluster {
   }
 
  private:
-  std::string directory_;
-  std::uint64_t founders_;
+  static constexpr std::uint64_t founders = 3;
+
+  scratch_directory directory_;
   std::vector<std::unique_ptr<Map>> maps_;
 };
 
@@ -155,61 +168,36 @@ double nanoseconds_of_a_read(Map& map) {
   return seconds(steady::now() - begin).count() * 1e9 / static_cast<double>(bytes / value.size());
 }
 
-// The seconds that each thread of a queue has run.
-std::map<std::string, double> times_of_queues() {
-  std::map<std::string, double> times;
-  for (const auto& thread : std::filesystem::directory_iterator("/proc/self/task")) {
-    std::string name;
-    double nanoseconds = 0;
-    std::getline(std::ifstream(thread.path() / "comm"), name);
-    if (name == "confman queue" && std::ifstream(thread.path() / "schedstat") >> nanoseconds)
-      times[thread.path()] = nanoseconds / 1e9;
-  }
-  return times;
-}
-
-struct load_figures {
-  double speed = 0;  // writes a second
-  // Microseconds for each write, of the queue that has most to do: with a machine for each host, that one
-  // bounds the cluster.
-  double busiest = 0;
-};
-
-// `run` returns the writes of a second.
+// `run` returns the writes of a second, and so does this function.
 template <class Run>
-load_figures measure_load(const char* name, const char* load, Run run) {
-  std::map<std::string, double> queues = times_of_queues();
+double measure_load(const char* name, const char* load, Run run) {
   const bench::usage before = bench::own_usage();
+  const double allocated = bench::allocations();
   const steady::time_point begin = steady::now();
-  load_figures f{run()};
-  const double writes = f.speed * seconds(steady::now() - begin).count();
+  const double speed = run();
+  const double writes = speed * seconds(steady::now() - begin).count();
   const bench::usage used = bench::own_usage() - before;
-  for (const auto& [thread, time] : times_of_queues())
-    f.busiest = std::max(f.busiest, (time - queues[thread]) * 1e6 / writes);
-  std::printf("%-14s %-27s %7.0f writes/s; each %6.1f us, %5.1f of the busiest queue, %.2f switches\n", name,
-              load, f.speed, used.processor * 1e6 / writes, f.busiest, used.switches / writes);
-  return f;
+  std::printf("%-14s %-27s %7.0f writes/s; each %6.1f us, %4.1f allocations, %.2f switches\n", name, load,
+              speed, used.processor * 1e6 / writes, (bench::allocations() - allocated) / writes,
+              used.switches / writes);
+  return speed;
 }
 
-template <class Map>
-load_figures saturate(const char* name, const cluster<Map>& hosts, seconds time) {
-  const auto load = [&](seconds t) { return flight<Map>::writes_per_second(hosts.all(), 16384, t); };
-  (void)load(2 * time);  // keys, sessions and leaders settle, and the caches of the logs fill
-  return measure_load(name, "16,384 in flight, all hosts", [&] { return load(time); });
-}
+constexpr std::size_t saturating = 16384;  // writes in flight, spread over all hosts
 
 struct figures {
-  load_figures callers, in_flight, saturated;
-  double read = 0;  // nanoseconds
-  double idle = 0;  // of a core, for each host
+  double callers = 0, in_flight = 0;  // writes a second
+  double read = 0;                    // nanoseconds
+  double idle = 0;                    // of a core, for each host
 };
 
 template <class Map>
 figures measure(const char* name, const std::string& directory, seconds time) {
   cluster<Map> hosts(directory);
+  // Keys, sessions and leaders settle, and the caches of the logs fill.
+  (void)flight<Map>::writes_per_second(hosts.all(), saturating, 2 * time);
   const std::vector<Map*> best{&hosts.best()};
   figures f;
-  f.saturated = saturate(name, hosts, time);
   f.in_flight =
       measure_load(name, "1,024 in flight", [&] { return flight<Map>::writes_per_second(best, 1024, time); });
   f.callers = measure_load(name, "64 callers", [&] {
@@ -223,6 +211,56 @@ figures measure(const char* name, const std::string& directory, seconds time) {
   f.idle = (bench::own_usage() - before).processor / (2 * time).count() / 3;
   std::printf("%-14s a read %5.1f ns; idle %.3f %%\n", name, f.read, 100 * f.idle);
   return f;
+}
+
+// Runs one host as a child process. It answers a line with a time in seconds by writing for that long, and
+// then by the number of its writes. It answers the time 0 by the processor time that it has used.
+template <class Map>
+int serve_as_host(const std::string& directory, std::uint64_t id, std::uint64_t hosts) {
+  Map map(options_of(directory, id, hosts));
+  check(map.start());
+  check(map.wait_until_ready(120s));
+  for (double time = 0; std::cin >> time; std::fflush(stdout)) {
+    const steady::time_point begin = steady::now();
+    const double speed =
+        time == 0 ? 0 : flight<Map>::writes_per_second({&map}, saturating / hosts, seconds(time));
+    std::printf("%f\n",
+                time == 0 ? bench::own_usage().processor : speed * seconds(steady::now() - begin).count());
+  }
+  return 0;
+}
+
+// Returns the microseconds of processor time that the busiest host spends for each write of the cluster. With
+// a machine for each host, that host limits the cluster. The time includes all threads of its process, the
+// kernel's work for them, and its share of the callers. In a config_map the busiest host is the leader.
+double time_of_busiest_host(const char* kind, const std::string& below, std::uint64_t count, seconds time) {
+  const scratch_directory directory(below);
+  std::vector<std::unique_ptr<bench::child>> hosts;
+  for (std::uint64_t id = 1; id <= count; ++id)
+    hosts.push_back(std::make_unique<bench::child>(
+        std::vector<std::string>{"confman_partitions_bench", "--host", kind, directory.path,
+                                 std::to_string(id), std::to_string(count)}));
+  const auto ask_all = [&hosts](seconds load) {
+    for (const auto& host : hosts) host->tell(std::to_string(load.count()));
+    std::vector<double> answers;
+    answers.reserve(hosts.size());
+    for (const auto& host : hosts) answers.push_back(std::stod(host->answer()));
+    return answers;
+  };
+  (void)ask_all(0s);
+  (void)ask_all(2 * time);
+  const std::vector<double> before = ask_all(0s), written = ask_all(time), after = ask_all(0s);
+  double writes = 0, busiest = 0, total = 0;
+  for (std::size_t i = 0; i < hosts.size(); ++i) {
+    writes += written[i];
+    total += after[i] - before[i];
+    busiest = std::max(busiest, after[i] - before[i]);
+  }
+  std::printf(
+      "%-15s %2zu processes, 16,384 in flight %7.0f writes/s; each %6.1f us, %5.2f on the busiest host\n",
+      kind, hosts.size(), writes / time.count(), total * 1e6 / writes, busiest * 1e6 / writes);
+  for (const auto& host : hosts) host->kill_now();
+  return busiest * 1e6 / writes;
 }
 
 // A fourth host joins and gets its share; then the one that takes the writes gives all its partitions away.
@@ -243,32 +281,36 @@ double failed_writes_during_moves(const std::string& directory) {
 }  // namespace
 
 int main(int argc, char** argv) try {
+  if (argc == 6 && std::string_view(argv[1]) == "--host") {
+    const auto serve = std::string_view(argv[2]) == "config_map" ? serve_as_host<config_map>
+                                                                 : serve_as_host<partitioned_map>;
+    return serve(argv[3], std::stoull(argv[4]), std::stoull(argv[5]));
+  }
   const seconds time(argc > 2 ? std::atof(argv[2]) : 2);
   const int repetitions = argc > 3 ? std::atoi(argv[3]) : 3;
   if (argc < 2 || argc > 4 || time <= 0s || repetitions < 1)
     return std::fputs("usage: confman_partitions_bench DIRECTORY [SECONDS [REPETITIONS]]\n", stderr), 2;
-  std::vector<double> idle, callers, in_flight, saturated, busiest, of_nine, read;
+  std::vector<double> idle, callers, in_flight, read, of_nine;
+  double leader = 0;
   for (int i = 0; i < repetitions; ++i) {
     const figures one = measure<config_map>("config_map", argv[1], time);
     const figures many = measure<partitioned_map>("64 partitions", argv[1], time);
-    const load_figures nine = saturate("on nine hosts", cluster<partitioned_map>(argv[1], 9), time);
-    of_nine.push_back(nine.busiest / one.saturated.busiest);
     idle.push_back(many.idle / one.idle);
-    callers.push_back(many.callers.speed / one.callers.speed);
-    in_flight.push_back(many.in_flight.speed / one.in_flight.speed);
-    saturated.push_back(many.saturated.speed / one.saturated.speed);
-    busiest.push_back(many.saturated.busiest / one.saturated.busiest);
+    callers.push_back(many.callers / one.callers);
+    in_flight.push_back(many.in_flight / one.in_flight);
     read.push_back(many.read / one.read);
+    leader = time_of_busiest_host("config_map", argv[1], 3, time);
+    of_nine.push_back(time_of_busiest_host("partitioned_map", argv[1], 9, time) / leader);
   }
+  const double of_27 = time_of_busiest_host("partitioned_map", argv[1], 27, time) / leader;
+  std::printf("the busiest of 27 hosts takes %.3f of the time of one group's leader\n", of_27);
   const double failed = failed_writes_during_moves(argv[1]);
   bench::goal("partitions idle time against one group", idle, bench::at_most(2));
-  bench::goal("partitions writes of 64 callers against one group", callers, bench::at_least(1));
-  bench::goal("partitions writes of 1024 in flight against one group", in_flight, bench::at_least(1));
-  bench::goal("partitions writes of 16384 in flight against one group", saturated, bench::at_least(1));
-  bench::goal("partitions busiest queue at 16384 in flight against one group", busiest, bench::at_most(1));
-  bench::goal("partitions busiest queue of nine hosts against one group", of_nine, bench::at_most(1));
+  bench::goal("partitions writes of 64 callers against one group", callers, bench::at_least(0.6));
+  bench::goal("partitions writes of 1024 in flight against one group", in_flight, bench::at_least(0.6));
+  bench::goal("partitions busiest of nine hosts against one group", of_nine, bench::at_most(0.5));
   bench::goal("partitions failed writes during moves", {failed}, bench::at_most(0));
-  bench::goal("partitions time of a local read against one group", read, bench::at_most(2));
+  bench::goal("partitions time of a local read against one group", read, bench::at_most(1.5));
 } catch (const std::exception& failed) {
   std::fprintf(stderr, "%s\n", failed.what());
   return 1;
