@@ -256,11 +256,11 @@ TEST_CASE("host: a partition keeps in memory only the entries that a follower la
     c.step(5);
   };
   write_many();
-  for (const std::uint64_t on : {first, away, other}) CHECK(cached(on) <= 8 << 10);
+  for (const std::uint64_t on : {first, away, other}) CHECK(cached(on) <= 1024);
   c.crash(away);
   write_many();
   CHECK(cached(first) > 400 * sizeof(entry));
-  CHECK(cached(other) <= 8 << 10);
+  CHECK(cached(other) <= 1024);
   c.crash(first);
   c.start(away);  // The next leader reads the missing entries from its disk.
   CHECK(!c.await(c.put(other, 0)));

@@ -136,8 +136,9 @@ CONFMAN_DECL void raft_core::trim(std::size_t just_droppable) {
     log_index spare = limit;
     if (const leader_role* const self = as_leader())
       for (const progress& p : self->peers) spare = std::min(spare, p.match);
-    while (log_.bytes() > options_.max_spare_bytes && log_.base().index < spare)
-      log_.compact_to(log_.base().index + 1);
+    for (log_index next = log_.first_index(); next <= spare && log_.bytes() > options_.max_spare_bytes;
+         ++next)
+      log_.compact_to(next);
   }
   log_.raise_floor(stored_first_ - 1);
 }

@@ -38,7 +38,7 @@ CONFMAN_DECL hosted_replica& host_groups::start(recovered_replica&& found, confi
   if (id.group == meta_group) own.state_limit = {"partitioning.max_config_bytes", reserved_config_key};
   // A partition frees the entries that all followers have while their memory is still in the processor's
   // cache.
-  if (id.group != meta_group) own.raft.max_spare_bytes = std::size_t{8} << 10;
+  if (id.group != meta_group) own.raft.max_spare_bytes = 1024;
   owner_.on_replica(id, found.map);
   if (replicas_.size() <= id.group.value()) replicas_.resize(id.group.value() + 1);
   std::unique_ptr<hosted_replica>& r = replicas_[id.group.value()];
