@@ -47,7 +47,16 @@ backup_source up_to_date_member(const invocation& asked) {
   std::optional<std::uint64_t> confirmed;
   for (;; std::this_thread::sleep_for(100ms)) {
     const survey all = in.ask_members();
-    if (all.is_partitioned()) return {};  // Every host gives a backup with all acknowledged writes, or none.
+    // Every host gives a backup with all acknowledged writes, or none.
+    if (all.is_partitioned()) {
+      if (all.best().node.leader && best_observer(all).host->health.partition_counts.no_majority == 0)
+        return {};
+      if (std::chrono::steady_clock::now() < deadline) continue;
+      throw command_error(
+          exit_code::not_done,
+          "no backup was taken, because the config space and every partition need a majority: "
+          "run `confman status` to find the cause");
+    }
     const node_status& best = all.best().node;
     if (best.leader && !confirmed) confirmed = confirmed_revision(in);
     const std::uint64_t needed = std::max(best.applied.value(), confirmed.value_or(0));

@@ -141,11 +141,11 @@ bool gate::has_catalogs() {
 
 void gate::check(const transaction& t) {
   if (to_.on_partitions()) {
+    if (!asked_.has("dry-run") || t.problem()) return;  // The host checks the commit itself.
     std::vector<std::string> keys;
-    const auto nothing = [](const std::string&) { return std::vector<item>(); };
-    if (!t.problem())
-      for (const branch_values& values : branches_of(t, nothing))
-        for (const auto& one : values) keys.push_back(one.first);
+    for (const branch_values& values : branches_of(t, [](const std::string&) { return std::vector<item>(); }))
+      for (const auto& [key, value] : values)
+        if (value) keys.push_back(key);
     return refuse_settings(to_, asked_, keys);
   }
   if (has_catalogs()) check_parts({t});
@@ -154,8 +154,8 @@ void gate::check(const transaction& t) {
 void gate::check(const plan& changes) {
   if (to_.on_partitions()) {
     std::vector<std::string> keys;
-    keys.reserve(changes.size());
-    for (const key_change& c : changes) keys.push_back(c.key);
+    for (const key_change& c : changes)
+      if (c.after) keys.push_back(c.key);
     return refuse_settings(to_, asked_, keys);
   }
   if (!has_catalogs()) return;

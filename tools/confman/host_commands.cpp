@@ -135,14 +135,28 @@ class move_follower {
   host_clock::time_point next_line_{};
 };
 
-void begin_host_change(cluster& in, const invocation& asked, const shard_change& change) {
-  const failure why = in.change_hosts(change).error();
-  if (why.code == errc::majority_at_risk && why.what.ends_with("force the change"))
-    throw command_error(exit_code::no, why.what + " (--force)");
-  if (exit_code_of(why.code) == exit_code::unknown)
-    throw command_error(exit_code::unknown, fmt::format("{}. It is safe to run `confman {}` again", why.what,
-                                                        asked.command->name));
-  require_success(why);
+// Without a majority the request would only time out, and leave its outcome open.
+void require_changeable(const member_report& observer) {
+  const group_health& directory = observer.host->health.directory;
+  if (directory.condition == group_condition::no_majority)
+    throw command_error(exit_code::not_done, "nothing was changed: " + without_majority(directory));
+}
+
+host_recovery_report begin_host_change(cluster& in, const invocation& asked, const shard_change& change) {
+  result<host_recovery_report> begun = in.change_hosts(change);
+  const failure& why = begun.error();
+  // The arguments have been checked, so this error is about the state of the cluster.
+  if (why.code == errc::bad_change) throw command_error(exit_code::no, why.what);
+  if (exit_code_of(why.code) != exit_code::unknown) return value_of(std::move(begun));
+  if (change.what == host_action::recover && !change.force)
+    throw command_error(exit_code::not_done,
+                        "the cluster has not reported what a recovery would do, and "
+                        "nothing was changed: see `confman status`");
+  throw command_error(
+      exit_code::unknown,
+      fmt::format("{}. `confman hosts` shows the current state, and it is safe to run `confman {}` "
+                  "again",
+                  why.what, asked.command->name));
 }
 
 partition_id checked_partition(const host_view& view, std::string_view text) {
@@ -213,8 +227,9 @@ constexpr std::string_view has_begun = "the change has begun: `confman hosts wai
 void change_hosts(cluster& in, const invocation& asked) {
   const member_report observer = observe_hosts(in);
   const shard_change change = host_change_of(asked, *observer.host);
+  require_changeable(observer);
   confirm_host_change(asked, observer, change);
-  begin_host_change(in, asked, change);
+  (void)begin_host_change(in, asked, change);
   if (asked.has("detach")) return print_host_outcome(asked, false, std::string(has_begun));
   print_host_outcome(asked, true, outcome_of_change(change, *move_follower(in, asked, change).run()));
 }
@@ -222,12 +237,12 @@ void change_hosts(cluster& in, const invocation& asked) {
 void recover_hosts(cluster& in, const invocation& asked) {
   shard_change change{.what = host_action::recover};
   for (const std::string& id : asked.arguments) change.lost.push_back(checked_host(id));
-  (void)survey_hosts(in);
+  require_changeable(observe_hosts(in));
   const auto show = [&](const host_recovery_report& report) {
     print(asked.has("json") ? recovery_json(report)
                             : report.what + (report.what.ends_with('\n') ? "" : "\n"));
   };
-  const host_recovery_report planned = value_of(in.change_hosts(change));
+  const host_recovery_report planned = begin_host_change(in, asked, change);
   if (planned.lost.empty()) throw command_error(exit_code::no, planned.what);
   if (asked.has("dry-run")) return show(planned);
   if (!asked.has("yes")) tell(planned.what);
@@ -236,7 +251,7 @@ void recover_hosts(cluster& in, const invocation& asked) {
                       "be lost for good. Continue?",
                       counted(planned.lost.size(), "host"), counted(planned.partitions.size(), "partition")));
   change.force = true;
-  show(value_of(in.change_hosts(change)));
+  show(begin_host_change(in, asked, change));
   if (asked.has("detach")) return tell(has_begun);
   (void)move_follower(in, asked, change).run();
   tell("the recovery has finished");

@@ -8,7 +8,6 @@
 #include "amounts.hpp"
 #include "confman/detail/partition/health_text.hpp"
 #include "text.hpp"
-#include "usage.hpp"
 
 namespace confman::cli {
 namespace {
@@ -49,15 +48,15 @@ class host_examination {
   [[nodiscard]] std::string named(group_condition condition) const {
     return detail::partitions_text(health_, condition);
   }
+  // No command helps while the shard map cannot change.
+  [[nodiscard]] std::string if_lost(const std::string& command) const {
+    if (command.empty() || health_.directory.condition == group_condition::no_majority) return {};
+    return fmt::format(" or, after a permanent loss, run `confman hosts {}`", command);
+  }
 
   std::string leader() {
     const group_health& directory = health_.directory;
-    if (directory.condition == group_condition::no_majority)
-      return problem(
-          fmt::format("only {} of the {} voters of the config space are live, so neither it nor the shard "
-                      "map can change. "
-                      "Start the other hosts; if they are permanently lost, see the runbooks",
-                      directory.live_voters, directory.voters));
+    if (directory.condition == group_condition::no_majority) return problem(without_majority(directory));
     if (!directory.leader)
       return problem(
           "the config space has no leader, although enough voters are live: if this persists, check their "
@@ -103,10 +102,10 @@ class host_examination {
     for (const host_health& h : health_.hosts) {
       const std::uint64_t id = h.id.value();
       if (h.liveness == host_liveness::silent)
-        problem(
-            fmt::format("host {0} {1} for {2}: start it or, if it is permanently lost, run `confman hosts "
-                        "remove {0}`",
-                        id, h.stopping ? "has been stopped" : "has been silent", time_in_words(h.silence)));
+        problem(fmt::format(
+            "host {} has been {} for {}: start it{}", id, h.stopping ? "stopped" : "silent",
+            time_in_words(h.silence),
+            if_lost(health_.partition_counts.no_majority == 0 ? fmt::format("remove {}", id) : "")));
       else if (h.liveness == host_liveness::unknown)
         problem(fmt::format("host {} has not been heard yet: check that it is running", id));
       else if (h.disk_stalled)
@@ -127,10 +126,8 @@ class host_examination {
     const partition_totals& counts = health_.partition_counts;
     if (counts.no_majority != 0)
       problem(
-          fmt::format("no majority, so no writes and no linearizable reads, in {}: start the silent hosts "
-                      "or, if they are "
-                      "permanently lost, run `confman hosts recover ID...`",
-                      named(group_condition::no_majority)));
+          fmt::format("no majority, so no writes and no linearizable reads, in {}: start the silent hosts{}",
+                      named(group_condition::no_majority), if_lost("recover ID...")));
     if (counts.no_leader != 0)
       problem(
           fmt::format("no leader in {}, although enough replicas are live: if this persists, check the "
@@ -192,6 +189,14 @@ const member_report& best_observer(const survey& all) {
 
 std::vector<finding> examine_hosts(const survey& all) {
   return host_examination(all).run();
+}
+
+std::string without_majority(const group_health& directory) {
+  return fmt::format(
+      "the config space has {} of {} live voters, so neither it nor the shard map can change. Start the "
+      "other "
+      "hosts; if they are permanently lost, restore a backup or recover offline, as the runbooks describe",
+      directory.live_voters, directory.voters);
 }
 
 std::string without_shard_map(node_id id) {

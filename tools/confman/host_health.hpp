@@ -28,6 +28,8 @@ struct host_view {
 // Returns at least one finding for each of the checks leader, answers and spare, and of host_check_names.
 [[nodiscard]] std::vector<finding> examine_hosts(const survey& all);
 
+// Explains that the directory group has no majority, and what to do.
+[[nodiscard]] std::string without_majority(const group_health& directory);
 // Explains why a host has no view yet.
 [[nodiscard]] std::string without_shard_map(node_id id);
 

@@ -48,17 +48,18 @@ void mention_config_space(cluster& in, const invocation& asked, const std::strin
 }
 
 void refuse_settings(cluster& in, const invocation& asked, const std::vector<std::string>& keys) {
-  if (asked.has("space") || keys.empty()) return;
+  if (asked.has("force") || keys.empty()) return;
   std::vector<std::string> declared;
   for (setting_row& row : setting_rows(read_catalogs(in), "/", {}))
     declared.push_back(std::move(row.declared.key));
   const secret_keys settings(declared);  // It also covers the fields below a setting.
   for (const std::string& key : keys)
     if (settings.covers(key))
-      wrong_usage(fmt::format(
-          "{} is a setting, which programs read from the config space, so nothing was changed: add --space "
-          "config, or --space partitioned to change an unrelated key of that name",
-          word(key)));
+      throw command_error(
+          exit_code::no,
+          fmt::format("{} is declared as a setting, but settings do not read partitioned keys, so "
+                      "nothing was changed: add --space config, or --force to write it anyway",
+                      word(key)));
 }
 
 void require_config_history(cluster& in, const invocation& asked, const std::string& name) {

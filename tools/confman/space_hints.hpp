@@ -18,7 +18,7 @@ void mention_directory(cluster& in, const std::string& key);
 [[nodiscard]] std::string where_missing(cluster& in, const std::string& name);
 // Warns if --space was not given, and the config space has `name` too.
 void mention_config_space(cluster& in, const invocation& asked, const std::string& name);
-// Throws if --space was not given, and one of these partitioned keys has the name of a declared setting.
+// Throws if a host would refuse to put one of these partitioned keys, because it names a declared setting.
 void refuse_settings(cluster& in, const invocation& asked, const std::vector<std::string>& keys);
 // Call this for a command that reads the config space's history. Throws if --space was not given, and `name`
 // may mean partitioned keys.

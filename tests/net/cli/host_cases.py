@@ -2,7 +2,7 @@
 
 import subprocess
 
-from harness import PATIENCE, equal, eventually, free_port, require
+from harness import PATIENCE, equal, eventually, free_port, next_line, require
 
 OPTIONS = {"partitions": 8}
 
@@ -98,7 +98,7 @@ def case_backup_of_partitions(c):
 def case_replicas_move(c):
     keys = fill(c)
     c("hosts", "remove", 3, "--yes", code=1).says("--force")
-    c("hosts", "drain", 3, code=1).says("--force")
+    c("hosts", "drain", 3, code=1).says("let another host join")
     c("hosts", "drain", 3, "--force", code=2).says("too few replicas", "--yes")
     join(c, 4)
     c("hosts", "drain", 4).prints("host 4 is drained")
@@ -111,7 +111,7 @@ def case_replicas_move(c):
     equal(c("hosts", "move", one["partition"], 1, free, "--json").json()["finished"], True)
     c("hosts", "prefer", one["partition"], free)
     eventually(lambda: partitions(c)[one["partition"]]["leader"] == free, "the preferred leader leads")
-    c("hosts", "prefer", one["partition"], 1, code=None).says("replica")
+    c("hosts", "prefer", one["partition"], 1, code=1).says("replica")
     c("hosts", "rebalance")
     equal({host["replicas"] for host in hosts(c).values()}, {6})
     c("hosts", "drain", 4, "--detach")
@@ -125,6 +125,8 @@ def case_replicas_move(c):
 
 
 def case_a_host_is_dead(c):
+    watch = c.spawn("watch", "/during", "--count", 1, "-a", c.addresses[3])
+    next_line(watch.stderr)
     c.kill(3)
     eventually(lambda: "host 3 has been silent" in problems(c, "hosts"), "the check")
     eventually(lambda: "8 partitions" in problems(c, "replicas"), "under-replicated partitions")
@@ -132,6 +134,7 @@ def case_a_host_is_dead(c):
     equal(shown.rows()[3][3], "silent")
     c("check", code=1)
     c.put("/during", "1")
+    equal(next_line(watch.stdout).split()[3:], ["put", "/during", "1"])
     require(c("hosts", "can-stop", 1, "--json", code=1).json()["reasons"])
     c("hosts", "can-stop", 1, "--wait", "300ms", code=1).says("not safe")
     waiting = c.spawn("hosts", "can-stop", 1, "--wait", f"{PATIENCE}s")
@@ -140,10 +143,24 @@ def case_a_host_is_dead(c):
     c.wait_healthy()
 
 
+def case_most_hosts_are_dead(c):
+    c.put("/before", "1")
+    eventually(lambda: c("get", "/before", "--stale", "-a", c.addresses[1], code=None).out, "the write")
+    c.kill(2, 3)
+    eventually(lambda: "recover offline" in problems(c, "leader"), "the check")
+    require("confman hosts" not in problems(c, "hosts") + problems(c, "partitions"))
+    equal(c("get", "/before", "--stale").out, "1")
+    c("hosts").says("hears only a minority")
+    for words in (("recover", 2, 3, "-y"), ("remove", 2, "--force", "-y")):
+        c("hosts", *words, code=3).says("nothing was changed")
+    c.start(2, 3).wait_healthy()
+
+
 def case_recovery_from_lost_hosts(c):
     with c.another("five", [1, 2, 3, 4, 5], partitions=5).start().wait_healthy() as five:
         fill(five)
-        five("hosts", "recover", 4, 5, "-y", code=2).says("host")
+        five("hosts", "recover", 4, 5, "-y", code=1).says("is alive")
+        five("hosts", "recover", 9, "-y", code=1).says("nothing to recover")
         # These two are a majority of some partition, but not of the config space.
         voters = {i for i, host in hosts(five).items() if host["voter"]}
         pairs = ([replica["host"] for replica in one["replicas"]][:2] for one in partitions(five))
@@ -152,6 +169,15 @@ def case_recovery_from_lost_hosts(c):
         five.kill(*lost)
         eventually(lambda: "hosts recover" in problems(five, "partitions"), "the check")
         five("status").prints("without a majority", "no_majority")
+        five("backup", "b", "--timeout", "1s", code=3).says("need a majority")
+        # Without a majority this drain cannot finish.
+        drain = "hosts", "drain", lost[0], "--force", "--yes"
+        eventually(lambda: "--wait has expired" in five(*drain, "--wait", "1s", code=None).err, "the drain")
+        waiting = five.spawn(*drain)
+        require("moves: " in next_line(waiting.stderr))
+        five("hosts", "cancel", lost[0], "--detach")
+        equal(waiting.wait(PATIENCE), 1)
+        require(b"was cancelled" in waiting.stderr.read())
         planned = eventually(lambda: five("hosts", "recover", *lost, "-n", "--json", code=None).out, "a plan")
         require('"applied":false' in planned and '"partition":' in planned, planned)
         five("hosts", "recover", *lost, code=2).says("partition", "may be lost", "--yes")

@@ -104,15 +104,17 @@ def case_features_of_the_config_space(c):
 def case_a_setting_is_not_written_to_the_partitions(c):
     c("upgrade", "--yes")
     eventually(lambda: "/billing/timeout" in c("settings").out, "the catalog")
-    c("put", "/billing/timeout", "5s", code=2).says("is a setting", "--space config")
-    c("txn", stdin="put /billing/quota/rate 5\n", code=2).says("is a setting")
-    c("import", c.file("billing.json", '{"timeout": "5s"}'), "/billing/", "-y", code=2).says("is a setting")
+    c("put", "/billing/timeout", "5s", code=1).says("declared as a setting", "(--space config)")
+    c("put", "/billing/timeout", "5s", "-n", code=1).says("declared as a setting")
+    for flags in ((), ("-n",)):
+        c("txn", *flags, stdin="put /billing/quota/rate 5\n", code=1).says("declared as a setting")
+    c("import", c.file("billing.json", '{"timeout": "5s"}'), "/billing/", "-y", code=1).says("--space config")
     equal(c.value("/billing/timeout"), None)
     c("put", "/billing/timeout", "soon", *CONFIG, code=1).says("refused")
     c("put", "/billing/timeout", "5s", *CONFIG, "--wait").prints("3 processes use it")
     c("fleet", "/billing/timeout").prints("5s")
-    c("put", "/billing/timeout", "soon", "--space", "partitioned")
-    c("erase", "/billing/timeout", "--space", "partitioned")
+    c("put", "/billing/timeout", "soon", "--force")
+    c("erase", "/billing/timeout")
 
 
 def case_a_watch_of_partitions_resumes(c):
