@@ -1,0 +1,97 @@
+// A partitioned cluster has a config space, clients, health, safe removals, backups and recovery.
+#include <confman/client.hpp>
+#include <confman/lock.hpp>
+#include <confman/partitioned_client.hpp>
+#include <confman/partitioned_map.hpp>
+#include <confman/prometheus.hpp>
+#include <confman/restore.hpp>
+#include <confman/setting.hpp>
+
+#include <map>
+#include <memory>
+
+#include "../job.hpp"
+
+using namespace std::chrono_literals;
+using confman::errc;
+using host = std::unique_ptr<confman::partitioned_map>;
+
+static confman::options options_of(std::uint64_t id, const std::vector<std::string>& at,
+                                   const std::string& cluster, const job::scratch& files) {
+  confman::options o;
+  o.self = id;
+  for (std::size_t i = 0; i < at.size(); ++i) o.members[i + 1] = at[i];
+  o.cluster = cluster;
+  o.directory = files / (cluster + std::to_string(id));
+  o.request_timeout = 30s;
+  o.segment_bytes = 1 << 20;
+  o.clients.plain = confman::client_role::everything();
+  return o;
+}
+
+static void succeed(const std::string& what, const confman::failure& bad) {
+  if (bad) job::fail(what + ": " + bad.what);
+}
+
+static void use_both_spaces(confman::partitioned_map& map, const std::vector<std::string>& at) {
+  confman::settings settings;
+  const confman::setting<int> limit{settings, "/limit", 1};
+  succeed("attach", map.config().attach(settings));
+  map.config().put("/limit", "7");
+  job::wait_for("the setting follows the config space", [&] { return *limit == 7; });
+  job::expect(!map.get("/limit", confman::linearizable), "the spaces are separate");
+  job::expect(map.config().lock("/job").fence() != 0, "a lock has a fencing token");
+  std::error_code error;
+  map.config().put("/shards", "x", error);
+  job::expect(error == errc::bad_option, "the shard map is protected");
+
+  confman::client_options remote;
+  remote.addresses = at;
+  confman::client client(remote);
+  for (int i = 0; i < 20; ++i) client.put("/k/" + std::to_string(i), "v");
+  const confman::partitioned_list all = confman::partitioned_client(client).list("/k/");
+  job::expect(all.entries.size() == 20 && map.get("/k/19", confman::at_least(all.versions)),
+              "a client writes partitioned keys");
+  remote.config_space = true;
+  job::expect(confman::client(remote).get("/limit")->value() == "7", "a client reads the config space");
+}
+
+int main() {
+  job::within(120);
+  const job::scratch files;
+  const std::vector<std::string> at = job::addresses(3);
+  const confman::partitioning shape{.partitions = 6, .replicas = 2};
+  std::map<std::uint64_t, host> hosts;
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    hosts[id] = std::make_unique<confman::partitioned_map>(options_of(id, at, "old", files), shape);
+    succeed("start", hosts[id]->start());
+  }
+  for (const auto& [id, map] : hosts) succeed("ready", map->wait_until_ready(40s));
+  confman::partitioned_map& one = *hosts[1];
+  use_both_spaces(one, at);
+
+  job::wait_for("the cluster is healthy", [&] { return one.status().health.healthy(); });
+  job::expect(!one.safe_to_stop(3).safe, "a partition with two replicas needs both");
+  job::expect(!confman::to_prometheus(one.metrics()).empty(), "a host has metrics");
+  const confman::result<confman::backup_result> backup = one.backup(files / "backup");
+  job::expect(backup && backup->bytes != 0, "the backup is written");
+
+  hosts.erase(3);
+  job::wait_for("the loss is noticed", [&] { return !one.status().health.healthy(); });
+  job::expect(one.remove_host(2).code == errc::majority_at_risk, "a mistaken removal is refused");
+  const auto report = one.recover({3}, confman::lost_writes::i_know_that_acknowledged_writes_may_be_lost);
+  succeed("recover", report.error());
+  job::expect(report->applied && report->partitions.size() == 4, "the report names the partitions");
+  for (int i = 0; i < 20; ++i) job::expect(one.put("/k/" + std::to_string(i), "w").existed, "a key survives");
+  hosts.clear();
+
+  const confman::options anew = options_of(1, {at[0]}, "new", files);
+  const confman::partitioning smaller{.partitions = 2, .replicas = 1};
+  succeed("restore", confman::restore(files / "backup", anew, smaller));
+  confman::partitioned_map restored(anew, smaller);
+  succeed("start", restored.start());
+  succeed("ready", restored.wait_until_ready(40s));
+  job::expect(restored.list("/k/").entries.size() == 20 && restored.get("/k/0")->value() == "v" &&
+                  restored.config().get("/limit", confman::linearizable),
+              "the backup has both spaces");
+}
