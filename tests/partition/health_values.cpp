@@ -48,6 +48,8 @@ TEST_CASE("health: truncated, corrupt and unsorted messages are refused or decod
   health_report report{3s, {{group_of(1), term_t(4)}, {group_of(2), term_t(5)}}, {{meta_group, {1s, 2}}}};
   report.led[0].replicas = {{node_id(1), true, true},
                             {node_id(2), false, false, reported_lag{2s, 7}, reported_fill{true, 1, 9}}};
+  report.unheard = {node_id(3), node_id(4)};
+  report.starting = true;
   health_message sent{1, 2, 4s, true, report};
   const std::string bytes(encode_health_message(sent).view());
   const std::string view = encode_health(healthy_cluster_of(3, 2));

@@ -60,11 +60,13 @@ struct reported_backlog {
   friend bool operator==(const reported_backlog&, const reported_backlog&) = default;
 };
 
-// Both lists are sorted by group.
+// The lists are sorted by group or by host.
 struct health_report {
   std::optional<health_time> disk_stalled_since{};
   std::vector<reported_group> led{};
   std::vector<reported_backlog> backlogs{};
+  std::vector<node_id> unheard{};  // The sender does not receive the beats of these hosts.
+  bool starting = false;           // The sender has not been ready since its start.
 
   friend bool operator==(const health_report&, const health_report&) = default;
 };

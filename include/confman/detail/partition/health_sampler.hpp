@@ -24,7 +24,8 @@ class health_sampler {
   explicit health_sampler(health_time election_timeout) noexcept : election_(election_timeout) {}
 
   // Takes a sample. Returns false, in constant time, if no replica can have changed since the last one.
-  CONFMAN_DECL bool sample(const host& below, health_time now, bool hosts_changed);
+  CONFMAN_DECL bool sample(const host& below, health_time now, const std::vector<host_health>& hosts,
+                           bool hosts_changed);
 
   [[nodiscard]] const health_report& report() const noexcept { return report_; }
   [[nodiscard]] const host_usage& usage() const noexcept { return usage_; }

@@ -70,6 +70,8 @@ class health_view {
   void judge(const host& below, group_id id, const claim& by, group_health& g);
   [[nodiscard]] bool infer(const host& below, group_id id, group_health& g) const;
   void judge_replica(group_id id, std::optional<reported_lag> lag, replica_health& r);
+  void judge_links(group_health& g);
+  [[nodiscard]] const health_report* report_by(node_id id) const noexcept;
   void count_partition(const group_health& g);
   void see_move(const shard& s, partition_id partition, const claim& by, health_time now);
 
@@ -78,6 +80,7 @@ class health_view {
   std::vector<host_notes> notes_;
   std::map<partition_id, move_notes> moves_;
   health_time any_progress_at_{0};
+  bool links_broken_ = false;  // Some host does not hear another one that the observer hears.
 };
 
 }  // namespace confman::detail

@@ -72,6 +72,8 @@ void health_report_fields(Archive& a, Report& report) {
     a(backlog.group);
     lag_fields(backlog.lag);
   });
+  health_list_field(a, report.unheard, most_reported_hosts, [&](auto& id) { a(id); });
+  a(report.starting);
 }
 
 template <class Archive, class Message>
@@ -92,6 +94,7 @@ template <class T, class Key>
   const auto sorted = [](const reported_group& g) { return ascends_by(g.replicas, &reported_replica::host); };
   return ascends_by(report.led, &reported_group::group) &&
          ascends_by(report.backlogs, &reported_backlog::group) &&
+         std::is_sorted(report.unheard.begin(), report.unheard.end()) &&
          std::all_of(report.led.begin(), report.led.end(), sorted);
 }
 

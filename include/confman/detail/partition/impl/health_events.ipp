@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <set>
 #include <string>
 
 #include "confman/detail/monitor/lag_times.hpp"
@@ -145,6 +146,24 @@ CONFMAN_DECL void health_events::follow_lag(health_time now, const cluster_healt
   sink_({severity::warning, event_kind::lag, errc::timed_out, std::move(what)});
 }
 
+// Says what to do about under-replicated groups if no host is silent. A silent voter then has a broken link.
+[[nodiscard]] inline std::string remedy_among_live_hosts(const cluster_health& health) {
+  std::set<node_id> unlinked;
+  const auto search = [&unlinked](const group_health& g) {
+    for (const replica_health& r : g.replicas)
+      if (r.voter && r.state == replica_state::silent) unlinked.insert(r.host);
+  };
+  search(health.directory);
+  for (const group_health& g : health.partitions) search(g);
+  if (!unlinked.empty())
+    return "check the network between " + named_hosts_text({unlinked.begin(), unlinked.end()}) +
+           " and the other hosts";
+  if (!std::all_of(health.hosts.begin(), health.hosts.end(), std::mem_fn(&host_health::healthy)))
+    return "check the hosts that are behind";
+  return health.move_counts.moving != 0 ? "wait until the moves have finished"
+                                        : "add a host, or resume one that is drained";
+}
+
 // Returns the warning about the `count` partitions in this condition, and about the directory group.
 [[nodiscard]] inline std::string group_warning(const cluster_health& health, group_condition condition,
                                                std::uint32_t count) {
@@ -160,13 +179,8 @@ CONFMAN_DECL void health_events::follow_lag(health_time now, const cluster_healt
     return what + (one ? " has" : " have") + " no majority, so writes fail: " +
            (silent.empty() ? "check the hosts' disks and the network between them"
                            : start + "; recover the partitions only if the hosts' data is permanently lost");
-  const bool behind = std::any_of(health.hosts.begin(), health.hosts.end(),
-                                  [](const host_health& h) { return !h.healthy(); });
   return what + (one ? " is" : " are") + " under-replicated: " +
-         (!silent.empty()                  ? start + ", or remove what is permanently lost"
-          : behind                         ? "check the hosts that are behind"
-          : health.move_counts.moving != 0 ? "wait until the moves have finished"
-                                           : "add a host, or resume one that is drained") +
+         (silent.empty() ? remedy_among_live_hosts(health) : start + ", or remove what is permanently lost") +
          ". Do not stop another host meanwhile";
 }
 

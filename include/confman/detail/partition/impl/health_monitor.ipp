@@ -30,7 +30,7 @@ namespace confman::detail {
   const auto same_backlog = [](const reported_backlog& x, const reported_backlog& y) {
     return x.group == y.group;
   };
-  return a.disk_stalled_since == b.disk_stalled_since &&
+  return a.disk_stalled_since == b.disk_stalled_since && a.unheard == b.unheard && a.starting == b.starting &&
          std::equal(a.led.begin(), a.led.end(), b.led.begin(), b.led.end(), same_group) &&
          std::equal(a.backlogs.begin(), a.backlogs.end(), b.backlogs.begin(), b.backlogs.end(), same_backlog);
 }
@@ -60,13 +60,18 @@ class health_monitor::parts {
   }
 
   void unreachable(node_id peer) {
-    if (links_.erase(peer) == 0) return;
-    reports_changed_ = true;
-    next_round_ = 0;  // An operator who has just stopped that host must not be told to stop another.
+    if (links_.erase(peer) != 0) reports_changed_ = true;
+    // An operator who has just stopped that host must not be told to stop another. The reports wait for the
+    // next round, so that the failure of many hosts does not cause as many reports to all others.
+    const host_health* const seen = stages_ ? stages_->view.health().find(peer) : nullptr;
+    if (seen && seen->liveness == host_liveness::live) refresh_due_ = true;
   }
 
   bool poll(host& below) {
-    if (below.now() < next_round_) return false;
+    if (below.now() < next_round_) {
+      if (refresh_due_ && !below.stopped()) refresh(below);
+      return false;
+    }
     const raft_options& raft = below.options().group.raft;
     // This is the interval of an idle host's beats.
     next_round_ = below.now() + tick_count{raft.heartbeat_ticks} *
@@ -85,9 +90,10 @@ class health_monitor::parts {
       election_ = tick_ * static_cast<health_time::rep>(below.options().group.raft.election_ticks);
       stages_ = std::make_unique<stages>(tick_, election_, sink_);
     }
+    refresh_due_ = false;
     health_view& view = stages_->view;
     const bool hosts_changed = view.see_hosts(below);
-    const bool sampled = stages_->sampler.sample(below, now, hosts_changed);
+    const bool sampled = stages_->sampler.sample(below, now, view.health().hosts, hosts_changed);
     unpublished_ = unpublished_ || sampled;
     if (hosts_changed) std::erase_if(links_, [&](const auto& l) { return !view.health().find(l.first); });
     age_reports(below, now);
@@ -188,6 +194,7 @@ class health_monitor::parts {
   const std::function<void(event)> sink_;
   health_time election_{0};
   tick_count next_round_ = 0;
+  bool refresh_due_ = false;        // The view shows a host as live whose link has broken.
   mutable std::mutex mutex_;        // It guards `stages_` and its view, which only the queue changes.
   std::unique_ptr<stages> stages_;  // The first round creates them, because they need the host's options.
   std::map<node_id, link> links_;

@@ -8,13 +8,19 @@
 
 namespace confman::detail {
 
-CONFMAN_DECL bool health_sampler::sample(const host& below, health_time now, bool hosts_changed) {
+CONFMAN_DECL bool health_sampler::sample(const host& below, health_time now,
+                                         const std::vector<host_health>& hosts, bool hosts_changed) {
   const bool disk_changed = sample_disk(below, now);
   const std::uint64_t turns = below.figures().group_turns;
+  const bool starting = !below.ready();
+  if (std::exchange(report_.starting, starting) != starting) undecided_ = true;
   if (std::exchange(group_turns_, turns) == turns && !undecided_ && !hosts_changed) return disk_changed;
   undecided_ = false;
   report_.led.clear();
   report_.backlogs.clear();
+  report_.unheard.clear();
+  for (const host_health& h : hosts)
+    if (h.liveness != host_liveness::live) report_.unheard.push_back(h.id);
   usage_ = {0, 0, 0, below.options().group.max_state_bytes};
   for (const replica_id replica : below.replicas()) {
     const group_id id = replica.group;

@@ -27,6 +27,12 @@ CONFMAN_DECL bool health_view::is_silent(node_id id) const noexcept {
   return !at || health_.hosts[*at].liveness == host_liveness::silent;
 }
 
+// Returns the host's current report, or null. Call it only inside see_groups().
+CONFMAN_DECL const health_report* health_view::report_by(node_id id) const noexcept {
+  const std::optional<std::size_t> at = index_of(id);
+  return at ? notes_[*at].current.report : nullptr;
+}
+
 CONFMAN_DECL bool health_view::see_hosts(const host& below) {
   const shard_map& map = below.shards();
   const bool known = !map.shards.empty() && map.find(below.self());
@@ -66,6 +72,7 @@ CONFMAN_DECL bool health_view::see_hosts(const host& below) {
 CONFMAN_DECL std::vector<health_view::claim> health_view::collect_claims(
     const host& below, const std::function<current_report(node_id)>& report_of) {
   std::vector<claim> claims(group_of(below.partitions()).value());
+  links_broken_ = false;
   for (std::size_t i = 0; i < health_.hosts.size(); ++i) {
     host_health& h = health_.hosts[i];
     const current_report current = h.liveness == host_liveness::live ? report_of(h.id) : current_report{};
@@ -75,6 +82,7 @@ CONFMAN_DECL std::vector<health_view::claim> health_view::collect_claims(
     h.reports = current.report != nullptr;
     h.disk_stalled = h.reports && current.report->disk_stalled_since.has_value();
     if (!current.report) continue;
+    for (const node_id id : current.report->unheard) links_broken_ = links_broken_ || !is_silent(id);
     for (const reported_group& led : current.report->led) {
       if (led.group.value() >= claims.size()) break;
       const group* const local = below.find(led.group);
@@ -157,8 +165,14 @@ CONFMAN_DECL void health_view::judge(const host& below, group_id id, const claim
       judge_replica(id, lag, g.replicas.back());
     }
   } else {
-    for (replica_health& r : g.replicas) judge_replica(id, std::nullopt, r);
+    for (replica_health& r : g.replicas) {
+      judge_replica(id, std::nullopt, r);
+      // Under a leader of release 0.2.0, only a restarted host itself can tell that it has yet to catch up.
+      const health_report* const own = report_by(r.host);
+      if (r.state == replica_state::unknown && own && own->starting) r.state = replica_state::behind;
+    }
   }
+  if (links_broken_ && by.led) judge_links(g);
   std::uint32_t unknown = 0, writing = 0;
   g.voters = g.live_voters = g.caught_up_voters = 0;
   for (const replica_health& r : g.replicas) {
@@ -214,6 +228,43 @@ CONFMAN_DECL void health_view::judge_replica(group_id id, std::optional<reported
   ++h.replicas_behind;
   h.lag_entries += lag->entries;
   notes.behind_since = std::min(notes.behind_since.value_or(lag->since), lag->since);
+}
+
+// A voter that does not hear the leader takes no part, although the leader may hear it. Two followers that do
+// not hear each other cannot replace the leader together, so only one of them counts.
+CONFMAN_DECL void health_view::judge_links(group_health& g) {
+  const auto misses = [this](node_id listener, node_id speaker) {
+    const health_report* const own = report_by(listener);
+    return own && std::binary_search(own->unheard.begin(), own->unheard.end(), speaker);
+  };
+  const auto discount = [this](replica_health& r) {
+    r.state = replica_state::silent;
+    if (const std::optional<std::size_t> at = index_of(r.host)) ++health_.hosts[*at].replicas_unknown;
+  };
+  std::size_t voters = 0;
+  std::vector<replica_health*> fit;
+  for (replica_health& r : g.replicas) {
+    if (r.voter) ++voters;
+    if (!r.voter || r.state != replica_state::caught_up) continue;
+    if (misses(r.host, g.leader))
+      discount(r);
+    else
+      fit.push_back(&r);
+  }
+  const auto broken_links = [&](const replica_health* r) {
+    return std::count_if(fit.begin(), fit.end(), [&](const replica_health* other) {
+      return r->host != g.leader && (misses(r->host, other->host) || misses(other->host, r->host));
+    });
+  };
+  // The leader still reaches all of them, so the group keeps its majority.
+  while (fit.size() > majority(voters)) {
+    const auto worst = std::max_element(fit.begin(), fit.end(), [&](const auto* a, const auto* b) {
+      return broken_links(a) < broken_links(b);
+    });
+    if (broken_links(*worst) == 0) return;
+    discount(**worst);
+    fit.erase(worst);
+  }
 }
 
 CONFMAN_DECL void health_view::count_partition(const group_health& g) {

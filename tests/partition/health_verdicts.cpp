@@ -1,0 +1,145 @@
+// The verdict on stopping a host, from the views that running hosts really have.
+#include <doctest/doctest.h>
+
+#include "confman/detail/partition/shard_stop.hpp"
+#include "partition/health_cluster.hpp"
+
+using namespace confman;
+using namespace confman::detail;
+using namespace confman::testing;
+
+namespace {
+
+constexpr tick_count one_timeout = monitored_cluster::election;
+
+// Returns the reasons of host `on` against stopping host `id`, one on each line.
+std::string stop_obstacles(monitored_cluster& c, std::uint64_t on, std::uint64_t id) {
+  std::string all;
+  for (const std::string& reason : judge_stop(c[on]->shards(), c.health(on), node_id(id)).reasons)
+    all += reason + "\n";
+  return all;
+}
+
+// Host 1 has been upgraded. Hosts 2 and 3 run release 0.2.0, and lead partitions 1 and 2.
+struct half_upgraded_cluster : monitored_cluster {
+  half_upgraded_cluster() : monitored_cluster({.partitions = 3, .tune = keep_old}, false) {
+    starve(false);
+    calm_down();
+    step(3 * one_timeout);
+  }
+  // While `starves` is true, host 1 gets no entries of partition 1.
+  void starve(bool starves) {
+    loses = [starves](const message& m) {
+      if (m.from != node_id(1)) const_cast<message&>(m).reads = 2;
+      const bool entries = std::holds_alternative<append_request>(m.body);
+      return std::holds_alternative<metadata_notice>(m.body) ||
+             (starves && entries && m.to == node_id(1) && group_of(m) == group_of(1));
+    };
+  }
+  static void keep_old(host_options& o) {
+    if (o.group.raft.self != node_id(1)) o.format = 2;
+  }
+};
+
+}  // namespace
+
+TEST_CASE("health: a leader whose followers do not hear each other cannot be stopped") {
+  monitored_cluster c({.hosts = 5, .partitions = 1});
+  REQUIRE(c.leader(group_of(0)) == node_id(1));
+  CHECK(stop_obstacles(c, 5, 1) == "");
+  SUBCASE("in both directions") {
+    c.cut(2, 3);
+  }
+  SUBCASE("in one direction") {
+    c.cuts.insert({3, 2});
+  }
+  c.step(25 * one_timeout);
+  for (const std::uint64_t on : {1u, 4u, 5u}) {
+    CAPTURE(on);
+    CHECK(mentions(stop_obstacles(c, on, 1), "partition 0 would have no majority without host 1"));
+    CHECK(mentions(stop_obstacles(c, on, 1), "check the network"));
+    CHECK(c.health(on).partitions[0].condition == group_condition::under_replicated);
+    CHECK(c.health(on).failure_tolerance == 0);
+    CHECK(mentions(c.log_of(on), "check the network between host"));
+  }
+  CHECK(stop_obstacles(c, 5, 4) == "");
+  CHECK_FALSE(c.await(c.put(1, 0)));
+  c.heal();
+  c.become_healthy();
+  CHECK(stop_obstacles(c, 5, 1) == "");
+}
+
+TEST_CASE("health: a follower that does not hear its idle leader does not count") {
+  monitored_cluster c({.hosts = 5, .partitions = 1});
+  c.cuts.insert({1, 3});
+  c.step(6 * one_timeout);
+  CHECK(c.health(5).partitions[0].replicas[2].state == replica_state::silent);
+  CHECK(mentions(stop_obstacles(c, 5, 2), "partition 0 would have no majority without host 2"));
+}
+
+TEST_CASE("health: a group whose voters hear only the leader has a majority, but no spare voter") {
+  monitored_cluster c({.hosts = 5, .partitions = 1, .replicas = 5});
+  for (std::uint64_t a = 2; a <= 5; ++a)
+    for (std::uint64_t b = a + 1; b <= 5; ++b) c.cut(a, b);
+  c.step(10 * one_timeout);
+  const group_health seen = c.health(1).partitions[0];
+  CHECK(seen.condition == group_condition::under_replicated);
+  CHECK(seen.failure_tolerance() == 0);
+  CHECK_FALSE(c.await(c.put(1, 0)));
+}
+
+TEST_CASE("health: a host that stops as soon as it has handed over is known to have stopped on purpose") {
+  monitored_cluster c({.hosts = 6, .partitions = 2});
+  for (const std::uint64_t id : {2u, 6u}) {  // Host 6 leads nothing, so it stops without any delay.
+    c.at(id).hand_over();
+    REQUIRE(c.run_until([&] { return !c[id]->handing_over(); }));
+    c.crash(id);
+    c.step(40 * one_timeout);
+    for (test_host* const h : c.running()) {
+      CHECK(host_in(c.health(h->id.value()), id).stopping);
+      CHECK(c.log_of(h->id.value()) == "");
+    }
+    c.start(id);
+    c.become_healthy();
+  }
+}
+
+TEST_CASE("health: a host that is behind with the shard map gives no verdict") {
+  monitored_cluster c({.hosts = 5, .partitions = 1});
+  const std::uint64_t leader = c.leader(meta_group).value(), late = leader == 5 ? 4 : 5;
+  c.loses = [late](const message& m) {
+    return m.to == node_id(late) && std::holds_alternative<append_request>(m.body);
+  };
+  c.begin(leader, {.what = shard_change::action::drain, .host = node_id(3)});
+  c.step(6 * one_timeout);
+  CHECK(mentions(stop_obstacles(c, late, 1), "is behind with the shard map; ask another host"));
+}
+
+TEST_CASE("health: during an upgrade from 0.2.0, the verdict tells real obstacles from missing reports") {
+  half_upgraded_cluster c;
+  const std::string calm = stop_obstacles(c, 1, 2);
+  CHECK(mentions(calm, "release 0.2.0 leads partitions 1 and 2"));
+  CHECK(calm.find("no majority") == std::string::npos);
+  CHECK(calm.find("ask again") == std::string::npos);
+  SUBCASE("a host has died, and the stop of the next one must wait") {
+    c.crash(3);
+    c.at(1).unreachable(node_id(3));
+    c.settle();
+    CHECK(mentions(stop_obstacles(c, 1, 2), "partitions 0, 1 and 2 would have no majority without host 2"));
+  }
+  SUBCASE("the upgraded host has not caught up with an old leader yet") {
+    c.crash(1);
+    c.step(6 * one_timeout);
+    REQUIRE_FALSE(c.await(c.put(2, 1)));
+    c.starve(true);
+    c.start(1);
+    c.step(10 * one_timeout);
+    REQUIRE_FALSE(c[1]->ready());
+    CHECK(c.health(1).partitions[1].replicas[0].state == replica_state::behind);
+    CHECK(mentions(stop_obstacles(c, 1, 3), "would have no majority without host 3; wait for host 1"));
+    c.starve(false);
+    REQUIRE(c.run_until([&] { return c[1]->ready(); }));
+    c.step(5 * one_timeout);
+    CHECK(stop_obstacles(c, 1, 3).find("no majority") == std::string::npos);
+  }
+}
