@@ -12,7 +12,8 @@ const char* name_of(promise which) noexcept {
       "harness",     "one_leader",  "same_state",   "one_effect",   "true_refusal", "no_lost_write",
       "atomic",      "true_answer", "constant_sum", "fresh",        "time_order",   "undisturbed",
       "led",         "placed",      "spread",       "no_leftovers", "rest",         "served",
-      "watch_order", "watch_gap",   "watch_state",  "watch_live",   "exclusive",    "progress"};
+      "watch_order", "watch_gap",   "watch_state",  "watch_live",   "exclusive",    "progress",
+      "guarded",     "true_health", "backed_up",    "recovered"};
   return names[static_cast<std::size_t>(which)];
 }
 
@@ -59,6 +60,7 @@ std::string describe(const call& c) {
 }
 
 judge::judge(std::uint32_t partitions) : partitions_(partitions), samples_(partitions) {
+  for (partition_id space = 0; space <= partitions; ++space) groups_[group_at(space)].emplace_back();
   for (std::uint32_t i = 0, missing = partitions; missing != 0; ++i) {
     std::string key = "/sample/" + std::to_string(i);
     if (std::string& sample = samples_[partition_of(key, partitions)]; sample.empty()) {
@@ -70,8 +72,18 @@ judge::judge(std::uint32_t partitions) : partitions_(partitions), samples_(parti
 
 // --- groups
 
-void judge::on_leader(group_id group, term_t term, node_id host) {
-  const node_id first = leaders_.try_emplace({group, term}, host).first->second;
+std::size_t judge::record_number(group_id group, std::uint64_t index) const {
+  const std::deque<group_record>& records = groups_.at(group);
+  std::size_t number = records.size() - 1;
+  while (number != 0 && records[number].base > index) --number;
+  return number;
+}
+
+void judge::on_leader(group_id group, term_t term, node_id host, std::uint32_t generation) {
+  std::deque<group_record>& records = groups_.at(group);
+  const auto own = std::find_if(records.rbegin(), records.rend(),
+                                [&](const group_record& r) { return r.generation <= generation; });
+  const node_id first = own->leaders.try_emplace(term, host).first->second;
   if (first != host)
     throw invariant_violation(promise::one_leader,
                               fmt::format("hosts {} and {} lead group {} in term {}", first.value(),
@@ -79,39 +91,47 @@ void judge::on_leader(group_id group, term_t term, node_id host) {
 }
 
 void judge::on_applied(node_id host, group_id group, const entry& e) {
-  group_record& record = groups_[group];
   const std::uint64_t index = e.index.value();
-  if (index <= record.entries.size() && record.entries[index - 1].entry == e.hash) return;
-  if (index != record.entries.size() + 1)
+  group_record& record = groups_.at(group)[record_number(group, index)];
+  if (index > record.base && index <= record.end() && record.at(index).entry == e.hash) return;
+  if (index != record.end() + 1)
     throw invariant_violation(
         promise::same_state,
         fmt::format("host {} executes an entry {} of group {} that doesn't continue the others'",
                     host.value(), index, group.value()));
   record.map.apply(e);
   record.map.publish();
-  record.entries.push_back({e.hash, record.map.read().replica_hash()});
+  record.entries.push_back({e.hash, record.map.read().replica_hash(), e.term});
   note_changes(record, group == meta_group ? partitions_ : partition_of(group), index);
 }
 
 void judge::on_state(node_id host, group_id group, const map_view& state) const {
   const std::uint64_t index = state.revision();
   if (index == 0) return;
-  if (index > executed(group) || groups_.at(group).entries[index - 1].state != state.replica_hash())
+  const group_record& record = record_at(group, index);
+  if (index < record.base || index > record.end() ||
+      state.replica_hash() != (index == record.base ? record.seed_hash : record.at(index).state))
     throw invariant_violation(promise::same_state,
                               fmt::format("host {} has a state of its own at entry {} of group {}",
                                           host.value(), index, group.value()));
 }
 
 std::uint64_t judge::executed(group_id group) const {
-  const auto found = groups_.find(group);
-  return found == groups_.end() ? 0 : found->second.entries.size();
+  return groups_.at(group).back().end();
+}
+
+void judge::note_change(key_change change) {
+  std::vector<key_change>& all = changes_[change.to.key];
+  auto place = all.end();
+  while (place != all.begin() && std::prev(place)->index > change.index) --place;
+  all.insert(place, std::move(change));
 }
 
 void judge::note_changes(group_record& record, partition_id partition, std::uint64_t index) {
   const read_guard state = record.map.read();
   std::erase_if(record.keys, [&](const auto& known) {
     if (state.find(known.first)) return false;
-    changes_[known.first].push_back({index, {known.first}});
+    note_change({index, {known.first}});
     return true;
   });
   const std::int64_t before = record.stamp;
@@ -126,23 +146,32 @@ void judge::note_changes(group_record& record, partition_id partition, std::uint
     record.stamp = put.stamp;
     note_effect(put);
     record.keys[put.key] = index;
-    changes_[put.key].push_back({index, put});
+    note_change({index, put});
     return true;
   });
 }
 
 // --- calls
 
+static std::size_t branch_in(const std::string& value) {
+  return std::strtoull(value.c_str() + value.find('.') + 1, nullptr, 10);
+}
+
+bool judge::is_asked_for(const seen_key& put) const {
+  const std::uint64_t id = call_in(put.value);
+  if (id == 0 || id > calls_.size() || branch_in(put.value) >= calls_[id - 1].branches.size()) return false;
+  const std::vector<key_edit>& edits = calls_[id - 1].branches[branch_in(put.value)].edits;
+  return std::any_of(edits.begin(), edits.end(),
+                     [&](const key_edit& e) { return e.key == put.key && e.value == put.value; });
+}
+
 void judge::note_effect(const seen_key& put) {
-  char* rest = nullptr;
-  const std::uint64_t id = std::strtoull(put.value.c_str(), &rest, 10);
-  const std::size_t branch = *rest == '.' ? std::strtoull(rest + 1, nullptr, 10) : 0;
-  const auto asked = [&](const key_edit& e) { return e.key == put.key && e.value == put.value; };
-  if (id == 0 || id > calls_.size() || branch >= calls_[id - 1].branches.size() ||
-      std::none_of(calls_[id - 1].branches[branch].edits.begin(), calls_[id - 1].branches[branch].edits.end(),
-                   asked))
+  if (!is_asked_for(put))
     throw invariant_violation(promise::one_effect, "nobody has asked for " + text_of(put));
+  const std::uint64_t id = call_in(put.value);
+  const std::size_t branch = branch_in(put.value);
   const call& c = calls_[id - 1];
+  if (is_doubtful(c)) return;
   call_record& record = records_[id - 1];
   const auto fail = [&](promise which, const char* what) {
     throw invariant_violation(which, text_of(put) + what + describe(c));
@@ -160,10 +189,12 @@ void judge::note_effect(const seen_key& put) {
 }
 
 judge::key_change judge::state_at(const std::string& key, std::uint64_t index) const {
+  const std::uint64_t base = std::min(record_at(group_at(space_of(key)), index).base, index);
   if (const auto known = changes_.find(key); known != changes_.end())
-    for (auto change = known->second.rbegin(); change != known->second.rend(); ++change)
+    for (auto change = known->second.rbegin(); change != known->second.rend() && change->index >= base;
+         ++change)
       if (change->index <= index) return *change;
-  return {0, {key}};
+  return {base, {key}};
 }
 
 partition_id judge::space_of(const std::string& key) const {
@@ -190,15 +221,14 @@ void judge::on_shown(node_id host, partition_id partition, std::uint64_t revisio
 }
 
 std::string judge::config_value(std::string_view key) const {
-  const auto record = groups_.find(meta_group);
-  const std::optional<map_entry> found = record == groups_.end() ? std::nullopt : record->second.map.get(key);
+  const std::optional<map_entry> found = groups_.at(meta_group).back().map.get(key);
   return found ? std::string(found->value()) : std::string();
 }
 
 std::uint64_t judge::place_of(const call& c, const std::string& key) const {
   const partition_id partition = space_of(key);
   const std::uint64_t index = c.versions.changes_of(partition);
-  if (index > executed(group_at(partition)))
+  if (index > record_at(group_at(partition), index).end())
     throw invariant_violation(promise::true_answer, "no replica is at the version of " + describe(c));
   return index;
 }
@@ -232,6 +262,7 @@ void judge::on_call(call begun) {
 
 void judge::on_answer(const call& ended) {
   const call& c = calls_[ended.id - 1] = ended;
+  if (is_doubtful(c)) return;
   if (c.end == call::outcome::answered) return c.writes() ? check_write(c) : check_read(c);
   if (c.end != call::outcome::unknown && !records_[c.id - 1].effects.empty())
     throw invariant_violation(promise::true_refusal,
@@ -287,7 +318,7 @@ std::uint64_t judge::floor_of(const call& read, const std::string& key) const {
   const call_record& record = records_[read.id - 1];
   std::uint64_t floor = std::max(record.floor.at(key), read.at_least.changes_of(space_of(key)));
   for (const auto& [awaited, commit] : record.awaited) {
-    if (awaited != key) continue;
+    if (awaited != key || is_doubtful(calls_[commit - 1])) continue;
     const told_keys& effects = records_[commit - 1].effects;
     floor = std::max(floor, effects.contains(key) ? effects.at(key) : highest_index.value());
   }
@@ -312,7 +343,9 @@ void judge::check_read(const call& c) {
     sum += number_in(seen.value);
   }
   // Transfers read their two accounts one by one, so whoever reads accounts together reads all.
-  if (c.kind == route_kind::get_many && c.keys.front().starts_with(bank_prefix) && sum != 0)
+  const auto restarted = [this](const std::string& key) { return restarted_at_.contains(space_of(key)); };
+  if (c.kind == route_kind::get_many && c.keys.front().starts_with(bank_prefix) && sum != 0 &&
+      std::none_of(c.keys.begin(), c.keys.end(), restarted))
     throw invariant_violation(promise::constant_sum, fmt::format("{} in {}", sum, describe(c)));
 }
 
@@ -323,6 +356,7 @@ void judge::tell(const call& c, const std::string& key, std::uint64_t index) {
 
 void judge::at_end() const {
   for (const call& c : calls_) {
+    if (is_doubtful(c)) continue;
     if (c.writes() && c.end == call::outcome::answered) check_whole(c, promise::no_lost_write);
     if (!records_[c.id - 1].effects.empty()) check_whole(c, promise::atomic);
   }

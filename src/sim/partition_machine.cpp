@@ -1,22 +1,33 @@
 #include "partition_machine.hpp"
 
+#include <algorithm>
 #include <cinttypes>
 #include <cstdio>
 
+#include "confman/detail/partition/backup_founder.hpp"
+
 namespace confman::sim::detail::partitions {
 
-constexpr cluster_id hosts_cluster{0x5eed};
 constexpr const char* hosts_directory = "data";
 
 static std::string address_of(node_id host) {
   return fmt::format("host{}:7401", host.value());
 }
 
+configuration founders_of(const plan& p) {
+  configuration founders;
+  for (unsigned i = 1; i <= p.founders; ++i)
+    founders.incoming.push_back({node_id(i), {}, address_of(node_id(i))});
+  return founders;
+}
+
 machine::process::process(machine& on, tick_clock::time_point now)
     : ticks(std::chrono::microseconds(plan::tick), now),
       clock(std::chrono::milliseconds(500),
             [&on] { return std::chrono::duration_cast<std::chrono::microseconds>(on.boot_time()); }),
-      watches(on.stage_, on, replicas, on.dice_.next()) {}
+      watches(on.stage_, on, replicas, on.dice_.next()),
+      monitor(std::chrono::milliseconds(plan::tick / 1000),
+              [&on](const event& e) { on.stage_.say("host {} logs: {}", on.id_.value(), e.text); }) {}
 
 machine::machine(stage& on, host_network& net, node_id id, std::vector<node_id> contacts)
     : stage_(on),
@@ -50,15 +61,15 @@ std::int64_t machine::wall_time() const {
 
 host_disk_options machine::options_of_disk() {
   host_disk_options o;
-  o.log.cluster = hosts_cluster;
+  o.log.cluster = stage_.p.cluster;
   o.log.node = id_;
   o.log.fresh_incarnation = incarnation_id(dice_.next() | 1);
   o.log.segment_bytes = stage_.p.segment_bytes;
   o.log.recycled_segments = dice_.below(3);
   o.log.prepare_ahead = dice_.coin();
   o.log.committed_bytes = stage_.p.host.group.raft.max_cached_bytes;
-  o.make_map = [&history = stage_.p.host.history](group_id group) {
-    return group == meta_group ? make_directory_map(history) : std::make_shared<map_state>(history);
+  o.make_map = [this](group_id group) {
+    return group == meta_group ? directory_map() : std::make_shared<map_state>(stage_.p.host.history);
   };
   o.on_applied = [this](group_id group, const entry& e, const apply_result&) {
     stage_.judged([&] { stage_.referee.on_applied(id_, group, e); });
@@ -68,16 +79,30 @@ host_disk_options machine::options_of_disk() {
 
 host_options machine::options_of_host(const recovered_host& found) {
   host_options o = stage_.p.host;
-  o.group.raft.cluster = hosts_cluster;
+  o.group.raft.cluster = stage_.p.cluster;
   o.group.raft.self = id_;
   o.group.raft.incarnation = found.incarnation;
   o.group.raft.boot = found.boot;
   o.group.raft.seed = dice_.next();
   o.group.join.contacts = contacts_;
   o.group.join.request.address = address_of(id_);
-  for (unsigned i = 1; contacts_.empty() && i <= stage_.p.founders; ++i)
-    o.founders.incoming.push_back({node_id(i), {}, address_of(node_id(i))});
+  if (contacts_.empty()) o.founders = founders_of(stage_.p);
+  o.format = stage_.p.format_of(id_);
+  o.group.metadata = metadata_;
   return o;
+}
+
+std::shared_ptr<map_state> machine::directory_map() {
+  auto made = std::make_shared<map_state>(history_limits{}, max_sessions, stage_.p.format_of(id_));
+  made->hide_key(shard_map_key);
+  return made;
+}
+
+void machine::restore(const restored_founder& founder) {
+  const std::shared_ptr<disk> system(std::shared_ptr<void>(), &disk_);
+  if (const failure error = write_founder(system, hosts_directory, options_of_disk(), founder))
+    throw invariant_violation(promise::backed_up, "a founder can't be restored: " + error.what);
+  disk_.power_off(survival::none);
 }
 
 void machine::start() {
@@ -110,6 +135,7 @@ void machine::start() {
   own.routes->share_floors(own.replicas.floors());
   own.routes->set_listener(this);
   own.held = std::make_unique<held_writes>(own.watches.starts(), *own.groups, *own.routes, 1000);
+  own.backups = std::make_unique<backup_service>(backup_options{}, *own.groups, own.clock);
   input([] {});
 }
 
@@ -128,6 +154,7 @@ void machine::crash(survival mode, micros down) {
       stage_.fail(promise::harness, "a router has refused another one's message");
   }
   const std::set<node_id> peers = process_->addresses;
+  process_->backups.reset();
   process_->held.reset();
   process_->routes.reset();
   process_->groups.reset();
@@ -261,10 +288,15 @@ void machine::pump() {
   process_->pump_at = process::never;
   calls().release(!own_host().stopped());
   if (own_router().pump()) pump_in(1);
+  if (own_host().stopped()) backups().stop();
+  if (backups().pump()) pump_in(1);
+  if (!is_old() && !own_host().stopped()) (void)process_->monitor.poll(own_host());
   check_readiness();
   show_states();
   read_locally();
-  if (!process_->ticks.plan(calls().empty() ? own_router().quiet_ticks() : 1)) return;
+  if (!process_->ticks.plan(calls().empty() ? std::min(own_router().quiet_ticks(), backups().quiet_ticks())
+                                            : 1))
+    return;
   const tick_clock::time_point wake = process_->ticks.wake();
   const auto left = static_cast<std::uint64_t>(std::max<std::int64_t>((wake - steady()).count(), 0));
   later(left / clock_rate_ + 1, [this, alarm = ++process_->alarms] {
@@ -399,7 +431,8 @@ void machine::on_hosts(const configuration& hosts) {
   for (const node_id peer : hosts.ids()) process_->addresses.insert(peer);
 }
 
-void machine::on_replica(replica_id replica, const std::shared_ptr<map_state>&) {
+void machine::on_replica(replica_id replica, const std::shared_ptr<map_state>& state) {
+  stage_.judged([&] { stage_.referee.on_replica(replica, *state); });
   stage_.say("host {} has group {}, generation {}", id_.value(), replica.group.value(), replica.generation);
 }
 
@@ -408,7 +441,20 @@ void machine::on_dropped(replica_id replica, std::shared_ptr<map_state>&&) {
   stage_.count("replicas dropped");
 }
 
+// Without force, no change may leave fewer active hosts than a partition needs.
+void machine::check_guard(const shard_map& before, const shard_map& after) {
+  const auto active = [](const shard_map& map) {
+    return static_cast<std::uint32_t>(
+        std::count_if(map.hosts.begin(), map.hosts.end(),
+                      [](const shard_host& h) { return h.state == host_state::active; }));
+  };
+  if (!stage_.forced && active(after) < std::min(active(before), after.replicas))
+    stage_.fail(promise::guarded,
+                fmt::format("only {} hosts are left for {} replicas", active(after), after.replicas));
+}
+
 void machine::on_shard_map(const shard_map& map) {
+  check_guard(*process_->replicas.shards(), map);
   process_->replicas.set_shards(map);
   watches().look_again();
   if (!stage_.traced()) return;
@@ -430,7 +476,8 @@ void machine::on_shard_map(const shard_map& map) {
 void machine::on_role(replica_id replica, role now, term_t term, node_id leader) {
   stage_.say("host {}, group {}: role {} in term {}, leader {}", id_.value(), replica.group.value(),
              static_cast<int>(now), term.value(), leader.value());
-  if (now == role::leader) stage_.judged([&] { stage_.referee.on_leader(replica.group, term, id_); });
+  if (now == role::leader)
+    stage_.judged([&] { stage_.referee.on_leader(replica.group, term, id_, replica.generation); });
 }
 
 void machine::on_applied(replica_id replica, const entry& e, const apply_result& answer) {
@@ -462,7 +509,17 @@ void machine::on_event(const failure& what) {
 }
 
 void machine::on_message(node_id from, std::uint8_t service, shared_bytes&& bytes) {
-  if (service == watch_service_number) watches().receive(from, std::move(bytes));
+  if (service == watch_service_number)
+    watches().receive(from, std::move(bytes));
+  else if (service == backup_service_number && !is_old())
+    backups().receive(from, std::move(bytes));
+  else if (service == health_service_number && !is_old())
+    process_->monitor.receive(from, bytes.view());
+}
+
+void machine::on_unreachable(node_id peer) {
+  watches().unreachable(peer);
+  process_->monitor.unreachable(peer);
 }
 
 host_picture machine::portray() {
@@ -491,6 +548,8 @@ host_picture machine::portray() {
     if (std::sscanf(name.c_str(), "group-%" SCNu64 "-%" SCNu32, &group, &generation) == 2)
       seen.stored.insert({group_id(group), generation});
   }
+  seen.pinned = backups().pinned();
+  if (stage_.p.old_hosts == 0) seen.health = health();
   seen.log_bytes = process_->storage->stored_bytes();
   return seen;
 }

@@ -9,6 +9,9 @@
 #include <vector>
 
 #include "confman/detail/node/tick_clock.hpp"
+#include "confman/detail/partition/backup_restore.hpp"
+#include "confman/detail/partition/backup_service.hpp"
+#include "confman/detail/partition/health_monitor.hpp"
 #include "confman/detail/partition/host.hpp"
 #include "confman/detail/partition/host_disk.hpp"
 #include "confman/detail/partition/replica_table.hpp"
@@ -22,6 +25,8 @@ namespace confman::sim::detail::partitions {
 
 // No clock is behind this when a world begins: microseconds since 1970.
 inline constexpr std::int64_t first_time_of_day = 1'800'000'000'000'000;
+
+[[nodiscard]] configuration founders_of(const plan& p);
 
 // It drives host and router as the runtime does: it sleeps for as long as they say that nothing is due, so a
 // timer that they forget to name never fires.
@@ -40,6 +45,8 @@ class machine final : private host_owner, private host_listener {
   [[nodiscard]] confman::detail::boot_time boot_time() const override;
   // These need a process.
   [[nodiscard]] watch_thread& watches() const { return process_->watches; }
+  [[nodiscard]] backup_service& backups() const { return *process_->backups; }
+  [[nodiscard]] cluster_health health() const { return process_->monitor.read(); }
   [[nodiscard]] held_writes& calls() const { return *process_->held; }
   [[nodiscard]] host& own_host() const { return *process_->groups; }
   [[nodiscard]] router& own_router() const { return *process_->routes; }
@@ -58,6 +65,8 @@ class machine final : private host_owner, private host_listener {
   void beside(micros delay, std::function<void()> what);
   void receive(message&& m);
 
+  // Writes a restored data directory. Call it before the first start.
+  void restore(const restored_founder& founder);
   void start();
   // `down`: after so long it starts again.
   void crash(survival mode, micros down);
@@ -83,10 +92,12 @@ class machine final : private host_owner, private host_listener {
     hybrid_clock clock;
     confman::detail::replica_table replicas;
     watch_thread watches;
+    health_monitor monitor;
     std::unique_ptr<host_disk<disk>> storage;
     std::unique_ptr<host> groups;
     std::unique_ptr<router> routes;
     std::unique_ptr<held_writes> held;
+    std::unique_ptr<backup_service> backups;
     std::deque<disk_job> disk_jobs;
     std::deque<snapshot_job> snapshot_jobs;
     std::deque<std::function<void()>> backlog;  // of a pause
@@ -123,11 +134,14 @@ class machine final : private host_owner, private host_listener {
   void on_installed(replica_id replica, const snapshot_meta& meta) override;
   void on_failed(const failure& why) override;
   void on_refused(node_id by) override;
+  [[nodiscard]] std::shared_ptr<map_state> directory_map() override;
+  void on_metadata(const cluster_metadata& known, bool) override { metadata_ = known; }
   void on_event(const failure& what) override;
   void on_message(node_id from, std::uint8_t service, shared_bytes&& bytes) override;
-  void on_unreachable(node_id peer) override { watches().unreachable(peer); }
+  void on_unreachable(node_id peer) override;
   void on_shard_map() override {}
 
+  [[nodiscard]] bool is_old() const noexcept { return stage_.p.format_of(id_) < newest_format; }
   [[nodiscard]] bool paused() const noexcept { return stage_.now() < paused_until_; }
   [[nodiscard]] tick_clock::time_point steady() const;
   [[nodiscard]] host_disk_options options_of_disk();
@@ -137,6 +151,7 @@ class machine final : private host_owner, private host_listener {
   void show_states();
   void read_locally();
   void check_readiness();
+  void check_guard(const shard_map& before, const shard_map& after);
   void end_if_dead();
   void resume();
   void continue_stopping(micros latest, micros down);
@@ -165,6 +180,7 @@ class machine final : private host_owner, private host_listener {
   micros paused_until_ = 0;
   micros stalled_until_ = 0;
   micros down_after_effect_ = 0;
+  cluster_metadata metadata_;  // The node stores this in a file.
   bool switched_off_ = false;
   bool was_ready_ = false;
   std::unique_ptr<process> process_;

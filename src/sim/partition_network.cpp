@@ -17,8 +17,10 @@ static std::string kind_of(const message& m) {
 
 void host_network::send(const message& m) {
   const link way{m.from, m.to};
+  const format_number common = std::min(stage_.p.format_of(m.from), stage_.p.format_of(m.to));
+  if (format_of(m) > common) return;
   gather_buffer out;
-  encode_message(m, out, newest_format);
+  encode_message(m, out, common);
   const shared_bytes bytes = shared_bytes::copy(out.str());
   digest_ = extend_chain(chain_hash(digest_), term_t(stage_.now()), 0, bytes.view()).value();
   const bool severed = stage_.now() < cut_until_[way];
@@ -54,8 +56,10 @@ micros host_network::draw_delay(link way) {
 
 void host_network::post(link way, const shared_bytes& bytes, micros delay) {
   stage_.after(delay, [this, way, bytes] {
-    result<message> m = decode_message(bytes, newest_format);
+    result<message> m =
+        decode_message(bytes, std::min(stage_.p.format_of(way.first), stage_.p.format_of(way.second)));
     if (!m) return stage_.fail(promise::harness, "a message can't be decoded: " + m.error().what);
+    m->reads = stage_.p.format_of(way.first);
     if (!deliver(std::move(*m)) && dice_.chance(100)) break_link(way.first, way.second);
   });
 }

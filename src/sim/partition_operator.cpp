@@ -34,7 +34,7 @@ void cluster_operator::change_something() {
   const auto some_host = [&] { return map.hosts[dice_.below(map.hosts.size())].id; };
   shard_change change;
   change.what = dice_.pick(action::move, action::move, action::move, action::move, action::move, action::lead,
-                           action::drain, action::resume, action::remove, action::rebalance);
+                           action::drain, action::resume, action::remove, action::rebalance, action::cancel);
   change.partition = static_cast<partition_id>(dice_.below(map.shards.size()));
   const shard& place = map.shards[change.partition];
   change.host =
@@ -43,6 +43,8 @@ void cluster_operator::change_something() {
   machine& named = hosts_[change.host.value() - 1];
   if ((change.what == action::drain || change.what == action::remove) && may_lose_host()) return;
   if (change.what == action::resume && !stays(named)) return;
+  if (change.what == action::drain || change.what == action::remove)
+    change.force = stage_.p.forces && dice_.coin();
   if (change.what == action::move && (stage_.p.troubles & full_disks) != 0 && dice_.chance(300))
     hosts_[change.to.value() - 1].fill_disk(dice_.below(2000), dice_.below(10 * stage_.p.timeout()));
   if (change.what != action::remove) return ask(*on, change);
@@ -51,10 +53,27 @@ void cluster_operator::change_something() {
   if (&named == on ||
       !std::all_of(hosts_.begin(), hosts_.end(), [](const machine& m) { return m.was_ready(); }))
     return;
-  doomed_.insert(change.host);
-  ask(*on, change, [this, &named](const failure& error) {
+  if (stays(named)) remove(*on, named, change);
+}
+
+// A removal may be a mistake. The host stays if the removal is certainly refused or cancelled.
+void cluster_operator::remove(machine& on, machine& named, const shard_change& change) {
+  doomed_.insert(named.id());
+  ask(on, change, [this, &named](const failure& error) {
+    if (!finishing_ &&
+        (error.code == errc::majority_at_risk || error.code == std::errc::operation_canceled)) {
+      stage_.count(error.code == errc::majority_at_risk ? "removals refused" : "removals cancelled");
+      doomed_.erase(named.id());
+    }
     if (!error && dice_.coin()) stage_.after(0, [&named] { named.switch_off(); });
   });
+  if (dice_.chance(400))
+    on.later(dice_.skewed(0, 2 * stage_.p.timeout()), [this, &named] {
+      stage_.after(0, [this, &named] {
+        if (machine* const other = any_host(); other && !finishing_)
+          ask(*other, {shard_change::action::cancel, 0, named.id()});
+      });
+    });
 }
 
 void cluster_operator::lose_host() {
@@ -72,17 +91,19 @@ void cluster_operator::lose_host() {
 
 void cluster_operator::ask(machine& on, const shard_change& change,
                            std::function<void(const failure&)> then) {
-  static constexpr const char* done[] = {"moves",         "leaders named", "drains",
-                                         "hosts resumed", "removals",      "rebalancings"};
+  static constexpr const char* done[] = {"moves",    "leaders named", "drains",        "hosts resumed",
+                                         "removals", "rebalancings",  "cancellations", "recoveries"};
   const char* const name = done[static_cast<int>(change.what)];
   const std::uint64_t id = requests_.size() + 1;
-  stage_.say("change {} on host {}: {}, group {}, host {}, to {}", id, on.id().value(), name,
-             group_of(change.partition).value(), change.host.value(), change.to.value());
+  stage_.say("change {} on host {}: {}, group {}, host {}, to {}{}", id, on.id().value(), name,
+             group_of(change.partition).value(), change.host.value(), change.to.value(),
+             change.force ? ", forced" : "");
   request& asked = requests_.emplace_back([this, id, name, then = std::move(then)](const failure& error) {
     stage_.say("change {} ends: {}", id, error.what);
     if (!error) stage_.count(name);
     if (then) then(error);
   });
+  stage_.forced = stage_.forced || change.force;
   asked.id = id;
   asked.change = change;
   on.input([&] {
@@ -111,12 +132,15 @@ failure cluster_operator::insist(const shard_change& change) {
 }
 
 void cluster_operator::finish_removals() {
+  stage_.pass(2 * stage_.p.timeout());
+  finishing_ = true;
   for (const node_id id : doomed_) {
-    failure error = insist({shard_change::action::remove, 0, id});
+    const shard_change removal{shard_change::action::remove, 0, id, {}, true};
+    failure error = insist(removal);
     if (error && error.code != errc::not_a_member) {
       for (const machine& m : hosts_)
         if (stays(m)) (void)insist({shard_change::action::resume, 0, m.id()});
-      error = insist({shard_change::action::remove, 0, id});
+      error = insist(removal);
     }
     if (error && error.code != errc::not_a_member)
       throw invariant_violation(promise::placed,
@@ -145,6 +169,23 @@ void cluster_operator::change_promptly() {
   if (dice_.coin()) return demand({action::drain, 0, spare});
   doomed_.insert(spare);
   demand({action::remove, 0, spare});
+}
+
+void cluster_operator::avoid(node_id dead) {
+  using action = shard_change::action;
+  const shard_map before = any_host()->own_host().shards();
+  const auto partition = static_cast<partition_id>(dice_.below(before.shards.size()));
+  const shard& place = before.shards[partition];
+  if (!place.find(dead) && !await({action::move, partition, place.leader, dead}))
+    throw invariant_violation(promise::guarded, "a replica moves to a dead host");
+  const node_id other = any_host()->id();
+  (void)await(dice_.coin() ? shard_change{} : shard_change{action::drain, 0, other});
+  const shard_map& after = any_host()->own_host().shards();
+  for (partition_id p = 0; p < after.shards.size(); ++p)
+    if (after.shards[p].find(dead) && !before.shards[p].find(dead))
+      throw invariant_violation(promise::guarded, fmt::format("group {} is placed on the dead host {}",
+                                                              group_of(p).value(), dead.value()));
+  stage_.count("changes beside a dead host");
 }
 
 void cluster_operator::rebalance() {

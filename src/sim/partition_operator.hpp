@@ -3,7 +3,9 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <set>
+#include <vector>
 
 #include "partition_machine.hpp"
 
@@ -25,6 +27,12 @@ class cluster_operator {
   void rebalance();
   // Moves a replica, and drains or removes a host if the cluster can spare one. No change may need a retry.
   void change_promptly();
+  // Asks for changes that must not place a replica on this host, which has been down for long.
+  void avoid(node_id dead);
+  // Kills the majority of some partitions. Returns false if the directory group would not survive that.
+  [[nodiscard]] bool lose_majorities();
+  // Recovers from lose_majorities(). Some of the lost hosts start again afterwards.
+  void recover();
 
  private:
   class request final : public shard_operation {
@@ -40,6 +48,9 @@ class cluster_operator {
   [[nodiscard]] machine* any_host();
   [[nodiscard]] bool may_lose_host() const;
   void add_host();
+  void remove(machine& on, machine& named, const shard_change& change);
+  [[nodiscard]] std::vector<node_id> draw_victims(const host& settled);
+  void check_report(const host_recovery_report& report, const std::map<group_id, std::uint64_t>& applied);
   void ask(machine& on, const shard_change& change, std::function<void(const failure&)> then = {});
   [[nodiscard]] failure await(const shard_change& change);
   [[nodiscard]] failure insist(const shard_change& change);
@@ -50,6 +61,8 @@ class cluster_operator {
   dice dice_;
   std::deque<request> requests_;
   std::set<node_id> doomed_;
+  bool finishing_ = false;        // The removals of the doomed hosts are final.
+  std::vector<node_id> victims_;  // These hosts have taken majorities with them.
 };
 
 }  // namespace confman::sim::detail::partitions

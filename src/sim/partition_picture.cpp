@@ -89,6 +89,7 @@ void check_spread(const picture& cluster) {
 
 void check_leftovers(const picture& cluster, node_id id, const host_picture& here) {
   demand(here.waiting == 0, promise::no_leftovers, id, {}, "a call still waits");
+  demand(here.pinned == 0, promise::no_leftovers, id, {}, "it keeps a capture for a backup");
   for (const auto& [group, replica] : here.replicas)
     demand(replica.reserved_keys == 0, promise::no_leftovers, id, group, "an intent or a decision is left");
   for (const replica_id stored : here.stored) {
@@ -97,6 +98,37 @@ void check_leftovers(const picture& cluster, node_id id, const host_picture& her
            promise::no_leftovers, id, stored.group, "a replica that was dropped is still on the disk");
   }
   demand(here.log_bytes <= cluster.max_log_bytes, promise::no_leftovers, id, {}, "its log was not freed");
+}
+
+void check_group_health(const picture& cluster, node_id id, group_id group, const group_health& seen) {
+  const auto holds = [&](bool good, const char* otherwise) {
+    demand(good, promise::true_health, id, group, otherwise);
+  };
+  const auto some = std::find_if(cluster.hosts.begin(), cluster.hosts.end(),
+                                 [&](const auto& each) { return each.second.replicas.contains(group); });
+  const replica_picture& truth = some->second.replicas.at(group);
+  const std::size_t voters = truth.members.incoming.size();
+  const std::size_t live = voters - (cluster.down && truth.members.is_voter(cluster.down) ? 1 : 0);
+  holds(seen.reported && seen.leader == truth.leader, "it reports another leader");
+  holds(seen.voters == voters && seen.live_voters == live && seen.caught_up_voters == live,
+        "it miscounts the voters");
+  if (live < voters) holds(seen.condition == group_condition::under_replicated, "it hides a missing voter");
+  if (live == voters && (group == meta_group || live >= some->second.shards.replicas))
+    holds(seen.condition == group_condition::healthy || live < seen.wanted, "it raises a false alarm");
+}
+
+void check_health(const picture& cluster, node_id id, const host_picture& here) {
+  if (!here.health) return;
+  const cluster_health& seen = *here.health;
+  demand(seen.known && !seen.cut_off && seen.moves.empty() && seen.hosts.size() == here.shards.hosts.size() &&
+             seen.partitions.size() == here.shards.shards.size(),
+         promise::true_health, id, {}, "it reports another cluster");
+  for (const host_health& h : seen.hosts)
+    demand(h.id == cluster.down ? h.liveness == host_liveness::silent : h.healthy(), promise::true_health, id,
+           {}, "it misjudges a host");
+  check_group_health(cluster, id, meta_group, seen.directory);
+  for (partition_id p = 0; p < seen.partitions.size(); ++p)
+    check_group_health(cluster, id, group_of(p), seen.partitions[p]);
 }
 
 }  // namespace
@@ -111,6 +143,7 @@ std::optional<invariant_violation> unsettled(const picture& cluster) {
     for (const auto& [id, here] : cluster.hosts)
       for (const auto& [group, replica] : here.replicas)
         demand(replica.quiesced, promise::rest, id, group, "it is awake");
+    for (const auto& [id, here] : cluster.hosts) check_health(cluster, id, here);
   } catch (const invariant_violation& broken) {
     return broken;
   }

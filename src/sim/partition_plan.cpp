@@ -54,6 +54,32 @@ static void draw_users(plan& p, dice& d) {
   p.floods = p.uses_config && p.sync_time == 5000 && p.change_interval != 0;
 }
 
+static void draw_operations(plan& p, dice& d) {
+  p.forces = d.coin();
+  if (d.chance(120)) return void(p.old_hosts = static_cast<unsigned>(d.between(1, 255)) << 1);
+  p.backs_up = d.chance(400);
+  p.restores = p.backs_up && d.chance(400);
+  p.recovers = d.chance(300);
+  // With three replicas, only the directory group of five hosts survives a partition's majority.
+  if (p.recovers && p.host.replicas >= 3) {
+    p.founders = p.host.meta_voters = 5;
+    p.host.replicas = 3;
+    p.newcomers = std::min(p.newcomers, 1u);
+  }
+}
+
+plan restored_plan(const plan& p) {
+  dice d = dice(p.seed).fork(9);
+  plan next = p;
+  next.cluster = p.cluster + 1;
+  next.founders = d.pick(1u, 2u, 3u, 3u, 4u);
+  next.host.partitions = d.pick(p.host.partitions, 1u, 3u, 7u);
+  next.host.replicas = d.pick(1u, 3u, 3u);
+  next.rounds = 1;
+  next.restores = next.recovers = next.floods = false;
+  return next;
+}
+
 plan draw_plan(std::uint64_t seed) {
   dice d = dice(seed).fork(1);
   plan p;
@@ -81,6 +107,7 @@ plan draw_plan(std::uint64_t seed) {
   }
   if (d.chance(30)) p.host.partitions = 32;
   draw_users(p, d);
+  draw_operations(p, d);
   return p;
 }
 
@@ -90,11 +117,15 @@ std::string describe(const plan& p) {
       "seed {}: {} founders, {} newcomers, {} partitions of {} replicas, timeout {} us, rest after {} ticks, "
       "snapshots each {} entries, troubles {} each {} us, changes each {} us, loss {}, duplicates {}, "
       "replays {}, "
-      "jitter {} us{}, skew {} us, {} clients, {} watchers{}",
+      "jitter {} us{}, skew {} us, {} clients, {} watchers{}{}{}, old hosts {}",
       p.seed, p.founders, p.newcomers, p.host.partitions, p.host.replicas, p.timeout(), p.host.quiesce_after,
       group.snapshots.log_entries, p.troubles, p.trouble_interval, p.change_interval, p.loss, p.duplication,
       p.replay, p.jitter, p.in_order ? "" : " out of order", p.skew, p.clients, p.watchers,
-      p.uses_config ? ", config space" : "");
+      p.uses_config ? ", config space" : "",
+      p.restores   ? ", restore"
+      : p.backs_up ? ", backups"
+                   : "",
+      p.recovers ? ", recovery" : "", p.old_hosts);
 }
 
 }  // namespace confman::sim::detail::partitions

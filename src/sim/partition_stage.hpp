@@ -20,8 +20,10 @@ namespace confman::sim::detail::partitions {
 
 class stage {
  public:
-  stage(const plan& of, std::function<void(const std::string&)> trace)
-      : p(of), referee(of.host.partitions), trace_(std::move(trace)) {}
+  stage(const plan& of, std::function<void(const std::string&)> trace, micros start)
+      : p(of), referee(of.host.partitions), trace_(std::move(trace)) {
+    time_.wait_until(start);
+  }
 
   [[nodiscard]] micros now() const noexcept { return time_.now(); }
   void after(micros delay, std::function<void()> what) { time_.schedule(delay, std::move(what)); }
@@ -62,6 +64,7 @@ class stage {
   const plan p;
   judge referee;
   std::map<std::string, std::uint64_t> counts;
+  bool forced = false;  // The operator has overridden a safety check.
 
  private:
   static constexpr std::uint64_t most_events = 5'000'000;

@@ -44,7 +44,8 @@ void watch_judge::check_start(partition_id partition, std::uint64_t start, promi
     if (!what_.every_change && truth_.state_at(key, start).to.revision == 0) continue;  // A diff omits it.
     for (const judge::key_change& c : changes) {
       const std::uint64_t writer = call_in(c.to.value);
-      if (c.index <= start && writer >= first_call_ && truth_.calls()[writer - 1].host == host_)
+      if (c.index <= start && c.index == c.to.revision && writer >= first_call_ &&
+          truth_.calls()[writer - 1].host == host_)
         fail(which, partition, "has missed " + describe(truth_.calls()[writer - 1]));
     }
   }

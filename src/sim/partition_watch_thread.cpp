@@ -74,6 +74,10 @@ void watch_thread::taken(std::uint64_t id, partition_id partition) {
   post([this, id, partition] { merger_.taken(id, partition, now()); });
 }
 
+void watch_thread::report_position(std::uint64_t id) {
+  post([this, id] { merger_.report_position(id); });
+}
+
 void watch_thread::receive(node_id from, shared_bytes bytes) {
   post([this, from, bytes = std::move(bytes)] {
     result<watch_message> m = decode_watch_message(bytes.view());

@@ -25,6 +25,7 @@ class watch_thread {
   [[nodiscard]] std::uint64_t add(partitioned_watch_options what, receiver deliver);
   void remove(std::uint64_t id);
   void taken(std::uint64_t id, partition_id partition);
+  void report_position(std::uint64_t id);
 
   void receive(node_id from, shared_bytes bytes);
   void unreachable(node_id peer);

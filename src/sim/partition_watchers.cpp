@@ -24,6 +24,7 @@ void host_watchers::draw_options(watcher& w) {
 void host_watchers::think(watcher& w) {
   stage_.after(dice_.below(2 * stage_.p.timeout()), [this, &w] {
     think(w);
+    if (w.runs() && !calm_ && dice_.chance(200)) w.on->watches().report_position(w.id);
     if (w.runs() && clients_.usable(*w.on) && (calm_ || !dice_.chance(150))) return;
     end(w);
     if (!calm_ && dice_.chance(400)) draw_options(w);
@@ -71,17 +72,18 @@ void host_watchers::take(watcher& w) {
              batch.changes.size(), group_of(batch.partition).value(), batch.from_snapshot ? ", a diff" : "",
              batch.anew ? ", anew" : "", to_text(batch.through), batch.error.what);
   stage_.judged([&] { w.referee->on_batch(batch); });
-  stage_.count(batch.error           ? "watches ended by compaction"
-               : batch.anew          ? "full resyncs"
-               : batch.from_snapshot ? "diffs"
-                                     : "batches of changes");
+  if (batch.error || batch.anew || !batch.changes.empty())
+    stage_.count(batch.error           ? "watches ended by compaction"
+                 : batch.anew          ? "full resyncs"
+                 : batch.from_snapshot ? "diffs"
+                                       : "batches of changes");
   if (batch.error) {
     w.what.after.reset();
     return end(w);
   }
   w.what.after = batch.through;
   w.what.timeline = batch.timeline;
-  w.on->watches().taken(w.id, batch.partition);
+  if (!batch.changes.empty() || batch.anew) w.on->watches().taken(w.id, batch.partition);
 }
 
 void host_watchers::check_current() const {

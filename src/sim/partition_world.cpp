@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "confman/detail/partition/shard_safety.hpp"
+#include "partition_backups.hpp"
 #include "partition_clients.hpp"
 #include "partition_config.hpp"
 #include "partition_operator.hpp"
@@ -10,10 +12,18 @@
 namespace confman::sim::detail::partitions {
 namespace {
 
+// A restored cluster begins when the old one has ended.
+struct inheritance {
+  std::string backup;  // It is empty for a new cluster.
+  std::uint64_t calls = 0;
+  micros time = 0;
+};
+
 class host_world {
  public:
-  host_world(const plan& of, const std::function<void(const std::string&)>& trace)
-      : stage_(of, trace),
+  host_world(const plan& of, const std::function<void(const std::string&)>& trace, inheritance from)
+      : from_(std::move(from)),
+        stage_(of, trace, from_.time),
         p_(stage_.p),
         dice_(dice(of.seed).fork(5)),
         net_(stage_),
@@ -23,7 +33,8 @@ class host_world {
                    return operator_.stays(m) && (m.id().value() <= p_.founders || m.was_ready());
                  }),
         watchers_(stage_, clients_),
-        config_(stage_, clients_) {
+        config_(stage_, clients_),
+        backups_(stage_, clients_) {
     net_.deliver = [this](message&& m) {
       machine& to = hosts_.at(m.to.value() - 1);
       to.receive(std::move(m));
@@ -46,24 +57,38 @@ class host_world {
     }
     outcome.ended = stage_.now();
     outcome.calls.assign(stage_.referee.calls().begin(), stage_.referee.calls().end());
+    outcome.calls.resize(linear_calls_.value_or(outcome.calls.size()));
     outcome.digest = net_.digest();
     switch_off();
     outcome.counts = stage_.counts;
     return outcome;
   }
+  [[nodiscard]] const inheritance& left() const noexcept { return left_; }
 
  private:
   void switch_off() {
     for (machine& m : hosts_) m.switch_off();
   }
 
+  void restore() {
+    std::map<group_id, std::shared_ptr<map_state>> seeds;
+    for (const restored_group& each : restore_backup(from_.backup, p_, {}).groups)
+      seeds[each.group] = each.state;
+    stage_.referee.on_restored(seeds, from_.calls);
+    for (machine& m : hosts_) m.restore(restore_backup(from_.backup, p_, m.id()));
+    stage_.say("the backup is restored: {}", describe(p_));
+    stage_.count("restores");
+  }
+
   void live() {
     for (unsigned i = 1; i <= p_.founders; ++i)
       hosts_.emplace_back(stage_, net_, node_id(i), std::vector<node_id>());
+    if (!from_.backup.empty()) restore();
     for (machine& m : hosts_) stage_.after(dice_.below(p_.timeout()), [&m] { m.start(); });
     stormy_ = true;
     watchers_.start();
     config_.start();
+    backups_.start();
     if (p_.troubles != 0)
       stage_.after(p_.timeout() * dice_.pick<micros>(0, 6, 6), [this] { make_trouble(); });
     if (p_.change_interval != 0) change_now_and_then();
@@ -92,7 +117,22 @@ class host_world {
     strike_quiesced_cluster();
     clients_.use_all_keys();
     settle();
+    stage_.referee.at_end();
+    std::string backup = backups_.finish();
+    left_ = {std::move(backup), stage_.referee.calls().size(), stage_.now()};
+    if (p_.recovers) lose_majorities();
     stay_quiesced();
+  }
+
+  void lose_majorities() {
+    linear_calls_ = stage_.referee.calls().size();
+    balanced_ = false;
+    clients_.work(12 * p_.timeout(), std::nullopt);
+    if (operator_.lose_majorities()) operator_.recover();
+    clients_.work(2 * p_.timeout(), std::nullopt);
+    settle();
+    clients_.use_all_keys();
+    settle();
     stage_.referee.at_end();
   }
 
@@ -218,7 +258,9 @@ class host_world {
     if (!operator_.stays(victim)) return;
     const auto replicas = victim.portray().replicas;
     const auto survives = [](const auto& replica) { return replica.second.members.incoming.size() >= 3; };
-    if (!std::all_of(replicas.begin(), replicas.end(), survives) || dice_.chance(300)) {
+    const bool spare = std::all_of(replicas.begin(), replicas.end(), survives);
+    check_verdicts({});
+    if (!spare || dice_.chance(300)) {
       const micros down = dice_.skewed(1, 2 * p_.timeout());
       victim.crash(any_survival(), down);
       stage_.pass(2 * p_.timeout());
@@ -228,11 +270,38 @@ class host_world {
     victim.crash(any_survival(), micros{1} << 40);
     shake_network();
     settle(victim.id());
+    check_verdicts(victim.id());
+    if (p_.change_interval != 0 && dice_.coin()) {
+      stage_.pass(10 * p_.timeout());
+      operator_.avoid(victim.id());
+      balanced_ = false;
+    }
     clients_.use_all_keys();
     settle(victim.id());
     victim.start();
     shake_network();
     settle();
+  }
+
+  // In a settled cluster, a stop is safe exactly if each of the host's groups keeps a majority without it.
+  void check_verdicts(node_id down) {
+    const machine& asked = *clients_.any_host();
+    for (machine& m : hosts_) {
+      if (!operator_.stays(m) || m.id() == down) continue;
+      bool safe = true;
+      for (const auto& each : m.portray().replicas) {
+        const std::vector<member>& voters = each.second.members.incoming;
+        const auto left = std::count_if(voters.begin(), voters.end(),
+                                        [&](const member& v) { return v.id != down && v.id != m.id(); });
+        safe = safe && 2 * static_cast<std::size_t>(left) > voters.size();
+      }
+      const stop_verdict verdict = judge_stop(asked.own_host().shards(), asked.health(), m.id());
+      stage_.count(verdict.safe ? "safe stops" : "unsafe stops");
+      if (verdict.safe != safe && (verdict.safe || p_.old_hosts == 0))
+        throw invariant_violation(promise::guarded,
+                                  fmt::format("host {} misjudges a stop of host {}: {}", asked.id().value(),
+                                              m.id().value(), verdict.safe ? "safe" : verdict.reasons.at(0)));
+    }
   }
 
   void shake_network() {
@@ -261,6 +330,9 @@ class host_world {
 
   static constexpr int max_settle_timeouts = 100;  // election timeouts
 
+  const inheritance from_;
+  inheritance left_;
+  std::optional<std::size_t> linear_calls_;  // A recovery may break the history after this many calls.
   stage stage_;
   const plan& p_;
   dice dice_;
@@ -270,6 +342,7 @@ class host_world {
   host_clients clients_;
   host_watchers watchers_;
   config_users config_;
+  host_backups backups_;
   bool stormy_ = false;
   bool idle_ = false;
   bool balanced_ = false;
@@ -278,7 +351,16 @@ class host_world {
 }  // namespace
 
 run_result run(const plan& p, const std::function<void(const std::string&)>& trace) {
-  return host_world(p, trace).run();
+  host_world first(p, trace, {});
+  run_result outcome = first.run();
+  if (outcome.broken || !p.restores) return outcome;
+  run_result restored = host_world(restored_plan(p), trace, first.left()).run();
+  for (const auto& [what, times] : restored.counts) outcome.counts[what] += times;
+  outcome.broken = restored.broken;
+  outcome.ended = restored.ended;
+  outcome.restored_calls = std::move(restored.calls);
+  outcome.digest ^= restored.digest;
+  return outcome;
 }
 
 }  // namespace confman::sim::detail::partitions

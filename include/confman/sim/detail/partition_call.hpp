@@ -42,6 +42,10 @@ enum class promise : std::uint8_t {
   watch_live,
   exclusive,
   progress,
+  guarded,
+  true_health,
+  backed_up,
+  recovered,
 };
 
 // The value's name, as in the source.

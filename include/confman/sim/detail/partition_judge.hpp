@@ -4,12 +4,16 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "confman/api/partition/recovery.hpp"
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/map/map_state.hpp"
+#include "confman/detail/partition/host_write.hpp"
 #include "confman/sim/detail/partition_call.hpp"
 
 namespace confman::sim::detail::partitions {
@@ -28,8 +32,19 @@ class judge {
   // For a cluster of so many partitions.
   explicit judge(std::uint32_t partitions);
 
-  // This host leads the group.
-  void on_leader(group_id group, term_t term, node_id host);
+  // The cluster is restored from these states, whose values come from an old cluster with so many calls.
+  void on_restored(const std::map<group_id, std::shared_ptr<map_state>>& seeds, std::uint64_t old_calls);
+  // The group has lost its majority, so a recovery may restart it.
+  void allow_restart(group_id group) { may_restart_.insert(group); }
+  // A replica begins with this state, which may be a recovery's seed.
+  void on_replica(replica_id replica, const map_state& state);
+  // A recovery has succeeded with this report.
+  void on_recovered(const restarted_partition& report) const;
+  // Returns whether a recovery has restarted a partition.
+  [[nodiscard]] bool has_restarted() const noexcept { return !restarted_at_.empty(); }
+
+  // This host leads the group, with a replica of this generation.
+  void on_leader(group_id group, term_t term, node_id host, std::uint32_t generation = 0);
   // A replica has executed the entry.
   void on_applied(node_id host, group_id group, const entry& e);
   // A replica shows this state, however it came by it.
@@ -84,12 +99,22 @@ class judge {
   struct executed_entry {
     chain_hash entry;
     std::uint64_t state = 0;
+    term_t term;
   };
+  // A record holds a group's history from the bootstrap or from a seed on. After a recovery, the lost hosts
+  // may still continue the earlier record.
   struct group_record {
+    std::uint64_t base = 0;  // The seed has this revision.
+    std::uint32_t generation = 0;
+    std::uint64_t seed_hash = 0;
     map_state map;
     std::vector<executed_entry> entries;
     std::map<std::string, std::uint64_t> keys;  // with their revisions
     std::int64_t stamp = 0;
+    std::map<term_t, node_id> leaders;
+
+    [[nodiscard]] std::uint64_t end() const noexcept { return base + entries.size(); }
+    [[nodiscard]] const executed_entry& at(std::uint64_t index) const { return entries.at(index - base - 1); }
   };
   // For keys: the entry of the newest change that somebody was told of.
   using told_keys = std::map<std::string, std::uint64_t>;
@@ -101,6 +126,16 @@ class judge {
   };
 
   void note_changes(group_record& record, partition_id partition, std::uint64_t index);
+  void begin_history(group_id group, std::uint32_t generation, const map_state& seed);
+  // Returns the last record that begins at or before the index, or else the first one.
+  [[nodiscard]] std::size_t record_number(group_id group, std::uint64_t index) const;
+  [[nodiscard]] const group_record& record_at(group_id group, std::uint64_t index) const {
+    return groups_.at(group)[record_number(group, index)];
+  }
+  // Returns whether a recovery may have lost, repeated or split this write.
+  [[nodiscard]] bool is_doubtful(const call& c) const;
+  [[nodiscard]] bool is_asked_for(const seen_key& put) const;
+  void note_change(key_change change);
   void note_effect(const seen_key& put);
   [[nodiscard]] std::uint64_t place_of(const call& c, const std::string& key) const;
   void check_write(const call& c);
@@ -111,9 +146,10 @@ class judge {
   void tell(const call& c, const std::string& key, std::uint64_t index);
 
   std::uint32_t partitions_;
-  std::vector<std::string> samples_;  // by partition
-  std::map<std::pair<group_id, term_t>, node_id> leaders_;
-  std::map<group_id, group_record> groups_;
+  std::vector<std::string> samples_;                     // by partition
+  std::map<group_id, std::deque<group_record>> groups_;  // Every group has at least one record.
+  std::set<group_id> may_restart_;
+  std::map<partition_id, std::uint64_t> restarted_at_;  // The partition restarted before this call began.
   std::map<std::string, std::vector<key_change>> changes_;
   std::deque<call> calls_;
   std::deque<call_record> records_;

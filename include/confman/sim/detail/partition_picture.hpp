@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "confman/api/partition/cluster_health.hpp"
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/partition/host_write.hpp"
 #include "confman/sim/detail/partition_call.hpp"
@@ -32,7 +33,9 @@ struct host_picture {
   std::map<group_id, replica_picture> replicas;
   std::set<replica_id> stored;  // in its log, or with files of snapshots
   std::uint64_t log_bytes = 0;
-  std::size_t waiting = 0;  // calls
+  std::size_t waiting = 0;               // calls
+  std::size_t pinned = 0;                // It keeps this many captures for backups.
+  std::optional<cluster_health> health;  // It is unset if some hosts send no reports.
 };
 
 // The cluster, and what is asked of it.

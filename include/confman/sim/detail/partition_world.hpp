@@ -32,6 +32,7 @@ struct plan {
   static constexpr micros tick = 10'000;
 
   std::uint64_t seed = 0;
+  cluster_id cluster{0x5eed};
   unsigned founders = 3;
   unsigned newcomers = 0;  // so many more hosts may join
   host_options host;       // but for what tells one host from another
@@ -62,6 +63,11 @@ struct plan {
   micros watch_delay = 100;  // The watch thread starts a task at most this late.
   bool uses_config = false;  // Clients and holders of locks use the config space.
   bool floods = false;  // After the healing, replicas move while the config space is flooded with writes.
+  bool forces = false;  // The operator sometimes forces a drain or removal.
+  bool backs_up = false;
+  bool restores = false;   // A second cluster of another shape then starts from one of the backups.
+  bool recovers = false;   // At the end, some partitions lose their majority.
+  unsigned old_hosts = 0;  // If bit n is set, host n reads only format 2.
 
   // For tests of the world itself.
   bool forgetful_disks = false;  // they only say that they sync
@@ -71,12 +77,18 @@ struct plan {
   [[nodiscard]] bool gentle() const noexcept { return troubles == 0 && loss == 0; }
   // Returns whether the config space is small enough to be filled.
   [[nodiscard]] bool fills_config() const noexcept { return host.max_config_bytes < 100'000; }
+  // Returns the newest format that the host reads.
+  [[nodiscard]] format_number format_of(node_id id) const noexcept {
+    return (old_hosts >> id.value() & 1) != 0 ? format_number{2} : newest_format;
+  }
   // The shortest election timeout.
   [[nodiscard]] micros timeout() const noexcept { return tick * host.group.raft.election_ticks; }
 };
 
 // The plan of this seed.
 [[nodiscard]] plan draw_plan(std::uint64_t seed);
+// Returns the plan of the cluster into which the backups of this one are restored.
+[[nodiscard]] plan restored_plan(const plan& p);
 // One line for a person.
 [[nodiscard]] std::string describe(const plan& p);
 
@@ -84,7 +96,8 @@ struct plan {
 struct run_result {
   std::optional<invariant_violation> broken;
   micros ended = 0;
-  std::vector<call> calls;  // for the checkers of histories
+  std::vector<call> calls;           // for the checkers of histories; it ends before a recovery
+  std::vector<call> restored_calls;  // These are the calls in the restored cluster.
   std::map<std::string, std::uint64_t> counts;
   std::uint64_t digest = 0;  // of every message and its time: equal for equal plans
 };
