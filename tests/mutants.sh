@@ -5,6 +5,7 @@
 #   tests/mutants.sh            every mutant of a member, from five seeds on
 #   tests/mutants.sh --fleet    those of clients, readers and locks, in the simulation of tests/fleet
 #   tests/mutants.sh --rollouts those of rollouts, in the simulation of readers in tests/scale
+#   tests/mutants.sh --partitions   those of partitioned clusters, in their simulation in tests/scale
 #     --mutant NAME   this one alone (may be given more than once); --list names them
 #     --starts S      how many first seeds: 1, 100001, 200001, ... (5)
 #     --seeds N       at most so many from each (50000)
@@ -23,7 +24,7 @@ cd "$(dirname "$0")/.."
 
 case " $* " in
   *" --help "* | *" -h "*)
-    sed -n '2,20s/^# \{0,1\}//p' "$0"
+    sed -n '2,21s/^# \{0,1\}//p' "$0"
     exit 0
     ;;
 esac
@@ -34,6 +35,9 @@ if [ "${1:-}" = --fleet ]; then
   shift
 elif [ "${1:-}" = --rollouts ]; then
   folder=build/mutants-rollouts program=confman_rollout_sim tables=(--rollouts)
+  shift
+elif [ "${1:-}" = --partitions ]; then
+  folder=build/mutants-partitions program=confman_partition_sim tables=(--partitions)
   shift
 fi
 

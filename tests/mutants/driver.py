@@ -16,7 +16,7 @@ import instrument
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 RESULTS = os.path.join(ROOT, 'tests/mutants/results.md')
 FAILED = re.compile(r'^FAILED seed (\d+)', re.MULTILINE)
-INVARIANT = re.compile(r'^seed \d+: invariant (\d+) \(([^)]*)\)', re.MULTILINE)
+INVARIANT = re.compile(r'^seed \d+: invariant (\w+) \(([^)]*)\)', re.MULTILINE)
 ASSERTION = re.compile(r"^confman: broken invariant '(.*)' at ", re.MULTILINE)
 STRIDE = 100000  # between the first seeds
 CLEAN_SEEDS = 100  # of each start, without a mutant
@@ -44,7 +44,8 @@ class Run:
 
 
 def tables_of(binary):
-    own = {'confman_fleet_sim': instrument.FLEET_TABLES, 'confman_rollout_sim': instrument.ROLLOUT_TABLES}
+    own = {'confman_fleet_sim': instrument.FLEET_TABLES, 'confman_rollout_sim': instrument.ROLLOUT_TABLES,
+           'confman_partition_sim': instrument.PARTITION_TABLES}
     return own.get(os.path.basename(binary), instrument.TABLES)
 
 
@@ -54,9 +55,9 @@ def simulate(binary, mutant, first, seeds, seconds):
     environment = dict(os.environ, CONFMAN_MUTANT=mutant)
     most = math.ceil(seconds) + HANG
     command = ['sh', '-c', 'ulimit -t "$0"; exec "$@"', str(most), binary]
-    if tables_of(binary) is instrument.FLEET_TABLES:
+    if tables_of(binary) in (instrument.FLEET_TABLES, instrument.PARTITION_TABLES):
         environment.update(CONFMAN_SEEDS=str(seeds), CONFMAN_FIRST_SEED=str(first), CONFMAN_FAILURES='1')
-        command += ['-tc=fleet worlds*']
+        command += ['-tc=fleet worlds*,partitioned worlds*']
     elif tables_of(binary) is instrument.ROLLOUT_TABLES:
         environment.update(CONFMAN_ROLLOUT_WORLDS=str(seeds), CONFMAN_READERS_FIRST_SEED=str(first),
                            CONFMAN_FAILURES='1')

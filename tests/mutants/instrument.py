@@ -3,7 +3,7 @@
 
   instrument.py --check           every row of the tables stands for one place of the sources
   instrument.py --write FOLDER    the copy: include/ and src/; files that would be the same stay untouched
-                                  with --fleet or --rollouts it has the mutants of that table instead
+                                  with --fleet, --rollouts or --partitions it has that table's mutants instead
   instrument.py --marks FOLDER    another: the files of the core that count the marks of tests/sim/marks.toml
 
 The tables are the *.toml beside this file. A row names a file below include/confman, a `text` that stands in
@@ -24,6 +24,7 @@ TABLES = ['elections', 'replication', 'membership', 'snapshots', 'reads', 'write
           'transactions', 'default_sessions', 'looking_back', 'notes', 'settings', 'live']
 FLEET_TABLES = ['fleet']  # Their program is the simulation of tests/fleet.
 ROLLOUT_TABLES = ['rollouts']  # Their program is the simulation of readers in tests/scale.
+PARTITION_TABLES = ['partitions']  # Their program is the simulation of partitions in tests/scale.
 # Where an expression may begin and end: what stands before it, and after it.
 BEFORE = {'(', '[', '{', ',', ';', '=', 'return', '?', ':', '&&', '||'}
 AFTER = {')', ']', '}', ',', ';', '?', ':', '&&', '||'}
@@ -271,6 +272,7 @@ def main():
     parser.add_argument('--marks', metavar='FOLDER')
     parser.add_argument('--fleet', dest='tables', action='store_const', const=FLEET_TABLES, default=TABLES)
     parser.add_argument('--rollouts', dest='tables', action='store_const', const=ROLLOUT_TABLES)
+    parser.add_argument('--partitions', dest='tables', action='store_const', const=PARTITION_TABLES)
     options = parser.parse_args()
     if not options.check and not options.write and not options.marks:
         parser.error('give --check, --write FOLDER or --marks FOLDER')
@@ -280,7 +282,7 @@ def main():
         if options.marks:
             write(options.marks, files)
         print(f'{len(marks)} marks, each at its place')
-    for tables in (TABLES, FLEET_TABLES, ROLLOUT_TABLES):
+    for tables in (TABLES, FLEET_TABLES, ROLLOUT_TABLES, PARTITION_TABLES):
         written = options.write and tables is options.tables
         if not options.check and not written:
             continue

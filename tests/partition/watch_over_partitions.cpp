@@ -453,3 +453,18 @@ TEST_CASE("a replica that is current answers get(key) while writes raise the flo
   for (std::thread& reader : readers) reader.join();
   CHECK(refused == 0);
 }
+
+TEST_CASE("a watch takes no changes from a host that a recovery has replaced") {
+  watched_hosts hosts;
+  hosts.put("/before");
+  hosts.watch(std::nullopt);
+  shard_map recovered;
+  recovered.shards.push_back({{{node_id(3)}}, node_id(3)});
+  hosts.show_shards(recovered);
+  hosts.stale = {3};
+  hosts.put("/forked");
+  hosts.run(3s);
+  CHECK(hosts.keys.empty());
+  CHECK(hosts.feeds(2).size() == 0);
+  CHECK(hosts.feeds(3).size() == 1);
+}

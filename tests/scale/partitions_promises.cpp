@@ -5,8 +5,10 @@
 #include <map>
 #include <string>
 
+#include "confman/sim/detail/partition_backup_judge.hpp"
 #include "confman/sim/detail/partition_judge.hpp"
 #include "confman/sim/detail/partition_picture.hpp"
+#include "confman/sim/detail/partition_watch_judge.hpp"
 
 namespace judged_partitions {
 namespace {
@@ -32,6 +34,7 @@ std::string verdict(const std::function<void()>& what) {
 struct actors {
   judge referee{2};
   std::map<partition_id, entry> last;
+  std::map<partition_id, map_state> replicas;
   std::int64_t time = 1000;
   const std::string a = key_in(0), b = key_in(1);
 
@@ -48,6 +51,8 @@ struct actors {
     entry& e = last[partition];
     e = {term_t(1), e.index + 1, entry_type::command, encode(command), e.hash + 1};
     referee.on_applied(one, group_of(partition), e);
+    replicas[partition].apply(e);
+    replicas[partition].publish();
   }
   // The key gets the value that the call has for it. Returns the key as a read would find it.
   seen_key put(const call& c, std::size_t edit = 0, std::size_t branch = 0) {
@@ -218,6 +223,91 @@ TEST_CASE_FIXTURE(actors, "the judge of partitions holds reads against the log")
   CHECK(verdict([&] { end(read(route_freshness::stale, {a}), 1, 0, {old}); }) == "kept");
   time = 0;
   CHECK(verdict([&] { end(read(route_freshness::stale, {a}), 1, 0, {old}); }) == "time_order");
+}
+
+TEST_CASE_FIXTURE(actors, "the judge of a watch wants each change once and in order") {
+  const watch_judge from_now(referee, {{}, {"/"}}, one);
+  std::vector<change> made;
+  for (int i = 0; i < 3; ++i) {
+    put(write());
+    made.push_back({change_kind::put, replicas[0].applied(), replicas[0].get(a).value_or(map_entry())});
+  }
+  const auto told = [&](const std::vector<std::size_t>& which, std::uint64_t through, bool anew = false) {
+    watch_judge watch(referee, {{}, {"/"}, version_vector()}, two);
+    partitioned_batch batch;
+    for (const std::size_t i : which) batch.changes.push_back(made[i]);
+    batch.before.resize(which.size());
+    batch.through.raise(0, through);
+    batch.anew = batch.from_snapshot = anew;
+    return verdict([&] { watch.on_batch(batch), watch.check_current(); });
+  };
+  CHECK(told({0, 1, 2}, 3) == "kept");
+  CHECK(told({2}, 3, true) == "kept");
+  CHECK(told({0, 2}, 3) == "watch_gap");
+  CHECK(told({0, 1}, 3) == "watch_gap");
+  CHECK(told({0, 1, 1, 2}, 3) == "watch_order");
+  CHECK(told({0, 1, 2}, 2) == "watch_order");
+  CHECK(told({1}, 3, true) == "watch_state");
+  CHECK(told({0, 1}, 2) == "watch_live");
+  CHECK(verdict([&] { from_now.check_current(); }) == "watch_live");
+}
+
+TEST_CASE_FIXTURE(actors, "the judge of a backup wants whole transactions and all earlier writes") {
+  const call c = transfer();
+  const seen_key half = put(c);
+  const std::int64_t between = time;
+  const seen_key rest = put(c, 1);
+  end(c, 1, 1);
+  const auto holding = [&](const std::vector<seen_key>& keys, std::uint64_t in_a, std::int64_t at,
+                           micros begun) {
+    backup_picture backup;
+    backup.begun = begun;
+    backup.summary.time = hybrid_time(at);
+    backup.summary.versions.raise(0, in_a);
+    for (const seen_key& each : keys) backup.keys[each.key] = each;
+    return verdict([&] { check_backup(referee, backup); });
+  };
+  CHECK(holding({half, rest}, 1, between, 1) == "kept");
+  CHECK(holding({}, 0, between - 1, 0) == "kept");
+  CHECK(holding({half}, 1, between, 0) == "atomic");
+  CHECK(holding({}, 0, between - 1, 1) == "backed_up");
+  CHECK(holding({half, rest, {"/\xff intent", 1}}, 1, between, 1) == "backed_up");
+  CHECK(holding({half, {b, 1, "other"}}, 1, between, 1) == "backed_up");
+  CHECK(holding({half, rest}, 1, between - 1, 1) == "time_order");
+}
+
+TEST_CASE_FIXTURE(actors, "the judge of a recovery holds the report against what was lost") {
+  put(write());
+  map_state seed;
+  seed.apply(last[0]);
+  seed.publish();
+  put(write());
+  restarted_partition report;
+  report.last = seed.applied();
+  report.known_committed = report.last.index;
+  report.first_revision = std::uint64_t{1} << 40;
+  referee.allow_restart(group_of(0));
+  std::string expected = "recovered";
+  SUBCASE("that is right") {
+    expected = "kept";
+  }
+  SUBCASE("that denies the loss") {
+    report.complete = true;
+  }
+  SUBCASE("that names a later entry") {
+    report.last = replicas[0].applied();
+  }
+  SUBCASE("that could reuse revisions") {
+    report.first_revision = 100;
+  }
+  SUBCASE("of a partition with a majority") {
+    report.partition = 1;
+  }
+  seed.skip_to(log_index(report.first_revision));
+  seed.publish();
+  CHECK(verdict([&] {
+          referee.on_replica({group_of(0), 1}, seed), referee.on_recovered(report);
+        }) == expected);
 }
 
 // Three hosts that have all of three partitions.

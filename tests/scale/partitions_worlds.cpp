@@ -68,18 +68,22 @@ check::history history_of(const std::vector<parts::call>& calls) {
   return all;
 }
 
-// The violation of a run; nothing if all is well.
-std::string fault_of(parts::run_result& run) {
-  if (run.broken) return fmt::format("at {} us: {}", run.ended, run.broken->what());
-  const check::history history = history_of(run.calls);
+std::string fault_of(const std::vector<parts::call>& calls, parts::run_result& run) {
+  const check::history history = history_of(calls);
   const check::report found = check::check_linearizability(history, check::register_model::value, {300'000});
   ++run.counts[found.end == check::verdict::undecided ? "histories undecided" : "histories decided"];
   if (found.end != check::verdict::violation) return {};
   std::string text = "linearizable: " + found.findings[0].text;
   for (const std::size_t at : found.findings[0].operations)
-    text +=
-        fmt::format("\n  until {} us {}", history[at].returned, describe(run.calls[history[at].line - 1]));
+    text += fmt::format("\n  until {} us {}", history[at].returned, describe(calls[history[at].line - 1]));
   return text;
+}
+
+// The violation of a run; nothing if all is well.
+std::string fault_of(parts::run_result& run) {
+  if (run.broken) return fmt::format("at {} us: {}", run.ended, run.broken->what());
+  const std::string fault = fault_of(run.calls, run);
+  return fault.empty() && !run.restored_calls.empty() ? fault_of(run.restored_calls, run) : fault;
 }
 
 // The first of the seeds from 1 on whose run, changed so, has a fault.
@@ -97,6 +101,62 @@ std::string first_fault(Change&& change) {
   return {};
 }
 
+// A run in which one of these never happens shows less than it seems to.
+constexpr const char* expected_events[] = {
+    "writes answered",
+    "writes refused",
+    "writes of unknown outcome",
+    "consistent reads",
+    "transactions across groups",
+    "writes that met an intent",
+    "abandoned transactions completed",
+    "abandoned transactions aborted",
+    "requests sent again",
+    "moves",
+    "replicas dropped",
+    "hosts that joined",
+    "drains",
+    "removals",
+    "rebalancings",
+    "snapshots installed",
+    "entries read back",
+    "crashes at an effect",
+    "crashes that lost data",
+    "cuts",
+    "one-way cuts",
+    "duplicates",
+    "old messages",
+    "faults that hit resting groups",
+    "hosts down while all others rest",
+    "batches of changes",
+    "batches from another host",
+    "full resyncs",
+    "watches resumed",
+    "watches ended by compaction",
+    "writes held for a watch",
+    "full disks at a write",
+    "full disks at a snapshot",
+    "full disks at a received snapshot",
+    "full disks at the log's maintenance",
+    "full disks at a start",
+    "calls in the config space",
+    "writes to a full config space",
+    "locks taken",
+    "changes under load",
+    "removals refused",
+    "cancellations",
+    "changes beside a dead host",
+    "safe stops",
+    "unsafe stops",
+    "backups",
+    "backups with open transactions",
+    "restores",
+    "partitions recovered from a survivor",
+    "partitions recovered empty",
+    "recoveries with lagging survivors",
+    "lost hosts that returned",
+};
+
 }  // namespace
 
 TEST_CASE("partitioned worlds keep their promises") {
@@ -105,6 +165,8 @@ TEST_CASE("partitioned worlds keep their promises") {
   std::function<void(const std::string&)> trace;
   if (from_environment("CONFMAN_TRACE", 0) != 0)
     trace = [](const std::string& line) { std::puts(line.c_str()); };
+  const std::uint64_t most_failures = from_environment("CONFMAN_FAILURES", 0);
+  std::uint64_t failures = 0;
   std::map<std::string, std::uint64_t> counts;
   for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
     const parts::plan plan = parts::draw_plan(seed);
@@ -115,42 +177,21 @@ TEST_CASE("partitioned worlds keep their promises") {
         describe(plan), seed);
     INFO(replay);
     parts::run_result run = parts::run(plan, trace);
-    if (const std::string fault = fault_of(run); !fault.empty())
+    if (const std::string fault = fault_of(run); !fault.empty()) {
       FAIL_CHECK(fmt::format("seed {} {}", seed, fault));
+      // tests/mutants/driver.py reads these lines.
+      fmt::print("FAILED seed {0}\nseed {0}: invariant {1} ({1})\n", seed,
+                 run.broken ? name_of(run.broken->which()) : "linearizable");
+      if (++failures == most_failures) return;
+    }
     if (seed % 40 == 7) CHECK(parts::run(plan).digest == run.digest);
     for (const auto& [what, times] : run.counts) counts[what] += times;
     counts["simulated seconds"] += run.ended / 1'000'000;
   }
   if (std::getenv("CONFMAN_SEEDS"))
     for (const auto& [what, times] : counts) fmt::print("{:>10} {}\n", times, what);
-  if (seeds < 40) return;
-  // A run in which one of these never happens shows less than it seems to.
-  for (const std::string what : {"writes answered",
-                                 "writes refused",
-                                 "writes of unknown outcome",
-                                 "consistent reads",
-                                 "transactions across groups",
-                                 "writes that met an intent",
-                                 "abandoned transactions completed",
-                                 "abandoned transactions aborted",
-                                 "requests sent again",
-                                 "moves",
-                                 "replicas dropped",
-                                 "hosts that joined",
-                                 "drains",
-                                 "removals",
-                                 "rebalancings",
-                                 "snapshots installed",
-                                 "entries read back",
-                                 "crashes at an effect",
-                                 "crashes that lost data",
-                                 "cuts",
-                                 "one-way cuts",
-                                 "duplicates",
-                                 "old messages",
-                                 "faults that hit resting groups",
-                                 "hosts down while all others rest"})
-    CHECK_MESSAGE(counts[what] > 0, what);
+  if (seeds < 40 || most_failures != 0) return;
+  for (const std::string what : expected_events) CHECK_MESSAGE(counts[what] > 0, what);
   CHECK(counts["histories undecided"] * 4 < seeds);
 }
 

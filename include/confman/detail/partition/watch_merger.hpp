@@ -130,6 +130,8 @@ class watch_merger {
   CONFMAN_DECL void make_streams(std::uint64_t id, watched& w, time now);
   // Returns the hosts that have the partition, this one first.
   [[nodiscard]] CONFMAN_DECL std::vector<node_id> hosts_of(partition_id partition) const;
+  // Returns whether the host has lost the partition, and is being removed or has been.
+  [[nodiscard]] CONFMAN_DECL bool is_expelled(node_id host, partition_id partition) const;
   // A local stream is preferred, because it needs no messages. `after` is 0 in the middle of a diff.
   [[nodiscard]] CONFMAN_DECL bool can_resume_here(partition_id partition, std::uint64_t after) const;
   // Asks for the stream's next batch, or opens the stream at the next host.

@@ -113,6 +113,12 @@ CONFMAN_DECL std::vector<node_id> watch_merger::hosts_of(partition_id partition)
   return hosts;
 }
 
+CONFMAN_DECL bool watch_merger::is_expelled(node_id host, partition_id partition) const {
+  const std::shared_ptr<const shard_map> map = replicas_.shards();
+  const shard_host* const listed = map->find(host);
+  return !map->shards[partition].find(host) && (!listed || listed->state == host_state::leaving);
+}
+
 CONFMAN_DECL bool watch_merger::can_resume_here(partition_id partition, std::uint64_t after) const {
   const std::shared_ptr<map_reader> map = replicas_.share(partition);
   return after != 0 && map && map->watches().floor() <= after && after <= map->revision();
@@ -179,6 +185,11 @@ CONFMAN_DECL void watch_merger::answered(node_id from, watch_answer&& answer, ti
   if (name.watch == 0) return take_check(checks_.at(name.partition), from, answer);
   partition_stream& s = watches_.at(name.watch).streams.at(name.partition);
   if (from != s.host || answer.turn != s.turn || s.is != step::asked || s.held) return;
+  // Hosts that a recovery has replaced may still commit changes among themselves.
+  if (from != self_ && is_expelled(from, name.partition)) {
+    give_up_stream(s, true);
+    return resume(name, now);
+  }
   if (try_show(name.partition, s, answer.batch) || s.ahead || from == self_)
     return take_answer(name, std::move(answer), now);
   s.held = std::move(answer);
