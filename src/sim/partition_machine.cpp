@@ -441,14 +441,15 @@ void machine::on_dropped(replica_id replica, std::shared_ptr<map_state>&&) {
   stage_.count("replicas dropped");
 }
 
-// Without force, no change may leave fewer active hosts than a partition needs.
+// Without force, no change may leave fewer active hosts than a partition needs. A host that is down has no
+// replica to lose, so this holds only without faults.
 void machine::check_guard(const shard_map& before, const shard_map& after) {
   const auto active = [](const shard_map& map) {
     return static_cast<std::uint32_t>(
         std::count_if(map.hosts.begin(), map.hosts.end(),
                       [](const shard_host& h) { return h.state == host_state::active; }));
   };
-  if (!stage_.forced && active(after) < std::min(active(before), after.replicas))
+  if (stage_.p.gentle() && !stage_.forced && active(after) < std::min(active(before), after.replicas))
     stage_.fail(promise::guarded,
                 fmt::format("only {} hosts are left for {} replicas", active(after), after.replicas));
 }

@@ -4,6 +4,13 @@
 
 namespace confman::sim::detail::partitions {
 
+static std::vector<node_id> active_hosts(const shard_map& map) {
+  std::vector<node_id> active;
+  for (const shard_host& h : map.hosts)
+    if (h.state == host_state::active) active.push_back(h.id);
+  return active;
+}
+
 machine* cluster_operator::any_host() {
   std::vector<machine*> good;
   for (machine& m : hosts_)
@@ -157,9 +164,7 @@ void cluster_operator::change_promptly() {
     stage_.count("changes under load");
   };
   const shard_map map = any_host()->own_host().shards();
-  std::vector<node_id> active;
-  for (const shard_host& h : map.hosts)
-    if (h.state == host_state::active) active.push_back(h.id);
+  const std::vector<node_id> active = active_hosts(map);
   const auto partition = static_cast<partition_id>(dice_.below(map.shards.size()));
   const shard& place = map.shards[partition];
   const auto free = std::find_if(active.begin(), active.end(), [&](node_id id) { return !place.find(id); });
@@ -169,6 +174,16 @@ void cluster_operator::change_promptly() {
   if (dice_.coin()) return demand({action::drain, 0, spare});
   doomed_.insert(spare);
   demand({action::remove, 0, spare});
+}
+
+void cluster_operator::remove_by_mistake() {
+  const shard_map& map = any_host()->own_host().shards();
+  const std::vector<node_id> active = active_hosts(map);
+  if (active.size() < 2 || active.size() > map.replicas) return;
+  const failure error = await({shard_change::action::remove, 0, active[dice_.below(active.size())]});
+  if (error.code != errc::majority_at_risk)
+    throw invariant_violation(promise::guarded, "a mistaken removal is not refused: " + error.what);
+  stage_.count("removals refused");
 }
 
 void cluster_operator::avoid(node_id dead) {

@@ -27,6 +27,8 @@ class cluster_operator {
   void rebalance();
   // Moves a replica, and drains or removes a host if the cluster can spare one. No change may need a retry.
   void change_promptly();
+  // Asks for a removal that would leave too few replicas, if there is one. It must be refused.
+  void remove_by_mistake();
   // Asks for changes that must not place a replica on this host, which has been down for long.
   void avoid(node_id dead);
   // Kills the majority of some partitions. Returns false if the directory group would not survive that.

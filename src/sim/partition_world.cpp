@@ -103,6 +103,10 @@ class host_world {
     heal();
     operator_.finish_removals();
     settle();
+    if (dice_.chance(300)) {
+      operator_.remove_by_mistake();
+      settle();
+    }
     if (p_.floods) {
       config_.flood(true);
       operator_.change_promptly();
