@@ -94,7 +94,7 @@ host_options machine::options_of_host(const recovered_host& found) {
 
 std::shared_ptr<map_state> machine::directory_map() {
   auto made = std::make_shared<map_state>(history_limits{}, max_sessions, stage_.p.format_of(id_));
-  made->hide_key(shard_map_key);
+  made->hide_key(reserved_config_key);
   return made;
 }
 

@@ -259,7 +259,7 @@ TEST_CASE_FIXTURE(actors, "the judge of a backup wants whole transactions and al
   const seen_key rest = put(c, 1);
   end(c, 1, 1);
   const auto holding = [&](const std::vector<seen_key>& keys, std::uint64_t in_a, std::int64_t at,
-                           micros begun) {
+                           std::uint64_t begun) {
     backup_picture backup;
     backup.begun = begun;
     backup.summary.time = hybrid_time(at);
