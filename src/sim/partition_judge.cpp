@@ -39,7 +39,7 @@ static std::string text_of(const seen_key& seen) {
 }
 
 std::string describe(const call& c) {
-  constexpr const char* kinds[] = {"put",      "erase", "compare_exchange", "compare_erase", "commit", "get",
+  constexpr const char* kinds[] = {"put",      "erase", "compare_exchange", "compare_erase", "open_session", "close_session", "commit", "get",
                                    "get_many", "list",  "barrier"};
   constexpr const char* modes[] = {"local", "linearizable", "at_least"};
   std::string text = fmt::format("call {} on host {} at {:.6f}: {}", c.id, c.host.value(),

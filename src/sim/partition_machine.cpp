@@ -284,6 +284,12 @@ void machine::pump_in(micros delay) {
   later(delay, [] {});
 }
 
+bool machine::pump_within(std::chrono::microseconds time) {
+  stage_.count("waits for a shared round");
+  later(static_cast<micros>(time.count()), [] {});
+  return true;
+}
+
 void machine::pump() {
   process_->pump_at = process::never;
   calls().release(!own_host().stopped());

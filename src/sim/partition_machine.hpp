@@ -119,6 +119,7 @@ class machine final : private host_owner, private host_listener {
   void destroy(loaded_map&& state) override { const loaded_map gone = std::move(state); }
   void on_dropped(replica_id replica, std::shared_ptr<map_state>&&) override;
   [[nodiscard]] std::int64_t wall_time() const override;
+  [[nodiscard]] bool pump_within(std::chrono::microseconds time) override;
   void on_time(std::chrono::microseconds correction) override { process_->clock.correct(correction); }
   void on_replica(replica_id replica, const std::shared_ptr<map_state>&) override;
   void on_serving(partition_id partition, const std::shared_ptr<map_state>& state) override {

@@ -105,7 +105,8 @@ plan draw_plan(std::uint64_t seed) {
     p.large_values = 30;
     p.host.group.snapshots.transfer.piece_bytes = 100'000;
   }
-  if (d.chance(30)) p.host.partitions = 32;
+  // A host waits for a shared round only if one write has steps of many groups.
+  if (d.chance(80)) p.host.partitions = d.pick(12u, 12u, 32u);
   draw_users(p, d);
   draw_operations(p, d);
   return p;
