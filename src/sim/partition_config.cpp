@@ -67,12 +67,14 @@ void submit_to_config(host& here, route_operation& operation, partition_id space
       answer.committed.branch = transaction_outcome::unpack(result.previous_revision).branch;
     operation.complete(std::move(answer));
   });
-  constexpr command_kind single[] = {command_kind::put, command_kind::erase, command_kind::compare_exchange, command_kind::compare_erase};
-  const command_kind kind = asked.kind == route_kind::commit ? command_kind::transaction : single[static_cast<std::size_t>(asked.kind)];
+  constexpr command_kind single[] = {command_kind::put, command_kind::erase, command_kind::compare_exchange,
+                                     command_kind::compare_erase};
+  const command_kind kind = asked.kind == route_kind::commit ? command_kind::transaction
+                                                             : single[static_cast<std::size_t>(asked.kind)];
   write->id = operation.id;
   write->deadline = operation.deadline;
-  write->command = encode(command_view{kind, asked.key, asked.value,
-                                       asked.expected, first_time_of_day, here.self()});
+  write->command =
+      encode(command_view{kind, asked.key, asked.value, asked.expected, first_time_of_day, here.self()});
   here.submit_config(*write);
 }
 

@@ -39,8 +39,9 @@ static std::string text_of(const seen_key& seen) {
 }
 
 std::string describe(const call& c) {
-  constexpr const char* kinds[] = {"put",      "erase", "compare_exchange", "compare_erase", "open_session", "close_session", "commit", "get",
-                                   "get_many", "list",  "barrier"};
+  constexpr const char* kinds[] = {"put",          "erase",         "compare_exchange", "compare_erase",
+                                   "open_session", "close_session", "commit",           "get",
+                                   "get_many",     "list",          "barrier"};
   constexpr const char* modes[] = {"local", "linearizable", "at_least"};
   std::string text = fmt::format("call {} on host {} at {:.6f}: {}", c.id, c.host.value(),
                                  static_cast<double>(c.called) / 1e6, kinds[static_cast<int>(c.kind)]);

@@ -52,8 +52,10 @@ void cluster_operator::change_something() {
   if (change.what == action::resume && !stays(named)) return;
   if (change.what == action::drain || change.what == action::remove)
     change.force = stage_.p.forces && dice_.coin();
-  if (change.what == action::move && (stage_.p.troubles & full_disks) != 0 && dice_.chance(300))
-    hosts_[change.to.value() - 1].fill_disk(dice_.below(2000), dice_.below(10 * stage_.p.timeout()));
+  if (change.what == action::move && (stage_.p.troubles & full_disks) != 0 && dice_.chance(300)) {
+    const std::uint64_t room = dice_.below(2000);
+    hosts_[change.to.value() - 1].fill_disk(room, dice_.below(10 * stage_.p.timeout()));
+  }
   if (change.what != action::remove) return ask(*on, change);
   // A newcomer needs one of its contacts, and begins anew if it is removed before it knows that it has
   // joined.

@@ -152,7 +152,7 @@ constexpr const char* expected_events[] = {
     "backups with open transactions",
     "restores",
     "partitions recovered from a survivor",
-    "partitions recovered empty",
+
     "recoveries with lagging survivors",
     "lost hosts that returned",
 };
@@ -193,6 +193,17 @@ TEST_CASE("partitioned worlds keep their promises") {
   if (seeds < 40 || most_failures != 0) return;
   for (const std::string what : expected_events) CHECK_MESSAGE(counts[what] > 0, what);
   CHECK(counts["histories undecided"] * 4 < seeds);
+}
+
+TEST_CASE("a partitioned world recovers partitions of which no replica survives") {
+  parts::plan plan;
+  plan.host.partitions = 3;
+  plan.host.replicas = plan.rounds = 1;
+  plan.watchers = 3;
+  plan.recovers = true;
+  parts::run_result run = parts::run(plan);
+  CHECK(fault_of(run) == "");
+  CHECK(run.counts["partitions recovered empty"] > 0);
 }
 
 TEST_CASE("a partitioned world notices disks that only say that they sync") {
