@@ -62,6 +62,7 @@ void check_backup(const judge& truth, const backup_picture& backup) {
   for (const call& c : truth.calls()) {
     if (c.kind >= route_kind::commit || !precedes(c)) continue;
     const std::string& key = c.branches[0].edits[0].key;
+    if (!truth.history().contains(key)) continue;  // It has erased a key that never existed.
     if (truth.state_at(key, c.versions.changes_of(truth.space_of(key))).index > reach_of(truth, backup, key))
       demand(false, promise::backed_up, backup, "lacks " + describe(c));
   }
