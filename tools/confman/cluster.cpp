@@ -338,9 +338,9 @@ written cluster::write(const std::string& key, const std::optional<std::string>&
 committed cluster::commit(const transaction& t, failure& error) {
   if (!on_partitions()) return {state_->through.commit(t, error)};
   const partitioned_commit_result done = partitioned_client(state_->through).commit(t, error);
-  committed result{static_cast<const commit_result&>(done), done.partition};
-  if (done.versions.entries().size() > 1) result.revision = 0, result.partition.reset();
-  return result;
+  committed made{static_cast<const commit_result&>(done), done.partition};
+  if (done.versions.entries().size() > 1) made.revision = 0, made.partition.reset();
+  return made;
 }
 
 resume_point cluster::watch(watch_options what, watch_listener listener) {

@@ -143,7 +143,8 @@ class host_examination {
 
   std::string replicas() {
     constexpr std::string_view remedy =
-        "start or remove the silent hosts, wait for those that catch up, or add a host";
+        "start or remove the silent hosts, check the network between the hosts, wait for those that catch "
+        "up, or add a host";
     if (health_.partition_counts.under_replicated != 0)
       problem(fmt::format("too few working replicas in {}: {}", named(group_condition::under_replicated),
                           remedy));
