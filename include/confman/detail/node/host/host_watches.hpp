@@ -136,13 +136,14 @@ class watch_service {
     post_open(
         [this, start = std::move(start), weak = std::weak_ptr(watcher), what = std::move(what)]() mutable {
           watchers_[start.id] = weak;
+          count_ = watchers_.size();
           merger_.add(start.id, std::move(what), start.here, now());
         });
   }
   void remove(std::uint64_t id) {
     post([this, id] {
       merger_.remove(id);
-      watchers_.erase(id);
+      forget(id);
     });
   }
   void report_position(std::uint64_t id) {
@@ -172,6 +173,8 @@ class watch_service {
   }
 
   [[nodiscard]] watch_starts& starts() noexcept { return starts_; }
+  // Returns the number of watches that have not ended, including those of clients.
+  [[nodiscard]] std::size_t count() const noexcept { return count_; }
 
   // Runs work() on this object's thread. After close(), it only returns false.
   template <class Work>
@@ -231,13 +234,20 @@ class watch_service {
     if (batch.error && batch.error.code != errc::stopped) to_.warn(ended_watch(batch.error));
     const auto at = watchers_.find(id);
     if (at == watchers_.end()) return;
-    if (auto watcher = at->second.lock()) watcher->deliver(std::move(batch));
+    const std::shared_ptr<watch_receiver> watcher = at->second.lock();
+    if (batch.error) forget(id);
+    if (watcher) watcher->deliver(std::move(batch));
+  }
+  void forget(std::uint64_t id) {
+    watchers_.erase(id);
+    count_ = watchers_.size();
   }
 
   const node_id self_;
   const replica_table& replicas_;
   const hooks to_;
   std::atomic<bool> looks_{false};
+  std::atomic<std::size_t> count_{0};
   watch_starts starts_;
   std::mutex mutex_;  // It guards closed_.
   bool closed_ = false;
