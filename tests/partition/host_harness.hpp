@@ -4,6 +4,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <atomic>
 #include <deque>
 #include <functional>
@@ -302,6 +303,7 @@ class host_cluster {
 
 inline void test_host::send(message&& m) {
   ++cluster.messages;
+  if (process) m.reads = std::min(m.reads, process->options().format);  // as the handshake would tell
   if (const auto* const own = std::get_if<host_message>(&m.body); own && outdated) {
     if (own->service == survey_service_number) return;
     m.reads = 2;

@@ -116,8 +116,8 @@ TEST_CASE("shared round: cut or damaged bytes never yield other entries") {
   CHECK(whole_prefixes == 4);
 }
 
-TEST_CASE("shared round: a host survives any damaged round") {
-  called_cluster c({.partitions = 4});
+TEST_CASE("shared round: a host refuses a round that is cut short, and goes on") {
+  called_cluster c({.partitions = 1});
   c.calm_down();
   const raft_options& raft = c[1]->options().group.raft;
   const std::string bytes = sample_round();
@@ -135,7 +135,10 @@ TEST_CASE("shared round: a host survives any damaged round") {
                          host_message{round_service_number, shared_bytes::copy(cut)}});
     CHECK((code == errc::bad_frame) == !complete);
   }
-  CHECK(!c[1].failed);
+  c.calm_down();
+  CHECK(!c.await(c.put(1, 0)));
+  c.calm_down();
+  c.check_placement();
 }
 
 TEST_CASE("shared round: the number of messages does not grow with the partitions") {
@@ -177,17 +180,21 @@ TEST_CASE("shared round: a large append keeps its place among the small ones") {
 TEST_CASE("shared round: a host of release 0.2.0 gets none, also after a downgrade") {
   bool old = false;
   called_cluster c({.hosts = 2, .partitions = 4, .replicas = 2, .tune = [&old](host_options& o) {
-                      if (old && o.group.raft.self == node_id(2)) o.format = 2;
+                      if (!old || o.group.raft.self != node_id(2)) return;
+                      o.format = 2;
+                      o.group.metadata.reset();  // That release exchanges no metadata.
                     }});
   c.calm_down();
   for (const bool downgraded : {true, false}) {
     CAPTURE(downgraded);
     c.crash(2);
-    c[2].outdated = old = downgraded;
+    old = downgraded;
     c.start(2);
     c.put(1, 0);  // Host 1 has not heard of the restart yet.
     c.put(1, 1);
-    REQUIRE(c.run_until([&] { return c.steady() && c.all_rest(); }));
+    REQUIRE(c.run_until([&] { return c.steady(); }));
+    REQUIRE(c.run_until([&] { return all_round_writes_done(c); }));
+    c.calm_down();
     const std::uint64_t rounds = c.shared_rounds;
     write_to_all_leaders(c);
     c.settle();
