@@ -306,6 +306,7 @@ class host_groups {
   bool in_turn_ = true;           // A turn has begun since the last round.
   bool heartbeats_wait_ = false;  // Heartbeats are queued for some peer.
   bool lists_stale_ = false;
+  bool stop_announced_ = false;
   host_time time_;
   std::map<node_id, host_peer> peers_;
   std::vector<node_id> open_rounds_;  // These peers may have a round that is not sent yet.

@@ -304,6 +304,11 @@ CONFMAN_DECL bool host_groups::end_round() {
     owner_.run(disk_job(std::move(steps)));
   }
   send_rounds();
+  // A host that stops may be gone before its next beat is due, so it tells all peers at once.
+  if (stopping && !std::exchange(stop_announced_, true)) {
+    beat_at_ = 0;
+    in_turn_ = true;
+  }
   const bool in_turn = std::exchange(in_turn_, false);
   if (in_turn) quiesce_idle_groups();
   if (in_turn || heartbeats_wait_) send_beats(in_turn);
