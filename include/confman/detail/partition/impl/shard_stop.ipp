@@ -14,7 +14,7 @@ namespace confman::detail {
 namespace stopping {
 
 // Returns whether the group has a majority without the host `id`. If not, it adds the voters that do not
-// count to `unfit`.
+// count to `unfit`. Without the leader's report, only known faults count against a voter.
 [[nodiscard]] inline bool can_spare(const cluster_health& health, const group_health& of, node_id id,
                                     std::set<node_id>& unfit) {
   std::size_t voters = 0, fit = 0;
@@ -24,7 +24,9 @@ namespace stopping {
     ++voters;
     if (r.host == id) continue;
     const host_health* const on = health.find(r.host);
-    if (r.state == replica_state::caught_up && on && on->liveness == host_liveness::live && !on->stopping)
+    const bool works =
+        r.state == replica_state::caught_up || (r.state == replica_state::unknown && !of.reported);
+    if (works && on && on->liveness == host_liveness::live && !on->stopping)
       ++fit;
     else
       others.push_back(r.host);
@@ -34,6 +36,16 @@ namespace stopping {
   return false;
 }
 
+// An observer without a replica does not know the leader. It only knows that no newer host claims to lead.
+[[nodiscard]] inline bool is_led_by_old_release(const cluster_health& health, const group_health& of) {
+  const auto may_lead = [&](const replica_health& r) {
+    const host_health* const on = health.find(r.host);
+    return r.voter && (!of.leader || of.leader == r.host) && on && on->format == 2;
+  };
+  return !of.reported && of.condition < group_condition::no_leader &&
+         std::any_of(of.replicas.begin(), of.replicas.end(), may_lead);
+}
+
 // A report about other members than the shard map's is out of date.
 [[nodiscard]] inline bool is_current(const group_health& of, const shard& s) {
   const auto votes = [&of](const shard_replica& r) { return of.find(r.host) && of.find(r.host)->voter; };
@@ -41,21 +53,32 @@ namespace stopping {
          std::all_of(s.replicas.begin(), s.replicas.end(), votes);
 }
 
-[[nodiscard]] inline std::string needs_host(const std::string& groups, node_id id,
-                                            const std::set<node_id>& unfit) {
+[[nodiscard]] inline std::string needs_host(const cluster_health& health, const std::string& groups,
+                                            node_id id, const std::set<node_id>& unfit) {
   const std::string text = groups + " would have no majority without " + host_name(id);
   if (unfit.empty()) return text + ", because there are too few voters; add hosts, or drain this host first";
-  return text + "; wait for " + name_hosts({unfit.begin(), unfit.end()}) + " to run and catch up";
+  const bool may_be_network = std::any_of(unfit.begin(), unfit.end(), [&health](node_id other) {
+    const host_health* const h = health.find(other);
+    return h && h->liveness == host_liveness::live && h->replicas_unknown != 0;
+  });
+  return text + "; wait for " + name_hosts({unfit.begin(), unfit.end()}) + " to run and catch up" +
+         (may_be_network ? ", or check the network between the hosts" : "");
 }
 
 [[nodiscard]] inline std::string unreported(const std::string& groups) {
   return "there is no current report about " + groups +
-         "; ask again in a moment, and check that a leader exists and does not run release 0.2.0";
+         "; ask again in a moment, and check that a leader exists";
+}
+
+[[nodiscard]] inline std::string led_by_old_release(const std::string& groups) {
+  return "release 0.2.0 leads " + groups +
+         " and does not report lag, so waiting does not help; if all reasons are of this kind, no fault is "
+         "known, and you can continue the upgrade";
 }
 
 inline void judge_partitions(const shard_map& map, const cluster_health& health, node_id id,
                              std::vector<std::string>& reasons) {
-  std::vector<partition_id> moving, unknown, needing;
+  std::vector<partition_id> moving, unknown, old, needing;
   std::set<node_id> unfit;
   for (partition_id p = 0; p < map.shards.size(); ++p) {
     const shard& s = map.shards[p];
@@ -63,16 +86,17 @@ inline void judge_partitions(const shard_map& map, const cluster_health& health,
     if (!s.find(id) && !of.find(id)) continue;
     if (s.moving)
       moving.push_back(p);
-    else if (!is_current(of, s))
-      unknown.push_back(p);
-    else if (!can_spare(health, of, id, unfit))
+    else if ((!of.reported || is_current(of, s)) && !can_spare(health, of, id, unfit))
       needing.push_back(p);
+    else if (!is_current(of, s))
+      (is_led_by_old_release(health, of) ? old : unknown).push_back(p);
   }
-  if (!needing.empty()) reasons.push_back(needs_host(name_partitions(needing), id, unfit));
+  if (!needing.empty()) reasons.push_back(needs_host(health, name_partitions(needing), id, unfit));
   if (!moving.empty())
     reasons.push_back(host_name(id) + " takes part in moving " + name_partitions(moving) +
                       "; wait until the moves have finished");
   if (!unknown.empty()) reasons.push_back(unreported(name_partitions(unknown)));
+  if (!old.empty()) reasons.push_back(led_by_old_release(name_partitions(old)));
 }
 
 }  // namespace stopping
@@ -83,13 +107,20 @@ CONFMAN_DECL stop_verdict judge_stop(const shard_map& map, const cluster_health&
   if (health.cut_off)
     return {false,
             {host_name(health.observer) + " hears too few of the other hosts to tell; ask another host"}};
+  // Its shard map may lack partitions that the host has received since.
+  if (const replica_health* const own = health.directory.find(health.observer);
+      own && own->state == replica_state::behind)
+    return {false, {host_name(health.observer) + " is behind with the shard map; ask another host"}};
   if (!map.find(id) && !health.directory.find(id)) return {false, {no_such_host(id).what}};
   std::vector<std::string> reasons;
   std::set<node_id> unfit;
-  if (!health.directory.reported)
-    reasons.push_back(stopping::unreported("the shard map's group"));
-  else if (!stopping::can_spare(health, health.directory, id, unfit))
-    reasons.push_back(stopping::needs_host("the shard map's group", id, unfit));
+  const std::string directory = "the shard map's group";
+  if (!stopping::can_spare(health, health.directory, id, unfit))
+    reasons.push_back(stopping::needs_host(health, directory, id, unfit));
+  else if (stopping::is_led_by_old_release(health, health.directory))
+    reasons.push_back(stopping::led_by_old_release(directory));
+  else if (!health.directory.reported)
+    reasons.push_back(stopping::unreported(directory));
   stopping::judge_partitions(map, health, id, reasons);
   const bool safe = reasons.empty();
   return {safe, std::move(reasons)};
