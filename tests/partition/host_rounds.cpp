@@ -177,6 +177,27 @@ TEST_CASE("shared round: a large append keeps its place among the small ones") {
   CHECK(rejections == 0);
 }
 
+TEST_CASE("shared round: an acknowledgement travels alone while large messages may delay a round") {
+  called_cluster c({.partitions = 1});
+  c.calm_down();
+  const std::uint64_t leader = c.leader(group_of(0)).value(), follower = leader % 3 + 1;
+  const auto single_messages_of_write = [&] {
+    for (test_host* h : c.running()) c.at(h->id);
+    c.settle();
+    const std::uint64_t before = c.messages - c.shared_rounds;
+    c.put(leader, 0);
+    c.settle();
+    CHECK(all_round_writes_done(c));
+    return c.messages - c.shared_rounds - before;
+  };
+  CHECK(single_messages_of_write() == 0);
+  constexpr std::uint8_t unused_service = 99;
+  c.at(follower).send(node_id(leader), unused_service, shared_bytes::copy(std::string(128 << 10, 'x')));
+  CHECK(single_messages_of_write() == 1);
+  c.step(c[follower]->options().group.raft.election_ticks);
+  CHECK(single_messages_of_write() == 0);
+}
+
 TEST_CASE("shared round: a host of release 0.2.0 gets none, also after a downgrade") {
   bool old = false;
   called_cluster c({.hosts = 2, .partitions = 4, .replicas = 2, .tune = [&old](host_options& o) {

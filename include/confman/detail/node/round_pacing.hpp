@@ -12,7 +12,7 @@ namespace confman::detail {
 // A round costs each partition about the same for one write as for ten, so a busy host should begin few
 // rounds. New writes therefore wait for the callers whose writes are in flight: for all of a few callers, and
 // for half of many, so that two rounds overlap. The wait is proportional to the load. A lone write never
-// waits, and no write waits longer than longest_wait.
+// waits. No write waits longer than longest_wait for a round, and then 1.28 ms for its callers to return.
 //
 // The class has the interface of group_commit, whose batches would be too small for many partitions.
 class round_pacing {

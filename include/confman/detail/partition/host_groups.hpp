@@ -151,6 +151,7 @@ struct host_peer {
 
   std::vector<group_heartbeat> group_beats;  // The next beat carries them.
   round_writer round;                        // end_round() sends it.
+  tick_count backlog_until = 0;              // Until then, large messages may fill the ordinary lane.
 };
 
 // This class does all work of class host except for the shard map, and follows the same rules.
@@ -261,6 +262,8 @@ class host_groups {
   // Adds a partition's message to the peer's round if both allow that, and otherwise sends it at once.
   CONFMAN_DECL void send_in_round(message&& m);
   CONFMAN_DECL void send_rounds();
+  // Records that a message of this size enters the peer's ordinary lane.
+  CONFMAN_DECL void note_backlog(node_id to, std::size_t bytes);
   CONFMAN_DECL std::error_code receive_round(const message& m, std::string_view bytes);
   // Returns true if the next write waits for the appends of further hosts.
   [[nodiscard]] CONFMAN_DECL bool awaits_appends();

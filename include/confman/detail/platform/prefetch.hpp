@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 
 #if defined(_MSC_VER) && !defined(__clang__)
 #include <intrin.h>
@@ -19,7 +20,9 @@ namespace confman::detail {
   __builtin_prefetch(at, 1);
 }
 [[gnu::always_inline]] inline void prefetch(const void* from, std::size_t lines) noexcept {
-  for (std::size_t i = 0; i < lines; ++i) prefetch(static_cast<const char*>(from) + i * 64);
+  const auto first = reinterpret_cast<std::uintptr_t>(from);
+  // NOLINTNEXTLINE(performance-no-int-to-ptr): `from` may be null, so pointer arithmetic is not allowed
+  for (std::size_t i = 0; i < lines; ++i) prefetch(reinterpret_cast<const void*>(first + i * 64));
 }
 
 #else
@@ -33,7 +36,9 @@ inline void prefetch_to_write(const void* at) noexcept {
   prefetch(at);
 }
 inline void prefetch(const void* from, std::size_t lines) noexcept {
-  for (std::size_t i = 0; i < lines; ++i) prefetch(static_cast<const char*>(from) + i * 64);
+  const auto first = reinterpret_cast<std::uintptr_t>(from);
+  // NOLINTNEXTLINE(performance-no-int-to-ptr): `from` may be null, so pointer arithmetic is not allowed
+  for (std::size_t i = 0; i < lines; ++i) prefetch(reinterpret_cast<const void*>(first + i * 64));
 }
 
 #endif

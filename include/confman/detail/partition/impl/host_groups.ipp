@@ -236,6 +236,7 @@ CONFMAN_DECL void host_groups::done(snapshot_answer&& answer) {
 
 CONFMAN_DECL void host_groups::send(node_id to, std::uint8_t service, shared_bytes bytes) {
   if (!running()) return;
+  note_backlog(to, bytes.size());
   owner_.send(
       {raft().cluster, {}, raft().self, to, raft().incarnation, {}, host_message{service, std::move(bytes)}});
 }

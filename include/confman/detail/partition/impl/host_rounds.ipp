@@ -16,6 +16,8 @@ CONFMAN_DECL void host_groups::send_in_round(message&& m) {
   const auto found = peers_.find(m.to);
   if (found == peers_.end()) return owner_.send(std::move(m));
   host_peer& p = found->second;
+  // An acknowledgement of its own takes the urgent lane, so it does not wait behind large values.
+  if (now_ < p.backlog_until && std::holds_alternative<append_ok>(m.body)) return owner_.send(std::move(m));
   const bool begins = p.round.empty();
   if (p.speaks && !p.broken && std::min(p.reads, options_.format) >= round_format && p.round.add(m)) {
     if (begins) open_rounds_.push_back(m.to);
@@ -24,7 +26,19 @@ CONFMAN_DECL void host_groups::send_in_round(message&& m) {
   }
   // An append that overtook an earlier one would be rejected.
   if (!begins) send(m.to, round_service_number, p.round.take());
+  if (const auto* const append = std::get_if<append_request>(&m.body)) {
+    std::size_t bytes = 0;
+    for (const entry& e : append->entries) bytes += e.payload.size();
+    note_backlog(m.to, bytes);
+  }
   owner_.send(std::move(m));
+}
+
+CONFMAN_DECL void host_groups::note_backlog(node_id to, std::size_t bytes) {
+  constexpr std::size_t large = std::size_t{128} << 10;  // A round is always smaller.
+  if (bytes < large) return;
+  if (const auto found = peers_.find(to); found != peers_.end())
+    found->second.backlog_until = now_ + raft().election_ticks;
 }
 
 CONFMAN_DECL void host_groups::send_rounds() {

@@ -103,7 +103,7 @@ inline bool round_reader::read_append(append_request& out, shared_bytes::packer*
   const chain_hash last_hash(codec::get(at));
   const auto count = codec::get<std::uint32_t>(at);
   log_index index = out.previous.index;
-  if (count > rest_.size() / codec::row_bytes) return false;
+  if (count > std::min(rest_.size(), round_writer::max_append_bytes) / codec::row_bytes) return false;
   if (index.value() > std::numeric_limits<std::uint64_t>::max() - count) return false;
   out.entries.reserve(count);
   chain_hash hash = out.previous_hash;
