@@ -96,11 +96,13 @@ inline key_table keys_in_backup(const std::string& bytes) {
 
 struct backed_cluster {
   explicit backed_cluster(std::uint64_t founders = 4, std::uint32_t partitions = 4,
-                          std::uint32_t replicas = 3, std::uint64_t seed = 1)
+                          std::uint32_t replicas = 3, std::uint64_t seed = 1,
+                          std::function<void(host_options&)> tune = {})
       : hosts({.hosts = founders,
                .partitions = partitions,
                .replicas = replicas,
                .seed = seed,
+               .tune = std::move(tune),
                .make_driver = [](testing::test_host& h) { return std::make_unique<backup_driver>(h); }}) {
     hosts.calm_down();
   }

@@ -2,8 +2,14 @@
 #include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/map/state_encoder.hpp"
 #include "confman/detail/partition/backup_survivors.hpp"
+#include "confman/detail/partition/config_space.hpp"
+#include "confman/detail/partition/shard_recovery.hpp"
 #include "confman/detail/partition/transaction_records.hpp"
 #include "partition/backup_cluster.hpp"
+
+#if defined(__GLIBC__) && __GLIBC_MINOR__ >= 33
+#include <malloc.h>
+#endif
 
 namespace backup_test {
 namespace {
@@ -178,6 +184,52 @@ TEST_CASE("restore: an open transaction follows its decision, and gets new revis
   }
 }
 
+TEST_CASE("restore: a founder that falls behind accepts a snapshot with a key of a completed transaction") {
+  backed_cluster c(3, 1, 3, 1, [](host_options& o) {
+    o.group.snapshots.log_entries = 16;
+    o.group.snapshots.tail_entries = 2;
+  });
+  const std::string key = key_in(1, 2);
+  for (const std::uint64_t id : {1u, 2u, 3u}) {
+    old_cluster old{
+        std::make_shared<map_state>(), {std::make_shared<map_state>(), std::make_shared<map_state>()}, {}};
+    commit_offline(*old.config, puts_of("/limit", "5"));
+    commit_offline(*old.partitions[0], puts_of(decision_key("t"), encode_decision({0u, 1, {1}})));
+    commit_offline(*old.partitions[1], prepare_step("t", {0, 1, puts_of(key, "v")}, nullptr));
+    old.sections.assign(3, {old.config->applied()});
+    c.install(id, restore_states(std::move(old), plan_for(id, 3, 1)));
+  }
+  for (const std::uint64_t id : {1u, 2u, 3u}) c.hosts.start(id);
+  c.hosts.calm_down();
+  c.hosts.crash(3);
+  for (int i = 0; i < 100; ++i) c.put(1, "/other", "v");
+  c.hosts.start(3);
+  CHECK(c.hosts.run_until([&] { return c.hosts[3].installed != 0 || c.hosts[3].failed; }));
+  REQUIRE(c.hosts[3].failed.what == "");
+  CHECK(c.hosts[3]->state(group_of(0))->get(key));
+}
+
+#if defined(__GLIBC__) && __GLIBC_MINOR__ >= 33
+TEST_CASE("restore: a founder does not keep the keys of other hosts in memory") {
+  backed_cluster old(1, 2);
+  for (int i = 0; i < 200; ++i) old.put(1, "/" + std::to_string(i), std::string(20'000, 'v'));
+  const std::string bytes = old.backup(1);
+  const auto allocated = [] {
+    const struct mallinfo2 heap = mallinfo2();
+    return heap.uordblks + heap.hblkhd;
+  };
+  const std::size_t before = allocated();
+  std::size_t most = before;
+  backup_input input = backup_in_memory(bytes);
+  input.read = [&, read = input.read](std::uint64_t at, std::span<char> into) {
+    most = std::max(most, allocated());
+    return read(at, into);
+  };
+  CHECK(!partitioned_keys_of(restore_partitioned(input, plan_for(1, 8, 8, 1))).empty());
+  CHECK(most - before < bytes.size() / 8 + (1 << 20));
+}
+#endif
+
 TEST_CASE("restore: every truncation and every damaged byte is detected") {
   backed_cluster old(1, 2);
   const std::string bytes = backup_with_keys(old, 3);
@@ -285,6 +337,50 @@ TEST_CASE("offline recovery: a transaction is whole if nothing is lost, and is r
       CHECK(found.doubtful[0].partitions == std::vector<partition_id>{0, 3});
     }
   CHECK(halves != 0);
+}
+
+TEST_CASE("offline recovery: a finished transaction is reported if a stale survivor still has its intent") {
+  backed_cluster c(5, 5);
+  const std::string a = key_in(0, 5), b = key_in(3, 5);  // They are on the hosts 1 to 3, and 4, 5 and 1.
+  c.put(1, a, "old"), c.put(1, b, "old");
+  c.hosts.calm_down();
+  c.hosts.delay = [](const message&) { return tick_count{1}; };
+  const asked& commit = c.begin(1, route_kind::commit, {}, puts_of(a, "new") + puts_of(b, "new"));
+  REQUIRE(c.hosts.run_until([&] { return c.hosts[5]->state(group_of(3))->read().size() > 1; }));
+  c.hosts.crash(5);
+  REQUIRE(!c.wait(commit).error);
+  c.hosts.step(20);
+  survived_cluster found = choose_survivors(c, {2, 3, 5});
+  const key_table keys = partitioned_keys_of(restore_states(std::move(found.states), plan_for(0, 1, 1)));
+  REQUIRE((found.partitions[0].complete && keys.at(a).value() == "new" && keys.at(b).value() == "old"));
+  REQUIRE(found.doubtful.size() == 1);
+  CHECK(found.doubtful[0].keys == std::vector{b});
+}
+
+TEST_CASE("offline recovery: the replicas from before an online recovery are neither recent nor complete") {
+  constexpr std::uint32_t generation = 1 + (least_restore_skip >> restart_revision_shift);
+  shard_map map = found_shard_map(plan_for(1, 3, 1).founders.incoming, 1, 3);
+  map.shards[0] = {{{node_id(1), 0, true}, {node_id(3), generation}}, node_id(3), generation, true, true};
+  survivor_choice choice;
+  const auto add = [&](std::uint64_t id, std::uint32_t of, std::uint64_t term, std::uint64_t index) {
+    recovered_host found;
+    found.replicas.resize(2);
+    for (recovered_replica& r : found.replicas) r.map = std::make_shared<map_state>();
+    found.replicas[0].id = {meta_group, 0};
+    commit_offline(*found.replicas[0].map, puts_of(reserved_config_key, encode_shard_map(map)));
+    found.replicas[1].id = {group_of(0), of};
+    found.replicas[1].map->apply({term_t(term), log_index(index), entry_type::noop, {}, {}});
+    REQUIRE(!choice.add(node_id(id), std::move(found)));
+  };
+  add(1, 0, 1, 10);
+  add(2, 0, 9, 5000);  // This host was declared lost, but its directory has been found.
+  SUBCASE("the restarted replica survives") {
+    add(3, generation, 3, restart_revision(generation) + 5);
+    CHECK(choice.finish()->partitions.at(0).from == node_id(3));
+  }
+  SUBCASE("it is lost") {
+    CHECK(!choice.finish()->partitions.at(0).complete);
+  }
 }
 
 }  // namespace backup_test

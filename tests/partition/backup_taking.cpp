@@ -1,4 +1,5 @@
 // Backups are consistent and bounded while writes, failures and moves continue.
+#include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/partition/backup_messages.hpp"
 #include "partition/backup_cluster.hpp"
 
@@ -9,7 +10,7 @@ entry stamped_entry(std::uint64_t index, command_kind kind, std::int64_t time, s
   command_view command;
   command.kind = kind;
   command.timestamp = time;
-  if (kind == command_kind::put) command.key = "/k";
+  if (kind != command_kind::time) command.key = "/k";
   command.guarded = session != 0;
   command.session = command.sequence = session;
   return {term_t(1), log_index(index), entry_type::command, encode(command), {}};
@@ -52,6 +53,62 @@ TEST_CASE("backup: a timed capture ends just before the first entry whose stamp 
     CHECK(wanted->ended);
     CHECK(!wanted->state);
   }
+}
+
+TEST_CASE("backup: a timed capture does not copy the record of erased keys") {
+  map_state map;
+  map.apply(stamped_entry(1, command_kind::put, 0));
+  map.apply(stamped_entry(2, command_kind::erase, 0));
+  const auto wanted = std::make_shared<timed_capture>();
+  map.capture_at(wanted);
+  map.apply(stamped_entry(3, command_kind::time, 5));
+  map.publish();
+  const std::size_t none = erasure_bounds().encode({}).size();
+  CHECK(map.capture().erasures().encode({}).size() > none);
+  CHECK(wanted->state.value().erasures().encode({}).size() == none);
+}
+
+TEST_CASE("backup: a paused one holds one block, and one old value of each key") {
+  backed_cluster c;
+  fill_first_partition(c);
+  std::size_t blocks = 0;
+  c.hosts.loses = [&blocks](const message& m) {
+    if (is_backup_message(m) && std::get<host_message>(m.body).bytes.size() > 100'000) ++blocks;
+    return false;
+  };
+  download& d = c.begin_backup(4, 100'000);
+  REQUIRE(c.hosts.run_until([&] { return d.bytes.size() >= d.pause_at; }));
+  for (int i = 0; i < 120; ++i) c.put(1, key_in(0, 4, i % 12), "later");
+  c.hosts.step(300);
+  CHECK(blocks == 2);  // The receiver has taken the first one.
+  const auto records = [&c] {
+    map_state& replica = *c.hosts.at(2).state(group_of(0));
+    for (int i = 0; i < 3; ++i) replica.collect();
+    return replica.memory().live_records;
+  };
+  CHECK(records() == 24);
+  d.pause_at = ~std::size_t{0};
+  d.pull();
+  REQUIRE(c.finish(d).what == "");
+  c.hosts.step();
+  CHECK(records() == 12);
+  for (const auto& [key, found] : keys_in_backup(d.bytes)) CHECK(found.value().size() == 100'000);
+}
+
+TEST_CASE("backup: it waits for an online recovery, and has the restarted partitions") {
+  backed_cluster c(5, 5);  // Without the hosts 4 and 5, the partitions 2 and 3 have no majority.
+  for (partition_id p = 0; p < 5; ++p) c.put(1, key_in(p, 5), "v");
+  c.hosts.calm_down();
+  c.hosts.crash(4);
+  c.hosts.crash(5);
+  c.hosts.step(100);
+  download& d = c.begin_backup(2);
+  c.hosts.step(50);
+  REQUIRE(!d.outcome);
+  c.hosts.begin(1, {.what = shard_change::action::recover, .force = true, .lost = {node_id(4), node_id(5)}});
+  REQUIRE(c.finish(d).what == "");
+  CHECK(keys_in_backup(d.bytes).size() == 5);
+  CHECK(d.summary.versions.changes_of(2) > least_restore_skip);
 }
 
 TEST_CASE("backup: it has all acknowledged writes and no half transaction, under faults and moves") {

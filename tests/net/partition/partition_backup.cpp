@@ -8,6 +8,7 @@
 #include "confman/lock.hpp"
 #include "confman/reader.hpp"
 #include "confman/restore.hpp"
+#include "confman/setting.hpp"
 #include "net/partition/hosts.hpp"
 
 namespace confman::testing {
@@ -165,6 +166,61 @@ TEST_CASE("a config_map's backup becomes a partitioned cluster, which its client
       60s));
 }
 
+TEST_CASE("config() keeps its settings, catalogs and history through a restore and an offline recovery") {
+  const temporary_directory files;
+  settings all;
+  const setting<int> workers{all, "/shop/workers", 4, {.min = 1}};
+  transaction invalid;
+  invalid.put("/shop/workers", "0");
+  socket_hosts old(1), next(1);
+  options first = old.options_of(1);
+  first.process.program = "shop";
+  std::uint64_t good = 0;
+  const auto configure = [&](any_config_map& config) {
+    REQUIRE(text_of(config.attach(all)) == "");
+    REQUIRE(text_of(config.start()) == "");
+    REQUIRE(text_of(config.wait_until_ready(60s)) == "");
+    REQUIRE(eventually([&] { return config.check(invalid).code == errc::bad_value; }, 60s));
+    good = config.put(workers, 5).revision;
+    config.put(workers, 6);
+  };
+  name_successor(next);
+  const options o = next.options_of(1);
+  SUBCASE("the backup of a config_map") {
+    config_map single(first);
+    configure(single);
+    REQUIRE(text_of(single.backup(files / "backup")) == "");
+    CHECK(says(restore(files / "backup", o, next.how, {.partitioned_prefixes = {"/shop/"}}).what, "setting"));
+    REQUIRE(text_of(restore(files / "backup", o, next.how, {.partitioned_prefixes = {"/users/"}})) == "");
+  }
+  SUBCASE("the backup of a partitioned cluster") {
+    partitioned_map host(first, old.how);
+    configure(host.config());
+    REQUIRE(text_of(host.backup(files / "backup").error()) == "");
+    REQUIRE(text_of(restore(files / "backup", o, next.how)) == "");
+  }
+  SUBCASE("a host that has every partition") {
+    {
+      partitioned_map host(first, old.how);
+      configure(host.config());
+      REQUIRE(text_of(host.wait_until_ready(60s)) == "");
+    }
+    REQUIRE(text_of(recover_lost_majority(first.directory, o, accepted_loss).error()) == "");
+  }
+  // The new host names no program and has attached nothing, so only the restored catalog knows the limit.
+  next.start_founders();
+  any_config_map& config = next[1].config();
+  CHECK(config.check(invalid).code == errc::bad_value);
+  CHECK(read_config(config, "/shop/workers") == "6");
+  const result<transaction> undo = config.revert("/shop/workers", good);
+  REQUIRE(text_of(undo.error()) == "");
+  config.commit(*undo);
+  settings again;
+  const setting<int> restored{again, "/shop/workers", 4, {.min = 1}};
+  REQUIRE(text_of(config.attach(again)) == "");
+  CHECK(eventually([&] { return *restored == 5; }));
+}
+
 TEST_CASE("a partitioned cluster is recovered offline from one survivor or from several") {
   socket_hosts old(3, 1);
   old.start_founders();
@@ -181,13 +237,16 @@ TEST_CASE("a partitioned cluster is recovered offline from one survivor or from 
   const failure unconfirmed =
       recover_lost_majority({one, two}, o, next.how, lost_writes::must_not_happen).error();
   CHECK(says(unconfirmed.what, "ALL their keys will be LOST: 2 (on hosts 3), 5 (on hosts 3)"));
+  CHECK(says(unconfirmed.what, "add it to the list of survivors: 3."));
   CHECK(!std::filesystem::exists(o.directory));
   CHECK(!std::filesystem::exists(o.directory + ".recovery"));
   CHECK(says(recover_lost_majority({one, one}, o, next.how, accepted_loss).error().what, "the same host"));
   CHECK(says(recover_lost_majority(one, old.options_of(4), accepted_loss).error().what, "join"));
   std::size_t keys = 3;
   SUBCASE("one") {
-    CHECK(text_of(recover_lost_majority(one, o, accepted_loss).error()) == "");
+    CHECK(says(recover_lost_majority(one, o, accepted_loss).error().what, "only a part of the keys"));
+    REQUIRE(!std::filesystem::exists(o.directory));
+    CHECK(text_of(recover_lost_majority({one}, o, next.how, accepted_loss).error()) == "");
   }
   SUBCASE("several") {
     keys = 6;

@@ -125,14 +125,19 @@ inline std::string list_some(const std::vector<std::string>& items, const char* 
   return items.size() > most ? fmt::format("{} and {} more", text, items.size() - most) : text;
 }
 
+inline std::string list_hosts(const std::vector<node_id>& ids) {
+  std::vector<std::string> hosts;
+  hosts.reserve(ids.size());
+  for (const node_id id : ids) hosts.push_back(std::to_string(id.value()));
+  return list_some(hosts);
+}
+
 inline std::string describe_losses(const survived_cluster& found, std::uint64_t keys) {
   std::vector<std::string> lost, behind, doubtful;
   for (std::size_t p = 0; p < found.partitions.size(); ++p) {
     const recovered_partition& one = found.partitions[p];
-    std::vector<std::string> hosts;
-    for (const node_id id : one.missing) hosts.push_back(std::to_string(id.value()));
     if (!one.from)
-      lost.push_back(fmt::format("{} (on hosts {})", p, list_some(hosts)));
+      lost.push_back(fmt::format("{} (on hosts {})", p, list_hosts(one.missing)));
     else if (!one.complete)
       behind.push_back(fmt::format("{} (after revision {})", p, one.last.index.value()));
   }
@@ -157,6 +162,9 @@ inline std::string describe_losses(const survived_cluster& found, std::uint64_t 
     text += ". A transaction that spans a lost write and another partition is partly applied";
   if (!doubtful.empty())
     text += ". These open transactions may be partly applied: " + list_some(doubtful, "; ");
+  if (!found.config.missing.empty() && (!lost.empty() || !behind.empty() || !found.config.complete))
+    text += ". If one of these hosts still has its data directory, add it to the list of survivors: " +
+            list_hosts(found.config.missing);
   return text + ". The other hosts of the old cluster must be stopped permanently";
 }
 
@@ -186,6 +194,14 @@ CONFMAN_DECL result<partitioned_recovery_report> recover_hosts(const std::vector
   for (const recovered_partition& one : report.partitions) report.keys += one.keys;
   for (const doubtful_transaction& each : found->doubtful) report.doubtful_transactions.push_back(each.keys);
   report.what = describe_losses(*found, report.keys);
+  // One member of a config_map has all keys, so a caller with one directory does not expect to lose some.
+  const auto is_lost = [](const recovered_partition& one) { return !one.from; };
+  if (!shape && std::any_of(report.partitions.begin(), report.partitions.end(), is_lost))
+    return failure(errc::bad_option,
+                   report.what +
+                       ". Nothing was changed, because this host has only a part of the keys: call "
+                       "recover_lost_majority() with a `partitioning` and a list of all surviving data "
+                       "directories, even if there is only one");
   if (failure f = confirm_loss(report.what, o, confirmation)) return f;
   if (failure f = create_founder(restore_states(std::move(found->states), *plan), o, *n, how)) return f;
   return report;

@@ -34,7 +34,9 @@ CONFMAN_DECL void map_state::capture_before(const entry& e) {
     if (!wanted || latest <= wanted->time) continue;
     if (wanted->before_publish) wanted->before_publish(last_stamp());
     publish();
-    wanted->state = capture();
+    // Unlike capture(), this omits the erasures. They would cost each partition a scan of the watch history.
+    wanted->state = map_capture(snapshot(), sessions_->image(), uploads_.images(), clock_, extra_,
+                                live_.image(), erasure_bounds(next_.at.index.value()), hidden_);
   }
 }
 

@@ -174,12 +174,13 @@ CONFMAN_DECL result<restored_founder> restore_states(old_cluster old, const rest
   for (const std::shared_ptr<map_state>& map : old.partitions)
     if (map) map->skip_to(log_index(*first));
   if (failure f = restoring::complete_transactions(old.partitions)) return f;
-  // All partitions begin at one position and time, which are later than those of all keys.
+  // All partitions begin at one position and time. No key may have that index, because its term is older, and
+  // a replica would take a snapshot with that key for proof of a different log.
   meta.at = {meta.at.term + 1, log_index(*first)};
   std::int64_t stamp = old.config->last_stamp();
   for (const std::shared_ptr<map_state>& map : old.partitions) {
     if (!map) continue;
-    meta.at.index = std::max(meta.at.index, map->applied().index);
+    meta.at.index = std::max(meta.at.index, map->applied().index + 1);
     stamp = std::max(stamp, map->last_stamp());
   }
   const restoring::share own(plan);

@@ -7,6 +7,7 @@
 
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/core/configuration_log.hpp"
+#include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/partition/backup_survivors.hpp"
 #include "confman/detail/partition/config_space.hpp"
 #include "confman/detail/partition/restore_seed.hpp"
@@ -18,7 +19,7 @@ namespace surviving {
 
 // An online recovery restarts a partition far above its old log, whose replicas may have higher terms.
 [[nodiscard]] inline bool is_more_recent(version a, version b) noexcept {
-  constexpr std::uint64_t restart_distance = std::uint64_t{1} << 42;
+  constexpr std::uint64_t restart_distance = least_restore_skip / 2;
   if (std::max(a.index, b.index) - std::min(a.index, b.index) >= restart_distance) return a.index > b.index;
   return std::pair(a.term, a.index) > std::pair(b.term, b.index);
 }
@@ -93,14 +94,16 @@ struct open_transaction {
 }
 
 // A part without an intent has been resolved, unless its partition has lost entries. The decision may not be
-// the real one if the home has lost entries.
+// the real one if the home has lost entries. An intent without a decision was aborted, unless its partition
+// has lost the entry that applied it: the home erases the decision after that entry.
 [[nodiscard]] inline std::vector<doubtful_transaction> find_doubtful(const survived_cluster& all) {
   std::vector<doubtful_transaction> found;
   for (const auto& [name, open] : find_open(all.states)) {
     const bool sure = all.partitions[open.home].complete;
-    bool doubtful = !open.decision && !sure;
     std::set<partition_id> involved = open.intents;
     involved.insert(open.home);
+    const auto is_behind = [&all](partition_id p) { return !all.partitions[p].complete; };
+    bool doubtful = !open.decision && std::any_of(involved.begin(), involved.end(), is_behind);
     if (const std::optional<decision_record>& decision = open.decision)
       for (const partition_id other : decision->others) {
         involved.insert(other);
@@ -182,7 +185,10 @@ CONFMAN_DECL result<survived_cluster> survivor_choice::finish() {
   for (partition_id p = 0; p < map->shards.size(); ++p) {
     group_survivors& found = groups_[group_of(p)];
     const std::vector<shard_replica>& placed = map->shards[p].replicas;
-    const auto is_later = [&](const shard_replica& r) { return r.generation > found.best.generation; };
+    // The old replicas of a restarting partition say nothing about the writes since the restart.
+    const auto is_later = [&](const shard_replica& r) {
+      return r.generation > found.best.generation || (map->shards[p].restarting && r.leaving);
+    };
     if (found.best.generation == 0 && found.best.members.empty())
       found.best.members.push_back(founding_members(*map, p));
     if (std::all_of(placed.begin(), placed.end(), is_later)) found.best.members.clear();  // It is left over.
