@@ -116,6 +116,7 @@ CONFMAN_DECL confman::metrics host_node::metrics() const {
   m.queues[static_cast<std::size_t>(queue_kind::writes)].used +=
       routed_writes_.load(std::memory_order_relaxed);
   m.queues[static_cast<std::size_t>(queue_kind::reads)].used += routed_reads_.load(std::memory_order_relaxed);
+  m.watches = watches_->count();
   health_.add_to(m);
   return m;
 }
