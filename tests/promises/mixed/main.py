@@ -10,6 +10,7 @@ import time
 import traceback
 
 import command_line
+import config_space
 import custom_transport
 import leases
 import members
@@ -32,6 +33,8 @@ BEFORE_LEASES = (
     leases.restore_under_old_users,
     safe_changes.downgrade_until_the_format_is_raised,
     safe_changes.old_users_of_a_raised_format,
+    config_space.under_an_old_leader,
+    config_space.downgrade_until_the_format_is_raised,
 )
 # These run twice, and the versions swap their roles.
 PAIRINGS = (
