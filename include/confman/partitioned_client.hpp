@@ -135,8 +135,8 @@ class partitioned_client {
                                                                                  client_->get_executor()));
   }
 
-  // Returns partitioned_map::status() of one host, and needs no leader. The client must be allowed to
-  // administer. It chooses the host and fails like client::status().
+  // Returns partitioned_map::status() of one host, and needs no leader. The incarnations are 0 unless the
+  // client may administer. It chooses the host and fails like client::status().
   [[nodiscard]] CONFMAN_DECL result<partitioned_status> status(which_member of = {}) const;
 
  private:

@@ -79,13 +79,46 @@ TEST_CASE_FIXTURE(hosts_fixture, "client core: a partition without a leader open
   o.breaker_failures = 1;
   get(key_of(1));
   for (int i = 0; i < 6; ++i) {
-    refuse(only_request(), errc::timed_out);
+    refuse(only_request(), i % 2 == 0 ? errc::timed_out : errc::busy);
     net.pass(300ms);
   }
   CHECK(events.empty());
   (void)only_request();
   get(key_of(2));
   CHECK(only_request().as<protocol::get>().key == key_of(2));
+}
+
+TEST_CASE_FIXTURE(hosts_fixture, "client core: a partition that does not answer leaves room for the others") {
+  a.welcome.max_requests = 8;
+  for (int i = 0; i < 20; ++i) get(key_of(1));
+  CHECK(a.asked.size() == 4);
+  for (int i = 0; i < 20; ++i) get(key_of(2));
+  CHECK(a.asked.size() == 6);
+  const started_call& write = put(key_of(3), "1");
+  REQUIRE(a.asked.size() == 7);
+  apply_in(received(a.asked.back()), 3, 70);
+  CHECK(write.succeeded());
+  a.asked.pop_back();
+  while (!a.asked.empty()) net.answer(a.take(), protocol::value_answer{});
+  CHECK(std::all_of(calls.begin(), calls.end(), [](const started_call& each) { return each.succeeded(); }));
+}
+
+TEST_CASE_FIXTURE(hosts_fixture,
+                  "client core: large reads of partitioned keys respect the limit on listings") {
+  for (int i = 0; i < 10; ++i) start(call_kind::read, protocol::get_many{{"/a"}});
+  for (int i = 0; i < 10; ++i) net.answer(a.take(), protocol::use_bulk{});
+  CHECK(a.asked.size() == 8);
+  net.answer(a.take(), protocol::many_values{});
+  CHECK(a.asked.size() == 8);
+}
+
+TEST_CASE_FIXTURE(hosts_fixture,
+                  "client core: a backup ends when a host has waited too long for a partition") {
+  o.request_timeout = 2s;
+  const started_call& backup = start(call_kind::snapshot, protocol::backup{});
+  net.pass(3s);
+  refuse(only_request(), errc::no_leader);
+  CHECK(backup.failed_with(errc::no_leader));
 }
 
 TEST_CASE_FIXTURE(hosts_fixture, "client core: a partitioned watch resumes after its last whole batch") {

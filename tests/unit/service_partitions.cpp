@@ -15,11 +15,18 @@ struct fake_host final : service::served_partitions {
 
   [[nodiscard]] std::uint32_t count() const noexcept override { return partitions; }
   [[nodiscard]] timeline_id timeline() const noexcept override { return timeline_id(1); }
-  [[nodiscard]] partitioned_status status() const override { return {}; }
+  [[nodiscard]] partitioned_status status() const override { return shown; }
   void route(route_request request, std::function<void(route_answer)> done) override {
     route_answer answer;
     answer.applied.revision = 7;
     ++requests;
+    last_kind = request.kind;
+    if (hangs) return pending.push_back(std::move(done));
+    if (request.kind == route_kind::get_many) {
+      answer.entries.assign(request.keys.size(), large);
+      if (request.keys.size() * large.value().size() > request.max_bytes)
+        answer.error = failure(errc::value_too_large);
+    }
     for (std::size_t i = 0; request.kind == route_kind::list && i < keys && !answer.more; ++i) {
       const std::string key = "/" + std::to_string(10000 + i);
       if (key <= request.start_after) continue;
@@ -40,6 +47,11 @@ struct fake_host final : service::served_partitions {
   [[nodiscard]] std::unique_ptr<backup_stream> backup() override { return nullptr; }
 
   std::uint32_t partitions = 4;
+  partitioned_status shown;
+  route_kind last_kind = route_kind::put;
+  bool hangs = false;
+  std::vector<std::function<void(route_answer)>> pending;
+  const map_entry large = map_entry::adopt(record::create("/k", std::string(40'000, 'v'), {}, 1));
   std::size_t keys = 0, requests = 0, entries_read = 0;
   std::shared_ptr<counted_watch> watched = std::make_shared<counted_watch>();
   std::function<void(partitioned_batch)> deliver;
@@ -47,7 +59,16 @@ struct fake_host final : service::served_partitions {
 
 struct host_world {
   std::shared_ptr<fake_host> host = std::make_shared<fake_host>();
-  served_world world{[](options& o) { o.clients.max_watches = 9; }, host};
+  served_world world{[](options& o) {
+                       o.clients.max_watches = 9;
+                       o.clients.max_requests = 32;
+                       o.clients.roles["monitor"] = {};
+                     },
+                     host};
+
+  host_world() = default;
+  host_world(host_world&&) = delete;
+  ~host_world() { host->pending.clear(); }
 };
 
 TEST_CASE_FIXTURE(host_world,
@@ -123,8 +144,7 @@ TEST_CASE_FIXTURE(host_world,
   CHECK(peer.ask(all).error.code == errc::busy);
 
   partitioned_batch batch;
-  const map_entry large = map_entry::adopt(record::create("/k", std::string(40'000, 'v'), {}, 1));
-  batch.changes.assign(2, {change_kind::put, {}, large});
+  batch.changes.assign(2, {change_kind::put, {}, host->large});
   batch.before.resize(2);
   batch.through.raise(0, 5);
   host->deliver(batch);
@@ -135,6 +155,56 @@ TEST_CASE_FIXTURE(host_world,
   peer.send(id, p::more{});
   CHECK(peer.next<p::partition_changes>(id).moved == batch.through.entries());
   CHECK(host->watched->batches_taken == 1);
+}
+
+TEST_CASE_FIXTURE(host_world, "service: any role sees the hosts, but not their incarnations") {
+  const member first{node_id(1), incarnation_id(77), "a:1"};
+  host->shown.hosts.incoming = {first};
+  host->shown.shards = found_shard_map({first}, 4, 1);
+  const auto incarnations = [](test_peer& peer) {
+    const p::hosts_answer told = peer.must(p::inspect_hosts{});
+    return std::pair(told.status.hosts.incoming.at(0).incarnation,
+                     decode_shard_map(told.shards)->founders.at(0).incarnation);
+  };
+  test_peer& monitor = world.connect({}, "monitor");
+  CHECK((incarnations(monitor) == std::pair(incarnation_id(), incarnation_id())));
+  CHECK((incarnations(world.connect()) == std::pair(first.incarnation, first.incarnation)));
+  CHECK_FALSE(monitor.must(p::status{.wants_health = true}).health.empty());
+  CHECK(monitor.ask(p::change_hosts{}).error.code == errc::not_allowed);
+}
+
+TEST_CASE_FIXTURE(host_world, "service: a partition that does not answer leaves room for the others") {
+  test_peer& peer = world.connect();
+  const auto get = [](const std::string& key) { return p::get{key, {}, {}, version_vector()}; };
+  host->hangs = true;
+  for (int i = 0; i < 40; ++i) peer.send(get("/a"));
+  CHECK(peer.ask(get("/a")).error.code == errc::busy);
+  CHECK(host->pending.size() == 16);
+  host->hangs = false;
+  std::string other = "/b";
+  while (partition_of(other, 4) == partition_of("/a", 4)) other += 'b';
+  CHECK_FALSE(peer.ask(get(other)).error);
+  host->pending.clear();
+  CHECK_FALSE(peer.ask(get("/a")).error);
+}
+
+TEST_CASE_FIXTURE(host_world, "service: large reads and cancelled lists count as listings") {
+  const p::get_many both{{"/a", "/b"}};
+  CHECK(std::holds_alternative<p::use_bulk>(world.connect().ask(both).body));
+  test_peer& peer = world.connect(bulk_hello);
+  for (int i = 0; i < 10; ++i) CHECK(peer.must(both).entries.size() == 2);
+  host->hangs = true;
+  for (int i = 0; i < 4; ++i) {
+    peer.send(both);
+    peer.send(peer.send(p::list{.partitioned = version_vector()}), p::cancel{});
+  }
+  CHECK(peer.ask(both).error.what.find("max_listings") != std::string::npos);
+  CHECK(host->pending.size() == 8);
+}
+
+TEST_CASE_FIXTURE(host_world, "service: a watch of one partitioned key needs only its partition") {
+  (void)world.connect().must(p::watch_partitions{{.keys = {"/a"}}});
+  CHECK(host->last_kind == route_kind::get);
 }
 
 }  // namespace

@@ -289,8 +289,8 @@ TEST_CASE("roles: a reader touches no session, a writer learns no revision, and 
 
 TEST_CASE("roles: a session's proof needs the role, the id and a member's secret") {
   // The example of the paper that defines SipHash.
-  CHECK(service::sip_hash(0x0706050403020100, 0x0f0e0d0c0b0a0908,
-                          std::string_view("\0\1\2\3\4\5\6\7\10\11\12\13\14\15\16", 15)) ==
+  CHECK(confman::detail::sip_hash(0x0706050403020100, 0x0f0e0d0c0b0a0908,
+                                  std::string_view("\0\1\2\3\4\5\6\7\10\11\12\13\14\15\16", 15)) ==
         0xa129ca6149be45e5);
   configuration members;
   members.incoming = {{node_id(2), incarnation_id(77)}, {node_id(3), incarnation_id(88)}};

@@ -94,7 +94,7 @@ class examination {
   }
 
   std::vector<finding> run() {
-    if (all_.sees_hosts()) {
+    if (all_.is_partitioned()) {
       found_ = examine_hosts(all_);
     } else {
       check("leader", &examination::leader);
@@ -102,10 +102,7 @@ class examination {
       check("spare", &examination::spare);
     }
     check("members", &examination::members);
-    if (!all_.sees_hosts()) check("lag", &examination::lag);
-    if (all_.is_partitioned() && !all_.sees_hosts())
-      for (const std::string_view name : split(host_check_names, ' '))
-        found_.push_back({name, finding::result::skipped, "this check needs a role that may administer"});
+    if (!all_.is_partitioned()) check("lag", &examination::lag);
     check("states", &examination::states);
     check("disk", &examination::disk);
     check("bounds", &examination::bounds);
@@ -449,10 +446,6 @@ const member_report& survey::best() const {
                            [&](const member_report& a, const member_report& b) { return rank(a) < rank(b); });
 }
 
-bool survey::sees_hosts() const {
-  return is_partitioned() && !best().host->denied;
-}
-
 const member_report* survey::answer_of(node_id id) const {
   const member_report& first = best();
   if (first.node.id == id) return &first;
@@ -533,11 +526,7 @@ std::vector<std::string> warnings(const survey& all) {
     if (const member_report* r = all.answer_of(id); r && r->plain_beyond_loopback.value_or(false))
       exposed.push_back(node(id));
   std::vector<std::string> found;
-  if (all.is_partitioned() && !all.sees_hosts())
-    found.emplace_back(
-        "this cluster is partitioned, and the table shows only its config space: to see the hosts and "
-        "partitions, use a role that may administer");
-  if (const std::string reach = reach_in_words(all); !reach.empty() && !all.sees_hosts())
+  if (const std::string reach = reach_in_words(all); !reach.empty() && !all.is_partitioned())
     found.push_back(fmt::format("{}; the table shows what {} knows", reach, node(all.best().node.id)));
   if (exposed.empty()) return found;
   found.push_back(

@@ -60,8 +60,6 @@ struct survey {
   [[nodiscard]] const member_report& best() const;
   [[nodiscard]] const configuration& members() const { return best().node.members; }
   [[nodiscard]] bool is_partitioned() const { return best().host != nullptr; }
-  // Whether the cluster is partitioned, and the role may see its hosts and partitions.
-  [[nodiscard]] bool sees_hosts() const;
   // Null if that member hasn't answered.
   [[nodiscard]] const member_report* answer_of(node_id id) const;
   // The answers of the members that hold the cluster's keys: not one that is refused or has nothing yet.
@@ -108,7 +106,7 @@ struct finding {
 [[nodiscard]] std::string waiting_to_join(node_id id);
 
 // At least one finding for each check, in the order of check_names. `rotation` needs survey::rotated_to.
-// With sees_hosts(), the checks of examine_hosts() take the place of leader, answers, spare and lag.
+// With is_partitioned(), the checks of examine_hosts() take the place of leader, answers, spare and lag.
 [[nodiscard]] std::vector<finding> examine(const survey& all);
 
 // What an operator should know although the cluster is healthy. These change no exit code.

@@ -36,7 +36,6 @@ survey survey_hosts(cluster& in) {
   survey all = in.ask_members();
   if (!all.is_partitioned())
     wrong_usage("this cluster is not partitioned, so it has no hosts: use `confman members`");
-  require_success(all.best().host->denied);
   return all;
 }
 

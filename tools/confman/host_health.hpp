@@ -14,7 +14,6 @@ namespace confman::cli {
 struct host_view {
   shard_map shards{};
   cluster_health health{};
-  failure denied{};  // The role may not ask for the view, so it is empty.
 
   // Returns whether the shard map and the health describe the same partitions.
   [[nodiscard]] bool known() const noexcept {

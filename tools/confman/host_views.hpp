@@ -11,7 +11,7 @@
 
 namespace confman::cli {
 
-// These three require all.sees_hosts().
+// These three require all.is_partitioned().
 [[nodiscard]] std::string hosts_view(const survey& all, bool json);
 // Returns the hosts, partitions, moves and config space of `status`.
 [[nodiscard]] std::string hosts_status_text(const survey& all);

@@ -117,7 +117,7 @@ std::string status_view(const survey& all, bool json) {
     line.array("warnings");
     for (const std::string& text : warned) line.object().text("text", text).end();
     line.end().boolean("partitioned", all.is_partitioned());
-    if (all.sees_hosts()) return add_hosts_status(line, all), line.finish();
+    if (all.is_partitioned()) return add_hosts_status(line, all), line.finish();
     line.array("members");
     for (const node_id id : all.members().ids()) {
       add_member(line.object(), all.members(), id);
@@ -126,7 +126,7 @@ std::string status_view(const survey& all, bool json) {
     }
     return line.finish();
   }
-  std::string out = all.sees_hosts() ? hosts_status_text(all) : status_table(all);
+  std::string out = all.is_partitioned() ? hosts_status_text(all) : status_table(all);
   if (!problems.empty() || !warned.empty()) out += '\n';
   for (const finding& f : problems) out += printable(f.text) + '\n';
   for (const std::string& text : warned) out += "warning: " + text + '\n';

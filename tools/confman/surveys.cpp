@@ -156,10 +156,8 @@ member_report report_of(client& through, const std::string& address, std::option
   r.holders_on_other_authority = s.holders_on_other_authority;
   if (!s.partitioned) return r;
   auto [refusal, seen] = detail::command_line::hosts(through, address);
-  if (refusal && refusal.code != errc::not_allowed)
-    return {address, failure(refusal.code, in_terms_of_flags(refusal.what))};
-  r.host =
-      std::make_shared<const host_view>(host_view{std::move(seen.shards), std::move(seen.health), refusal});
+  if (refusal) return {address, failure(refusal.code, in_terms_of_flags(refusal.what))};
+  r.host = std::make_shared<const host_view>(host_view{std::move(seen.shards), std::move(seen.health)});
   return r;
 }
 

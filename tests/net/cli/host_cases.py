@@ -217,9 +217,7 @@ def case_roles_in_a_partitioned_cluster(c):
             ("watch", "/"),
             ("export",),
             ("put", "/other", "2", "--space", "config"),
-            ("hosts",),
             ("hosts", "rebalance"),
-            ("hosts", "can-stop", 1),
             ("hosts", "recover", 2, "-y"),
             ("backup", "b"),
         ):
@@ -227,5 +225,6 @@ def case_roles_in_a_partitioned_cluster(c):
         s("txn", *billing, stdin="put /billing/a 5\nput /other 5\n", code=5)
         s("put", "/billing/a", "5", *flags("reader"), code=5)
         equal((s.value("/billing/a"), s.value("/other")), ("1", "1"))
-        s("status", *billing).prints("only its config space")
-        s("check", "--skip", "disk,spare", *billing).prints("needs a role that may administer")
+        for words in (("status",), ("check", "--skip", "disk,spare"), ("hosts",), ("hosts", "partitions")):
+            s(*words, *billing)
+        require("safe" in s("hosts", "can-stop", 1, "--json", *billing, code=1).json())

@@ -248,8 +248,10 @@ TEST_CASE("client of hosts: roles limit the partitioned keys, and the certificat
   CHECK(((void)keys.get_many({"/shared/a", "/secret"}, why), denied()));
   CHECK_ENDS(keys.watch({.keys = {"/shared/a", "/secret"}}, [](const auto&) {}).wait_until_begun().error(),
              errc::not_allowed);
-  CHECK_ENDS(keys.status().error(), errc::not_allowed);
-  CHECK_FALSE(c.metrics()->cluster);
+  const result<partitioned_status> shown = keys.status();
+  REQUIRE(shown);
+  CHECK((!shown->shards.shards.empty() && !shown->shards.founders.at(0).incarnation));
+  CHECK(c.metrics()->cluster);
   CHECK_ENDS(command_line::change_hosts(c, {}).error, errc::not_allowed);
   CHECK_ENDS(c.backup(files / "backup"), errc::not_allowed);
   CHECK(hosts[1].list("/shared/", linearizable).entries.empty());

@@ -176,9 +176,9 @@ class client_call : public std::enable_shared_from_this<client_call> {
   member_search search{};
   std::optional<protocol::freshness> fresh{};  // The freshness that the user asked for.
   std::optional<version_vector> versions{};    // The user asked for these revisions of the partitions.
+  std::optional<partition_id> partition{};     // It needs only this partition, which has a write's session.
 
   // --- set by the core for a write ---
-  std::optional<partition_id> partition{};  // Its session belongs to this partition.
   std::shared_ptr<write_session> session{};
   std::uint64_t sequence = 0;
   std::uint64_t after = 0;    // The latest attempt names the predecessor with this sequence number.

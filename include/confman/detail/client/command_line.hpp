@@ -21,7 +21,7 @@ struct command_line {
                                           std::optional<std::uint64_t> hash_at) {
     return wait_for(through.engine_, plan_full_status(address, hash_at));
   }
-  // Returns one host's view of a partitioned cluster. It needs no leader, but the permission to administer.
+  // Returns one host's view of a partitioned cluster. It needs no leader.
   static call_outcome<partitioned_status> hosts(client& through, which_member of = {}) {
     return wait_for(through.engine_, plan_hosts_status(std::move(of)));
   }

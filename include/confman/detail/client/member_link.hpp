@@ -42,6 +42,7 @@ class member_link : public std::enable_shared_from_this<member_link> {
     bool lasts = false;    // a watch or lock: it is no sign of trouble if no answer comes
     bool listing = false;  // the member keeps a state of the map for it
     bool direct = false;   // it lasts, and its sender notices a silent member without pings
+    std::optional<std::uint32_t> partition{};  // It waits for this partition; see has_room_in().
   };
 
   CONFMAN_DECL member_link(event_loop& on, std::shared_ptr<listener> to, known_member& whom);
@@ -64,6 +65,9 @@ class member_link : public std::enable_shared_from_this<member_link> {
   CONFMAN_DECL void forget(std::uint64_t id);
   // Whether one more would be within the member's bounds.
   [[nodiscard]] CONFMAN_DECL bool has_room(std::size_t bytes) const noexcept;
+  // A partition gets no more of those bounds than is still free, so that partitions without a leader leave
+  // room for the others. Precondition: has_room().
+  [[nodiscard]] CONFMAN_DECL bool has_room_in(std::uint32_t partition) const noexcept;
   [[nodiscard]] std::size_t requests() const noexcept { return requests_; }  // without those that last
   [[nodiscard]] std::size_t listings() const noexcept { return listings_; }
   [[nodiscard]] std::size_t bytes() const noexcept { return bytes_; }
@@ -133,6 +137,10 @@ class member_link : public std::enable_shared_from_this<member_link> {
   std::size_t direct_ = 0;
   std::size_t listings_ = 0;
   std::size_t bytes_ = 0;
+  struct partition_load {
+    std::size_t requests = 0, bytes = 0;
+  };
+  std::map<std::uint32_t, partition_load> loads_;
 
   std::uint64_t pinging_ = 0;    // its id
   std::uint64_t ping_ends_ = 0;  // its place in what is queued

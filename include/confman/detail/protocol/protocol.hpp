@@ -212,7 +212,7 @@ struct status_answer {
   std::uint64_t authority_id = 0;       // See security::authority_id().
   // So many connections renew leases, and rely on another CA than that one.
   std::uint64_t holders_on_other_authority = 0;
-  std::string health{};  // This is encode_health(), if the request wants it and the client may administer.
+  std::string health{};  // This is encode_health(), if the request wants it.
 };
 
 // Of change_members, transfer_leadership and take_snapshot; also with errors.

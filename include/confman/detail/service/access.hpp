@@ -10,6 +10,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/control/member_control.hpp"
 #include "confman/detail/protocol/protocol.hpp"
+#include "confman/detail/wire/sip_hash.hpp"
 #include "confman/transport/security.hpp"
 
 namespace confman::detail::service {
@@ -56,10 +57,6 @@ struct caller {
 // Returns the number that a lease's row stores. It is never 0, and reveals nothing of the secret.
 [[nodiscard]] CONFMAN_DECL std::uint64_t lease_verifier(const protocol::lease_secret& secret,
                                                         std::string_view role) noexcept;
-
-// SipHash-2-4, by Aumasson and Bernstein.
-[[nodiscard]] CONFMAN_DECL std::uint64_t sip_hash(std::uint64_t key0, std::uint64_t key1,
-                                                  std::string_view bytes) noexcept;
 
 }  // namespace confman::detail::service
 

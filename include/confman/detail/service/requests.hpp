@@ -14,6 +14,7 @@
 #include <type_traits>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "confman/config.hpp"
 #include "confman/detail/async/longest_wait.hpp"
@@ -77,6 +78,9 @@ struct call {
   quota_guard bytes;
   work_class kind;
   std::string subject{};  // A handler may keep the text for its error message here.
+  // A call on partitioned keys holds these. They must outlive a cancellation, because the host keeps working.
+  std::shared_ptr<void> listing{};   // It counts against options.clients.max_listings.
+  std::shared_ptr<void> waits_in{};  // This is an element of server::waiting_in.
 
   // Runs the handler of the map's answer.
   template <class Work>
@@ -144,6 +148,16 @@ inline constexpr std::uint64_t forgotten_revision = ~std::uint64_t{0};
 
 [[nodiscard]] inline bool forces(const connection& client) noexcept {
   return client.skipped() == control::skipped_checks::all;
+}
+
+// The incarnations are the keys of sessions' proofs, so only an administrator sees them.
+inline void hide_incarnations(std::vector<member>& members, const caller& who) noexcept {
+  if (who.rights->administer) return;
+  for (member& each : members) each.incarnation = {};
+}
+inline void hide_incarnations(configuration& all, const caller& who) noexcept {
+  for (std::vector<member>* const some : {&all.incoming, &all.outgoing, &all.learners, &all.learners_next})
+    hide_incarnations(*some, who);
 }
 
 // impl/writes.ipp

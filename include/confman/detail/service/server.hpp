@@ -81,6 +81,8 @@ class server {
   std::optional<renewals> leases;         // A relay has none.
   std::optional<lock_turns> turns;        // A relay has none.
   std::shared_ptr<served_partitions> partitions;  // Only a host of a partitioned cluster has them.
+  // Each call that waits for a partition shares its element. The empty key stands for several partitions.
+  std::map<std::optional<partition_id>, std::shared_ptr<void>> waiting_in;
   catalog::store catalogs;  // It finds the partitioned keys that have the name of a setting.
   detail::lock_holders holders;
   std::weak_ptr<void> backup;  // The running backup. There is at most one.

@@ -44,6 +44,40 @@ inline constexpr std::chrono::hours longest_snapshot{1};
       answer.body);
 }
 
+// A host counts a large read of partitioned keys as a listing.
+[[nodiscard]] inline bool counts_as_listing(const client_call& call) noexcept {
+  return call.paged || (call.bulk && call.space == key_space::partitions &&
+                        protocol::is_any_of<protocol::get, protocol::get_many>(call.request));
+}
+
+// Returns the partition that the call waits for, where max_partitions stands for several.
+[[nodiscard]] inline std::optional<partition_id> awaited_partition(const client_call& call) noexcept {
+  if (call.space != key_space::partitions || call.record.lasts() ||
+      protocol::is_any_of<protocol::inspect_hosts, protocol::change_hosts>(call.request))
+    return std::nullopt;
+  return call.partition.value_or(max_partitions);
+}
+
+// Returns false if the call has to wait for earlier calls to its partition.
+[[nodiscard]] inline bool fits_partition(client_call& call, const client_link& link,
+                                         std::uint32_t partitions) {
+  if (call.space != key_space::partitions) return true;
+  if (const auto* const get = std::get_if<protocol::get>(&call.request); get && partitions != 0)
+    call.partition = partition_of(get->key, partitions);
+  else if (const auto* const open = std::get_if<protocol::open_session>(&call.request))
+    call.partition = open->partition;
+  else if (const auto* const close = std::get_if<protocol::close_session>(&call.request))
+    call.partition = close->partition;
+  const std::optional<partition_id> awaited = awaited_partition(call);
+  if (!awaited || link.has_room_in(*awaited)) return true;
+  if (!call.last)
+    call.last = {errc::busy, "too many calls are waiting for " +
+                                 (call.partition ? "partition " + std::to_string(*call.partition)
+                                                 : "several partitions") +
+                                 ": check for a partition without a leader, or allow more time"};
+  return false;
+}
+
 // --- choosing a member. These return null if the call has to wait, or has failed.
 
 CONFMAN_DECL known_member* client_core::any_member(client_call& call, turn_state& look) {
@@ -174,11 +208,12 @@ CONFMAN_DECL void client_core::send(client_call& call, client_link& ordinary, tu
       return fail(call, wrong);
   if (writes && !holding_writes_.empty() && *holding_writes_.begin() < call.place) return;
   client_link* const link = call.bulk ? bulk_link(call, ordinary, look.now) : &ordinary;
-  if (!link || (call.paged && link->listings() >= max_listings_at_once)) return;
+  if (!link || (counts_as_listing(call) && link->listings() >= max_listings_at_once)) return;
   if (!call.record.lasts() && (link->full_in == turns_ || !link->has_room(call.bytes))) {
     link->full_in = turns_;
     return;
   }
+  if (!fits_partition(call, *link, ordinary.partitions)) return;
   if (writes && !(keeps_order(call, *link, look.now) && join_session(call, look.now))) return;
   call.prepare(*this, *link, look.now);
   if (call.ended) return;
@@ -211,7 +246,7 @@ CONFMAN_DECL void client_core::transmit(client_call& call, client_link& link, cl
       },
       call.request);
   call.id = link.ask(call.request, {call.number, call.bytes, now, call.record.lasts() || call.direct,
-                                    call.paged, call.direct});
+                                    counts_as_listing(call), call.direct, awaited_partition(call)});
   call.link = &link;
   call.attempt = ++attempts_;
   call.listed.clear();
@@ -264,15 +299,20 @@ CONFMAN_DECL void client_core::refused(client_call& call, protocol::answer&& ans
   const bool too_early =
       why.code == errc::busy && std::holds_alternative<protocol::control_call>(call.request);
   const next_step step = too_early ? next_step::again : call.record.answered(why.code, from_log);
-  // Each member has its own history, and its own room for what lasts. It may well serve all other calls.
-  const bool no_room =
-      why.code == errc::busy && (call.paged || call.record.lasts() || call.record.kind == call_kind::lease);
+  // Each member has its own history, and its own room for what lasts and for each partition. It may well
+  // serve all other calls.
+  const bool no_room = why.code == errc::busy && (call.paged || of_partitions || call.record.lasts() ||
+                                                  call.record.kind == call_kind::lease);
   const bool forgotten = why.code == errc::compacted && !of_partitions &&
                          !std::holds_alternative<protocol::status>(call.request);
   // One partition without a leader must not open the breakers of the hosts, which serve all others.
+  const bool backs_up_hosts = call.record.kind == call_kind::snapshot && call.link->welcome().partitioned;
   const bool partition_is_down =
-      of_partitions && step == next_step::elsewhere &&
+      (of_partitions || backs_up_hosts) && step == next_step::elsewhere &&
       (why.code == errc::no_leader || why.code == errc::timed_out || why.code == errc::outcome_unknown);
+  // A backup's clock stops while a member works on it, but not while a host waits in vain for a partition.
+  if (backs_up_hosts && partition_is_down)
+    call.time_left = std::max(call.began + options_.request_timeout, now) - now;
   const bool asks_others = call.repeatable && (no_room || forgotten || partition_is_down);
   if (step != next_step::deliver || asks_others) call.link->forget(call.id);
   if (asks_others) {

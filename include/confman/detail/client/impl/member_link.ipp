@@ -124,12 +124,14 @@ CONFMAN_DECL void member_link::on_frame(const frame& f) {
 }
 
 CONFMAN_DECL std::uint64_t member_link::ask(const protocol::request_body& request, asked note) {
+  partition_load* const load = note.partition ? &loads_[*note.partition] : nullptr;
   tell(++last_id_, request);
   const auto added = asked_.emplace_hint(asked_.end(), last_id_, note);
   if (!note.lasts && requests_++ == 0) oldest_ = added;
   direct_ += note.direct ? 1 : 0;
   listings_ += note.listing ? 1 : 0;
   bytes_ += note.bytes;
+  if (load) *load = {load->requests + 1, load->bytes + note.bytes};
   return last_id_;
 }
 
@@ -188,6 +190,10 @@ CONFMAN_DECL void member_link::forget(std::uint64_t id) {
   direct_ -= note.direct ? 1 : 0;
   listings_ -= note.listing ? 1 : 0;
   bytes_ -= note.bytes;
+  if (note.partition) {
+    partition_load& load = loads_.at(*note.partition);
+    load = {load.requests - 1, load.bytes - note.bytes};
+  }
   asked_.erase(gone);
 }
 
@@ -196,6 +202,13 @@ CONFMAN_DECL bool member_link::has_room(std::size_t bytes) const noexcept {
   const std::uint64_t most = member.breaker.closed() ? welcome_.max_requests : 1;
   // The member counts keys and frames, too.
   return requests_ < most && bytes_ + bytes <= welcome_.max_request_bytes / 2;
+}
+
+CONFMAN_DECL bool member_link::has_room_in(std::uint32_t partition) const noexcept {
+  const auto found = loads_.find(partition);
+  if (found == loads_.end() || found->second.requests == 0) return true;
+  return found->second.requests + requests_ < welcome_.max_requests &&
+         found->second.bytes + bytes_ <= welcome_.max_request_bytes / 2;
 }
 
 }  // namespace confman::detail

@@ -1,8 +1,6 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
-#include <bit>
 #include <vector>
 
 #include "confman/detail/map/layout_keys.hpp"
@@ -68,9 +66,6 @@ class authorizer {
   }
   failure operator()(const protocol::take_snapshot&) const { return administers("take a snapshot"); }
   failure operator()(const protocol::backup&) const { return administers("take a backup"); }
-  failure operator()(const protocol::inspect_hosts&) const {
-    return administers("read the status of hosts and partitions");
-  }
   failure operator()(const protocol::change_hosts&) const { return administers("change the hosts"); }
 
   failure operator()(const protocol::gossip&) const {
@@ -88,6 +83,7 @@ class authorizer {
   failure operator()(const protocol::cancel&) const { return {}; }
   failure operator()(const protocol::renew_lock&) const { return {}; }
   failure operator()(const protocol::status&) const { return {}; }
+  failure operator()(const protocol::inspect_hosts&) const { return {}; }
 
   [[nodiscard]] failure writes_anywhere(const std::string& what) const {
     return who_.rights->write.empty() ? refusal(what + ": it has no write permission", "write") : failure();
@@ -224,35 +220,6 @@ CONFMAN_DECL bool sees_everything(const caller& who) {
 }
 
 // --- sessions
-
-CONFMAN_DECL std::uint64_t sip_hash(std::uint64_t key0, std::uint64_t key1, std::string_view bytes) noexcept {
-  std::array<std::uint64_t, 4> v{key0 ^ 0x736f6d6570736575, key1 ^ 0x646f72616e646f6d,
-                                 key0 ^ 0x6c7967656e657261, key1 ^ 0x7465646279746573};
-  const auto mix = [&v](int rounds) {
-    while (rounds-- != 0) {
-      v[1] = std::rotl(v[1], 13) ^ (v[0] += v[1]);
-      v[3] = std::rotl(v[3], 16) ^ (v[2] += v[3]);
-      v[0] = std::rotl(v[0], 32);
-      v[1] = std::rotl(v[1], 17) ^ (v[2] += v[1]);
-      v[3] = std::rotl(v[3], 21) ^ (v[0] += v[3]);
-      v[2] = std::rotl(v[2], 32);
-    }
-  };
-  const auto absorb = [&](const char* eight) {
-    const auto word = detail::load_integer<std::uint64_t>(eight);
-    v[3] ^= word;
-    mix(2);
-    v[0] ^= word;
-  };
-  std::array<char, 8> last{};
-  last[7] = static_cast<char>(bytes.size());
-  for (; bytes.size() >= 8; bytes.remove_prefix(8)) absorb(bytes.data());
-  bytes.copy(last.data(), bytes.size());
-  absorb(last.data());
-  v[2] ^= 0xff;
-  mix(4);
-  return v[0] ^ v[1] ^ v[2] ^ v[3];
-}
 
 CONFMAN_DECL std::uint64_t lease_verifier(const protocol::lease_secret& secret,
                                           std::string_view role) noexcept {

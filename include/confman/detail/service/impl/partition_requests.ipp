@@ -64,34 +64,70 @@ CONFMAN_DECL failure check_kind(const connection& client, const protocol::reques
 
 // --- reads
 
+// Values from other hosts are copies, which no map shares. So a read on a bulk connection counts as a listing
+// until there is room to send its answer. Other connections get use_bulk instead of a large answer.
+[[nodiscard]] inline result<call_pointer> begin_read(const request_context& o) {
+  if (o.client.redirects()) return o.begin_call();
+  if (failure full = o.client.lacks(resource::listings)) return full;
+  result<call_pointer> waits = o.begin_call();
+  if (waits) (*waits)->listing = take_listing(o.client);
+  return waits;
+}
+
+class large_answer final : public task {
+ public:
+  large_answer(call& of, protocol::answer_body&& body)
+      : task(*of.client, of.id), listing_(std::move(of.listing)), body_(std::move(body)) {}
+
+  void resume() override {
+    if (!client_.home.full(resource::answer_bytes)) answer(std::move(body_), true);
+  }
+  void look(loop_time) override { client_.schedule(*this); }
+
+ private:
+  const std::shared_ptr<void> listing_;
+  protocol::answer_body body_;
+};
+
+inline void answer_read(call& waiting, protocol::answer_body&& body) {
+  if (!waiting.listing) return waiting.answer({}, std::move(body));
+  const auto held = std::make_shared<large_answer>(waiting, std::move(body));
+  waiting.client->add(held);
+  waiting.client->schedule(*held);
+}
+
 CONFMAN_DECL void handle_partitioned(const request_context& o, const protocol::get& r) {
-  const result<call_pointer> waits = o.begin_call();
+  const result<call_pointer> waits = begin_read(o);
   if (!waits) return o.refuse(waits.error());
   route_request request = read_request(route_kind::get, r.fresh, r.partitioned.value_or(version_vector()));
   request.key = r.key;
   route(*waits, std::move(request), [](const call_pointer& waiting, route_answer&& found) {
     if (found.error) return waiting->answer(std::move(found.error), {});
-    waiting->answer({}, protocol::value_answer{found.entries.empty() ? map_entry() : found.entries.front(),
-                                               found.applied.at, placement_in(waiting->client->home, found)});
+    answer_read(*waiting,
+                protocol::value_answer{found.entries.empty() ? map_entry() : found.entries.front(),
+                                       found.applied.at, placement_in(waiting->client->home, found)});
   });
 }
 
 CONFMAN_DECL void handle(const request_context& o, protocol::get_many&& r) {
   constexpr std::size_t most_bytes = std::size_t{256} << 20;
   static_assert(most_bytes + protocol::request_overhead_bytes <= protocol::max_answer_bytes);
-  const result<call_pointer> waits = o.begin_call();
+  const result<call_pointer> waits = begin_read(o);
   if (!waits) return o.refuse(waits.error());
   o.client.home.share.charge(std::chrono::microseconds(r.keys.size()));
   route_request request = read_request(route_kind::get_many, {protocol::freshness::level::linearizable}, {});
   request.keys = std::move(r.keys);
+  request.max_bytes = o.client.redirects() ? protocol::bulk_bytes : most_bytes;
   route(*waits, std::move(request), [](const call_pointer& waiting, route_answer&& found) {
     std::size_t bytes = 0;
     for (const map_entry& entry : found.entries) bytes += wire_bytes(entry);
     if (bytes > most_bytes)
       found.error = {errc::value_too_large, "the values total more than 256 MiB: read fewer keys at once"};
+    if (found.error.code == errc::value_too_large && waiting->client->redirects())
+      return waiting->answer({}, protocol::use_bulk{});
     if (found.error) return waiting->answer(std::move(found.error), {});
-    waiting->answer(
-        {}, protocol::many_values{std::move(found.entries), placement_in(waiting->client->home, found)});
+    answer_read(*waiting,
+                protocol::many_values{std::move(found.entries), placement_in(waiting->client->home, found)});
   });
 }
 
@@ -326,6 +362,8 @@ CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::commit&
 
 CONFMAN_DECL void handle(const request_context& o, protocol::inspect_hosts&&) {
   protocol::hosts_answer told{o.client.home.partitions->status()};
+  hide_incarnations(told.status.hosts, o.client.who());
+  hide_incarnations(told.status.shards.founders, o.client.who());
   if (!told.status.shards.shards.empty()) told.shards = encode_shard_map(told.status.shards);
   told.health = encode_health(told.status.health);
   o.answer(std::move(told));

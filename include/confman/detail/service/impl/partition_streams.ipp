@@ -33,9 +33,10 @@ class partition_task : public task {
   }
 
   // Passes the answer of a read to Derived::take(), unless the task fails instead.
-  void ask_host(route_request request) {
+  void ask_host(route_request request, std::shared_ptr<void> listing = nullptr) {
     const result<call_pointer> waits = request_context{client_, id, 0}.begin_call();
     if (!waits) return fail(waits.error());
+    (*waits)->listing = std::move(listing);
     route(*waits, std::move(request), [self = weak()](const call_pointer&, route_answer&& found) {
       const std::shared_ptr<Derived> still = self.lock();
       if (still) found.error ? still->fail(std::move(found.error)) : still->take(std::move(found));
@@ -56,7 +57,7 @@ class partition_listing final : public partition_task<partition_listing> {
   partition_listing(const request_context& o, protocol::list&& asked)
       : partition_task(o.client, o.id),
         asked_(std::move(asked)),
-        place_(client_.take(resource::listings, 1)),
+        place_(take_listing(client_)),
         left_(asked_.limit == 0 ? ~std::uint64_t{0} : asked_.limit) {
     if (asked_.prefix.empty()) asked_.prefix = "/";
     after_ = key_past(asked_, asked_.start_after);
@@ -119,7 +120,7 @@ class partition_listing final : public partition_task<partition_listing> {
     chunk_ = {};
     next_ = 0;
     reading_ = true;
-    ask_host(std::move(request));
+    ask_host(std::move(request), place_);
   }
   void skip_listed() noexcept {
     while (next_ < chunk_.size() && chunk_[next_].key() <= after_) ++next_;
@@ -137,7 +138,7 @@ class partition_listing final : public partition_task<partition_listing> {
   }
 
   protocol::list asked_;
-  const quota_guard place_;
+  const std::shared_ptr<void> place_;
   std::uint64_t left_;
   std::string after_;  // The client has all items up to this key.
   std::optional<protocol::placement> placed_;
@@ -176,6 +177,8 @@ class partition_watch final : public partition_task<partition_watch> {
     const bool has_one = what_.keys.size() + what_.prefixes.size() == 1;
     request.key = has_one ? std::string_view(what_.keys.empty() ? what_.prefixes[0] : what_.keys[0]) : "/";
     request.start_after = reserved_prefix;
+    // A list without a tag would need every partition, although the key has only one.
+    if (has_one && what_.prefixes.empty() && !is_reserved_key(request.key)) request.kind = route_kind::get;
     what_.timeline = {};
     ask_host(std::move(request));
   }

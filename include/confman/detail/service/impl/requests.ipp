@@ -14,16 +14,6 @@
 
 namespace confman::detail::service {
 
-// The incarnations are the keys of sessions' proofs.
-[[nodiscard]] inline node_status status_for(const server& home, const caller& who) {
-  node_status now = home.map().status();
-  configuration& all = now.members;
-  if (!who.rights->administer)
-    for (std::vector<member>* const some : {&all.incoming, &all.outgoing, &all.learners, &all.learners_next})
-      for (member& each : *some) each.incarnation = {};
-  return now;
-}
-
 // By these digests a client of any role notices a cluster that was founded anew, and learns no key.
 inline void digest_incarnations(configuration& all) {
   for (std::vector<member>* const some : {&all.incoming, &all.outgoing, &all.learners, &all.learners_next})
@@ -211,7 +201,8 @@ inline void handle(const request_context& o, protocol::status&& r) {
   const result<map_snapshot> then = r.hash_at && sees ? state.at(*r.hash_at) : state.snapshot();
   if (!then) return o.refuse(then.error());
   protocol::status_answer told;
-  told.node = status_for(home, o.client.who());
+  told.node = home.map().status();
+  hide_incarnations(told.node.members, o.client.who());
   told.cluster = home.settings.cluster;
   told.build = CONFMAN_VERSION_STRING;
   told.ready = is_ready(home);
@@ -223,8 +214,7 @@ inline void handle(const request_context& o, protocol::status&& r) {
   if (home.newest_version >= 2) told.plain_beyond_loopback = home.counters.plain_beyond_loopback.load();
   if (o.client.speaks() >= 2) {
     told.timeline = home.map().timeline();
-    if (r.wants_health && home.partitions && o.client.who().rights->administer)
-      told.health = encode_health(home.partitions->status().health);
+    if (r.wants_health && home.partitions) told.health = encode_health(home.partitions->status().health);
     told.client_leases = home.map().client_leases();
     if (r.counts_holders) told.renewed_here = home.leases->count();
     if (r.counts_holders) told.holders_on_other_authority = home.count_holders_on_other_authority();
