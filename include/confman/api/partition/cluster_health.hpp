@@ -28,7 +28,7 @@ enum class replica_state : std::uint8_t {
   unknown,    // The host is not silent, but no leader has reported how far its replica is.
   caught_up,  // The host is live, and the replica is not behind.
   behind,     // The host is live, but the replica is behind.
-  silent,     // The observer or the group's leader does not hear the host.
+  silent,     // The observer does not hear the host, or its link to another voter of the group is broken.
 };
 
 // A replica_health describes one member of a Raft group.
