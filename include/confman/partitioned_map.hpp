@@ -581,7 +581,9 @@ class partitioned_map {
   [[nodiscard]] failure rebalance() { return wait_for(changing(action::rebalance)).error; }
 
   // Says whether the cluster keeps serving every key if the host `host_id` stops now. Any host answers from
-  // its own knowledge, which is up to half an election timeout old, and does not wait.
+  // its own knowledge, and does not wait. That knowledge is up to half an election timeout old, and a host
+  // that hangs or loses power is noticed only after about two. The verdict reserves nothing, so stop one host
+  // at a time.
   [[nodiscard]] CONFMAN_DECL stop_verdict safe_to_stop(std::uint64_t host_id) const;
 
   // --- recovery and backup ---

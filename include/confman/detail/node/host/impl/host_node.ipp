@@ -127,7 +127,9 @@ CONFMAN_DECL partitioned_status host_node::host_status() const {
   if (forked()) return s;
   s.running = running();
   s.hosts = status().members;
-  s.health = health_.health();
+  // A host that is stopping would still count itself as a working voter.
+  if (s.running) s.health = health_.health();
+  s.health.observer = s.id;
   s.shards = *replicas_.shards();
   s.awake = awake_.load(std::memory_order_relaxed);
   s.partitions.resize(s.shards.shards.size());
