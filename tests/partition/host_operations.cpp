@@ -145,6 +145,46 @@ TEST_CASE("operations: of two removals at once, only the one that is safe happen
   check_full_replication(c);
 }
 
+TEST_CASE("operations: removing a dead target does not let a drain or removal go on without a replacement") {
+  for (const operator_action what : {operator_action::drain, operator_action::remove}) {
+    called_cluster c({.hosts = 4, .partitions = 1});
+    c.calm_down();
+    starve_new_replicas(c);
+    REQUIRE(!c.ask(1, change_of(what, 3)));
+    c.step(100);
+    c.crash(4);
+    c.loses = nullptr;
+    const failure refused = c.await(c.begin(1, change_of(operator_action::remove, 4)));
+    REQUIRE(refused.code == errc::majority_at_risk);
+    CHECK(mentions(refused.what, "partition 0 would lose a live replica"));
+    CHECK(mentions(refused.what, "from host 3. First cancel"));
+    CHECK(!c.await(c.begin(1, change_of(operator_action::cancel, 3))));
+    CHECK(!c.await(c.begin(1, change_of(operator_action::remove, 4))));
+    check_full_replication(c);
+  }
+}
+
+TEST_CASE("operations: a host whose disk hangs can be removed") {
+  called_cluster c({.hosts = 4, .partitions = 1});
+  c.calm_down();
+  const std::uint64_t hung = c.leader(meta_group) == node_id(2) ? 3 : 2;
+  c[hung].disk_stalls = true;
+  CHECK(c.await(c.begin(1, change_of(operator_action::remove, hung))).what == "");
+  c.crash(hung);
+  check_full_replication(c);
+}
+
+TEST_CASE("operations: a host that was cut off does not take the others for dead") {
+  called_cluster c({.hosts = 5, .partitions = 5});
+  c.calm_down();
+  c.isolate(1);
+  c.step(100);
+  noted_change& drain = c.begin(1, change_of(operator_action::drain, 2));
+  c.step();
+  c.heal();
+  CHECK(c.await(drain).what == "");
+}
+
 TEST_CASE("operations: a change that needs a partition without a majority says so at once") {
   called_cluster c({.hosts = 5, .partitions = 5});
   c.calm_down();

@@ -129,6 +129,51 @@ TEST_CASE("recovery: it refuses live hosts, silent survivors and old hosts") {
   CHECK(mentions(refusal({1, 2, 3}), "host 4 did not answer"));
 }
 
+TEST_CASE("recovery: a host that was cut off does not discard the live majority") {
+  for (const bool beats_return : {true, false}) {
+    CAPTURE(beats_return);
+    called_cluster c({.partitions = 1});
+    c.calm_down();
+    c.isolate(3);
+    c.step(100);
+    REQUIRE(!c.await(c.put(1, 0)));
+    noted_change& call = c.begin(3, recovery_of({1, 2}));
+    c.step();
+    c.heal();
+    // Without beats, the appends of the directory group still let host 3 read and change the shard map.
+    c.loses = [beats_return](const message& m) {
+      return !beats_return && m.to == node_id(3) && group_of(m) != meta_group;
+    };
+    for (int i = 0; i < 50; ++i, c.step()) {
+      noted_write& w = c.writes.emplace_back();
+      command_view command;
+      w.key = c.writes.front().key;  // check_placement() looks for it in partition 0.
+      command.key = w.key;
+      w.command = encode(command);
+      w.deadline = c.at(1).now() + 500;
+      c.at(1).submit_config(w);
+    }
+    c.loses = nullptr;
+    REQUIRE(mentions(c.await(call).what, "host 1 is alive"));
+    check_recovered_cluster(c);
+  }
+}
+
+TEST_CASE("recovery: a host that returns while the call waits for the shard map is not taken for lost") {
+  called_cluster c({.partitions = 1, .replicas = 2});
+  c.calm_down();
+  c.crash(1);
+  c.step(200);
+  const std::uint64_t asker = c.leader(meta_group) == node_id(3) ? 2 : 3;
+  c.delay = [](const message& m) -> tick_count {
+    return std::holds_alternative<read_index_response>(m.body) ? 25 : 0;
+  };
+  noted_change& call = c.begin(asker, recovery_of({1}));
+  c.step();
+  c.start(1);
+  CHECK(mentions(c.await(call).what, "host 1 is alive"));
+}
+
 TEST_CASE("recovery: it takes the most recent of several survivors") {
   for (const std::uint64_t behind : {4u, 5u}) {
     called_cluster c(
@@ -155,6 +200,28 @@ TEST_CASE("recovery: of two replicas, the survivor has every acknowledged write"
   REQUIRE(call.report.partitions.size() == 2);
   for (const restarted_partition& p : call.report.partitions) CHECK(p.complete);
   check_recovered_cluster(c);
+}
+
+TEST_CASE("recovery: it does not promise that nothing is lost if the group may have left the survivor") {
+  called_cluster c({.partitions = 1, .replicas = 1});
+  c.calm_down();
+  // Host 1 never learns that it was removed, and the shard map never learns that the move is over.
+  c.delay = [](const message&) { return tick_count{1}; };
+  REQUIRE(!c.ask(3, {shard_change::action::move, 0, node_id(1), node_id(2)}));
+  c.loses = [&c](const message& m) {
+    const group* const target = m.from == node_id(2) ? c[2]->find(group_of(0)) : nullptr;
+    return target && target->core().members().is_voter(node_id(2)) &&
+           !target->core().members().contains(node_id(1));
+  };
+  REQUIRE(c.run_until(
+      [&] { return c[2]->serves(0) && !c[2]->find(group_of(0))->core().members().contains(node_id(1)); }));
+  REQUIRE(!c.await(c.put(2, 0)));
+  c.crash(2);
+  c.loses = nullptr;
+  noted_change& call = c.begin(3, recovery_of({2}));
+  REQUIRE(c.await(call).what == "");
+  REQUIRE(!c[1].serving[0]->get(c.writes.back().key));
+  CHECK(!call.report.partitions.at(0).complete);
 }
 
 TEST_CASE("recovery: a partition without a survivor restarts empty, and never repeats a revision") {

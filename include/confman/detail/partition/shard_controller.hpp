@@ -167,6 +167,7 @@ class shard_controller {
   std::vector<recovered_replica> found_;  // They start when the shard map is known.
   shard_map map_;
   std::uint64_t revision_ = 0;            // The modify revision of the shard map's key.
+  tick_count followed_at_ = 0;            // This host took that revision at this time.
   log_index catch_up_to_;                 // The next map is taken once this entry is applied.
   std::optional<directory_view> viewed_;  // It is unset while map_ is not the local meta replica's.
   bool waits_ = false;

@@ -24,7 +24,6 @@ inline constexpr format_number survey_format = 3;
 struct surveyed_replica {
   incarnation_id incarnation;
   bool leads = false;
-  bool settled = false;  // Its configuration is committed, and is not joint.
   version last;
   log_index commit;
   std::uint64_t keys = 0;
@@ -66,8 +65,9 @@ class host_survey {
 
   // Returns the number of a survey that begins after this call.
   [[nodiscard]] CONFMAN_DECL std::uint64_t ask();
-  // Returns the latest result if its number is at least `number` and it is at most two election timeouts old.
-  // Otherwise it returns null, and a survey follows. The result is valid until the next proceed().
+  // Returns the latest result if its number is at least `number`, it is at most two election timeouts old,
+  // and this host still hears the same hosts. Otherwise it returns null, and a survey follows. The result is
+  // valid until the next proceed().
   [[nodiscard]] CONFMAN_DECL const survey_result* recent(std::uint64_t number);
 
   // `revision` is that of `map`. Returns true while a survey runs.

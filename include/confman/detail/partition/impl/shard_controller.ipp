@@ -95,6 +95,7 @@ CONFMAN_DECL bool shard_controller::follow_map() {
   groups_.note_commit(*meta_);
   const bool first = revision_ == 0;
   revision_ = stored->modify_revision();
+  followed_at_ = groups_.now();
   map_ = *std::move(next);
   groups_.owner().on_shard_map(map_);
   if (groups_.listener) groups_.listener->on_shard_map();
@@ -140,7 +141,10 @@ CONFMAN_DECL void shard_controller::place_replicas() {
       if (is_me) restarts.push_back({group_of(p), place->generation});
       continue;
     }
-    if (r && (!place || place->generation != r->id.generation)) groups_.drop(std::exchange(r, nullptr)->id);
+    if (r && (!place || place->generation != r->id.generation)) {
+      groups_.drop(std::exchange(r, nullptr)->id);
+      reconciler_of(group_of(p)).term = {};  // After a recovery, the group's terms can repeat.
+    }
     if (!place || (!r && !is_me)) continue;
     if (!r)
       r = &groups_.create({group_of(p), place->generation},

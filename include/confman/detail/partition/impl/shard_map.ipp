@@ -12,11 +12,6 @@
 
 namespace confman::detail {
 
-[[nodiscard]] inline failure host_is_down(node_id id) {
-  return {errc::bad_change,
-          host_name(id) + " is down: no other host hears it. Start that host, or choose another host"};
-}
-
 inline void rebalance_shards(shard_map& map, const host_facts& facts) {
   (void)replenish(map, facts);
   shard_planner planner(map, facts);
@@ -47,7 +42,10 @@ inline void rebalance_shards(shard_map& map, const host_facts& facts) {
     return {errc::bad_change, host_name(change.to) +
                                   " is being drained or removed, and can't take partitions; resume that "
                                   "host, or choose another host"};
-  if (facts.is_down(change.to)) return host_is_down(change.to);
+  if (facts.is_down(change.to))
+    return {
+        errc::bad_change,
+        host_name(change.to) + " is down: no other host hears it. Start that host, or choose another host"};
   if (s.generations == max_generation)
     return {errc::bad_change,
             what + " can't be moved again: it has reached the maximum number of moves for a partition"};
@@ -55,13 +53,13 @@ inline void rebalance_shards(shard_map& map, const host_facts& facts) {
   return {};
 }
 
-[[nodiscard]] inline failure begin_lead(shard_map& map, const shard_change& change, const host_facts& facts) {
+// A host that is down can be preferred, because it gets the leadership only after it has returned.
+[[nodiscard]] inline failure begin_lead(shard_map& map, const shard_change& change) {
   shard& s = map.shards[change.partition];
   if (!shard_planner::stays_on(s, change.host))
     return {errc::not_a_member, host_name(change.host) + " has no replica of partition " +
                                     std::to_string(change.partition) +
                                     ", or its replica is moving away; first move a replica to that host"};
-  if (s.leader != change.host && facts.is_down(change.host)) return host_is_down(change.host);
   s.leader = change.host;
   return {};
 }
@@ -160,7 +158,7 @@ CONFMAN_DECL result<shard_map> begin_change(shard_map map, const shard_change& c
                                    "; the cluster has " + std::to_string(map.shards.size()) +
                                    ", numbered from 0"};
   else
-    error = change.what == action::move ? begin_move(map, change, facts) : begin_lead(map, change, facts);
+    error = change.what == action::move ? begin_move(map, change, facts) : begin_lead(map, change);
   if (error) return error;
   return map;
 }

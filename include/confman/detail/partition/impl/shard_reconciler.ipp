@@ -188,7 +188,8 @@ CONFMAN_DECL void shard_controller::reconcile_meta_group() {
   transfer(*meta_, successor(*meta_, active));
 }
 
-// Up to meta_voters active hosts vote. A leaving host is removed once it knows that it has no replica left.
+// Up to meta_voters active hosts vote. A leaving host is removed once it knows that it has no replica left. A
+// host with a stalled disk keeps beating but never confirms that, so the wait is limited.
 CONFMAN_DECL std::optional<member_change> shard_controller::next_for_meta_group() const {
   using action = member_change::action;
   const raft_core& core = meta_->core();
@@ -204,7 +205,8 @@ CONFMAN_DECL std::optional<member_change> shard_controller::next_for_meta_group(
     if (active(m) && there && voters < groups_.options().meta_voters)
       return member_change{action::add_voter, m};
     if (is(m, host_state::leaving) && replicas_on(map_, m.id) == 0 &&
-        (!there || core.progress_of(m.id)->match.value() >= revision_))
+        (!there || core.progress_of(m.id)->match.value() >= revision_ ||
+         groups_.now() - followed_at_ >= 10 * election()))
       return member_change{action::remove, m};
   }
   const member* spare = nullptr;

@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/core/quorum.hpp"
 #include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/partition/shard_planner.hpp"
 #include "confman/detail/partition/shard_recovery.hpp"
@@ -73,12 +72,9 @@ static_assert(restart_revision(1) % restore_alignment == 0 &&
   found.last = best->last;
   found.known_committed = best->commit;
   found.keys = best->keys;
-  const auto is_gone = [&](const member& m) -> std::optional<bool> {
-    const surveyed_replica* const voter = find_surveyed(survey, m.id, partition);
-    return !voter || voter->incarnation != m.incarnation;
-  };
-  found.complete = best->settled && !s.restarting && !best->members.incoming.empty() &&
-                   count_votes(best->members, is_gone) != vote_result::won;
+  // A survivor's configuration proves nothing, because the lost hosts may have committed a later one without
+  // it. Only the shard map knows the voters, and only while the partition is not moving.
+  found.complete = !s.moving && 2 * found.missing.size() <= s.replicas.size();
   return found;
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "confman/detail/core/quorum.hpp"
 #include "confman/detail/partition/shard_controller.hpp"
 #include "confman/detail/partition/shard_recovery.hpp"
 #include "confman/detail/partition/shard_safety.hpp"
@@ -19,6 +20,13 @@ namespace confman::detail {
   if (change.what != shard_change::action::move) return false;
   const shard& moved = map.shards[change.partition];
   return !moved.find(change.host) && moved.find(change.to);
+}
+
+// The map cannot change without a majority of its voters. So if a survey misses that majority, either the
+// change fails anyway, or the surveying host is the one that was cut off.
+[[nodiscard]] inline bool is_credible(const survey_result& survey, const configuration& directory) {
+  const auto is_up = [&survey](const member& m) { return std::optional<bool>(!survey.facts.is_down(m.id)); };
+  return count_votes(directory, is_up) == vote_result::won;
 }
 
 // Returns a number that changes if the change's subject leaves and comes back.
@@ -56,7 +64,7 @@ CONFMAN_DECL void shard_controller::begin_requests(shard_map& next) {
   std::vector<std::pair<shard_operation*, failure>> over;
   std::erase_if(requests_, [&](request& r) {
     const survey_result* const survey = r.begun || r.ticket > fresh_ ? nullptr : survey_.recent(r.survey);
-    if (!survey) return false;
+    if (!survey || !is_credible(*survey, meta_->core().members())) return false;
     const shard_change& change = r.operation->change;
     const bool recovers = change.what == shard_change::action::recover;
     if (recovers && !covers_recovery(next, change, *survey)) return r.survey = survey_.ask(), false;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <set>
 
 #include "confman/detail/core/quorum.hpp"
 #include "confman/detail/partition/shard_planner.hpp"
@@ -81,6 +82,41 @@ CONFMAN_DECL std::string explain_lost_majority(const shard_map& map,
 
 namespace removals {
 
+// Returns whether a move waits for the replica on `id` to become a voter. If the replicas cannot tell who
+// votes, the newest one is taken for the target.
+[[nodiscard]] inline bool is_target(const survey_result& survey, partition_id partition, const shard& s,
+                                    node_id id) {
+  if (!s.moving || !shard_planner::stays_on(s, id)) return false;
+  const surveyed_replica* const best = find_surveyed(survey, most_recent(survey, partition, s), partition);
+  const std::uint32_t generation = s.find(id)->generation;
+  return best ? !best->members.is_voter(id) : generation != 0 && generation == s.generations;
+}
+
+// A dead host has nothing to lose, but a drain or removal of a live host may be waiting for it. If no other
+// host takes its place, that change goes on without a replacement. Returns why that is unsafe, or an empty
+// text.
+[[nodiscard]] inline std::string unreplaced(const shard_map& before, const shard_map& after, node_id dead,
+                                            const survey_result& survey) {
+  std::vector<partition_id> too_few;
+  std::set<node_id> sources;
+  for (partition_id p = 0; p < before.shards.size(); ++p) {
+    const shard& s = after.shards[p];
+    if (shard_planner::staying(s) >= shard_planner::staying(before.shards[p]) ||
+        !is_target(survey, p, before.shards[p], dead))
+      continue;
+    for (const shard_replica& r : s.replicas) {
+      if (!r.leaving || survey.facts.is_down(r.host) || after.find(r.host)->state == host_state::active)
+        continue;
+      sources.insert(r.host);
+      if (too_few.empty() || too_few.back() != p) too_few.push_back(p);
+    }
+  }
+  if (too_few.empty()) return {};
+  return name_partitions(too_few) + " would lose a live replica, because no other host can take over from " +
+         name_hosts({sources.begin(), sources.end()}) +
+         ". First cancel that drain or removal, or let another host join; or force the change";
+}
+
 // Returns whether most voters are live once the meta group has followed the map. Its leader demotes the hosts
 // that are not active, and promotes live learners in their place.
 [[nodiscard]] inline bool directory_works(const shard_map& map, const configuration& directory,
@@ -149,7 +185,10 @@ CONFMAN_DECL failure check_change(const shard_map& before, const shard_map& afte
       !lost.empty())
     return {errc::majority_at_risk, refusal + lost};
   const host_facts& facts = survey.facts;
-  if (facts.is_down(id)) return {};
+  if (facts.is_down(id)) {
+    const std::string unsafe = removals::unreplaced(before, after, id, survey);
+    return unsafe.empty() ? failure() : failure(errc::majority_at_risk, refusal + unsafe);
+  }
   std::string why = removals::losses(before, after, id, facts);
   if (!removals::directory_works(after, directory, meta_voters, facts) &&
       (directory.is_voter(id) || removals::directory_works(before, directory, meta_voters, facts)))
@@ -159,7 +198,7 @@ CONFMAN_DECL failure check_change(const shard_map& before, const shard_map& afte
 }
 
 // A dead replica that already votes does not hold up a move, unless the replicas that stay have no majority
-// without it. If the replicas cannot tell who votes, the newest one is taken for the target.
+// without it.
 CONFMAN_DECL void retarget_moves(shard_map& map, node_id dead, const survey_result& survey) {
   shard_planner planner(map, survey.facts);
   for (partition_id p = 0; p < map.shards.size(); ++p) {
@@ -167,11 +206,8 @@ CONFMAN_DECL void retarget_moves(shard_map& map, node_id dead, const survey_resu
     if (!s.moving || !shard_planner::stays_on(s, dead) || !is_surveyed(survey, p, s) ||
         !has_majority(survey, p, s, survey.facts).value_or(true))
       continue;
-    const std::uint32_t generation = s.find(dead)->generation;
-    const surveyed_replica* const best = find_surveyed(survey, most_recent(survey, p, s), p);
-    const bool is_target =
-        best ? !best->members.is_voter(dead) : generation != 0 && generation == s.generations;
-    if (is_target || 2 * shard_planner::staying_live(s, survey.facts) <= shard_planner::staying(s))
+    if (removals::is_target(survey, p, s, dead) ||
+        2 * shard_planner::staying_live(s, survey.facts) <= shard_planner::staying(s))
       (void)planner.replace(s, dead);
   }
 }

@@ -21,8 +21,7 @@ inline void write_answer(bounded_writer& out, const survey_answer& answer) {
   for (const auto& [id, age] : answer.heard) out(id, age);
   out(static_cast<std::uint32_t>(answer.replicas.size()));
   for (const auto& [partition, r] : answer.replicas)
-    out(partition, r.incarnation, r.leads, r.settled, r.last, r.commit, r.keys,
-        encode_configuration(r.members));
+    out(partition, r.incarnation, r.leads, r.last, r.commit, r.keys, encode_configuration(r.members));
   out(answer.transactions);
 }
 
@@ -33,12 +32,12 @@ inline void write_answer(bounded_writer& out, const survey_answer& answer) {
     in(id);
     in(answer.heard[id]);
   }
-  for (std::size_t left = in.take_count(50); left != 0; --left) {
+  for (std::size_t left = in.take_count(49); left != 0; --left) {
     partition_id partition = 0;
     std::string_view encoded;
     in(partition);
     surveyed_replica& r = answer.replicas[partition];
-    in(r.incarnation, r.leads, r.settled, r.last, r.commit, r.keys, encoded);
+    in(r.incarnation, r.leads, r.last, r.commit, r.keys, encoded);
     // A replica that has received nothing yet has an empty configuration, which is not valid in a log.
     if (result<configuration> members = decode_configuration(encoded)) r.members = *std::move(members);
   }
@@ -125,18 +124,20 @@ CONFMAN_DECL survey_answer host_survey::own_answer(bool details) const {
     const raft_core& core = r.core();
     const read_guard view = r.map->read();
     const std::uint64_t internal = surveys::list_transactions(view, partition, room, answer.transactions);
-    answer.replicas[partition] = {
-        core.options().incarnation, r.leads(),     !core.change_under_way(), core.log().last(), core.commit(),
-        view.size() - internal,     core.members()};
+    answer.replicas[partition] = {core.options().incarnation, r.leads(),     core.log().last(), core.commit(),
+                                  view.size() - internal,     core.members()};
   });
   return answer;
 }
 
-// When a host falls silent, the survey begins again, because the answers so far may still vouch for it.
+// When a host falls silent or returns, the last result is void and a running survey begins again. The answers
+// may still vouch for a host that has died, or miss one that is back.
 CONFMAN_DECL bool host_survey::proceed(const shard_map& map, std::uint64_t revision) {
+  std::vector<node_id> silent = silent_hosts(map);
+  if (silent != silent_) ended_ = 0;
   if (map.shards.empty() || (!running_ && wanted_ <= begun_)) return false;
   const tick_count now = groups_.now(), election = groups_.raft().election_ticks;
-  if (std::vector<node_id> silent = silent_hosts(map); !running_ || silent != silent_) {
+  if (!running_ || silent != silent_) {
     silent_ = std::move(silent);
     ++begun_;
     begun_at_ = repeat_at_ = now;
