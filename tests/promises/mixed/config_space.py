@@ -7,6 +7,7 @@ import re
 from peers import Refused, equal, eventually, require
 
 SHAPE = {"partitions": 2, "replicas": 3, "snapshot_bytes": 1024}  # Only peer.cpp reads `snapshot_bytes`.
+TIME_TO_LIVE = 10_000  # This is the minimum in milliseconds for an election timeout of a second.
 
 
 def with_config(build):
@@ -47,7 +48,7 @@ def under_an_old_leader(site, old, new):
     lead_config(hosts, 1, new)
     for key in ("/a", "/shards/1", "/z", "/gone/1"):
         hosts[2]("config_put", key, 1)
-    fence = hosts[1].number("lock", "/kept", 20000)
+    fence = hosts[1].number("lock", "/kept", TIME_TO_LIVE)
     hosts[1]("snapshot")
     eventually(lambda: int(hosts[1].status()["first"]) > 2, f"{hosts[1]} compacts its log")
     hosts[4] = site.node("host", 4, 4, join=1, **SHAPE).start(old).ready()
@@ -61,10 +62,12 @@ def under_an_old_leader(site, old, new):
     for i in range(8):
         hosts[2]("config_put", "/z", str(i) * 1000)
     hosts[2]("config_put", "/z", "u" * 600_000)  # This value is sent in pieces.
-    abandoned = hosts[2].number("lock", "/abandoned", 3000)
+    abandoned = hosts[2].number("lock", "/abandoned", TIME_TO_LIVE)
     hosts[2].stop(kill=True)
-    equal(hosts[1].number("held"), fence)
-    require(hosts[1].number("lock", "/abandoned", 20000) > abandoned, "the fencing token has not grown")
+    require(hosts[1].entries("config_list", "/abandoned"), "the lock has ended before its time")
+    eventually(lambda: not hosts[1].entries("config_list", "/abandoned"), "the dead host's lock expires")
+    equal(hosts[1].number("held"), fence)  # It is older, so the old leader has renewed it.
+    require(hosts[1].number("lock", "/abandoned", TIME_TO_LIVE) > abandoned, "the fence has not grown")
     hosts[2].start(new).ready()
 
     lead_config(hosts, 3, new)
