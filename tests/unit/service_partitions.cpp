@@ -171,6 +171,8 @@ TEST_CASE_FIXTURE(host_world, "service: any role sees the hosts, but not their i
   CHECK((incarnations(world.connect()) == std::pair(first.incarnation, first.incarnation)));
   CHECK_FALSE(monitor.must(p::status{.wants_health = true}).health.empty());
   CHECK(monitor.ask(p::change_hosts{}).error.code == errc::not_allowed);
+  // Every client learns the timeline from the welcome.
+  CHECK(founding_timeline(host->shown.shards).value() != first.incarnation.value());
 }
 
 TEST_CASE_FIXTURE(host_world, "service: a partition that does not answer leaves room for the others") {

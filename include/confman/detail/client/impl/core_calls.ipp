@@ -269,6 +269,13 @@ CONFMAN_DECL void client_core::answered(client_call& call, protocol::answer&& an
   call.direct ? deliver(call, std::move(answer), now) : refused(call, std::move(answer), now);
 }
 
+// One partition without a leader must not open the breakers of the hosts, which serve all others.
+[[nodiscard]] inline bool waited_for_partition(const client_call& call, std::error_code code) noexcept {
+  const bool backs_up_hosts = call.record.kind == call_kind::snapshot && call.link->welcome().partitioned;
+  return (call.space == key_space::partitions || backs_up_hosts) &&
+         (code == errc::no_leader || code == errc::timed_out || code == errc::outcome_unknown);
+}
+
 CONFMAN_DECL void client_core::refused(client_call& call, protocol::answer&& answer, client_time now) {
   known_member& from = call.link->member;
   const bool from_log = static_cast<bool>(place_of(answer).index);
@@ -305,13 +312,9 @@ CONFMAN_DECL void client_core::refused(client_call& call, protocol::answer&& ans
                                                   call.record.kind == call_kind::lease);
   const bool forgotten = why.code == errc::compacted && !of_partitions &&
                          !std::holds_alternative<protocol::status>(call.request);
-  // One partition without a leader must not open the breakers of the hosts, which serve all others.
-  const bool backs_up_hosts = call.record.kind == call_kind::snapshot && call.link->welcome().partitioned;
-  const bool partition_is_down =
-      (of_partitions || backs_up_hosts) && step == next_step::elsewhere &&
-      (why.code == errc::no_leader || why.code == errc::timed_out || why.code == errc::outcome_unknown);
+  const bool partition_is_down = step == next_step::elsewhere && waited_for_partition(call, why.code);
   // A backup's clock stops while a member works on it, but not while a host waits in vain for a partition.
-  if (backs_up_hosts && partition_is_down)
+  if (partition_is_down && call.record.kind == call_kind::snapshot)
     call.time_left = std::max(call.began + options_.request_timeout, now) - now;
   const bool asks_others = call.repeatable && (no_room || forgotten || partition_is_down);
   if (step != next_step::deliver || asks_others) call.link->forget(call.id);

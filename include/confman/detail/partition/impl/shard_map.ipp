@@ -9,6 +9,7 @@
 #include "confman/detail/partition/shard_planner.hpp"
 #include "confman/detail/partition/shard_texts.hpp"
 #include "confman/detail/wire/archive.hpp"
+#include "confman/detail/wire/sip_hash.hpp"
 
 namespace confman::detail {
 
@@ -135,11 +136,12 @@ CONFMAN_DECL configuration founding_members(const shard_map& map, partition_id p
   return members;
 }
 
-// Incarnations are random, and the first leader binds its electors before it writes the first map.
+// Incarnations are random, and the first leader binds its electors before it writes the first map. Every
+// client learns the timeline, so it must not reveal an incarnation, which is the key of sessions' proofs.
 CONFMAN_DECL timeline_id founding_timeline(const shard_map& map) noexcept {
   if (map.founders.empty()) return {};
   std::uint64_t sum = 0;
-  for (const member& m : map.founders) sum += m.incarnation.value();
+  for (const member& m : map.founders) sum += sip_hash(m.incarnation.value(), m.id.value(), "timeline");
   return timeline_id(std::max<std::uint64_t>(sum, 1));
 }
 
