@@ -137,7 +137,10 @@ TEST_CASE("a config_map's backup becomes a partitioned cluster, which its client
   old->put("/users/ann", "admin");
   REQUIRE(text_of(old->backup(files / "backup")) == "");
   old->put("/limit", "lost");
-  client remote({.addresses = {single.members.at(1)}, .cluster = single.cluster, .request_timeout = 60s});
+  client remote({.addresses = {single.members.at(1)},
+                 .cluster = single.cluster,
+                 .request_timeout = 60s,
+                 .config_space = true});
   reader copy({.addresses = {single.members.at(1)}, .cluster = single.cluster});
   REQUIRE(text_of(copy.start()) == "");
   REQUIRE(text_of(copy.wait_until_ready(60s)) == "");
