@@ -210,6 +210,8 @@ struct consistent_read : gathered {
   std::map<partition_id, share> shares{};
   std::size_t keys = 0;
   bool disturbed = false;
+  std::size_t max_bytes = 0;
+  std::size_t bytes = 0;  // The values of this round have this many bytes so far.
 };
 
 // A key that is missing twice may have been there in between, unless the partition hasn't changed at all.
@@ -239,6 +241,7 @@ inline void read_under_locks(const std::shared_ptr<consistent_read>& all) {
 
 inline void read_round(const std::shared_ptr<consistent_read>& all, bool first) {
   all->pending = all->shares.size();
+  all->bytes = 0;
   for (auto& of : all->shares) {
     partition_query query;
     query.linearizable = true;
@@ -246,6 +249,14 @@ inline void read_round(const std::shared_ptr<consistent_read>& all, bool first) 
     query.keys = of.second.keys;
     all->calls.reads.ask(of.first, std::move(query), all->deadline, [all, first, &of](query_reply&& reply) {
       if (!all->take(of.first, reply)) return;
+      for (const map_entry& entry : reply.entries) all->bytes += entry ? entry.value().size() : 0;
+      if (all->max_bytes != 0 && all->bytes > all->max_bytes) {
+        all->answer = {};
+        all->answer.error = {errc::value_too_large, "the values total more than " +
+                                                        std::to_string(all->max_bytes) +
+                                                        " bytes: read fewer keys at once"};
+        return all->finish();
+      }
       consistent_read::share& share = of.second;
       if (reply.locked || (!first && !unchanged(share.first, reply))) all->disturbed = true;
       all->answer.versions.raise(of.first, reply.at.index.value());
@@ -268,6 +279,7 @@ inline void get_many(const route_calls& calls, const route_request& request, tic
     share.places.push_back(all->keys++);
   }
   all->answer.entries.resize(all->keys);
+  all->max_bytes = request.max_bytes;
   all->shares.empty() ? all->finish() : read_round(all, true);
 }
 
