@@ -339,6 +339,14 @@ TEST_CASE("offline recovery: a transaction is whole if nothing is lost, and is r
   CHECK(halves != 0);
 }
 
+TEST_CASE("offline recovery: half of a group's voters do not prove that it is complete") {
+  backed_cluster c(2, 1, 2);
+  const survived_cluster found = choose_survivors(c, {1});
+  CHECK(found.partitions[0].from == node_id(1));
+  CHECK(!found.partitions[0].complete);
+  CHECK(!found.config.complete);
+}
+
 TEST_CASE("offline recovery: a finished transaction is reported if a stale survivor still has its intent") {
   backed_cluster c(5, 5);
   const std::string a = key_in(0, 5), b = key_in(3, 5);  // They are on the hosts 1 to 3, and 4, 5 and 1.

@@ -149,11 +149,13 @@ inline recovered_partition survivor_choice::describe(const group_survivors& foun
     const auto at = found.replicas.find(m.id);
     return at == found.replicas.end() || (m.incarnation && m.incarnation != at->second);
   };
+  // Half of the voters is not enough: the other half may have added a voter, and then committed without them.
   report.complete = !found.best.members.empty();
   for (const configuration& members : found.best.members)
     for (const std::vector<member>* voters : {&members.incoming, &members.outgoing})
-      if (2 * static_cast<std::size_t>(std::count_if(voters->begin(), voters->end(), is_lost)) >
-          voters->size())
+      if (!voters->empty() &&
+          2 * static_cast<std::size_t>(std::count_if(voters->begin(), voters->end(), is_lost)) >=
+              voters->size())
         report.complete = false;
   return report;
 }
