@@ -99,8 +99,8 @@ struct partitioned_recovery_report : recovery_report {
 // end. It blocks, and any thread may call it.
 //
 // If `survivor` belongs to a partitioned_map, the call acts like the overload below with that one directory
-// and the old cluster's numbers of partitions and replicas. It fails with bad_option, even with the
-// confirmation, unless that host has a replica of every partition.
+// and the old cluster's numbers of partitions and replicas. A host may have only some of the partitions. The
+// report names the others, whose keys the new cluster lacks, and the hosts that have them.
 //
 // Errors: Nothing has changed after bad_option (also if `survivor` is not a data directory, or holds no
 // data), bad_address, directory_not_empty, directory_in_use (the survivor is running), log_damaged,

@@ -247,9 +247,9 @@ TEST_CASE("a partitioned cluster is recovered offline from one survivor or from 
   CHECK(says(recover_lost_majority(one, old.options_of(4), accepted_loss).error().what, "join"));
   std::size_t keys = 3;
   SUBCASE("one") {
-    CHECK(says(recover_lost_majority(one, o, accepted_loss).error().what, "only a part of the keys"));
-    REQUIRE(!std::filesystem::exists(o.directory));
-    CHECK(text_of(recover_lost_majority({one}, o, next.how, accepted_loss).error()) == "");
+    const result<recovery_report> report = recover_lost_majority(one, o, accepted_loss);
+    REQUIRE(text_of(report.error()) == "");
+    CHECK(says(report->what, "add it to the list of survivors: 2, 3."));
   }
   SUBCASE("several") {
     keys = 6;

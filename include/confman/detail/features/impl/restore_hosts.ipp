@@ -194,14 +194,6 @@ CONFMAN_DECL result<partitioned_recovery_report> recover_hosts(const std::vector
   for (const recovered_partition& one : report.partitions) report.keys += one.keys;
   for (const doubtful_transaction& each : found->doubtful) report.doubtful_transactions.push_back(each.keys);
   report.what = describe_losses(*found, report.keys);
-  // One member of a config_map has all keys, so a caller with one directory does not expect to lose some.
-  const auto is_lost = [](const recovered_partition& one) { return !one.from; };
-  if (!shape && std::any_of(report.partitions.begin(), report.partitions.end(), is_lost))
-    return failure(errc::bad_option,
-                   report.what +
-                       ". Nothing was changed, because this host has only a part of the keys: call "
-                       "recover_lost_majority() with a `partitioning` and a list of all surviving data "
-                       "directories, even if there is only one");
   if (failure f = confirm_loss(report.what, o, confirmation)) return f;
   if (failure f = create_founder(restore_states(std::move(found->states), *plan), o, *n, how)) return f;
   return report;
