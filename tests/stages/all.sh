@@ -94,4 +94,5 @@ stage_mutants() {
   ./tests/mutants.sh --smoke
   ./tests/mutants.sh --fleet --smoke
   ./tests/mutants.sh --rollouts --smoke
+  ./tests/mutants.sh --partitions --smoke
 }
