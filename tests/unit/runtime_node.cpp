@@ -56,7 +56,7 @@ std::shared_ptr<lone_node> make_node(const asio::any_io_executor& host, const fa
       host, std::move(o), [](const asio::any_io_executor&) { return std::make_unique<no_transport>(); });
 }
 
-std::error_code put_into(lone_node& member, std::string_view key) {
+std::error_code put_into(detail::any_node& member, std::string_view key) {
   command_view command;
   command.key = key;
   command.value = "1";
@@ -164,7 +164,7 @@ TEST_CASE("a snapshot that gets no thread fails, and the member goes on") {
     if (expected) now.emplace();
     detail::blocking_cluster snapshot;
     snapshot.id = member->next_operation();
-    REQUIRE_FALSE(member->send(snapshot));
+    REQUIRE_FALSE(static_cast<detail::any_node&>(*member).send(snapshot));
     CHECK(snapshot.wait().error.code == expected);
     CHECK_FALSE(put_into(*member, "/b"));
   }
