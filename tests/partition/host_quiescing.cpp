@@ -168,7 +168,12 @@ TEST_CASE("host: partitions without a leader are reported once, with advice that
   REQUIRE(c.run_until([&] { return !c[2].events.empty(); }));
   c.step(100);
   REQUIRE(c[2].events.size() == 2);  // the other is the directory's
-  for (const failure& told : c[2].events) CHECK(told.what.ends_with("are unreachable; start them"));
+  for (const failure& told : c[2].events) {
+    CHECK(told.what.find("are unreachable; start them") != std::string::npos);
+    // Only the loss of the directory group's majority calls for an offline recovery.
+    CHECK((told.what.find("recover_lost_majority") == std::string::npos) ==
+          told.what.starts_with("partition"));
+  }
 }
 
 TEST_CASE("host: a host that restarts before anybody misses it leaves no group asleep without a leader") {

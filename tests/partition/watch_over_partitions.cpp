@@ -245,7 +245,7 @@ TEST_CASE("watches that resume before the shard map is known are checked against
   hosts.put("/b");
   hosts.takes = false;  // take() serves only watch 1.
   hosts.show_shards({});
-  hosts.resume(1, 1, timeline_id(50));
+  hosts.resume(1, 1, founding_timeline(map));
   hosts.resume(2, 1, timeline_id(49));
   hosts.resume(3, 9, timeline_id(49));  // No replica has reached this revision.
   hosts.resume(4, 1, {});
@@ -259,7 +259,7 @@ TEST_CASE("watches that resume before the shard map is known are checked against
     CHECK(hosts.batches[refused].timeline == timeline_id(49));
     CHECK(hosts.batches[refused].through.changes_of(0) == (refused == 0 ? 1 : 9));
   }
-  for (const std::size_t served : {2u, 3u}) CHECK(hosts.batches[served].timeline == timeline_id(50));
+  for (const std::size_t served : {2u, 3u}) CHECK(hosts.batches[served].timeline == founding_timeline(map));
 }
 
 TEST_CASE("a slow watcher holds one batch, an idle one keeps its feed, and one that ends frees it") {
