@@ -2,6 +2,7 @@
 
 At first, partition p is on the hosts p + 1, p + 2 and p + 3, counted round the founders.
 """
+
 import shutil
 
 from cluster import equal, eventually, require
@@ -40,7 +41,7 @@ def host_cut_off(drill, signs, check):
     drill.begin()
     alone = relays.cut_off = drill.nodes[3]
     drill.follow(signs)
-    require("has been silent" not in alone.log()[drill.logs_before[alone]:], "node3 blames the others")
+    require("has been silent" not in alone.log()[drill.logs_before[alone] :], "node3 blames the others")
     require(not any(name.startswith("confman_host_up") for name in alone.metrics()), "its metrics blame them")
     relays.cut_off = None
     drill.follow(check)
@@ -120,10 +121,20 @@ def rolling_restart(drill, restart, check):
         drill.follow(restart, node=n)
     drill.follow(check)
     for node in drill.site.running():
-        log = node.log()[drill.logs_before[node]:]
+        log = node.log()[drill.logs_before[node] :]
         equal([word for word in ("no majority", "no leader", "cut off") if word in log], [], log)
 
 
 # The longest first.
-ALL = [stalled_move, host_lags, under_replicated_partitions, mistaken_removal, rolling_restart, host_down,
-       host_cut_off, partitions_unavailable, recover_partitions, config_space_full]
+ALL = [
+    stalled_move,
+    host_lags,
+    under_replicated_partitions,
+    mistaken_removal,
+    rolling_restart,
+    host_down,
+    host_cut_off,
+    partitions_unavailable,
+    recover_partitions,
+    config_space_full,
+]

@@ -2,6 +2,7 @@
 
 The tests' own host program stands in for the server `billing`. It writes its metrics to a file.
 """
+
 import itertools
 import os
 import shutil
@@ -26,11 +27,19 @@ class Host(Node):
     def command(self):
         members = {*self.site.founders, self.number}
         flags = zip(self.flags[::2], self.flags[1::2], strict=True)
-        return [self.site.server, f"self={self.number}", f"directory={self.path(DATA)}", "cluster=billing",
-                "partitions=8", "election_ms=400", "max_config=65536", f"metrics={self.path('/metrics')}",
-                *(f"{n}={self.site.network.address(n)}:{PEER_PORT}" for n in members),
-                *(["join=1"] if os.path.exists(self.path("/etc/billing/join")) else []),
-                *(f"{flag[2:]}={value}" for flag, value in flags)]
+        return [
+            self.site.server,
+            f"self={self.number}",
+            f"directory={self.path(DATA)}",
+            "cluster=billing",
+            "partitions=8",
+            "election_ms=400",
+            "max_config=65536",
+            f"metrics={self.path('/metrics')}",
+            *(f"{n}={self.site.network.address(n)}:{PEER_PORT}" for n in members),
+            *(["join=1"] if os.path.exists(self.path("/etc/billing/join")) else []),
+            *(f"{flag[2:]}={value}" for flag, value in flags),
+        ]
 
     def launch(self):
         if os.path.exists(self.path("/metrics")):

@@ -1,4 +1,4 @@
-"""These scenarios use the config space of 0.3.0 beside hosts of 0.2.0, which keep only the shard map there."""
+"""These scenarios use the config space of 0.3.0 beside hosts of 0.2.0, which know only its shard map."""
 
 import glob
 import os
