@@ -27,21 +27,24 @@ namespace confman {
 // This class is a view of a client, and shares its connections, sessions and limits. It always addresses the
 // partitioned keys, even if client_options::config_space is set. Results mean what they do in
 // partitioned_map. Completion, retries and errors are those of the client. In the cluster of a config_map,
-// every call fails with bad_option.
+// every call fails with bad_option. Cancellation: it works as for the client, and a cancelled write may still
+// take effect.
 //
 // Thread safety: any threads may call it concurrently. Lifetime: the client must outlive each call of a
 // member function. Operations and watches do not need the view.
 class partitioned_client {
  public:
+  // Creates a view of the client. It connects to nothing by itself.
   explicit partitioned_client(client& through) noexcept : client_(&through) {}
 
   // Returns the timeline that the versions of the client's latest result belong to, or 0 before the first
   // result. Store it with the versions, for partitioned_watch_options::timeline.
   [[nodiscard]] CONFMAN_DECL timeline_id timeline() const noexcept;
 
-  // --- writes, whose signature is void(std::error_code, partitioned_write_result) ---
+  // --- writes ---
 
-  // Sets the key to `value`, and creates the key if it does not exist.
+  // Sets the key to `value`, and creates the key if it does not exist. Signature: void(std::error_code,
+  // partitioned_write_result). Errors: those of client::async_put().
   template <class CompletionToken>
   auto async_put(std::string_view key, std::string_view value, CompletionToken&& token) const {
     return client_->start(detail::plan_partitioned_write(detail::command_kind::put, key, value),
@@ -49,7 +52,8 @@ class partitioned_client {
   }
   CONFMAN_DECL partitioned_write_result put(std::string_view key, std::string_view value,
                                             error_out error = {}) const;
-  // Erases the key. A missing key is not an error: the result's `existed` is then false.
+  // Erases the key. A missing key is not an error: the result's `existed` is then false. Signature:
+  // void(std::error_code, partitioned_write_result). Errors: those of client::async_erase().
   template <class CompletionToken>
   auto async_erase(std::string_view key, CompletionToken&& token) const {
     return client_->start(detail::plan_partitioned_write(detail::command_kind::erase, key, {}),
@@ -57,7 +61,8 @@ class partitioned_client {
   }
   CONFMAN_DECL partitioned_write_result erase(std::string_view key, error_out error = {}) const;
   // Sets the key to `value` if its modify revision is `expected_revision`, and otherwise fails with
-  // compare_failed. Revision 0 means that the key must not exist.
+  // compare_failed. Revision 0 means that the key must not exist. Signature: void(std::error_code,
+  // partitioned_write_result). Errors: those of client::async_compare_exchange().
   template <class CompletionToken>
   auto async_compare_exchange(std::string_view key, std::uint64_t expected_revision, std::string_view value,
                               CompletionToken&& token) const {
@@ -69,6 +74,8 @@ class partitioned_client {
                                                          std::uint64_t expected_revision,
                                                          std::string_view value, error_out error = {}) const;
   // Erases the key if its modify revision is `expected_revision`, and otherwise fails with compare_failed.
+  // Signature: void(std::error_code, partitioned_write_result). Errors: those of
+  // client::async_compare_erase().
   template <class CompletionToken>
   auto async_compare_erase(std::string_view key, std::uint64_t expected_revision,
                            CompletionToken&& token) const {
@@ -91,7 +98,8 @@ class partitioned_client {
   // --- reads, which never miss a change that this client has written or read ---
 
   // Reads the key's entry, which is std::nullopt if the key does not exist. at_least(versions) sees the
-  // writes with those versions. Signature: void(std::error_code, std::optional<map_entry>).
+  // writes with those versions. Signature: void(std::error_code, std::optional<map_entry>). Errors: those of
+  // client::async_get().
   template <class CompletionToken>
   auto async_get(std::string_view key, const partitioned_consistency& freshness,
                  CompletionToken&& token) const {

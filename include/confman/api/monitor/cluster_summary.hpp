@@ -20,6 +20,7 @@ enum class host_liveness : std::uint8_t {
 // A host_health describes one host. A replica is *behind* if it has lacked an entry of its leader's log for
 // two election timeouts, has not applied a committed entry for that long, or is on a stalled disk. The counts
 // include the host's replica of the directory group, but not the replicas that a move is still filling.
+// Threads and lifetime: It is a value type.
 struct host_health {
   node_id id;
   host_liveness liveness = host_liveness::unknown;

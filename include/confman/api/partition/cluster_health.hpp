@@ -41,7 +41,7 @@ struct replica_health {
   friend bool operator==(const replica_health&, const replica_health&) = default;
 };
 
-// A group_health describes a partition or the directory group.
+// A group_health describes a partition or the directory group. Threads and lifetime: It is a value type.
 struct group_health {
   group_condition condition = group_condition::unknown;
   node_id leader;  // The id is 0 if no live leader is known.
