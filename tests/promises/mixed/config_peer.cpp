@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <functional>
@@ -42,8 +43,11 @@ std::uint32_t number(const std::string& text) {
 
 std::string describe(const std::vector<confman::map_entry>& entries) {
   std::string text;
-  for (const confman::map_entry& entry : entries)
-    text += fmt::format("{} {} {} ", entry.key(), entry.modify_revision(), entry.value());
+  for (const confman::map_entry& entry : entries) {
+    std::string value(entry.value());
+    std::replace(value.begin(), value.end(), ' ', '_');  // A lock's value has spaces, which separate words.
+    text += fmt::format("{} {} {} ", entry.key(), entry.modify_revision(), value);
+  }
   return text;
 }
 

@@ -106,7 +106,7 @@ def downgrade_until_the_format_is_raised(site, old, new):
     all_rest(hosts.values())
     hosts[3].restart(old)
     all_rest([hosts[1], hosts[2]])
-    said = confman("upgrade", "--yes", code=1).err
+    said = confman("upgrade", "--yes", code=3).err  # Only the leader can ask a host of 0.2.0.
     equal((said, re.findall(r"(?:node|host|member) (\d)", said)), (said, ["3"]))
     equal(hosts[1].status()["format"], "2")
 
