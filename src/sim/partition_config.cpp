@@ -85,7 +85,7 @@ void config_users::start() {
 }
 
 void config_users::write(machine& on, const command_view& command, handler done,
-                         std::shared_ptr<lease_state> live) {
+                         std::shared_ptr<lease_state> live) const {
   on.input([&] {
     auto* const operation = new config_write(std::move(done));
     operation->deadline = on.own_host().now() + 10 * stage_.p.host.group.raft.election_ticks;

@@ -35,7 +35,8 @@ class config_users {
     [[nodiscard]] bool runs() const noexcept { return on && on->runs() && on->life() == life; }
   };
 
-  void write(machine& on, const command_view& command, handler done, std::shared_ptr<lease_state> live = {});
+  void write(machine& on, const command_view& command, handler done,
+             std::shared_ptr<lease_state> live = {}) const;
   void think(lock_user& user);
   void open_lease(lock_user& user);
   void try_lock(lock_user& user);

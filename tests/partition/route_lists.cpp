@@ -35,6 +35,7 @@ paged_keys list_in_pages(world& w, std::size_t limit, std::size_t max_bytes = 0)
 
 std::vector<std::string> fill_for_pages(world& w, const std::string& prefix, int count) {
   std::vector<std::string> keys;
+  keys.reserve(static_cast<std::size_t>(count));
   for (int i = 0; i < count; ++i) keys.push_back(prefix + std::to_string(1000 + i));
   for (const std::string& key : keys) w.begin(1, w.put(key, std::string(200, 'x')));
   w.settle();

@@ -50,6 +50,7 @@ member_report observe_hosts(cluster& in) {
 void require_host(const host_view& view, node_id id) {
   if (view.shards.find(id)) return;
   std::vector<std::string> ids;
+  ids.reserve(view.shards.hosts.size());
   for (const shard_host& h : view.shards.hosts) ids.push_back(std::to_string(h.id.value()));
   throw command_error(exit_code::no,
                       fmt::format("there is no host {}: the hosts are {}", id.value(), listed(ids)));

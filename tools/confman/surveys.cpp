@@ -51,10 +51,12 @@ std::set<std::string> each_host(const std::vector<std::string>& given, std::chro
 std::vector<member_report> ask_each(client& through, const std::set<std::string>& addresses,
                                     std::optional<std::uint64_t> hash_at = {}) {
   std::vector<std::future<member_report>> waiting;
+  waiting.reserve(addresses.size());
   for (const std::string& address : addresses)
     waiting.push_back(std::async(
         std::launch::async, [&through, address, hash_at] { return report_of(through, address, hash_at); }));
   std::vector<member_report> reports;
+  reports.reserve(waiting.size());
   for (auto& one : waiting) reports.push_back(one.get());
   return reports;
 }

@@ -55,7 +55,7 @@ TEST_CASE("client of hosts: counters stay exact and ordered while hosts restart 
   client c(hosts.at(1)), locker(hosts.at(3));
   std::atomic<bool> done{false};
   std::atomic<std::uint64_t> rounds{0};
-  auto locking = std::async(std::launch::async, [&] {
+  [[maybe_unused]] const auto locking = std::async(std::launch::async, [&] {
     transaction t;
     t.expect_present(key_in(1)).put(key_in(2), "x");
     for (failure ignored; !done;) locker.commit(t, ignored);

@@ -279,6 +279,7 @@ TEST_CASE("config(): replicas move while every host writes steadily") {
   std::atomic<bool> ending{false};
   std::atomic<int> written{0};
   std::vector<std::future<void>> writers;
+  writers.reserve(6);
   for (std::uint64_t i = 0; i < 6; ++i)
     writers.push_back(std::async(std::launch::async, [&, &config = hosts[i % 3 + 1].config()] {
       for (std::error_code error; !ending; written += error ? 0 : 1) config.put("/load", "x", error);

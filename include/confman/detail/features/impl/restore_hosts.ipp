@@ -143,6 +143,7 @@ inline std::string describe_losses(const survived_cluster& found, std::uint64_t 
   }
   for (const doubtful_transaction& each : found.doubtful) {
     std::vector<std::string> partitions;
+    partitions.reserve(each.partitions.size());
     for (const partition_id p : each.partitions) partitions.push_back(std::to_string(p));
     doubtful.push_back(fmt::format("one in partitions {}{}", list_some(partitions),
                                    each.keys.empty() ? "" : " with the key " + detail::quoted(each.keys[0])));

@@ -148,7 +148,8 @@ CONFMAN_DECL bool backup_captures::encode_block() {
       backup.reading.reset();
       return true;
     }
-    if (r->encoded <= wanted && ++r->encoded <= wanted) return true;
+    if (r->encoded <= wanted) ++r->encoded;
+    if (r->encoded <= wanted) return true;
     r->wanted.reset();
     links_.send(of.first, {backup_step::block,
                            of.second,

@@ -183,7 +183,7 @@ class health_monitor::parts {
       l.sent_serial = serial_;
       l.sent_at = now;
       shared_bytes& bytes = encoded[(with_report ? 2U : 0U) + (asks ? 1U : 0U)];
-      if (bytes.size() == 0)
+      if (bytes.empty())
         bytes = encode_health_message({below.options().group.raft.boot, serial_, now, asks,
                                        with_report ? std::optional(published_) : std::nullopt});
       below.send(h.id, health_service_number, bytes);
