@@ -44,8 +44,8 @@ std::uint32_t number(const std::string& text) {
 std::string describe(const std::vector<confman::map_entry>& entries) {
   std::string text;
   for (const confman::map_entry& entry : entries) {
-    std::string value(entry.value());
-    std::replace(value.begin(), value.end(), ' ', '_');  // A lock's value has spaces, which separate words.
+    std::string value(entry.value().empty() ? "_" : entry.value());
+    std::replace(value.begin(), value.end(), ' ', '_');  // The value must be one word, also that of a lock.
     text += fmt::format("{} {} {} ", entry.key(), entry.modify_revision(), value);
   }
   return text;
