@@ -240,6 +240,7 @@ TEST_CASE("config(): no write changes the shard map, and no read sees it") {
 
   // Keys at and around the reserved one are ordinary.
   CHECK(config.lock("/shards").still_held());
+  REQUIRE(eventually([&] { return config.list("/shards/").empty(); }));  // The release is asynchronous.
   config.put("/shards/1", "x");
   config.put("/shardsx", "x");
   transaction below;
