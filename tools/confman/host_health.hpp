@@ -1,4 +1,4 @@
-// What is wrong with a partitioned cluster, in plain words, from what its hosts say. No I/O.
+// These functions turn the hosts' reports into a list of a partitioned cluster's problems. They do no I/O.
 #pragma once
 
 #include <string>
@@ -10,7 +10,7 @@
 
 namespace confman::cli {
 
-// One host of a partitioned cluster has this view of the whole cluster.
+// A host_view describes a partitioned cluster as one of its hosts sees it.
 struct host_view {
   shard_map shards{};
   cluster_health health{};

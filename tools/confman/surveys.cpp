@@ -36,7 +36,7 @@ std::set<std::string> each_host(const std::vector<std::string>& given, std::chro
   for (auto& [address, look_up] : look_ups) {
     if (look_up.wait_until(deadline) != std::future_status::ready) continue;
     const result<host_addresses> found = look_up.get();
-    // One address of each family is one machine, such as localhost.
+    // A name with one IPv4 and one IPv6 address, such as localhost, stands for a single machine.
     if (!found || found->size() < 2 ||
         (found->size() == 2 && found->front().is_v4() != found->back().is_v4()))
       continue;

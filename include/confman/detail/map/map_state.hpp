@@ -150,7 +150,7 @@ class map_state : public map_reader {
   // The writer of all these maps: brings what the entries will touch into the cache, and changes nothing.
   // Precondition: there are at most prepared_together.
   CONFMAN_DECL static void prepare(std::span<const coming_entry> entries) noexcept;
-  // The same for maps that have left the cache altogether, as a host's partitions do between their rounds.
+  // Works like prepare(), for maps that have left the CPU cache, as partitions do between their rounds.
   CONFMAN_DECL static void prepare_cold(std::span<const coming_entry> entries) noexcept;
   // Writer: keeps freed records in `blocks`, which other maps of this thread use too. Call it with null
   // before `blocks` is destroyed or the map passes to another thread.

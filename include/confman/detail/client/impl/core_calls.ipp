@@ -269,7 +269,7 @@ CONFMAN_DECL void client_core::answered(client_call& call, protocol::answer&& an
   call.direct ? deliver(call, std::move(answer), now) : refused(call, std::move(answer), now);
 }
 
-// One partition without a leader must not open the breakers of the hosts, which serve all others.
+// A leaderless partition must not open a host's circuit breaker, because the host still serves the others.
 [[nodiscard]] inline bool waited_for_partition(const client_call& call, std::error_code code) noexcept {
   const bool backs_up_hosts = call.record.kind == call_kind::snapshot && call.link->welcome().partitioned;
   return (call.space == key_space::partitions || backs_up_hosts) &&
