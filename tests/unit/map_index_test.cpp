@@ -121,6 +121,20 @@ TEST_CASE("index: filling in portions adds most keys, and each only once") {
   CHECK(found > keys * 8 / 10);
 }
 
+TEST_CASE("index: a small map finds nearly all keys in its table, however it grew") {
+  map_state map;
+  std::size_t asked = 0, found = 0;
+  for (std::size_t keys = index_writer::fewest_keys; keys < 700; keys += keys / 8) {
+    put_indexed(map, keys, "v");
+    const read_guard guard = map.read();
+    const record_index& index = state_of(guard).index;
+    REQUIRE(index);
+    for (std::size_t i = 0; i < keys; ++i, ++asked)
+      if (index.find(indexed_key(i), guard.revision()) != nullptr) ++found;
+  }
+  CHECK(found > asked * 96 / 100);
+}
+
 TEST_CASE("index: the writer leaves a large table to another thread, once no guard can use it") {
   detail::index_writer index;
   index.restart(100'000, 2);

@@ -1,6 +1,7 @@
 // The writer's side of the record_index: it chooses the table's size, fills it and frees old tables.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -19,7 +20,7 @@ namespace confman::detail {
 class index_writer {
  public:
   // A smaller map gets no table, because its trie is about as quick.
-  static constexpr std::uint64_t fewest_keys = 128;
+  static constexpr std::uint64_t fewest_keys = 32;
 
   explicit index_writer(std::uint64_t indexed_from = fewest_keys) noexcept : indexed_from_(indexed_from) {}
 
@@ -33,7 +34,8 @@ class index_writer {
   // Returns whether the table's size suits this number of keys.
   [[nodiscard]] bool suits(std::uint64_t keys) const noexcept {
     if (!index_) return keys < indexed_from_;
-    return keys >= index_.buckets() * lowest_load && keys <= index_.buckets() * highest_load;
+    const std::uint64_t ideal = buckets_for(keys);
+    return ideal * 3 >= index_.buckets() && ideal * 2 <= index_.buckets() * 3;
   }
   // Starts an empty table for the version that the writer is about to publish in `epoch`. Throws
   // std::bad_alloc.
@@ -52,9 +54,12 @@ class index_writer {
   }
 
  private:
-  // Keys per bucket. A new table takes 11 bytes per key and has room for 90 % of the keys; at the highest
-  // load it takes 7 bytes and has room for 73 %.
-  static constexpr std::uint64_t lowest_load = 2, first_load = 6, highest_load = 9;
+  // Returns the size of a new table. A large one takes 11 bytes per key and has room for 90 % of the keys;
+  // when the map has outgrown it, 7 bytes and 73 %. A table of up to 16 KiB gets twice the room, so that it
+  // holds nearly all keys: the many small tries of a partitioned map are rarely in the processor's cache.
+  [[nodiscard]] static std::uint64_t buckets_for(std::uint64_t keys) noexcept {
+    return std::max(keys / 6, std::clamp<std::uint64_t>(keys / 3, 1, 256));
+  }
 
   struct old_table {
     std::shared_ptr<const void> memory;

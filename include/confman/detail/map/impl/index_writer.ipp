@@ -17,8 +17,8 @@ CONFMAN_DECL void index_writer::restart(std::uint64_t keys, std::uint64_t epoch)
   index_ = {};
   memory_.reset();
   filling_ = false;
-  if (keys < indexed_from_ || keys / first_load > std::numeric_limits<std::uint32_t>::max()) return;
-  const auto buckets = std::max<std::size_t>(static_cast<std::size_t>(keys / first_load), 1);
+  if (keys < indexed_from_ || buckets_for(keys) > std::numeric_limits<std::uint32_t>::max()) return;
+  const auto buckets = static_cast<std::size_t>(buckets_for(keys));
   std::size_t bytes = (buckets + 1) * sizeof(bucket);  // one more leaves room to align the table
   // calloc lets the kernel zero a large table page by page, as the writer first touches each.
   void* memory = std::calloc(bytes, 1);
