@@ -20,9 +20,14 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the writes to {{ $labels.job }} fail"
 
-      # Clusters of one or two voters never have a spare one.
+      # Clusters of one or two voters never have a spare one. While members are down or behind, there is one
+      # alert for each of them, so the wait begins anew at each step of a rolling restart.
       - alert: ConfmanNoSpareMember
-        expr: max by (job) (confman_failure_tolerance) < 1
+        expr: |
+          (max by (job) (confman_failure_tolerance) < 1) * on (job) group_right () group by (job, peer) (
+              confman_host_up == 0 or confman_host_replicas_behind > 0
+                or (confman_peer_healthy == 0 unless on (job) confman_health_known))
+            or on (job) max by (job) (confman_failure_tolerance) < 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -101,15 +106,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not see most of its cluster: check its network and its log"
 
+      # A host sees no leader in the partitions of a host that it does not hear, so all hosts must agree.
       - alert: ConfmanPartitionsUnavailable
-        expr: max by (job) (sum without (kind) (confman_partitions{kind=~"no_leader|no_majority"})) > 0
+        expr: min by (job) (sum without (kind) (confman_partitions{kind=~"no_leader|no_majority"})) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} have no leader or no majority"
 
+      # Like ConfmanNoSpareMember, this waits separately for each host that is down or behind.
       - alert: ConfmanPartitionsUnderReplicated
-        expr: max by (job) (confman_partitions{kind="under_replicated"}) > 0
+        expr: |
+          (max by (job) (confman_partitions{kind="under_replicated"}) > 0) * on (job) group_right ()
+              group by (job, peer) (confman_host_up == 0 or confman_host_replicas_behind > 0)
+            or on (job) max by (job) (confman_partitions{kind="under_replicated"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -124,7 +134,7 @@ groups:
           summary: "the leaders of {{ $value }} partitions of {{ $labels.job }} send no health reports"
 
       - alert: ConfmanMoveStalled
-        expr: max by (job) (confman_moves{kind="stalled"}) > 0
+        expr: min by (job) (confman_moves{kind="stalled"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -179,7 +179,7 @@ tests:
     input_series:
       - {series: 'confman_partitions{job="bad",instance="a",kind="no_leader"}', values: 0 1x39}
       - {series: 'confman_partitions{job="bad",instance="a",kind="no_majority"}', values: 0 2x39}
-      - {series: 'confman_partitions{job="bad",instance="b",kind="no_majority"}', values: 0 2x39}
+      - {series: 'confman_partitions{job="bad",instance="b",kind="no_majority"}', values: 0 3x39}
       - {series: 'confman_partitions{job="bad",instance="a",kind="under_replicated"}', values: 0 8x39}
       - {series: 'confman_partitions{job="bad",instance="b",kind="under_replicated"}', values: 0 8x39}
       - {series: 'confman_partitions{job="bad",instance="a",kind="unknown"}', values: 0 4x39}
@@ -215,3 +215,48 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: bad}
             exp_annotations: {summary: 2 partition moves of bad make no progress}
+
+  # In `good` only the link between two hosts is broken, and the third host sees every leader.
+  - interval: 1m
+    input_series:
+      - {series: 'confman_partitions{job="good",instance="a",kind="no_leader"}', values: 21x10}
+      - {series: 'confman_partitions{job="good",instance="b",kind="no_leader"}', values: 22x10}
+      - {series: 'confman_partitions{job="good",instance="c",kind="no_leader"}', values: 0x10}
+      - {series: 'confman_moves{job="good",instance="a",kind="stalled"}', values: 1x10}
+      - {series: 'confman_moves{job="good",instance="c",kind="stalled"}', values: 0x10}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: ConfmanPartitionsUnavailable}
+      - {eval_time: 10m, alertname: ConfmanMoveStalled}
+
+  # The hosts of `good` and the members of `small` restart one after the other, without a pause. Host 3 of
+  # `good` runs release 0.2.0 until its turn. In `bad`, host 2 returns but stays behind.
+  - interval: 1m
+    input_series:
+      - {series: 'confman_failure_tolerance{job="good"}', values: 0x18}
+      - {series: 'confman_health_known{job="good"}', values: 1x18}
+      - {series: 'confman_partitions{job="good",kind="under_replicated"}', values: 8x18}
+      - {series: 'confman_host_up{job="good",peer="1"}', values: 0 0 1x16}
+      - {series: 'confman_host_up{job="good",peer="2"}', values: 1x5 0 0 1x10}
+      - {series: 'confman_host_up{job="good",peer="3"}', values: 1x11 0 0 1x4}
+      - {series: 'confman_host_replicas_behind{job="good",peer="1"}', values: 9x5 stale}
+      - {series: 'confman_host_replicas_behind{job="good",peer="2"}', values: _x6 9x5 stale}
+      - {series: 'confman_host_replicas_behind{job="good",peer="3"}', values: _x12 9x6}
+      - {series: 'confman_peer_healthy{job="good",peer="3"}', values: 0x18}
+      - {series: 'confman_failure_tolerance{job="small"}', values: 0x18}
+      - {series: 'confman_peer_healthy{job="small",peer="2"}', values: 0x8 1x9}
+      - {series: 'confman_peer_healthy{job="small",peer="3"}', values: 1x8 0x9}
+      - {series: 'confman_failure_tolerance{job="bad"}', values: 0x18}
+      - {series: 'confman_partitions{job="bad",kind="under_replicated"}', values: 8x18}
+      - {series: 'confman_host_up{job="bad",peer="2"}', values: 0x4 1x13}
+      - {series: 'confman_host_replicas_behind{job="bad",peer="2"}', values: _x5 9x13}
+    alert_rule_test:
+      - eval_time: 18m
+        alertname: ConfmanNoSpareMember
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad, peer: "2"}
+            exp_annotations: {summary: bad stops if one more voter fails}
+      - eval_time: 10m
+        alertname: ConfmanPartitionsUnderReplicated
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad, peer: "2"}
+            exp_annotations: {summary: 8 partitions of bad have too few working replicas}
