@@ -50,6 +50,7 @@ TEST_CASE("health: truncated, corrupt and unsorted messages are refused or decod
                             {node_id(2), false, false, reported_lag{2s, 7}, reported_fill{true, 1, 9}}};
   report.unheard = {node_id(3), node_id(4)};
   report.starting = true;
+  report.old_leaders = {{group_of(0), node_id(5)}};
   health_message sent{1, 2, 4s, true, report};
   const std::string bytes(encode_health_message(sent).view());
   const std::string view = encode_health(healthy_cluster_of(3, 2));

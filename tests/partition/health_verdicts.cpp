@@ -1,6 +1,8 @@
 // The verdict on stopping a host, from the views that running hosts really have.
 #include <doctest/doctest.h>
 
+#include "confman/detail/partition/health_codec.hpp"
+#include "confman/detail/partition/health_text.hpp"
 #include "confman/detail/partition/shard_stop.hpp"
 #include "partition/health_cluster.hpp"
 
@@ -115,12 +117,15 @@ TEST_CASE("health: a host that is behind with the shard map gives no verdict") {
   CHECK(mentions(stop_obstacles(c, late, 1), "is behind with the shard map; ask another host"));
 }
 
-TEST_CASE("health: during an upgrade from 0.2.0, the verdict tells real obstacles from missing reports") {
+TEST_CASE("health: during an upgrade from 0.2.0, a stop is safe unless there is a real obstacle") {
   half_upgraded_cluster c;
-  const std::string calm = stop_obstacles(c, 1, 2);
-  CHECK(mentions(calm, "release 0.2.0 leads partitions 1 and 2"));
-  CHECK(calm.find("no majority") == std::string::npos);
-  CHECK(calm.find("ask again") == std::string::npos);
+  for (const std::uint64_t id : {1u, 2u, 3u}) CHECK(stop_obstacles(c, 1, id) == "");
+  SUBCASE("an old host is behind in a group that the upgraded host leads") {
+    c[3].disk_stalls = true;
+    c.put(1, 0);
+    c.step(4 * one_timeout);
+    CHECK(mentions(stop_obstacles(c, 1, 2), "partitions 0, 1 and 2 would have no majority without host 2"));
+  }
   SUBCASE("a host has died, and the stop of the next one must wait") {
     c.crash(3);
     c.at(1).unreachable(node_id(3));
@@ -140,6 +145,75 @@ TEST_CASE("health: during an upgrade from 0.2.0, the verdict tells real obstacle
     c.starve(false);
     REQUIRE(c.run_until([&] { return c[1]->ready(); }));
     c.step(5 * one_timeout);
-    CHECK(stop_obstacles(c, 1, 3).find("no majority") == std::string::npos);
+    CHECK(stop_obstacles(c, 1, 3) == "");
   }
+}
+
+TEST_CASE("health: a host without a replica learns about a leader of release 0.2.0 from its followers") {
+  const auto first_is_old = [](host_options& o) {
+    if (o.group.raft.self == node_id(1)) o.format = 2;
+  };
+  monitored_cluster c({.hosts = 5, .partitions = 1, .tune = first_is_old}, false);
+  bool loses_votes = false;
+  c.loses = [&loses_votes](const message& m) {
+    if (m.from == node_id(1)) const_cast<message&>(m).reads = 2;
+    const bool vote = group_of(m) == group_of(0) && std::holds_alternative<pre_vote_request>(m.body);
+    return std::holds_alternative<metadata_notice>(m.body) || (loses_votes && vote);
+  };
+  c.calm_down();
+  c.step(5 * one_timeout);
+  CHECK(c.health(5).partitions[0].leader == node_id(1));
+  for (const std::uint64_t id : {1u, 2u, 3u}) CHECK(stop_obstacles(c, 5, id) == "");
+  SUBCASE("a follower does not hear the leader") {
+    c.cuts.insert({1, 3});
+    c.step(6 * one_timeout);
+    CHECK(mentions(stop_obstacles(c, 5, 2), "partition 0 would have no majority without host 2"));
+  }
+  SUBCASE("the followers do not hear each other") {
+    c.cut(2, 3);
+    c.step(6 * one_timeout);
+    CHECK(mentions(stop_obstacles(c, 5, 1), "partition 0 would have no majority without host 1"));
+  }
+  SUBCASE("the old host has restarted, and nobody leads") {
+    loses_votes = true;
+    c.crash(1);
+    c.step(6 * one_timeout);
+    c.start(1);
+    c.step(6 * one_timeout);
+    CHECK(c.health(5).partitions[0].condition == group_condition::no_leader);
+    CHECK(stop_obstacles(c, 5, 2) != "");
+  }
+}
+
+TEST_CASE("health: a reserved stop keeps all other hosts running until the restart, or for a minute") {
+  monitored_cluster c;
+  const std::string value = stop_reservation_text(host_in(c.health(1), 2));
+  command_view command;
+  command.key = stop_reservation_key;
+  command.value = value;
+  noted_write& reservation = c.writes.emplace_back();
+  reservation.command = encode(command);
+  reservation.deadline = c.at(1).now() + 500;
+  c.at(1).submit_config(reservation);
+  REQUIRE_FALSE(c.await(reservation));
+  c.step(one_timeout);
+  for (const std::uint64_t on : {1u, 2u, 3u}) {
+    CHECK(mentions(stop_obstacles(c, on, 3), "the next stop is reserved for host 2"));
+    CHECK(stop_obstacles(c, on, 2) == "");
+    CHECK(c.health(on).reservation_revision != 0);
+  }
+  CHECK(*decode_health(encode_health(c.health(1))) == c.health(1));
+  SUBCASE("the host restarts") {
+    c.crash(2);
+    c.step(3 * one_timeout);
+    CHECK(c.health(1).reserved_stop == node_id(2));
+    c.start(2);
+    c.become_healthy();
+  }
+  SUBCASE("nobody stops it") {
+    c.step(195 * one_timeout);
+    CHECK(c.health(1).reserved_stop == node_id(2));
+    c.step(6 * one_timeout);
+  }
+  for (const std::uint64_t on : {1u, 2u, 3u}) CHECK(stop_obstacles(c, on, 3) == "");
 }

@@ -257,14 +257,49 @@ void recover_hosts(cluster& in, const invocation& asked) {
   tell("the recovery has finished");
 }
 
+// A view_poller asks only one host, because each answer describes all partitions. It asks all hosts again now
+// and then, in case that host's view is worse than it knows.
+class view_poller {
+ public:
+  explicit view_poller(cluster& in) : in_(in) {}
+
+  // The report has a view that is known().
+  member_report look() {
+    if (!address_.empty() && host_clock::now() < survey_at_)
+      if (member_report again = in_.ask_one(address_);
+          again.host && again.host->known() && !again.host->health.cut_off)
+        return again;
+    address_.clear();
+    member_report observer = observe_hosts(in_);
+    address_ = observer.address;
+    survey_at_ = host_clock::now() + 10s;
+    return observer;
+  }
+
+ private:
+  cluster& in_;
+  std::string address_;
+  host_clock::time_point survey_at_{};
+};
+
+// The write fails with compare_failed unless the view, and so its verdict, has the latest reservation.
+failure reserve_stop(cluster& in, const cluster_health& health, node_id id) {
+  const host_health* const stopped = health.find(id);
+  const std::string value = detail::stop_reservation_text(stopped ? *stopped : host_health{.id = id});
+  return in.write(std::string(detail::stop_reservation_key), value, health.reservation_revision).error;
+}
+
 void can_stop_host(cluster& in, const invocation& asked) {
   const node_id id = checked_host(asked.arguments[0]);
   const host_clock::time_point deadline = deadline_of_wait(asked).value_or(host_clock::now());
+  // Even without --wait, a view gets this many polls to show the reservation that has won against ours.
+  int conflicts_left = 25;
+  view_poller poller(in);
   for (bool told = false;; std::this_thread::sleep_for(host_poll)) {
     const bool last = host_clock::now() >= deadline;
     member_report observer;
     try {
-      observer = observe_hosts(in);
+      observer = poller.look();
     } catch (const command_error& error) {
       if (last || error.code() != exit_code::not_done) throw;
       continue;
@@ -274,6 +309,16 @@ void can_stop_host(cluster& in, const invocation& asked) {
     if (!verdict.safe && !last) {
       if (!std::exchange(told, true) && !verdict.reasons.empty()) tell("waiting: " + verdict.reasons.front());
       continue;
+    }
+    const bool reserves = verdict.safe && !asked.has("dry-run");
+    if (const failure why = reserves ? reserve_stop(in, observer.host->health, id) : failure()) {
+      const exit_code code = exit_code_of(why.code);
+      const bool conflict = why.code == errc::compare_failed;
+      const bool may_pass = conflict || code == exit_code::not_done || code == exit_code::unknown;
+      if (may_pass && (!last || (conflict && --conflicts_left > 0))) continue;
+      throw command_error(code, fmt::format("the stop of host {} could not be reserved: {}. --dry-run checks "
+                                            "without a reservation",
+                                            id.value(), why.what));
     }
     print(stop_view(id, verdict, asked.has("json")));
     if (verdict.safe) return;

@@ -233,10 +233,12 @@ const std::vector<command_usage> commands = {
      "With an ID, lists only the partitions that have a replica on that host.",
      "hosts partitions\nhosts partitions 2\nhosts partitions --problems --json"},
     {"hosts locate", "KEY", "", "show the partition of a key", "", "hosts locate /carts/alice"},
-    {"hosts can-stop", "ID", "wait", "check that a host may be stopped",
+    {"hosts can-stop", "ID", "wait dry-run", "check that a host may be stopped",
      "The exit code is 0 if every partition and the config space keep their majority\n"
-     "without the host, and 1 otherwise. --wait repeats the check until it passes.",
-     "hosts can-stop 2\nhosts can-stop 2 --wait 5m"},
+     "without the host, and 1 otherwise. --wait repeats the check until it passes.\n"
+     "A check that passes reserves the stop: no other host passes until this one has\n"
+     "restarted, or for one minute. --dry-run reserves nothing.",
+     "hosts can-stop 2\nhosts can-stop 2 --wait 5m\nhosts can-stop 2 --dry-run"},
     {"hosts drain", "ID", "force yes detach wait", "move all replicas off a host",
      "The host stays in the cluster, and gets no replicas until it is resumed.\n"
      "With --force the command asks for confirmation.",

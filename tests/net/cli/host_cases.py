@@ -48,7 +48,7 @@ def case_status_of_hosts(c):
     c("check", "--skip", "disk").prints("all 3 hosts are live", "any 1 host may fail", "in the config space")
     equal(c("hosts", "partitions").rows()[8][::4], ["7", "1,2,3"])
     equal(partitions(c, "--problems"), [])
-    c("hosts", "can-stop", 2).prints("host 2 can be stopped")
+    c("hosts", "can-stop", 2, "--dry-run").prints("host 2 can be stopped")
     for words in (("can-stop", 9), ("drain", 9), ("remove", 9, "-y"), ("partitions", 9), ("move", 0, 1, 9)):
         c("hosts", *words, code=1).says("the hosts are 1, 2 and 3")
     c("hosts", "move", 8, 1, 2, code=2).says("the partitions are 0 to 7")
@@ -141,6 +141,21 @@ def case_a_host_is_dead(c):
     c.start(3)
     equal(waiting.wait(PATIENCE + 5), 0)
     c.wait_healthy()
+
+
+def case_only_one_of_two_operators_may_stop_a_host(c):
+    c.wait_healthy()
+    for host in (1, 2, 3):
+        c("hosts", "can-stop", host, "--dry-run", "--wait", f"{PATIENCE}s")
+    asking = {host: c.spawn("hosts", "can-stop", host) for host in (2, 3)}
+    codes = {process.wait(PATIENCE): host for host, process in asking.items()}
+    equal(sorted(codes), [0, 1])
+    winner, loser = codes[0], codes[1]
+    c("hosts", "can-stop", loser, code=1).prints(f"reserved for host {winner}")
+    c("hosts", "can-stop", winner, "--wait", f"{PATIENCE}s")
+    c.kill(winner)
+    c.start(winner)
+    c("hosts", "can-stop", loser, "--wait", f"{PATIENCE}s")
 
 
 def case_most_hosts_are_dead(c):

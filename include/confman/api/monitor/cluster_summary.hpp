@@ -40,6 +40,7 @@ struct host_health {
   std::uint64_t lag_entries = 0;       // The replicas that are behind lack at least this many entries.
   std::chrono::milliseconds lag{0};    // The replica that is furthest behind has been behind for this long.
   bool disk_stalled = false;           // A write to the host's log has taken two election timeouts so far.
+  std::uint64_t boot = 0;  // This number rises with each start of the host. It is 0 if it has not been heard.
 
   // Returns true if the host is live, and all its replicas are known to be caught up.
   [[nodiscard]] bool healthy() const noexcept {

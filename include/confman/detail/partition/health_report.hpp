@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "confman/api/core/format.hpp"
 #include "confman/api/core/ids.hpp"
 #include "confman/api/core/shared_bytes.hpp"
 #include "confman/config.hpp"
@@ -17,6 +18,13 @@ namespace confman::detail {
 // This is a reading of one host's clock. A report says since when a replica is behind, and not for how long,
 // so it does not change while nothing happens.
 using health_time = std::chrono::milliseconds;
+
+// Hosts that read an older format, which are those of release 0.2.0, neither send nor get reports.
+inline constexpr format_number reports_since = 3;
+// The format of a host that has not been heard is 0.
+[[nodiscard]] constexpr bool sends_no_reports(format_number reads) noexcept {
+  return reads != 0 && reads < reports_since;
+}
 
 struct reported_lag {
   health_time since{0};
@@ -60,6 +68,14 @@ struct reported_backlog {
   friend bool operator==(const reported_backlog&, const reported_backlog&) = default;
 };
 
+// The sender's replica of this group follows a leader of release 0.2.0, which cannot report that itself.
+struct reported_leader {
+  group_id group;
+  node_id leader;
+
+  friend bool operator==(const reported_leader&, const reported_leader&) = default;
+};
+
 // The lists are sorted by group or by host.
 struct health_report {
   std::optional<health_time> disk_stalled_since{};
@@ -67,6 +83,7 @@ struct health_report {
   std::vector<reported_backlog> backlogs{};
   std::vector<node_id> unheard{};  // The sender does not receive the beats of these hosts.
   bool starting = false;           // The sender has not been ready since its start.
+  std::vector<reported_leader> old_leaders{};
 
   friend bool operator==(const health_report&, const health_report&) = default;
 };

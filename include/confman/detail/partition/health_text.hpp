@@ -1,7 +1,9 @@
-// These functions describe a cluster's health in words, for events and for the command line.
+// These functions describe a cluster's health in words, for events, reservations and the command line.
 #pragma once
 
+#include <chrono>
 #include <string>
+#include <string_view>
 
 #include "confman/api/partition/cluster_health.hpp"
 #include "confman/config.hpp"
@@ -15,6 +17,14 @@ namespace confman::detail {
 [[nodiscard]] CONFMAN_DECL std::string move_text(const move_health& move);
 // Describes a host's lag, as in "host 3 is 12 s behind with 5 of its 9 replicas (40 entries)".
 [[nodiscard]] CONFMAN_DECL std::string lag_text(const host_health& lagging);
+
+// This key of the config space reserves the next stop for one host (docs/format/health.md).
+inline constexpr std::string_view stop_reservation_key = "/.confman-stop";
+inline constexpr std::chrono::minutes stop_reservation_time{1};
+// Returns the value that reserves the stop of the host's current process, as in "host 3, boot 7".
+[[nodiscard]] CONFMAN_DECL std::string stop_reservation_text(const host_health& stopped);
+// Returns true if the value reserves the host's stop, and the host is not known to have restarted since.
+[[nodiscard]] CONFMAN_DECL bool reserves_stop(std::string_view value, const host_health& stopped);
 
 }  // namespace confman::detail
 

@@ -23,7 +23,7 @@ struct current_report {
   health_time offset{0};
 };
 
-// Call see_hosts(), then see_groups() if anything has changed, and then advance().
+// Call see_hosts(), then see_groups() if anything has changed, and then see_reservation() and advance().
 class health_view {
  public:
   // These limits are in election timeouts.
@@ -40,6 +40,8 @@ class health_view {
   // Judges all groups and moves. `report_of` is asked for each live host.
   CONFMAN_DECL void see_groups(const host& below, health_time now, const host_usage& usage,
                                const std::function<current_report(node_id)>& report_of);
+  // Finds the host whose stop is reserved.
+  CONFMAN_DECL void see_reservation(const host& below, health_time now);
   // Updates what depends only on the time. It visits the hosts and the moves, but not the partitions.
   CONFMAN_DECL void advance(health_time now);
 
@@ -69,6 +71,8 @@ class health_view {
                                                   const std::function<current_report(node_id)>& report_of);
   void judge(const host& below, group_id id, const claim& by, group_health& g);
   [[nodiscard]] bool infer(const host& below, group_id id, group_health& g) const;
+  [[nodiscard]] node_id old_leader_of(group_id id, node_id follower) const noexcept;
+  void judge_unreported(group_id id, group_health& g);
   void judge_replica(group_id id, std::optional<reported_lag> lag, replica_health& r);
   void judge_links(group_health& g);
   [[nodiscard]] const health_report* report_by(node_id id) const noexcept;
@@ -80,7 +84,8 @@ class health_view {
   std::vector<host_notes> notes_;
   std::map<partition_id, move_notes> moves_;
   health_time any_progress_at_{0};
-  bool links_broken_ = false;  // Some host does not hear another one that the observer hears.
+  health_time reserved_at_{0};  // The observer first saw the current reservation at this time.
+  bool links_broken_ = false;   // Some host does not hear another one that the observer hears.
 };
 
 }  // namespace confman::detail

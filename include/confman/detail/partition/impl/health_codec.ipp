@@ -74,6 +74,7 @@ void health_report_fields(Archive& a, Report& report) {
   });
   health_list_field(a, report.unheard, most_reported_hosts, [&](auto& id) { a(id); });
   a(report.starting);
+  health_list_field(a, report.old_leaders, max_partitions + 1, [&](auto& old) { a(old.group, old.leader); });
 }
 
 template <class Archive, class Message>
@@ -94,6 +95,7 @@ template <class T, class Key>
   const auto sorted = [](const reported_group& g) { return ascends_by(g.replicas, &reported_replica::host); };
   return ascends_by(report.led, &reported_group::group) &&
          ascends_by(report.backlogs, &reported_backlog::group) &&
+         ascends_by(report.old_leaders, &reported_leader::group) &&
          std::is_sorted(report.unheard.begin(), report.unheard.end()) &&
          std::all_of(report.led.begin(), report.led.end(), sorted);
 }
@@ -123,9 +125,10 @@ CONFMAN_DECL result<health_message> decode_health_message(std::string_view bytes
 template <class Archive, class Health>
 void cluster_health_fields(Archive& a, Health& health) {
   a(health.observer, health.known, health.cut_off, health.failure_tolerance);
+  a(health.reserved_stop, health.reservation_revision);
   health_list_field(a, health.hosts, most_reported_hosts, [&](auto& h) {
     a(h.id, h.liveness, h.stopping, h.format, h.reports, h.lagging, h.disk_stalled);
-    a(h.replicas, h.leads, h.replicas_behind, h.replicas_unknown, h.lag_entries);
+    a(h.replicas, h.leads, h.replicas_behind, h.replicas_unknown, h.lag_entries, h.boot);
     health_time_field(a, h.silence);
     health_time_field(a, h.lag);
   });

@@ -31,6 +31,7 @@ namespace confman::detail {
     return x.group == y.group;
   };
   return a.disk_stalled_since == b.disk_stalled_since && a.unheard == b.unheard && a.starting == b.starting &&
+         a.old_leaders == b.old_leaders &&
          std::equal(a.led.begin(), a.led.end(), b.led.begin(), b.led.end(), same_group) &&
          std::equal(a.backlogs.begin(), a.backlogs.end(), b.backlogs.begin(), b.backlogs.end(), same_backlog);
 }
@@ -99,6 +100,7 @@ class health_monitor::parts {
     age_reports(below, now);
     if (std::exchange(reports_changed_, false) || sampled)
       view.see_groups(below, now, stages_->sampler.usage(), [&](node_id id) { return report_of(below, id); });
+    view.see_reservation(below, now);
     view.advance(now);
     return view.health();
   }
@@ -110,7 +112,6 @@ class health_monitor::parts {
   }
 
  private:
-  static constexpr format_number reports_since = 3;
   // These intervals are in election timeouts.
   static constexpr int amounts_every = 2;  // A report in which only amounts have changed waits this long.
   static constexpr int ask_every = 2;

@@ -19,6 +19,7 @@ CONFMAN_DECL bool health_sampler::sample(const host& below, health_time now,
   report_.led.clear();
   report_.backlogs.clear();
   report_.unheard.clear();
+  report_.old_leaders.clear();
   for (const host_health& h : hosts)
     if (h.liveness != host_liveness::live) report_.unheard.push_back(h.id);
   usage_ = {0, 0, 0, below.options().group.max_state_bytes};
@@ -29,6 +30,8 @@ CONFMAN_DECL bool health_sampler::sample(const host& below, health_time now,
     if (groups_.size() <= id.value()) groups_.resize(id.value() + 1);
     sample_backlog(id, g, now);
     if (leads) sample_followers(below, id, g, now);
+    if (const node_id leader = g.core().leader(); leader && below.reads(leader) < reports_since)
+      report_.old_leaders.push_back({id, leader});
     if (id == meta_group) continue;
     const map_state& state = *below.state(id);
     if (leads) usage_.led_keys += state.read().size();

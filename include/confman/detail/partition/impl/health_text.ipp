@@ -39,4 +39,15 @@ CONFMAN_DECL std::string lag_text(const host_health& lagging) {
   return lagging.disk_stalled ? text + ", and its disk has stalled" : text;
 }
 
+CONFMAN_DECL std::string stop_reservation_text(const host_health& stopped) {
+  return "host " + std::to_string(stopped.id.value()) + ", boot " + std::to_string(stopped.boot);
+}
+
+CONFMAN_DECL bool reserves_stop(std::string_view value, const host_health& stopped) {
+  const std::string text = stop_reservation_text(stopped);
+  // Only the boot number of a live host is current.
+  return stopped.liveness == host_liveness::live ? value == text
+                                                 : value.starts_with(text.substr(0, text.find(',') + 1));
+}
+
 }  // namespace confman::detail

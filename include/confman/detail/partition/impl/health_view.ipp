@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "confman/detail/core/quorum.hpp"
+#include "confman/detail/partition/health_text.hpp"
 #include "confman/detail/partition/health_view.hpp"
 #include "confman/detail/partition/host.hpp"
 #include "confman/detail/partition/host_groups.hpp"
@@ -59,11 +60,23 @@ CONFMAN_DECL bool health_view::see_hosts(const host& below) {
     h.liveness = self || heard ? host_liveness::live : host_liveness::unknown;
     if (!self && (!p || p->silent || (heard && p->broken))) h.liveness = host_liveness::silent;
     h.format = self ? below.options().format : heard ? p->reads : format_number{0};
+    h.boot = self ? below.options().group.raft.boot : heard ? p->boot : 0;
     h.stopping = p && p->stopping;
     h.silence = tick_ * static_cast<health_time::rep>(p ? below.now() - p->heard_at : 0);
     changed = changed || before != std::tuple(h.id, h.liveness, h.format);
   }
   return changed;
+}
+
+// Each observer times the reservation itself, so the hosts' clocks need not agree.
+CONFMAN_DECL void health_view::see_reservation(const host& below, health_time now) {
+  const std::optional<map_entry> stored = below.state(meta_group)->get(stop_reservation_key);
+  const std::uint64_t revision = stored ? stored->modify_revision() : 0;
+  if (std::exchange(health_.reservation_revision, revision) != revision) reserved_at_ = now;
+  health_.reserved_stop = {};
+  if (!stored || now - reserved_at_ >= stop_reservation_time) return;
+  for (const host_health& h : health_.hosts)
+    if (reserves_stop(stored->value(), h)) health_.reserved_stop = h.id;
 }
 
 // --- groups
@@ -126,6 +139,16 @@ CONFMAN_DECL void health_view::see_groups(const host& below, health_time now, co
                     health_.directory.live_voters < majority(health_.directory.voters);
 }
 
+// Returns the leader of release 0.2.0 that the host reports to follow in this group, or 0.
+CONFMAN_DECL node_id health_view::old_leader_of(group_id id, node_id follower) const noexcept {
+  const health_report* const own = report_by(follower);
+  if (!own) return {};
+  const auto at = std::partition_point(own->old_leaders.begin(), own->old_leaders.end(),
+                                       [id](const reported_leader& old) { return old.group < id; });
+  if (at == own->old_leaders.end() || at->group != id) return {};
+  return is_silent(at->leader) || report_by(at->leader) ? node_id() : at->leader;
+}
+
 // Lists the replicas of a group whose leader has not reported. Returns true if it may have a leader.
 CONFMAN_DECL bool health_view::infer(const host& below, group_id id, group_health& g) const {
   const group* const local = below.find(id);
@@ -141,15 +164,42 @@ CONFMAN_DECL bool health_view::infer(const host& below, group_id id, group_healt
   std::sort(g.replicas.begin(), g.replicas.end(),
             [](const replica_health& a, const replica_health& b) { return a.host < b.host; });
   if (local && !is_silent(local->core().leader())) g.leader = local->core().leader();
-  bool unreported_voter = false;
+  for (const replica_health& r : g.replicas)
+    if (!g.leader) g.leader = old_leader_of(id, r.host);
+  // A voter that reports would name a leader of release 0.2.0, but not a newer one whose report is missing.
+  bool reporting_voter = false, old_voter = false, missing_report = false;
   for (replica_health& r : g.replicas) {
     // A follower quiesces only if it has its leader's whole log.
     if (r.host == g.leader || (r.host == below.self() && g.leader && below.quiesced(id)))
       r.state = replica_state::caught_up;
     const std::optional<std::size_t> at = index_of(r.host);
-    if (r.voter && at && !is_silent(r.host) && !health_.hosts[*at].reports) unreported_voter = true;
+    if (!r.voter || !at || is_silent(r.host)) continue;
+    const host_health& h = health_.hosts[*at];
+    if (h.reports)
+      reporting_voter = reporting_voter || !report_by(r.host)->starting;
+    else
+      (sends_no_reports(h.format) ? old_voter : missing_report) = true;
   }
-  return g.leader || (unreported_voter && !(local && local->core().members().is_voter(below.self())));
+  const bool votes_here = local && local->core().members().is_voter(below.self());
+  return g.leader || (!votes_here && (missing_report || (old_voter && !reporting_voter)));
+}
+
+// Without a report of the leader, only a follower itself can tell that it has yet to catch up since its
+// start, or that it does not follow a leader of release 0.2.0.
+CONFMAN_DECL void health_view::judge_unreported(group_id id, group_health& g) {
+  const host_health* const leader = health_.find(g.leader);
+  const bool old_leader = leader && sends_no_reports(leader->format);
+  for (replica_health& r : g.replicas) {
+    judge_replica(id, std::nullopt, r);
+    const std::optional<std::size_t> at = index_of(r.host);
+    const health_report* const own = report_by(r.host);
+    if (!at || !own || r.state != replica_state::unknown) continue;
+    if (!own->starting && (!old_leader || old_leader_of(id, r.host) == g.leader)) continue;
+    r.state = replica_state::behind;
+    if (!r.voter && id != meta_group) continue;
+    --health_.hosts[*at].replicas_unknown;
+    ++health_.hosts[*at].replicas_behind;
+  }
 }
 
 CONFMAN_DECL void health_view::judge(const host& below, group_id id, const claim& by, group_health& g) {
@@ -165,14 +215,9 @@ CONFMAN_DECL void health_view::judge(const host& below, group_id id, const claim
       judge_replica(id, lag, g.replicas.back());
     }
   } else {
-    for (replica_health& r : g.replicas) {
-      judge_replica(id, std::nullopt, r);
-      // Under a leader of release 0.2.0, only a restarted host itself can tell that it has yet to catch up.
-      const health_report* const own = report_by(r.host);
-      if (r.state == replica_state::unknown && own && own->starting) r.state = replica_state::behind;
-    }
+    judge_unreported(id, g);
   }
-  if (links_broken_ && by.led) judge_links(g);
+  if (links_broken_ && g.leader) judge_links(g);
   std::uint32_t unknown = 0, writing = 0;
   g.voters = g.live_voters = g.caught_up_voters = 0;
   for (const replica_health& r : g.replicas) {
@@ -214,7 +259,7 @@ CONFMAN_DECL void health_view::judge_replica(group_id id, std::optional<reported
   }
   if (r.state != replica_state::silent) {
     // A host of release 0.2.0 never reports, so its leader's word must do.
-    if (!h.reports && h.format != 2) r.state = replica_state::unknown;
+    if (!h.reports && !sends_no_reports(h.format)) r.state = replica_state::unknown;
     if (lag) r.state = replica_state::behind;
   }
   if (lag) r.lag_entries = lag->entries;
@@ -237,15 +282,19 @@ CONFMAN_DECL void health_view::judge_links(group_health& g) {
     const health_report* const own = report_by(listener);
     return own && std::binary_search(own->unheard.begin(), own->unheard.end(), speaker);
   };
+  const auto may_work = [&g](const replica_health& r) {
+    return r.state == replica_state::caught_up || (r.state == replica_state::unknown && !g.reported);
+  };
   const auto discount = [this](replica_health& r) {
+    const std::optional<std::size_t> at = index_of(r.host);
+    if (at && r.state != replica_state::unknown) ++health_.hosts[*at].replicas_unknown;
     r.state = replica_state::silent;
-    if (const std::optional<std::size_t> at = index_of(r.host)) ++health_.hosts[*at].replicas_unknown;
   };
   std::size_t voters = 0;
   std::vector<replica_health*> fit;
   for (replica_health& r : g.replicas) {
     if (r.voter) ++voters;
-    if (!r.voter || r.state != replica_state::caught_up) continue;
+    if (!r.voter || !may_work(r)) continue;
     if (misses(r.host, g.leader))
       discount(r);
     else

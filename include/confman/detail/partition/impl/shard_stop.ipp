@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "confman/detail/partition/health_report.hpp"
 #include "confman/detail/partition/health_text.hpp"
 #include "confman/detail/partition/shard_stop.hpp"
 #include "confman/detail/partition/shard_texts.hpp"
@@ -13,10 +14,31 @@ namespace confman::detail {
 
 namespace stopping {
 
+// A leader of release 0.2.0 never reports. If all live voters are that old, nobody names the leader.
+[[nodiscard]] inline bool is_led_by_old_release(const cluster_health& health, const group_health& of) {
+  const auto is_old_or_follows = [&](const replica_health& r) {
+    const host_health* const on = health.find(r.host);
+    const bool may_lead = of.leader ? r.host == of.leader : r.voter && r.state != replica_state::silent;
+    return !may_lead || (on && sends_no_reports(on->format));
+  };
+  return !of.reported && of.condition < group_condition::no_leader && (!of.leader || of.find(of.leader)) &&
+         std::all_of(of.replicas.begin(), of.replicas.end(), is_old_or_follows);
+}
+
+// Without the leader's report, only known faults count against a voter. If that report will never come, the
+// voter's host must report itself, or be too old for that and not be behind in any other group.
+[[nodiscard]] inline bool works(const replica_health& r, const host_health& on, bool reported,
+                                bool old_leader) {
+  if (on.liveness != host_liveness::live || on.stopping) return false;
+  if (old_leader && !on.reports && !(sends_no_reports(on.format) && on.replicas_behind == 0)) return false;
+  return r.state == replica_state::caught_up || (r.state == replica_state::unknown && !reported);
+}
+
 // Returns whether the group has a majority without the host `id`. If not, it adds the voters that do not
-// count to `unfit`. Without the leader's report, only known faults count against a voter.
+// count to `unfit`.
 [[nodiscard]] inline bool can_spare(const cluster_health& health, const group_health& of, node_id id,
                                     std::set<node_id>& unfit) {
+  const bool old_leader = is_led_by_old_release(health, of);
   std::size_t voters = 0, fit = 0;
   std::vector<node_id> others;
   for (const replica_health& r : of.replicas) {
@@ -24,9 +46,7 @@ namespace stopping {
     ++voters;
     if (r.host == id) continue;
     const host_health* const on = health.find(r.host);
-    const bool works =
-        r.state == replica_state::caught_up || (r.state == replica_state::unknown && !of.reported);
-    if (works && on && on->liveness == host_liveness::live && !on->stopping)
+    if (on && works(r, *on, of.reported, old_leader))
       ++fit;
     else
       others.push_back(r.host);
@@ -34,16 +54,6 @@ namespace stopping {
   if (2 * fit > voters) return true;
   unfit.insert(others.begin(), others.end());
   return false;
-}
-
-// An observer without a replica does not know the leader. It only knows that no newer host claims to lead.
-[[nodiscard]] inline bool is_led_by_old_release(const cluster_health& health, const group_health& of) {
-  const auto may_lead = [&](const replica_health& r) {
-    const host_health* const on = health.find(r.host);
-    return r.voter && (!of.leader || of.leader == r.host) && on && on->format == 2;
-  };
-  return !of.reported && of.condition < group_condition::no_leader &&
-         std::any_of(of.replicas.begin(), of.replicas.end(), may_lead);
 }
 
 // A report about other members than the shard map's is out of date.
@@ -70,15 +80,9 @@ namespace stopping {
          "; ask again in a moment, and check that a leader exists";
 }
 
-[[nodiscard]] inline std::string led_by_old_release(const std::string& groups) {
-  return "release 0.2.0 leads " + groups +
-         " and does not report lag, so waiting does not help; if all reasons are of this kind, no fault is "
-         "known, and you can continue the upgrade";
-}
-
 inline void judge_partitions(const shard_map& map, const cluster_health& health, node_id id,
                              std::vector<std::string>& reasons) {
-  std::vector<partition_id> moving, unknown, old, needing;
+  std::vector<partition_id> moving, unknown, needing;
   std::set<node_id> unfit;
   for (partition_id p = 0; p < map.shards.size(); ++p) {
     const shard& s = map.shards[p];
@@ -88,15 +92,14 @@ inline void judge_partitions(const shard_map& map, const cluster_health& health,
       moving.push_back(p);
     else if ((!of.reported || is_current(of, s)) && !can_spare(health, of, id, unfit))
       needing.push_back(p);
-    else if (!is_current(of, s))
-      (is_led_by_old_release(health, of) ? old : unknown).push_back(p);
+    else if (!is_current(of, s) && !is_led_by_old_release(health, of))
+      unknown.push_back(p);
   }
   if (!needing.empty()) reasons.push_back(needs_host(health, name_partitions(needing), id, unfit));
   if (!moving.empty())
     reasons.push_back(host_name(id) + " takes part in moving " + name_partitions(moving) +
                       "; wait until the moves have finished");
   if (!unknown.empty()) reasons.push_back(unreported(name_partitions(unknown)));
-  if (!old.empty()) reasons.push_back(led_by_old_release(name_partitions(old)));
 }
 
 }  // namespace stopping
@@ -117,11 +120,12 @@ CONFMAN_DECL stop_verdict judge_stop(const shard_map& map, const cluster_health&
   const std::string directory = "the shard map's group";
   if (!stopping::can_spare(health, health.directory, id, unfit))
     reasons.push_back(stopping::needs_host(health, directory, id, unfit));
-  else if (stopping::is_led_by_old_release(health, health.directory))
-    reasons.push_back(stopping::led_by_old_release(directory));
-  else if (!health.directory.reported)
+  else if (!health.directory.reported && !stopping::is_led_by_old_release(health, health.directory))
     reasons.push_back(stopping::unreported(directory));
   stopping::judge_partitions(map, health, id, reasons);
+  if (health.reserved_stop && health.reserved_stop != id)
+    reasons.push_back("the next stop is reserved for " + host_name(health.reserved_stop) +
+                      "; wait until that host has restarted, or for one minute at most");
   const bool safe = reasons.empty();
   return {safe, std::move(reasons)};
 }
