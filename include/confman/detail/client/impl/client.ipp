@@ -179,9 +179,10 @@ CONFMAN_DECL result<transaction> client::revert(key_prefix what, std::uint64_t t
 
 CONFMAN_DECL result<std::uint64_t> client::oldest_revision() {
   const std::shared_ptr<detail::client_engine> engine = engine_;
-  const result<detail::full_status> now = detail::blocking(engine, detail::plan_full_status({}, {}));
+  const result<member_status> now = detail::blocking(engine, detail::plan_status({}, {}));
   if (!now) return now.error();
-  if (now->partitioned && !engine->options().config_space)
+  // Only a host of a partitioned cluster has the cluster's metrics.
+  if (now->metrics.cluster && !engine->options().config_space)
     return engine->noted(detail::protocol::no_history());
   return now->oldest_revision;
 }
