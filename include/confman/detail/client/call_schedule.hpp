@@ -1,8 +1,10 @@
 // The schedule tells a client's core which calls need attention, so that a turn never visits all of them.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <string>
@@ -64,21 +66,31 @@ class call_schedule {
     call_queue& queue = queues_[needs_of(call, now)];
     if (call.queue == &queue) return;
     dequeue(call);
-    queue.calls.emplace_hint(queue.calls.end(), call.place, &call);
+    const auto added = queue.calls.emplace_hint(queue.calls.end(), call.place, &call);
     call.queue = &queue;
+    if (added != queue.calls.begin()) return;
+    if (queue.calls.size() > 1) heads_.erase(std::next(added)->first);
+    heads_.emplace(call.place, &queue);
+    blocked_before_ = std::min(blocked_before_, call.place);
   }
-  static void dequeue(client_call& call) noexcept {
-    if (call.queue) std::exchange(call.queue, nullptr)->calls.erase(call.place);
+  void dequeue(client_call& call) noexcept {
+    call_queue* const queue = std::exchange(call.queue, nullptr);
+    if (!queue) return;
+    queue->calls.erase(call.place);
+    auto head = heads_.extract(call.place);
+    if (!head || queue->calls.empty()) return;
+    head.key() = queue->calls.begin()->first;
+    heads_.insert(std::move(head));
   }
-  // Returns the oldest call of the queues that are not blocked in this turn, or null.
-  [[nodiscard]] client_call* first(std::uint64_t turn) const noexcept {
-    client_call* oldest = nullptr;
-    for (const auto& [its_needs, queue] : queues_) {
-      if (queue.calls.empty() || queue.blocked_in == turn) continue;
-      client_call* const head = queue.calls.begin()->second;
-      if (!oldest || head->place < oldest->place) oldest = head;
+  // Returns the oldest call of the queues that are not blocked in this turn, or null. It continues where the
+  // turn's last search has ended, because a client may have several queues for each partition.
+  [[nodiscard]] client_call* first(std::uint64_t turn) noexcept {
+    if (std::exchange(turn_, turn) != turn) blocked_before_ = 0;
+    for (auto at = heads_.lower_bound(blocked_before_); at != heads_.end(); ++at) {
+      blocked_before_ = at->first;
+      if (at->second->blocked_in != turn) return at->second->calls.begin()->second;
     }
-    return oldest;
+    return nullptr;
   }
   void drop_empty_queues() {
     std::erase_if(queues_, [](const auto& each) { return each.second.calls.empty(); });
@@ -107,6 +119,9 @@ class call_schedule {
   std::size_t taken_ = 0;
   std::map<std::pair<client_time, std::uint64_t>, client_call*> due_;
   std::map<needs, call_queue> queues_;
+  std::map<std::uint64_t, call_queue*> heads_;  // The key is the place of the queue's first call.
+  std::uint64_t turn_ = 0;
+  std::uint64_t blocked_before_ = 0;  // The queues whose first call has a lower place are blocked in turn_.
 };
 
 }  // namespace confman::detail

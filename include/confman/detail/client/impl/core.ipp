@@ -213,7 +213,7 @@ CONFMAN_DECL void client_core::review(client_call& call, client_time now) {
   const bool pauses = !call.link && call.tries != 0 && now < call.waits_since;
   if (pauses) due = std::min(due, call.waits_since);
   if (!call.link && now < call.waits_until) due = std::min(due, call.waits_until);
-  call.link || call.follows || pauses ? call_schedule::dequeue(call) : schedule_.enqueue(call, now);
+  call.link || call.follows || pauses ? schedule_.dequeue(call) : schedule_.enqueue(call, now);
   schedule_.set_due(call, due);
 }
 
