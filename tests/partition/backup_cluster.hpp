@@ -130,11 +130,12 @@ struct backed_cluster {
     return answer;
   }
 
-  download& begin_backup(std::uint64_t id, std::size_t pause_at = ~std::size_t{0}) {
+  download& begin_backup(std::uint64_t id, std::size_t pause_at = ~std::size_t{0},
+                         capture_timeout timeout = {}) {
     download& d = downloads.emplace_back();
     d.service = &on(id).backups;
     d.pause_at = pause_at;
-    const result<std::uint64_t> stream = d.service->open();
+    const result<std::uint64_t> stream = d.service->open(timeout);
     REQUIRE(stream);
     d.stream = *stream;
     d.pull();

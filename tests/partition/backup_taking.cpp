@@ -189,8 +189,22 @@ TEST_CASE("backup: the error names a partition without a majority") {
   c.hosts.crash(5);
   const failure error = c.finish(c.begin_backup(1));
   CHECK(error.code == errc::no_leader);
-  CHECK(mentions(error, "partition 2 (on hosts 3, 4, 5) and 1 more"));
+  CHECK(mentions(error, "partition 2 (on hosts 3, 4 and 5) and 1 more"));
   CHECK(c.hosts.run_until([&] { return c.pinned() == 0; }, 5));
+}
+
+TEST_CASE("backup: a caller's timeout shortens the wait for a partition") {
+  backed_cluster c(5, 5);
+  const auto hurried = [&c]() -> auto& {
+    return c.begin_backup(1, ~std::size_t{0}, std::chrono::milliseconds(0));
+  };
+  CHECK_FALSE(c.finish(hurried()));
+  c.hosts.crash(4);
+  c.hosts.crash(5);
+  auto& patient = c.begin_backup(1);
+  CHECK(mentions(c.finish(hurried()), "partition 2 (on hosts 3, 4 and 5)"));
+  CHECK_FALSE(patient.outcome.has_value());
+  CHECK(c.finish(patient).code == errc::no_leader);
 }
 
 TEST_CASE("backup: hosts of release 0.2.0 prevent it only if a partition has no other replica") {
@@ -206,7 +220,7 @@ TEST_CASE("backup: hosts of release 0.2.0 prevent it only if a partition has no 
   upgraded = 4;
   const failure error = c.finish(c.begin_backup(4));
   CHECK(error.code == errc::format_unsupported);
-  CHECK(mentions(error, "partition 0 has reachable replicas only on hosts 1, 2, 3 with release 0.2.0"));
+  CHECK(mentions(error, "partition 0 has reachable replicas only on hosts 1, 2 and 3 with release 0.2.0"));
 }
 
 TEST_CASE("backup: captures are released, and the cluster becomes idle, however a backup ends") {

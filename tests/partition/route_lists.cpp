@@ -42,7 +42,76 @@ std::vector<std::string> fill_for_pages(world& w, const std::string& prefix, int
   return keys;
 }
 
+std::pair<route_answer, std::size_t> answer_and_bytes(world& w, asked& read) {
+  std::size_t sent = 0;
+  w.copies = [&](node_id, node_id) { return sent += w.last_message.size(), 1; };
+  w.run(5, read);
+  w.copies = [](node_id, node_id) { return 1; };
+  return {read.answer.value_or(route_answer()), sent};
+}
+
+constexpr std::size_t large_listed_value = 300'000;
+
+// Puts two large values into each partition, and returns their keys in order.
+std::vector<std::string> fill_with_large_values(world& w) {
+  std::vector<std::string> keys;
+  for (partition_id p = 0; p < world::partitions; ++p)
+    for (const int n : {0, 1}) keys.push_back(world::key(p, n));
+  for (const std::string& key : keys) w.begin(1, w.put(key, std::string(large_listed_value, 'x')));
+  w.settle();
+  std::sort(keys.begin(), keys.end());
+  return keys;
+}
+
 }  // namespace
+
+TEST_CASE("router: a read transfers only the large values that it returns") {
+  world w;
+  const std::vector<std::string> keys = fill_with_large_values(w);
+  asked& bare = w.read(route_kind::list, "/k/");
+  bare.request.keys_only = true;
+  const auto names = answer_and_bytes(w, bare);
+  CHECK(names.first.withheld == std::vector<std::uint32_t>(8, large_listed_value));
+  CHECK(names.second < 5000);
+
+  for (const std::size_t limit : {1u, 100u}) {
+    asked& page = w.read(route_kind::list, "/k/");
+    page.request.limit = limit;
+    page.request.max_bytes = limit == 1 ? 0 : large_listed_value + 1000;
+    const auto one = answer_and_bytes(w, page);
+    REQUIRE(one.first.entries.size() == 1);
+    CHECK((one.first.more && one.first.entries[0].key() == keys[0]));
+    CHECK(one.first.entries[0].value().size() == large_listed_value);
+    CHECK(one.second < large_listed_value + 5000);
+  }
+
+  for (asked* const read : {&w.read(route_kind::get, keys[0]), &w.get_many(keys)}) {
+    read->request.max_bytes = 1000;
+    const auto refused = answer_and_bytes(w, *read);
+    CHECK(refused.first.error.code == errc::value_too_large);
+    CHECK(refused.first.needed_bytes == large_listed_value * (read->request.keys.empty() ? 1 : 8));
+    CHECK(refused.second < 5000);
+  }
+}
+
+TEST_CASE("router: a page stays full if its keys change before their values are fetched") {
+  world w;
+  const std::vector<std::string> keys = fill_with_large_values(w);
+  asked& page = w.read(route_kind::list, "/k/");
+  page.request.limit = 2;
+  w.hold_messages(5);
+  w.begin(5, page);
+  w.pass(2);
+  REQUIRE(w.run(1, w.make(route_kind::erase, keys[0])).succeeded());
+  REQUIRE(w.run(1, w.put(keys[1], std::string(2 * large_listed_value, 'y'))).succeeded());
+  w.pass(2);
+  w.hold_messages(0);
+  const route_answer got = w.wait(page).answer.value_or(route_answer());
+  REQUIRE(got.entries.size() == 2);
+  CHECK(got.entries[0].value().size() == 2 * large_listed_value);
+  CHECK((got.more && got.entries[1].key() == keys[2]));
+  CHECK(got.entries[1].value().size() == large_listed_value);
+}
 
 TEST_CASE("router: the pages of a list transfer little more than one whole list") {
   world w;
@@ -66,16 +135,19 @@ TEST_CASE("router: a page is complete also where one partition has all of its ke
   }
 }
 
-TEST_CASE("router: a page ends at its limit of bytes, and has at least one entry") {
+TEST_CASE("router: a page ends at its limit of bytes, or says how many its first entry needs") {
   world w;
   const std::vector<std::string> keys = fill_for_pages(w, "/l/", 40);
-  const std::size_t each = w.entry_of(keys[0])->operator*().heap_bytes();
+  const std::size_t each = listed_bytes(w.entry_of(keys[0]).value_or(map_entry()));
   for (const std::size_t limit : {0u, 30u}) {
     const paged_keys paged = list_in_pages(w, limit, 5 * each);
     CHECK(paged.keys == keys);
     CHECK(paged.pages == 8);
   }
-  CHECK(list_in_pages(w, 0, 1).pages == 40);
+  CHECK(list_in_pages(w, 0, each).pages == 40);
+  asked& tiny = w.read(route_kind::list, "/l/");
+  tiny.request.max_bytes = each - 1;
+  CHECK(answer_and_bytes(w, tiny).first.needed_bytes == each);
   CHECK(list_in_pages(w, 4, 5 * each).pages == 10);
 }
 

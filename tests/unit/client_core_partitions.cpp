@@ -1,4 +1,7 @@
 // The client's core numbers, repeats and routes calls on partitioned keys.
+#include <algorithm>
+#include <deque>
+
 #include "unit/client_script.hpp"
 
 namespace confman::detail::scripted {
@@ -117,8 +120,38 @@ TEST_CASE_FIXTURE(hosts_fixture,
   o.request_timeout = 2s;
   const started_call& backup = start(call_kind::snapshot, protocol::backup{});
   net.pass(3s);
-  refuse(only_request(), errc::no_leader);
+  const received asked = only_request();
+  const std::uint32_t wait_ms = asked.as<protocol::backup>().wait_ms.value_or(0);
+  CHECK((wait_ms > 1000 && wait_ms <= 2000));
+  refuse(asked, errc::no_leader);
   CHECK(backup.failed_with(errc::no_leader));
+}
+
+// A search through all queues for each call would take minutes here.
+TEST_CASE("call schedule: a turn offers the first calls of many queues in their order") {
+  constexpr partition_id queues = 20'000;
+  call_schedule schedule;
+  std::deque<single_call> all;
+  for (partition_id i = 0; i < 2 * queues; ++i) {
+    single_call& call = all.emplace_back(call_kind::read, protocol::get{}, nullptr);
+    call.place = i + 1;
+    call.partition = i % queues;
+  }
+  for (auto at = all.rbegin(); at != all.rend(); ++at) schedule.enqueue(*at, {});
+  // Sends the calls of even partitions, and blocks the other queues.
+  const auto take_turn = [&](std::uint64_t turn) {
+    std::vector<std::uint64_t> offered;
+    while (client_call* const call = schedule.first(turn)) {
+      offered.push_back(call->place);
+      call->place % 2 == 1 ? schedule.dequeue(*call) : void(call->queue->blocked_in = turn);
+    }
+    CHECK(std::is_sorted(offered.begin(), offered.end()));
+    return offered.size();
+  };
+  CHECK(take_turn(1) == queues + queues / 2);
+  schedule.enqueue(all.front(), {});
+  CHECK(take_turn(1) == 1);
+  CHECK(take_turn(2) == queues / 2);
 }
 
 TEST_CASE_FIXTURE(hosts_fixture, "client core: a partitioned watch resumes after its last whole batch") {

@@ -20,18 +20,31 @@ struct fake_host final : service::served_partitions {
     route_answer answer;
     answer.applied.revision = 7;
     ++requests;
-    last_kind = request.kind;
-    if (hangs) return pending.push_back(std::move(done));
+    last = request;
+    if (hangs || request.max_bytes > hangs_above) return pending.push_back(std::move(done));
+    if (request.kind == route_kind::get || (request.kind == route_kind::list && hash_tag(request.key)))
+      answer.versions.raise(partition_of(request.key, partitions), 7);
+    std::size_t needed = 0;
     if (request.kind == route_kind::get_many) {
       answer.entries.assign(request.keys.size(), large);
-      if (request.keys.size() * large.value().size() > request.max_bytes)
-        answer.error = failure(errc::value_too_large);
+      needed = request.keys.size() * large.value().size();
     }
+    const std::string value(request.keys_only ? 0 : value_bytes, 'v');
+    std::size_t bytes = 0;
     for (std::size_t i = 0; request.kind == route_kind::list && i < keys && !answer.more; ++i) {
       const std::string key = "/" + std::to_string(10000 + i);
       if (key <= request.start_after) continue;
-      answer.more = answer.entries.size() == request.limit;
-      if (!answer.more) answer.entries.push_back(map_entry::adopt(record::create(key, "v", {}, 1)));
+      const map_entry entry = map_entry::adopt(record::create(key, value, {}, 1));
+      bytes += listed_bytes(entry);
+      if (answer.entries.empty()) needed = bytes;
+      answer.more = answer.entries.size() == request.limit || bytes > request.max_bytes;
+      if (!answer.more) answer.entries.push_back(entry);
+    }
+    if (request.keys_only) answer.withheld.assign(answer.entries.size(), value_bytes);
+    if (needed > request.max_bytes) {
+      answer = {};
+      answer.error = failure(errc::value_too_large);
+      answer.needed_bytes = needed;
     }
     entries_read += answer.entries.size();
     done(std::move(answer));
@@ -44,12 +57,14 @@ struct fake_host final : service::served_partitions {
   void change(shard_change, std::function<void(result<host_recovery_report>)> done) override {
     done(host_recovery_report());
   }
-  [[nodiscard]] std::unique_ptr<backup_stream> backup() override { return nullptr; }
+  [[nodiscard]] std::unique_ptr<backup_stream> backup(capture_timeout) override { return nullptr; }
 
   std::uint32_t partitions = 4;
   partitioned_status shown;
-  route_kind last_kind = route_kind::put;
+  route_request last;  // Its views are invalid.
   bool hangs = false;
+  std::size_t hangs_above = ~std::size_t{0};  // Reads with a greater max_bytes get no answer.
+  std::uint32_t value_bytes = 1;
   std::vector<std::function<void(route_answer)>> pending;
   const map_entry large = map_entry::adopt(record::create("/k", std::string(40'000, 'v'), {}, 1));
   std::size_t keys = 0, requests = 0, entries_read = 0;
@@ -62,6 +77,7 @@ struct host_world {
   served_world world{[](options& o) {
                        o.clients.max_watches = 9;
                        o.clients.max_requests = 32;
+                       o.clients.max_answer_bytes = std::size_t{2} << 20;
                        o.clients.roles["monitor"] = {};
                      },
                      host};
@@ -204,9 +220,76 @@ TEST_CASE_FIXTURE(host_world, "service: large reads and cancelled lists count as
   CHECK(host->pending.size() == 8);
 }
 
-TEST_CASE_FIXTURE(host_world, "service: a watch of one partitioned key needs only its partition") {
-  (void)world.connect().must(p::watch_partitions{{.keys = {"/a"}}});
-  CHECK(host->last_kind == route_kind::get);
+TEST_CASE_FIXTURE(host_world, "service: large reads of partitioned keys share a limit on bytes") {
+  const p::get_many large{std::vector<std::string>(60, "/a")};
+  test_peer& peer = world.connect(bulk_hello);
+  test_peer& other = world.connect(bulk_hello);
+  host->keys = 2;
+  host->value_bytes = 300'000;
+  const std::uint64_t list = other.send(p::list{.partitioned = version_vector()});
+  (void)other.next<p::list_page>(list);
+  other.send(list, p::cancel{});
+
+  host->hangs_above = std::size_t{1} << 20;
+  peer.send(large);
+  world.loop.run_for(100ms);
+  for (const p::request_body& asked :
+       {p::request_body(large), p::request_body(p::list{.partitioned = version_vector()})}) {
+    const failure refused = other.ask(asked).error;
+    CHECK(refused.code == errc::busy);
+    CHECK(refused.what.find("max_answer_bytes") != std::string::npos);
+  }
+  CHECK(host->pending.size() == 1);
+  CHECK(other.must(p::get_many{{"/a"}}).entries.size() == 1);
+  CHECK(other.ask(p::get_many{std::vector<std::string>(7000, "/a")}).error.code == errc::value_too_large);
+
+  // A list that has begun waits for room.
+  host->value_bytes = 200'000;
+  const std::uint64_t begun = other.send(p::list{.partitioned = version_vector()});
+  (void)other.next<p::list_page>(begun);
+  host->value_bytes = 300'000;
+  other.send(begun, p::more{});
+  CHECK_FALSE(other.await(begun, 1s));
+  host->hangs_above = ~std::size_t{0};
+  host->pending.clear();
+  CHECK(other.next<p::list_page>(begun).entries.size() == 1);
+  CHECK(other.must(large).entries.size() == 60);
+}
+
+TEST_CASE_FIXTURE(host_world, "service: a slow list gives up its chunk, and still lists each key once") {
+  host->keys = 12;
+  host->value_bytes = 300'000;
+  test_peer& slow = world.connect(bulk_hello);
+  test_peer& other = world.connect(bulk_hello);
+  const std::uint64_t id = slow.send(p::list{.partitioned = version_vector()});
+  (void)slow.next<p::list_page>(id);
+  const p::get_many both{{"/a", "/b"}};
+  CHECK(other.ask(both).error.code == errc::busy);
+  world.loop.run_for(1500ms);
+  CHECK(other.must(both).entries.size() == 2);
+  for (int i = 1; i < 12; ++i) {
+    slow.send(id, p::more{});
+    CHECK(slow.next<p::list_page>(id).entries.at(0).key() == "/" + std::to_string(10000 + i));
+  }
+}
+
+TEST_CASE_FIXTURE(host_world, "service: a list of partitioned keys without values fetches only their sizes") {
+  host->keys = 2;
+  host->value_bytes = 300'000;
+  const p::list_page page = world.connect().must(p::list{.keys_only = true, .partitioned = version_vector()});
+  CHECK(host->last.keys_only);
+  CHECK((page.value_bytes.size() == 2 && page.value_bytes.at(1) == 300'000));
+}
+
+TEST_CASE_FIXTURE(host_world, "service: a watch of keys and tagged prefixes needs only their partitions") {
+  version_vector theirs;
+  for (const char* const key : {"/a", "/b", "/{t}/"}) theirs.raise(partition_of(key, 4), 7);
+  test_peer& peer = world.connect();
+  CHECK(peer.must(p::watch_partitions{{.keys = {"/a", "/b"}, .prefixes = {"/{t}/"}}}).moved ==
+        theirs.entries());
+  CHECK((host->requests == 3 && host->last.keys_only));
+  (void)peer.must(p::watch_partitions{{.keys = {"/a"}, .prefixes = {"/d/"}}});
+  CHECK((host->requests == 4 && host->last.kind == route_kind::list));
 }
 
 }  // namespace

@@ -18,7 +18,7 @@ namespace confman::detail {
 class backup_coordinator {
  public:
   // `seed` must not repeat on this host, even after a restart.
-  CONFMAN_DECL backup_coordinator(backup_links& links, std::uint64_t seed);
+  CONFMAN_DECL backup_coordinator(backup_links& links, std::uint64_t seed, capture_timeout timeout);
 
   // Takes a `captured`, `late`, `refused` or `block` message. It ignores those of other backups.
   CONFMAN_DECL void receive(node_id from, const backup_message& answer);

@@ -39,7 +39,7 @@ class backup_service {
   CONFMAN_DECL ~backup_service();
 
   // Begins a backup and returns the stream's id. Errors: busy, stopped.
-  [[nodiscard]] CONFMAN_DECL result<std::uint64_t> open();
+  [[nodiscard]] CONFMAN_DECL result<std::uint64_t> open(capture_timeout timeout = {});
   // Requests the stream's next chunk. After the last chunk or an error, the stream is closed. Precondition:
   // no handler of this stream is waiting.
   CONFMAN_DECL void pull(std::uint64_t stream, backup_handler done);

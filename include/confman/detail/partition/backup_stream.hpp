@@ -1,14 +1,19 @@
 // A backup of a partitioned cluster is pulled as a stream of the file's bytes.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "confman/api/partition/backup_result.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {
+
+// If it is set, it shortens the time for which a backup waits until every partition is captured.
+using capture_timeout = std::optional<std::chrono::milliseconds>;
 
 // The next bytes of a backup file. A chunk is never empty, and has at most 257 KiB.
 struct backup_chunk {

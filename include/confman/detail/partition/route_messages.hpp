@@ -1,8 +1,10 @@
 // Routers exchange these requests and replies (docs/format/routes.md).
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -66,6 +68,9 @@ struct partition_query {
   std::string text;
   std::string start_after;
   std::uint32_t limit = 0;
+  // The reply to a read or list withholds the values that do not fit into this many bytes. A host of release
+  // 0.2.0 ignores that.
+  std::optional<std::uint32_t> value_budget{};
   bool here = false;  // while this host has a replica, no other is asked; not sent
 };
 
@@ -91,6 +96,12 @@ struct query_reply {
   bool more = false;       // list: another page follows
   probe_result probed;
   std::vector<map_entry> entries;
+  std::vector<std::uint32_t> withheld{};  // It is empty, or has each entry's withheld_at().
+
+  // Returns the size of the value that the entry lacks, or 0.
+  [[nodiscard]] std::uint32_t withheld_at(std::size_t index) const noexcept {
+    return withheld.empty() ? 0 : withheld[index];
+  }
 };
 
 class route_receiver {

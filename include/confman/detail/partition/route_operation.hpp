@@ -59,12 +59,15 @@ struct route_request {
   std::string_view value;
   std::uint64_t expected = 0;  // a modify revision; 0: there is no such key
   std::string_view start_after;
-  std::size_t limit = 0;      // 0: all
-  std::size_t max_bytes = 0;  // A list ends once its entries have this many bytes; 0 means no limit.
+  std::size_t limit = 0;  // 0: all
+  // It limits the values of a get or get_many, and the listed_bytes() of a list, which ends early to fit. See
+  // route_answer::needed_bytes. 0 means no limit.
+  std::size_t max_bytes = 0;
   std::vector<std::string> keys;
   version_vector versions;
   caller_session session;  // A commit across partitions ignores it.
   std::uint32_t partition = 0;
+  bool keys_only = false;  // The entries of a get or list need no values.
 
   [[nodiscard]] bool writes() const noexcept { return kind <= route_kind::commit; }
 };
@@ -91,7 +94,16 @@ struct route_answer {
   // the order of the keys.
   std::vector<map_entry> entries;
   bool more = false;  // list: the limit has cut it
+  // With keys_only, this many bytes of each listed entry's value are missing. A 0.2.0 host sends them all.
+  std::vector<std::uint32_t> withheld{};
+  // If it is not 0, the error is value_too_large, and the read needs a route_request::max_bytes of this size.
+  std::size_t needed_bytes = 0;
 };
+
+[[nodiscard]] inline std::size_t listed_bytes(const map_entry& entry) noexcept {
+  return sizeof(record) + entry.key().size() + entry.value().size() + entry.actor().size() +
+         entry.comment().size();
+}
 
 // The router calls complete() or abandon() exactly once, and forgets the object before, so they may destroy
 // it. They must not call into router or host.

@@ -446,6 +446,8 @@ struct take_snapshot {
 // A stream.
 struct backup {
   using answer_type = backup_piece;
+  // Version 2: a host waits at most this long for its partitions before the first piece.
+  std::optional<std::uint32_t> wait_ms{};
 };
 
 // A long poll for changes, which is answered at the next change or heartbeat. `bytes` is a

@@ -291,6 +291,9 @@ void fields(auto& a, change_members& x) {
 void fields(auto& a, transfer_leadership& x) {
   a(x.to);
 }
+void fields(auto& a, backup& x) {
+  if_set(a, x.wait_ms);
+}
 void fields(auto& a, feed& x) {
   a(x.bytes);
 }

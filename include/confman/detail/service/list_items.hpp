@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "confman/detail/map/without_value.hpp"
 #include "confman/detail/service/requests.hpp"
 
 namespace confman::detail::service {
@@ -34,15 +35,6 @@ namespace confman::detail::service {
                                             std::string_view directory) noexcept {
   if (!directory.empty()) return 4 + directory.size();
   return asked.keys_only ? wire_bytes(r) - r.value().size() + 8 : wire_bytes(r);
-}
-
-[[nodiscard]] inline map_entry without_value(const record& r) {
-  const map_entry note =
-      map_entry::adopt(r.actor().empty() ? nullptr : record::create(r.actor(), r.comment(), {}, 1));
-  return map_entry::adopt(record::create(r.key(), {},
-                                         {r.create_revision(), r.at(), r.key_version(), r.timestamp(),
-                                          r.author(), note ? &*note : nullptr, r.owner()},
-                                         1));
 }
 
 inline void add_item(protocol::list_page& made, const protocol::list& asked, const record& r,

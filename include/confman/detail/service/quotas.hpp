@@ -59,8 +59,9 @@ enum class resource : std::size_t {
   watches,
   locks,
   listings,
+  fetched_bytes,  // A host holds these values of partitioned keys until it can answer with them.
 };
-inline constexpr std::size_t resource_count = 8;
+inline constexpr std::size_t resource_count = 9;
 
 [[nodiscard]] constexpr resource resource_for_request(std::size_t bytes) noexcept {
   return is_large_request(bytes) ? resource::large_request_bytes : resource::request_bytes;
@@ -104,6 +105,12 @@ class quota_guard {
   std::size_t amount_ = 0;
 };
 
+// A list or large read of partitioned keys holds this.
+struct listing_quota {
+  quota_guard count;
+  quota_guard bytes;  // It counts resource::fetched_bytes.
+};
+
 struct bound {
   const char* option;  // The option's name after "options.clients.max_".
   std::size_t per_connection;
@@ -131,6 +138,7 @@ struct bound {
       return {"request_bytes", c.max_request_bytes_per_connection,
               std::min(c.max_request_bytes, o.max_uncommitted_bytes / 4)};
     case resource::answer_bytes:
+    case resource::fetched_bytes:
       return {"answer_bytes", c.max_answer_bytes_per_connection, c.max_answer_bytes};
     case resource::watches:
       return {"watches", c.max_watches_per_connection, c.max_watches};

@@ -79,7 +79,7 @@ struct call {
   work_class kind;
   std::string subject{};  // A handler may keep the text for its error message here.
   // A call on partitioned keys holds these. They must outlive a cancellation, because the host keeps working.
-  std::shared_ptr<void> listing{};   // It counts against options.clients.max_listings.
+  std::shared_ptr<listing_quota> listing{};
   std::shared_ptr<void> waits_in{};  // This is an element of server::waiting_in.
 
   // Runs the handler of the map's answer.
@@ -195,7 +195,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::inspect_hosts&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::change_hosts&& r);
 // impl/partition_streams.ipp
 CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::list&& r);
-CONFMAN_DECL void back_up_partitions(const request_context& o);
+CONFMAN_DECL void back_up_partitions(const request_context& o, const protocol::backup& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::watch_partitions&& r);
 // impl/watches.ipp
 CONFMAN_DECL void handle(const request_context& o, protocol::watch&& r);

@@ -46,9 +46,19 @@ template <class Value, class Then>
                           "done; retry later, and check for a partition without a leader"};
 }
 
-// Counts against options.clients.max_listings while the result lives.
-[[nodiscard]] inline std::shared_ptr<void> take_listing(connection& client) {
-  return std::make_shared<quota_guard>(client.take(resource::listings, 1));
+[[nodiscard]] inline std::shared_ptr<listing_quota> take_listing(connection& client) {
+  return std::make_shared<listing_quota>(
+      listing_quota{client.take(resource::listings, 1), client.take(resource::fetched_bytes, 0)});
+}
+
+// Returns the max_bytes for a read that has needed these bytes. With the margin, values that keep growing
+// cause only a few more attempts.
+[[nodiscard]] constexpr std::size_t with_margin(std::size_t needed_bytes) noexcept {
+  return needed_bytes + needed_bytes / 8;
+}
+
+[[nodiscard]] inline failure no_room_to_fetch(const server& home) {
+  return bound_of(home.settings, resource::fetched_bytes).refusal(false);
 }
 
 // Calls then(waiting, route_answer&&) on the service's thread, unless the connection has closed.

@@ -42,7 +42,7 @@ class served_partitions {
       partitioned_watch_options what, std::function<void(partitioned_batch)> deliver) = 0;
   // Calls `done` once, as soon as the shard map has the change.
   virtual void change(shard_change what, std::function<void(result<host_recovery_report>)> done) = 0;
-  [[nodiscard]] virtual std::unique_ptr<backup_stream> backup() = 0;
+  [[nodiscard]] virtual std::unique_ptr<backup_stream> backup(capture_timeout timeout) = 0;
 };
 
 }  // namespace confman::detail::service

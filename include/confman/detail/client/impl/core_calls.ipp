@@ -227,6 +227,14 @@ CONFMAN_DECL void client_core::send(client_call& call, client_link& ordinary, tu
 
 CONFMAN_DECL void client_core::transmit(client_call& call, client_link& link, client_time now) {
   if (call.space == key_space::partitions) complete_for_partitions(call, link);
+  // The host enforces the timeout of a backup's first piece, because it can name the partition at fault.
+  if (auto* const backup = std::get_if<protocol::backup>(&call.request)) {
+    using std::chrono::milliseconds;
+    const auto left = std::clamp<client_time::duration>(call.deadline - now, {}, longest_snapshot);
+    backup->wait_ms.reset();
+    if (link.welcome().partitioned)
+      backup->wait_ms = static_cast<std::uint32_t>(std::chrono::ceil<milliseconds>(left).count());
+  }
   std::visit(
       [&](auto& body) {
         if constexpr (requires { body.once; }) {

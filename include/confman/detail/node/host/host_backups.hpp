@@ -29,7 +29,7 @@ class host_backups : public std::enable_shared_from_this<host_backups> {
   // --- any thread
 
   // Returns a stream, which may outlive the node.
-  [[nodiscard]] CONFMAN_DECL std::unique_ptr<backup_stream> open();
+  [[nodiscard]] CONFMAN_DECL std::unique_ptr<backup_stream> open(capture_timeout timeout);
   // Writes a backup to a new file, and calls `done` once, on any thread. After an error there is no file.
   // Errors: those of backup_handler, bad_option (the file exists), storage_failed, operation_aborted.
   CONFMAN_DECL void write(std::uint64_t operation, std::string path, file_handler done);
@@ -57,6 +57,7 @@ class host_backups : public std::enable_shared_from_this<host_backups> {
   struct request {
     std::uint64_t stream = 0;
     backup_handler done;  // A request without a handler closes the stream.
+    capture_timeout timeout{};
   };
 
   CONFMAN_DECL void send(request what);

@@ -5,6 +5,7 @@
 
 #include "confman/detail/map/content_hash.hpp"
 #include "confman/detail/partition/backup_coordinator.hpp"
+#include "confman/detail/partition/shard_texts.hpp"
 
 namespace confman::detail {
 
@@ -12,17 +13,16 @@ namespace confman::detail {
   return section == 0 ? "the directory group" : "partition " + std::to_string(section - 1);
 }
 
-[[nodiscard]] inline std::string name_of_backup_hosts(const std::vector<node_id>& hosts) {
-  std::string text = hosts.size() == 1 ? "host " : "hosts ";
-  for (const node_id& id : hosts) text += (&id == hosts.data() ? "" : ", ") + std::to_string(id.value());
-  return text;
-}
-
-CONFMAN_DECL backup_coordinator::backup_coordinator(backup_links& links, std::uint64_t seed)
+CONFMAN_DECL backup_coordinator::backup_coordinator(backup_links& links, std::uint64_t seed,
+                                                    capture_timeout timeout)
     : links_(links),
       id_(seed),
       lead_(links.ticks(std::chrono::milliseconds(100)) + 2),
-      deadline_(links.below.now() + links.patience()) {}
+      deadline_(links.below.now() + links.patience()) {
+  // Without the time for one attempt, the error would blame partitions that are healthy.
+  if (timeout)
+    deadline_ = std::min(deadline_, links.below.now() + std::max(links.ticks(*timeout), 3 * lead_));
+}
 
 inline std::vector<node_id> backup_coordinator::hosts_of(std::uint32_t section) const {
   if (section == 0) return {links_.below.self()};
@@ -110,8 +110,7 @@ inline void backup_coordinator::fail_to_capture() {
   const auto section = static_cast<std::uint32_t>(at == sources_.end() ? 0 : at - sources_.begin());
   const std::string name = name_of_section(section);
   if (const node_id full = sources_[section].full)
-    return fail(errc::busy, name_of_backup_hosts({full}) +
-                                " takes part in too many other backups to capture " + name +
+    return fail(errc::busy, host_name(full) + " takes part in too many other backups to capture " + name +
                                 "; retry when they have finished");
   if (section == 0)
     return fail(errc::no_leader, name + " has no leader; check that a majority of its hosts are running");
@@ -122,10 +121,10 @@ inline void backup_coordinator::fail_to_capture() {
   const auto useless = [&](node_id id) { return is_too_old(id) || links_.below.silent(id); };
   if (!old.empty() && std::all_of(hosts.begin(), hosts.end(), useless))
     return fail(errc::format_unsupported,
-                name + " has reachable replicas only on " + name_of_backup_hosts(old) +
+                name + " has reachable replicas only on " + name_hosts(old) +
                     " with release 0.2.0, which can't take part in a backup; upgrade at least one of them");
   const std::size_t others = uncaptured_ - 2;
-  fail(errc::no_leader, name + " (on " + name_of_backup_hosts(hosts) + ")" +
+  fail(errc::no_leader, name + " (on " + name_hosts(hosts) + ")" +
                             (others == 0 ? "" : " and " + std::to_string(others) + " more") +
                             " could not be captured in time; check that a majority of each partition's hosts "
                             "are running and reachable");
@@ -209,7 +208,7 @@ CONFMAN_DECL void backup_coordinator::tick() {
   std::vector<node_id>& holders = sources_[section_].holders;
   if (now >= deadline_)
     return fail(errc::no_leader, name_of_section(section_) + " could not be read from " +
-                                     name_of_backup_hosts(holders) + "; check the network and retry");
+                                     name_hosts(holders) + "; check the network and retry");
   std::rotate(holders.begin(), holders.begin() + 1, holders.end());
   request_block();
 }

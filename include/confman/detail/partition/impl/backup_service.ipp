@@ -14,8 +14,8 @@ namespace confman::detail {
 
 struct backup_service::parts {
   struct stream {
-    stream(backup_links& links, std::uint64_t seed)
-        : coordinator(links, seed), pulled_at(links.below.now()) {}
+    stream(backup_links& links, std::uint64_t seed, capture_timeout timeout)
+        : coordinator(links, seed, timeout), pulled_at(links.below.now()) {}
     backup_coordinator coordinator;
     backup_handler waiting;
     tick_count pulled_at;
@@ -73,7 +73,7 @@ CONFMAN_DECL backup_service::backup_service(const backup_options& options, host&
 
 CONFMAN_DECL backup_service::~backup_service() = default;
 
-CONFMAN_DECL result<std::uint64_t> backup_service::open() {
+CONFMAN_DECL result<std::uint64_t> backup_service::open(capture_timeout timeout) {
   parts& p = *parts_;
   if (p.stopped) return parts::cancelled();
   if (p.streams.size() >= p.links.options.max_streams)
@@ -82,7 +82,7 @@ CONFMAN_DECL result<std::uint64_t> backup_service::open() {
                                    " backups; wait until one has finished, or use another host");
   const raft_options& raft = p.links.below.options().group.raft;
   const std::uint64_t id = ++p.opened;
-  p.streams.try_emplace(id, p.links, hash_numbers(raft.incarnation.value(), raft.boot, id));
+  p.streams.try_emplace(id, p.links, hash_numbers(raft.incarnation.value(), raft.boot, id), timeout);
   return id;
 }
 

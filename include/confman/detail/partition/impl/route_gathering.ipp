@@ -3,7 +3,12 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "confman/detail/partition/route_gathering.hpp"
 
@@ -28,6 +33,28 @@ namespace gathering {
     query.at_least = std::max(query.at_least, query.locks_until);
   }
   return query;
+}
+
+// Returns the budget with which a reply withholds a value only if the read exceeds `max_bytes`.
+[[nodiscard]] inline std::optional<std::uint32_t> budget_for(std::size_t max_bytes) noexcept {
+  if (max_bytes == 0) return std::nullopt;
+  return static_cast<std::uint32_t>(std::min(max_bytes, 2 * max_partitioned_value_bytes));
+}
+
+// Returns the size of the values that the reply has or withholds.
+[[nodiscard]] inline std::size_t value_bytes(const query_reply& reply) noexcept {
+  std::size_t sum = 0;
+  for (std::size_t i = 0; i < reply.entries.size(); ++i)
+    sum += reply.entries[i] ? reply.entries[i].value().size() + reply.withheld_at(i) : 0;
+  return sum;
+}
+
+[[nodiscard]] inline route_answer exceeds(std::size_t max_bytes, std::size_t needed) {
+  route_answer answer;
+  answer.error = {errc::value_too_large, "the values total more than " + std::to_string(max_bytes) +
+                                             " bytes: read fewer keys at once"};
+  answer.needed_bytes = needed;
+  return answer;
 }
 
 // An answer that grows. The first error is the answer.
@@ -58,8 +85,12 @@ inline void get(const route_calls& calls, const route_request& request, tick_cou
   const partition_id partition = partition_of(request.key, calls.links.partitions());
   partition_query query = as_fresh_as(request, partition, calls.links);
   query.keys.emplace_back(request.key);
+  query.value_budget = request.keys_only ? std::optional<std::uint32_t>(0) : budget_for(request.max_bytes);
+  const std::size_t most = request.keys_only ? 0 : request.max_bytes;
   calls.reads.ask(partition, std::move(query), deadline,
-                  [partition, done = std::move(done)](query_reply&& reply) {
+                  [partition, most, done = std::move(done)](query_reply&& reply) {
+                    if (most != 0 && value_bytes(reply) > most)
+                      return done(exceeds(most, value_bytes(reply)));
                     route_answer answer;
                     answer.error.code = reply.code;
                     answer.partition = partition;
@@ -74,42 +105,67 @@ inline void get(const route_calls& calls, const route_request& request, tick_cou
 
 // --- list and barrier ---
 
-// A list with a limit first takes little more than an equal share from each partition. It then asks again
-// only those partitions that may have further keys before the last key of the result.
+// A list with a limit first takes little more than an equal share of keys and of values from each partition.
+// It then asks again only those partitions that may have further keys before the last key of the result.
+// Last, it fetches the values that are in the result, but have exceeded their partition's share.
 struct listing : gathered {
   struct source {
     partition_id partition = 0;
     partition_query query{};  // It asks for the partition's next page.
     std::size_t taken = 0;
     bool more = false;
+    bool has_answered = false;
+  };
+  struct item {
+    map_entry entry;
+    std::uint32_t withheld = 0;  // The entry lacks its value, which has this size.
+    std::uint32_t source_index = 0;
   };
   std::size_t limit = 0;  // 0 means all. It shrinks if max_bytes ends the page first.
   std::size_t max_bytes = 0;
-  std::size_t bytes = 0;  // All replies so far had this many bytes.
+  bool keys_only = false;
   std::vector<source> sources{};
+  std::vector<item> items{};
+  std::string last_key{};  // The page continues after this key if some of its keys have been erased.
 
-  // Keeps the first `limit` keys, with the greatest of them at the end.
+  [[nodiscard]] std::size_t bytes_of(const item& one) const noexcept {
+    return listed_bytes(one.entry) + (keys_only ? 0 : one.withheld);
+  }
+  void sort() { std::sort(items.begin(), items.end(), by_key); }
+  // Keeps the first `limit` keys, with the greatest of them at the end. Sorted items stay sorted.
   void cut() {
-    std::vector<map_entry>& found = answer.entries;
-    if (max_bytes != 0 && bytes > max_bytes) {
-      std::sort(found.begin(), found.end(), by_key);
-      std::size_t count = 0, sum = 0;
-      while (count < found.size() && sum < max_bytes) sum += found[count++]->heap_bytes();
-      if (sum >= max_bytes) limit = std::min(limit, count);
+    std::size_t sum = 0;
+    const auto overflows = [&](const item& one) { return (sum += bytes_of(one)) > max_bytes; };
+    if (max_bytes != 0 && std::any_of(items.begin(), items.end(), overflows)) {
+      sort();
+      sum = 0;
+      const auto count = std::find_if(items.begin(), items.end(), overflows) - items.begin();
+      limit = std::clamp<std::size_t>(static_cast<std::size_t>(count), 1, limit);
     }
-    if (limit == 0 || found.size() < limit) return;
-    std::nth_element(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(limit - 1), found.end(),
-                     by_key);
-    answer.more = answer.more || found.size() > limit;
-    found.resize(limit);
+    if (limit == 0 || items.size() < limit) return;
+    if (!std::is_sorted(items.begin(), items.end(), by_key))
+      std::nth_element(items.begin(), items.begin() + static_cast<std::ptrdiff_t>(limit - 1), items.end(),
+                       by_key);
+    answer.more = answer.more || items.size() > limit;
+    items.resize(limit);
   }
   // Precondition: cut() was the last change.
   [[nodiscard]] bool needs(const source& from) const noexcept {
-    return from.more &&
-           (answer.entries.size() < limit || from.query.start_after < answer.entries.back().key());
+    return from.more && (items.size() < limit || from.query.start_after < items.back().entry.key());
   }
-  static constexpr auto by_key = [](const map_entry& a, const map_entry& b) { return a.key() < b.key(); };
+  static constexpr auto by_key = [](const item& a, const item& b) { return a.entry.key() < b.entry.key(); };
 };
+
+// Returns the bytes of values that one partition may send before it is known which keys are in the page.
+[[nodiscard]] inline std::optional<std::uint32_t> share_of_values(const listing& all) noexcept {
+  if (all.keys_only) return 0;
+  if (all.limit == 0) return std::nullopt;
+  // Few values are larger than 4 KiB, so most pages need no second round.
+  const std::size_t total = all.max_bytes != 0
+                                ? 2 * all.max_bytes
+                                : std::clamp<std::size_t>(all.limit, 256, std::size_t{1} << 18) * 4096;
+  return static_cast<std::uint32_t>(std::min(total / all.sources.size(), max_page_bytes));
+}
 
 // Keys are hashed, so a partition rarely has more than its share plus two standard deviations.
 [[nodiscard]] inline std::size_t first_share(std::size_t limit, std::size_t partitions) noexcept {
@@ -119,6 +175,7 @@ struct listing : gathered {
 }
 
 inline void end_round(const std::shared_ptr<listing>& all);
+inline void complete_page(const std::shared_ptr<listing>& all);
 
 // Asks for at most `wanted` entries, where 0 means as many as a reply may have.
 inline void ask_page(const std::shared_ptr<listing>& all, listing::source& from, std::size_t wanted) {
@@ -126,7 +183,8 @@ inline void ask_page(const std::shared_ptr<listing>& all, listing::source& from,
   all->calls.reads.ask(from.partition, from.query, all->deadline, [all, &from](query_reply&& reply) {
     if (!all->take(from.partition, reply)) return;
     // The revision of the first page: a watch from there on misses nothing.
-    if (from.taken == 0) all->answer.versions.raise(from.partition, reply.at.index.value());
+    if (!std::exchange(from.has_answered, true))
+      all->answer.versions.raise(from.partition, reply.at.index.value());
     from.taken += reply.entries.size();
     from.more = reply.more;
     if (reply.more) from.query.start_after = reply.entries.back().key();
@@ -134,13 +192,23 @@ inline void ask_page(const std::shared_ptr<listing>& all, listing::source& from,
     from.query.linearizable = false;
     from.query.locks_until = 0;
     from.query.at_least = reply.at.index.value();
-    for (map_entry& entry : reply.entries) {
-      all->bytes += entry->heap_bytes();
-      all->answer.entries.push_back(std::move(entry));
-    }
+    const auto index = static_cast<std::uint32_t>(&from - all->sources.data());
+    for (std::size_t i = 0; i < reply.entries.size(); ++i)
+      all->items.push_back({std::move(reply.entries[i]), reply.withheld_at(i), index});
     if (reply.more && all->limit == 0) return ask_page(all, from, 0);
     if (--all->pending == 0) end_round(all);
   });
+}
+
+inline void ask_all(const std::shared_ptr<listing>& all, std::string_view start_after) {
+  all->answer.more = false;
+  all->pending = all->sources.size();
+  for (listing::source& from : all->sources) {
+    from.taken = 0;
+    from.query.start_after = start_after;
+    from.query.value_budget = share_of_values(*all);
+    ask_page(all, from, first_share(all->limit, all->sources.size()));
+  }
 }
 
 inline void end_round(const std::shared_ptr<listing>& all) {
@@ -152,7 +220,71 @@ inline void end_round(const std::shared_ptr<listing>& all) {
   }
   if (all->pending != 0) return;
   for (const listing::source& from : all->sources) all->answer.more = all->answer.more || from.more;
-  std::sort(all->answer.entries.begin(), all->answer.entries.end(), listing::by_key);
+  all->sort();
+  complete_page(all);
+}
+
+// This is one query for the withheld values of a partition.
+struct value_fetch {
+  std::vector<std::size_t> places;  // These are indices of listing::items.
+  std::size_t bytes = 0;
+};
+
+inline void fetch_values(const std::shared_ptr<listing>& all, const listing::source& from, value_fetch what) {
+  partition_query query;
+  query.at_least = from.query.at_least;
+  // A value that has grown is withheld again. With the margin, that can happen only a few times.
+  query.value_budget = budget_for(what.bytes + what.bytes / 4);
+  for (const std::size_t place : what.places) query.keys.emplace_back(all->items[place].entry.key());
+  ++all->pending;
+  all->calls.reads.ask(from.partition, std::move(query), all->deadline,
+                       [all, &from, places = std::move(what.places)](query_reply&& reply) {
+                         if (!all->take(from.partition, reply)) return;
+                         for (std::size_t i = 0; i < places.size(); ++i) {
+                           all->items[places[i]].entry = std::move(reply.entries[i]);
+                           all->items[places[i]].withheld = reply.withheld_at(i);
+                         }
+                         if (--all->pending != 0) return;
+                         std::erase_if(all->items, [](const listing::item& one) { return !one.entry; });
+                         complete_page(all);
+                       });
+}
+
+// Asks each partition for at most one reply's worth of withheld values. Returns false if there are none.
+inline bool fetch_withheld(const std::shared_ptr<listing>& all) {
+  std::map<std::uint32_t, value_fetch> fetches;
+  for (std::size_t place = 0; place < all->items.size(); ++place) {
+    const listing::item& one = all->items[place];
+    if (one.withheld == 0) continue;
+    value_fetch& next = fetches[one.source_index];
+    if (next.places.size() == max_keys_read_together) continue;
+    if (next.bytes != 0 && next.bytes + one.withheld > max_page_bytes) continue;
+    next.places.push_back(place);
+    next.bytes += one.withheld;
+  }
+  for (auto& [index, what] : fetches) fetch_values(all, all->sources[index], std::move(what));
+  return !fetches.empty();
+}
+
+// Precondition: the items are sorted, and no key before the last of them is missing.
+inline void complete_page(const std::shared_ptr<listing>& all) {
+  if (all->max_bytes != 0) all->cut();  // Values may have grown.
+  if (!all->items.empty()) {
+    const std::size_t first = all->bytes_of(all->items.front());
+    if (all->max_bytes != 0 && first > all->max_bytes) {
+      all->answer = exceeds(all->max_bytes, first);
+      return all->finish();
+    }
+    all->last_key = all->items.back().entry.key();
+  }
+  if (!all->keys_only && fetch_withheld(all)) return;
+  // Keys were erased before their values were fetched.
+  if (all->answer.more && all->items.size() < all->limit) return ask_all(all, all->last_key);
+  all->answer.entries.reserve(all->items.size());
+  for (listing::item& one : all->items) {
+    all->answer.entries.push_back(std::move(one.entry));
+    if (all->keys_only) all->answer.withheld.push_back(one.withheld);
+  }
   all->finish();
 }
 
@@ -160,20 +292,19 @@ inline void list(const route_calls& calls, const route_request& request, tick_co
                  route_handler done) {
   const auto all = std::make_shared<listing>(listing{{calls, deadline, std::move(done)}, request.limit});
   all->max_bytes = request.max_bytes;
+  all->keys_only = request.keys_only;
   if (request.limit == 0) all->limit = request.max_bytes;  // Every entry has at least one byte.
   const bool tagged = hash_tag(request.key).has_value();
   partition_id partition = tagged ? partition_of(request.key, calls.links.partitions()) : 0;
   all->answer.partition = partition;
-  all->pending = tagged ? 1 : calls.links.partitions();
-  all->sources.resize(all->pending);
+  all->sources.resize(tagged ? 1 : calls.links.partitions());
   for (listing::source& from : all->sources) {
     from.partition = partition++;
     from.query = as_fresh_as(request, from.partition, calls.links);
     from.query.what = query_kind::list;
     from.query.text = request.key;
-    from.query.start_after = request.start_after;
-    ask_page(all, from, first_share(all->limit, all->sources.size()));
   }
+  ask_all(all, request.start_after);
 }
 
 inline void barrier(const route_calls& calls, const route_request& request, tick_count deadline,
@@ -225,8 +356,11 @@ struct consistent_read : gathered {
 
 inline void read_under_locks(const std::shared_ptr<consistent_read>& all) {
   std::vector<std::string> keys;
-  for (const auto& [partition, share] : all->shares)
+  all->answer.entries.clear();
+  for (auto& [partition, share] : all->shares) {
     keys.insert(keys.end(), share.keys.begin(), share.keys.end());
+    share.first = {};
+  }
   transaction_coordinator::read(all->calls, keys, all->deadline, [all](route_answer&& answer) {
     std::vector<map_entry> found = std::exchange(answer.entries, {});
     all->answer = std::move(answer);
@@ -247,14 +381,13 @@ inline void read_round(const std::shared_ptr<consistent_read>& all, bool first) 
     query.linearizable = true;
     query.locks_until = partition_query::all_locks;
     query.keys = of.second.keys;
+    query.value_budget = budget_for(all->max_bytes);
     all->calls.reads.ask(of.first, std::move(query), all->deadline, [all, first, &of](query_reply&& reply) {
       if (!all->take(of.first, reply)) return;
-      for (const map_entry& entry : reply.entries) all->bytes += entry ? entry.value().size() : 0;
+      all->bytes += value_bytes(reply);
       if (all->max_bytes != 0 && all->bytes > all->max_bytes) {
-        all->answer = {};
-        all->answer.error = {errc::value_too_large, "the values total more than " +
-                                                        std::to_string(all->max_bytes) +
-                                                        " bytes: read fewer keys at once"};
+        if (--all->pending != 0) return;  // The other replies only add to the size.
+        all->answer = exceeds(all->max_bytes, all->bytes);
         return all->finish();
       }
       consistent_read::share& share = of.second;

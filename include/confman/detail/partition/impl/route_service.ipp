@@ -5,6 +5,7 @@
 
 #include "confman/detail/map/intents.hpp"
 #include "confman/detail/map/watch.hpp"
+#include "confman/detail/map/without_value.hpp"
 #include "confman/detail/partition/route_operation.hpp"
 #include "confman/detail/partition/route_service.hpp"
 #include "confman/detail/partition/transaction_records.hpp"
@@ -25,26 +26,40 @@ namespace route_queries {
   return oldest;
 }
 
+// Returns whether the reply may have the record's value besides the `sent` bytes of other values.
+[[nodiscard]] inline bool in_budget(const partition_query& q, const record& r, std::size_t sent) noexcept {
+  return !q.value_budget || sent + r.value().size() <= *q.value_budget;
+}
+
+inline void add_entry(const partition_query& q, const record& r, std::size_t& sent, query_reply& reply) {
+  if (in_budget(q, r, sent)) {
+    sent += is_reserved_key(r.key()) ? 0 : r.value().size();
+    return void(reply.entries.emplace_back(r));
+  }
+  reply.withheld.resize(reply.entries.size());
+  reply.withheld.push_back(static_cast<std::uint32_t>(r.value().size()));
+  reply.entries.push_back(without_value(r));
+}
+
 inline void read_keys(const partition_query& q, const map_view& view, query_reply& reply) {
-  std::size_t bytes = 0;
+  std::size_t sent = 0;
   for (const std::string& key : q.keys) {
     const record* const found = view.find(key);
-    if (found && !is_reserved_key(key)) bytes += found->value().size();
-    reply.entries.push_back(found ? map_entry(*found) : map_entry());
+    found ? add_entry(q, *found, sent, reply) : void(reply.entries.emplace_back());
   }
-  if (bytes <= max_partitioned_value_bytes) return;
+  if (sent <= max_partitioned_value_bytes) return;
   reply.entries.clear();
   reply.code = errc::value_too_large;
 }
 
 inline void read_page(const partition_query& q, const map_view& view, query_reply& reply) {
   const std::size_t most = q.limit == 0 ? max_page_entries : std::min(q.limit, max_page_entries);
-  std::size_t bytes = 0;
+  std::size_t bytes = 0, sent = 0;
   scan(root_of(view), q.text, q.start_after, [&](const record& r) {
     if (is_reserved_key(r.key())) return false;  // they come last
-    bytes += r.heap_bytes();
+    bytes += r.heap_bytes() - (in_budget(q, r, sent) ? 0 : r.value().size());
     reply.more = reply.entries.size() == most || (bytes > max_page_bytes && !reply.entries.empty());
-    if (!reply.more) reply.entries.emplace_back(r);
+    if (!reply.more) add_entry(q, r, sent, reply);
     return !reply.more;
   });
 }
@@ -176,6 +191,7 @@ inline bool route_service::reply(served_query& q) {
       answer.at = route_queries::resolved_at(*state, view, asked.keys[0]);
     }
   }
+  if (!answer.withheld.empty()) answer.withheld.resize(answer.entries.size());
   --waiting_;
   answer.request = q.id;
   answer.leader = leader_of(q.partition);

@@ -151,7 +151,9 @@ CONFMAN_DECL failure connection::overdue(loop_time now) const {
     if (now - wrote_at_ > bounds.stall_timeout)
       return {errc::timed_out,
               "it has not read its responses for " + describe_timeout("stall_timeout", bounds.stall_timeout)};
-    if (writing_ && home.full(resource::answer_bytes) && now - wrote_at_ > timeout_when_full)
+    const bool is_in_the_way = home.full(resource::answer_bytes) ||
+                               (used_[resource::fetched_bytes] != 0 && home.full(resource::fetched_bytes));
+    if (writing_ && is_in_the_way && now - wrote_at_ > timeout_when_full)
       return {errc::busy,
               "it is not reading its responses, and other clients need the buffer space "
               "(options.clients.max_answer_bytes)"};

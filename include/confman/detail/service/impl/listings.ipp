@@ -327,9 +327,9 @@ class backup_file {
   std::uint64_t offset_ = 0;
 };
 
-CONFMAN_DECL void handle(const request_context& o, protocol::backup&&) {
+CONFMAN_DECL void handle(const request_context& o, protocol::backup&& r) {
   server& home = o.client.home;
-  if (home.partitions) return back_up_partitions(o);
+  if (home.partitions) return back_up_partitions(o, r);
   if (home.backup_directory.empty())
     return o.refuse({errc::storage_failed, "this member has no directory for a backup: use another member"});
   if (!home.backup.expired())

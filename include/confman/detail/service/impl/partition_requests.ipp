@@ -1,6 +1,8 @@
 // These handlers serve the requests about partitioned keys and hosts that have a single answer.
 #pragma once
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -64,16 +66,6 @@ CONFMAN_DECL failure check_kind(const connection& client, const protocol::reques
 
 // --- reads
 
-// Values from other hosts are copies, which no map shares. So a read on a bulk connection counts as a listing
-// until there is room to send its answer. Other connections get use_bulk instead of a large answer.
-[[nodiscard]] inline result<call_pointer> begin_read(const request_context& o) {
-  if (o.client.redirects()) return o.begin_call();
-  if (failure full = o.client.lacks(resource::listings)) return full;
-  result<call_pointer> waits = o.begin_call();
-  if (waits) (*waits)->listing = take_listing(o.client);
-  return waits;
-}
-
 class large_answer final : public task {
  public:
   large_answer(call& of, protocol::answer_body&& body)
@@ -85,7 +77,7 @@ class large_answer final : public task {
   void look(loop_time) override { client_.schedule(*this); }
 
  private:
-  const std::shared_ptr<void> listing_;
+  const std::shared_ptr<listing_quota> listing_;
   protocol::answer_body body_;
 };
 
@@ -96,39 +88,78 @@ inline void answer_read(call& waiting, protocol::answer_body&& body) {
   waiting.client->schedule(*held);
 }
 
+// Values from other hosts are copies, which no map shares. So a get or get_many first fetches only small
+// values, and learns the size of larger ones. It then reserves that size until its answer can be sent.
+class value_read : public std::enable_shared_from_this<value_read> {
+ public:
+  explicit value_read(route_request&& request) : key_(request.key), request_(std::move(request)) {
+    request_.key = key_;
+    request_.max_bytes = protocol::bulk_bytes;
+  }
+  value_read(value_read&&) = delete;
+
+  static void begin(const request_context& o, route_request&& request) {
+    const bool is_bulk = !o.client.redirects();
+    if (failure full = is_bulk ? o.client.lacks(resource::listings) : failure())
+      return o.refuse(std::move(full));
+    const result<call_pointer> waits = o.begin_call();
+    if (!waits) return o.refuse(waits.error());
+    if (is_bulk) (*waits)->listing = take_listing(o.client);
+    o.client.home.share.charge(std::chrono::microseconds(request.keys.size()));
+    std::make_shared<value_read>(std::move(request))->ask(*waits);
+  }
+
+ private:
+  static constexpr std::size_t most_bytes = std::size_t{256} << 20;
+  static_assert(most_bytes + protocol::request_overhead_bytes <= protocol::max_answer_bytes);
+
+  void ask(const call_pointer& waiting) {
+    route(waiting, request_, [self = shared_from_this()](const call_pointer& call, route_answer&& found) {
+      self->take(call, std::move(found));
+    });
+  }
+
+  void take(const call_pointer& waiting, route_answer&& found) {
+    connection& client = *waiting->client;
+    std::size_t bytes = found.needed_bytes;
+    for (const map_entry& entry : found.entries) bytes += wire_bytes(entry);
+    if (bytes > most_bytes)
+      return waiting->answer(
+          {errc::value_too_large, "the values total more than 256 MiB: read fewer keys at once"}, {});
+    if (found.needed_bytes != 0)
+      return waiting->listing ? enlarge(waiting, bytes) : waiting->answer({}, protocol::use_bulk{});
+    if (found.error) return waiting->answer(std::move(found.error), {});
+    protocol::placement placed = placement_in(client.home, found);
+    if (request_.kind == route_kind::get_many)
+      return answer_read(*waiting, protocol::many_values{std::move(found.entries), std::move(placed)});
+    answer_read(*waiting, protocol::value_answer{found.entries.empty() ? map_entry() : found.entries.front(),
+                                                 found.applied.at, std::move(placed)});
+  }
+
+  void enlarge(const call_pointer& waiting, std::size_t needed) {
+    connection& client = *waiting->client;
+    waiting->listing->bytes.set(0);
+    if (client.home.full(resource::fetched_bytes))
+      return client.refuse(waiting->id, no_room_to_fetch(client.home));
+    request_.max_bytes = std::min(with_margin(needed), most_bytes);
+    waiting->listing->bytes.set(request_.max_bytes);
+    ask(waiting);
+  }
+
+  const std::string key_;
+  route_request request_;
+};
+
 CONFMAN_DECL void handle_partitioned(const request_context& o, const protocol::get& r) {
-  const result<call_pointer> waits = begin_read(o);
-  if (!waits) return o.refuse(waits.error());
   route_request request = read_request(route_kind::get, r.fresh, r.partitioned.value_or(version_vector()));
   request.key = r.key;
-  route(*waits, std::move(request), [](const call_pointer& waiting, route_answer&& found) {
-    if (found.error) return waiting->answer(std::move(found.error), {});
-    answer_read(*waiting,
-                protocol::value_answer{found.entries.empty() ? map_entry() : found.entries.front(),
-                                       found.applied.at, placement_in(waiting->client->home, found)});
-  });
+  value_read::begin(o, std::move(request));
 }
 
 CONFMAN_DECL void handle(const request_context& o, protocol::get_many&& r) {
-  constexpr std::size_t most_bytes = std::size_t{256} << 20;
-  static_assert(most_bytes + protocol::request_overhead_bytes <= protocol::max_answer_bytes);
-  const result<call_pointer> waits = begin_read(o);
-  if (!waits) return o.refuse(waits.error());
-  o.client.home.share.charge(std::chrono::microseconds(r.keys.size()));
   route_request request = read_request(route_kind::get_many, {protocol::freshness::level::linearizable}, {});
   request.keys = std::move(r.keys);
-  request.max_bytes = o.client.redirects() ? protocol::bulk_bytes : most_bytes;
-  route(*waits, std::move(request), [](const call_pointer& waiting, route_answer&& found) {
-    std::size_t bytes = 0;
-    for (const map_entry& entry : found.entries) bytes += wire_bytes(entry);
-    if (bytes > most_bytes)
-      found.error = {errc::value_too_large, "the values total more than 256 MiB: read fewer keys at once"};
-    if (found.error.code == errc::value_too_large && waiting->client->redirects())
-      return waiting->answer({}, protocol::use_bulk{});
-    if (found.error) return waiting->answer(std::move(found.error), {});
-    answer_read(*waiting,
-                protocol::many_values{std::move(found.entries), placement_in(waiting->client->home, found)});
-  });
+  value_read::begin(o, std::move(request));
 }
 
 // --- sessions
@@ -243,6 +274,7 @@ class named_write : public std::enable_shared_from_this<named_write> {
   [[nodiscard]] route_request read(const protocol::freshness& fresh, version_vector at_least) const {
     route_request request = read_request(route_kind::get, fresh, std::move(at_least));
     request.key = asked_.key;
+    request.keys_only = true;
     return request;
   }
 

@@ -32,14 +32,16 @@ class partition_task : public task {
     return std::static_pointer_cast<Derived>(shared_from_this());
   }
 
-  // Passes the answer of a read to Derived::take(), unless the task fails instead.
-  void ask_host(route_request request, std::shared_ptr<void> listing = nullptr) {
+  // Passes the answer of a read to Derived::take(), or fails the task if more bytes would not help.
+  void ask_host(route_request request, std::shared_ptr<listing_quota> listing = nullptr) {
     const result<call_pointer> waits = request_context{client_, id, 0}.begin_call();
     if (!waits) return fail(waits.error());
     (*waits)->listing = std::move(listing);
     route(*waits, std::move(request), [self = weak()](const call_pointer&, route_answer&& found) {
       const std::shared_ptr<Derived> still = self.lock();
-      if (still) found.error ? still->fail(std::move(found.error)) : still->take(std::move(found));
+      if (!still) return;
+      found.error&& found.needed_bytes == 0 ? still->fail(std::move(found.error))
+                                            : still->take(std::move(found));
     });
   }
   void check_stall(loop_time now) {
@@ -50,14 +52,15 @@ class partition_task : public task {
 
 // --- lists
 
-// Each read asks every partition, so the task reads a chunk of several pages at a time. It counts against
-// options.clients.max_listings for as long as it may hold one.
+// Each read asks every partition, so the task reads a chunk of several pages at a time. A small chunk is
+// always allowed, and a larger one counts as resource::fetched_bytes. The first chunk is small, so that a
+// list reserves nothing while it waits for a partition that is down.
 class partition_listing final : public partition_task<partition_listing> {
  public:
   partition_listing(const request_context& o, protocol::list&& asked)
       : partition_task(o.client, o.id),
         asked_(std::move(asked)),
-        place_(take_listing(client_)),
+        quota_(take_listing(client_)),
         left_(asked_.limit == 0 ? ~std::uint64_t{0} : asked_.limit) {
     if (asked_.prefix.empty()) asked_.prefix = "/";
     after_ = key_past(asked_, asked_.start_after);
@@ -76,6 +79,7 @@ class partition_listing final : public partition_task<partition_listing> {
       size += one;
       --left_;
       add_item(made, asked_, r, directory);
+      if (asked_.keys_only && directory.empty()) made.value_bytes.back() += withheld_[next_];
       after_ = key_past(asked_, r.key());
     }
     // At the limit, only the next chunk can show whether the keys that follow are in a listed directory.
@@ -85,14 +89,33 @@ class partition_listing final : public partition_task<partition_listing> {
     answer(std::move(made), last);
     if (!last && allowed_ != 0) client_.schedule(*this);
   }
-  void look(loop_time now) override { check_stall(now); }
+  void look(loop_time now) override {
+    if (needs_large_chunk_ && !reading_) client_.schedule(*this);
+    // A slow client must not keep the room from others. The task reads the rest of its chunk again.
+    if (allowed_ == 0 && !reading_ && quota_->bytes.amount() != 0 && now - read_at_ > timeout_when_full &&
+        client_.home.full(resource::fetched_bytes))
+      drop_chunk();
+    check_stall(now);
+  }
 
   void take(route_answer&& found) {
     reading_ = false;
+    needs_large_chunk_ = found.needed_bytes != 0;
+    if (needs_large_chunk_) {
+      if (!placed_ && client_.redirects()) return answer(protocol::use_bulk{}, true);
+      large_chunk_bytes_ = std::max(large_chunk_bytes_, with_margin(found.needed_bytes));
+      quota_->bytes.set(0);
+      return client_.schedule(*this);
+    }
     chunk_ = std::move(found.entries);
-    next_ = 0;
+    withheld_ = std::move(found.withheld);
+    withheld_.resize(chunk_.size());
+    read_at_ = client_.home.loop.now();
+    std::size_t bytes = 0;
+    for (const map_entry& entry : chunk_) bytes += listed_bytes(entry);
+    quota_->bytes.set(bytes > small_chunk_bytes ? bytes : 0);
     more_ = found.more && !chunk_.empty();
-    // Each partition may fetch up to the limit, so the limit follows the size of the values.
+    // The partitions send as many keys as the limit allows, so it follows what fits into a chunk.
     limit_ = std::clamp<std::size_t>(chunk_.size() < limit_ ? 2 * chunk_.size() : 4 * limit_, 2,
                                      asked_.one_level ? first_limit : largest_limit);
     client_.home.share.charge(cost_of_bytes(20 * chunk_.size()));
@@ -105,10 +128,16 @@ class partition_listing final : public partition_task<partition_listing> {
 
  private:
   static constexpr std::size_t first_limit = 1024, largest_limit = 16384;
-  static constexpr std::size_t chunk_bytes = std::size_t{4} << 20;
+  static constexpr std::size_t small_chunk_bytes = std::size_t{256} << 10;
 
   // The first read has waited for all that the client must see, and its versions are those of the list.
   void read() {
+    drop_chunk();
+    const bool has_room = !client_.home.full(resource::fetched_bytes);
+    // Another host may have room for a new list. A list that has begun waits, and look() resumes it.
+    if (needs_large_chunk_ && !has_room) return placed_ ? void() : fail(no_room_to_fetch(client_.home));
+    const bool reserves = has_room && (placed_ || needs_large_chunk_);
+    if (reserves) quota_->bytes.set(large_chunk_bytes_);
     route_request request =
         placed_ ? read_request(route_kind::list, {}, placed_->versions)
                 : read_request(route_kind::list, asked_.fresh, asked_.partitioned.value_or(version_vector()));
@@ -116,11 +145,16 @@ class partition_listing final : public partition_task<partition_listing> {
     request.start_after = after_;
     if (left_ < limit_ && !asked_.one_level) limit_ = static_cast<std::size_t>(left_) + 1;
     request.limit = limit_;
-    request.max_bytes = chunk_bytes;
-    chunk_ = {};
-    next_ = 0;
+    request.max_bytes = reserves ? large_chunk_bytes_ : small_chunk_bytes;
+    request.keys_only = asked_.keys_only || left_ == 0;
     reading_ = true;
-    ask_host(std::move(request), place_);
+    ask_host(std::move(request), quota_);
+  }
+  void drop_chunk() noexcept {
+    more_ = more_ || next_ < chunk_.size();
+    chunk_.clear();
+    next_ = 0;
+    quota_->bytes.set(0);
   }
   void skip_listed() noexcept {
     while (next_ < chunk_.size() && chunk_[next_].key() <= after_) ++next_;
@@ -138,11 +172,15 @@ class partition_listing final : public partition_task<partition_listing> {
   }
 
   protocol::list asked_;
-  const std::shared_ptr<void> place_;
+  const std::shared_ptr<listing_quota> quota_;
   std::uint64_t left_;
   std::string after_;  // The client has all items up to this key.
   std::optional<protocol::placement> placed_;
   std::vector<map_entry> chunk_;
+  std::vector<std::uint32_t> withheld_;  // See route_answer.
+  loop_time read_at_{};
+  std::size_t large_chunk_bytes_ = std::size_t{4} << 20;
+  bool needs_large_chunk_ = false;  // The next entry did not fit into the last read.
   std::size_t next_ = 0;
   std::size_t limit_ = first_limit;
   bool more_ = true;  // Keys may follow the chunk.
@@ -170,21 +208,30 @@ class partition_watch final : public partition_task<partition_watch> {
         streams_(unlimited_, client_.home.used, resource::watches, streams),
         combination_(std::move(combination)) {}
 
-  // A watch from now on starts after the versions of an empty list, so that the client knows its position.
+  // A watch from now on first reads the revisions of its partitions, so that the client knows its position.
   void begin(version_vector seen) {
     if (what_.after) return attach();
-    route_request request = read_request(route_kind::list, {}, std::move(seen));
-    const bool has_one = what_.keys.size() + what_.prefixes.size() == 1;
-    request.key = has_one ? std::string_view(what_.keys.empty() ? what_.prefixes[0] : what_.keys[0]) : "/";
-    request.start_after = reserved_prefix;
-    // A list without a tag would need every partition, although the key has only one.
-    if (has_one && what_.prefixes.empty() && !is_reserved_key(request.key)) request.kind = route_kind::get;
+    seen_ = std::move(seen);
     what_.timeline = {};
-    ask_host(std::move(request));
+    const auto reserved = [](const std::string& key) { return is_reserved_key(key); };
+    const bool needs_all = reaches_all(what_) || std::any_of(what_.keys.begin(), what_.keys.end(), reserved);
+    if (needs_all)
+      return read_start(route_kind::list, selections() == 1 && reaches_all(what_) ? selected(0) : "/");
+    unread_ = selections();
+    read_next_selection();
   }
   void take(route_answer&& found) {
-    what_.after = std::move(found.versions);
+    start_.merge(found.versions);
+    if (unread_ != 0) return read_next_selection();
+    what_.after = std::exchange(start_, {});
+    seen_ = {};
     attach();
+  }
+
+  // Returns whether a prefix has no tag, so that the watch needs a stream from each partition.
+  [[nodiscard]] static bool reaches_all(const partitioned_watch_options& what) {
+    return std::any_of(what.prefixes.begin(), what.prefixes.end(),
+                       [](const std::string& prefix) { return !hash_tag(prefix); });
   }
 
   void resume() override {
@@ -214,6 +261,25 @@ class partition_watch final : public partition_task<partition_watch> {
   }
 
  private:
+  // The selections are the keys, and then the prefixes.
+  [[nodiscard]] std::size_t selections() const noexcept { return what_.keys.size() + what_.prefixes.size(); }
+  [[nodiscard]] std::string_view selected(std::size_t i) const noexcept {
+    return i < what_.keys.size() ? what_.keys[i] : what_.prefixes[i - what_.keys.size()];
+  }
+  // One read at a time keeps a watch of many keys within max_requests_per_connection.
+  void read_next_selection() {
+    --unread_;
+    read_start(unread_ < what_.keys.size() ? route_kind::get : route_kind::list, selected(unread_));
+  }
+  // The read transfers no value, and a list no key.
+  void read_start(route_kind kind, std::string_view key) {
+    route_request request = read_request(kind, {}, seen_);
+    request.key = key;
+    request.start_after = reserved_prefix;
+    request.keys_only = true;
+    ask_host(std::move(request));
+  }
+
   void attach() {
     server& home = client_.home;
     if (home.ended()) return fail(failure(errc::stopped));
@@ -256,6 +322,9 @@ class partition_watch final : public partition_task<partition_watch> {
 
   partitioned_watch_options what_;
   version_vector told_;  // The client has this position.
+  // Until a watch from now on is attached, it has the client's versions, and those that it has read so far.
+  version_vector seen_, start_;
+  std::size_t unread_ = 0;  // The selections before this one remain to be read.
   const quota_guard count_;
   usage unlimited_;  // The streams count only against the limit for all clients.
   const quota_guard streams_;
@@ -273,10 +342,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::watch_partitions&& 
   server& home = o.client.home;
   const std::size_t parts = selected.keys.size() + selected.prefixes.size();
   if (failure full = o.client.lacks(resource::watches, parts)) return o.refuse(std::move(full));
-  // A prefix without a tag costs a watch in each partition.
-  const bool reaches_all = std::any_of(selected.prefixes.begin(), selected.prefixes.end(),
-                                       [](const std::string& prefix) { return !hash_tag(prefix); });
-  const std::size_t streams = reaches_all ? home.partitions->count() - 1 : 0;
+  const std::size_t streams = partition_watch::reaches_all(r.what) ? home.partitions->count() - 1 : 0;
   const bound most = bound_of(home.settings, resource::watches);
   if (home.used[resource::watches] + parts + streams > most.in_all) return o.refuse(most.refusal(false));
   std::shared_ptr<void> combination = parts > 1 ? home.count_combination(selected) : nullptr;
@@ -293,8 +359,8 @@ CONFMAN_DECL void handle(const request_context& o, protocol::watch_partitions&& 
 // The host limits the number of its backups, and ends one that is not pulled.
 class partition_backup final : public partition_task<partition_backup> {
  public:
-  explicit partition_backup(const request_context& o)
-      : partition_task(o.client, o.id), stream_(o.client.home.partitions->backup()) {}
+  partition_backup(const request_context& o, capture_timeout timeout)
+      : partition_task(o.client, o.id), stream_(o.client.home.partitions->backup(timeout)) {}
 
   void resume() override {
     if (reading_ || allowed_ == 0) return;
@@ -322,10 +388,11 @@ class partition_backup final : public partition_task<partition_backup> {
   bool reading_ = false;
 };
 
-CONFMAN_DECL void back_up_partitions(const request_context& o) {
+CONFMAN_DECL void back_up_partitions(const request_context& o, const protocol::backup& r) {
   if (o.client.home.ended()) return o.refuse(failure(errc::stopped));
   report_administration(o.client, "take a backup");
-  const auto backup = std::make_shared<partition_backup>(o);
+  const auto backup = std::make_shared<partition_backup>(
+      o, r.wait_ms ? capture_timeout(std::chrono::milliseconds(*r.wait_ms)) : std::nullopt);
   o.client.add(backup);
   backup->resume();
 }

@@ -288,6 +288,7 @@ inline void handle(const request_context& o, protocol::take_snapshot&&) {
   if (const auto* const r = std::get_if<protocol::watch>(&asked)) return static_cast<bool>(r->what.timeline);
   if (const auto* const r = std::get_if<protocol::status>(&asked))
     return r->counts_holders || r->wants_health;
+  if (const auto* const r = std::get_if<protocol::backup>(&asked)) return r->wait_ms.has_value();
   return protocol::concerns_leases(asked) || std::holds_alternative<protocol::control_call>(asked);
 }
 

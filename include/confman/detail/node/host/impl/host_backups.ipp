@@ -15,18 +15,19 @@ namespace confman::detail {
 
 class host_backups::stream final : public backup_stream {
  public:
-  stream(std::shared_ptr<host_backups> owner, std::uint64_t number)
-      : owner_(std::move(owner)), number_(number) {}
+  stream(std::shared_ptr<host_backups> owner, std::uint64_t number, capture_timeout timeout = {})
+      : owner_(std::move(owner)), number_(number), timeout_(timeout) {}
   stream(const stream&) = delete;
   stream& operator=(const stream&) = delete;
   ~stream() override { cancel(); }
 
-  void next(backup_handler done) override { owner_->send({number_, std::move(done)}); }
+  void next(backup_handler done) override { owner_->send({number_, std::move(done), timeout_}); }
   void cancel() { owner_->send({number_, nullptr}); }
 
  private:
   const std::shared_ptr<host_backups> owner_;
   const std::uint64_t number_;
+  const capture_timeout timeout_;
 };
 
 // A job alternates between waiting for a chunk and writing it on the file thread.
@@ -100,8 +101,8 @@ class host_backups::file_job : public std::enable_shared_from_this<file_job> {
   std::atomic<bool> cancelled_{false};
 };
 
-CONFMAN_DECL std::unique_ptr<backup_stream> host_backups::open() {
-  return std::make_unique<stream>(shared_from_this(), ++streams_);
+CONFMAN_DECL std::unique_ptr<backup_stream> host_backups::open(capture_timeout timeout) {
+  return std::make_unique<stream>(shared_from_this(), ++streams_, timeout);
 }
 
 CONFMAN_DECL void host_backups::write(std::uint64_t operation, std::string path, file_handler done) {
@@ -142,7 +143,7 @@ CONFMAN_DECL void host_backups::serve(backup_service& service, request what) {
     return void(opened_.erase(at));
   }
   if (at == opened_.end()) {
-    const result<std::uint64_t> id = service.open();
+    const result<std::uint64_t> id = service.open(what.timeout);
     if (!id) return what.done(id.error());
     at = opened_.emplace(what.stream, *id).first;
   }

@@ -40,7 +40,9 @@ class host_clients final : public service::served_partitions {
     asked.until_done = false;
     submit(*new change_call(std::move(done)), std::move(asked));
   }
-  [[nodiscard]] std::unique_ptr<backup_stream> backup() override { return node_.backups()->open(); }
+  [[nodiscard]] std::unique_ptr<backup_stream> backup(capture_timeout timeout) override {
+    return node_.backups()->open(timeout);
+  }
 
  private:
   // The node abandons a call only after the service has finished, so nobody is told.
