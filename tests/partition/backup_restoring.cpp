@@ -347,6 +347,13 @@ TEST_CASE("offline recovery: half of a group's voters do not prove that it is co
   CHECK(!found.config.complete);
 }
 
+TEST_CASE("offline recovery: half of a partition's voters suffice if the shard map is the latest") {
+  backed_cluster c(3, 1, 2);
+  const survived_cluster found = choose_survivors(c, {1, 3});
+  CHECK(found.partitions[0].missing == std::vector{node_id(2)});
+  CHECK((found.config.complete && found.partitions[0].complete));
+}
+
 TEST_CASE("offline recovery: a finished transaction is reported if a stale survivor still has its intent") {
   backed_cluster c(5, 5);
   const std::string a = key_in(0, 5), b = key_in(3, 5);  // They are on the hosts 1 to 3, and 4, 5 and 1.

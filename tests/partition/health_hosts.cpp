@@ -109,7 +109,7 @@ TEST_CASE("health: a dead host and its partitions get one warning each, and one 
     CHECK(seen.directory.condition == group_condition::under_replicated);
     CHECK(seen.failure_tolerance == 0);
     CHECK(c.logged(on, severity::warning, "host 3 has been silent for 3 s: start") == 1);
-    CHECK(c.logged(on, severity::warning, "6 partitions (0, 1, 2, 5, 6 and 1 more) and the directory") == 1);
+    CHECK(c.logged(on, severity::warning, "partitions 0, 1, 2, 5, 6 and 7 and the directory") == 1);
     CHECK(c.logged(on, severity::warning) == 2);
   }
   c.start(3);
@@ -205,8 +205,8 @@ TEST_CASE("health: partitions without a majority, and without a leader, are told
       INFO(c.log_of(on));
       CHECK(c.health(on).partition_counts == partition_totals{3, 0, 2, 0, 2});
       CHECK(c.health(on).failure_tolerance == -1);
-      CHECK(c.logged(on, severity::warning, "host 6 and host 7 have been silent") == 1);
-      CHECK(c.logged(on, severity::warning, "2 partitions (4, 5) have no majority") == 1);
+      CHECK(c.logged(on, severity::warning, "hosts 6 and 7 have been silent") == 1);
+      CHECK(c.logged(on, severity::warning, "partitions 4 and 5 have no majority") == 1);
     }
     c.start(6), c.start(7);
     c.become_healthy();

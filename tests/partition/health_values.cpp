@@ -112,7 +112,7 @@ TEST_CASE("health: a hundred dead hosts are one event, which is repeated every t
   for (std::size_t i = 156; i < 256; ++i) health.hosts[i].liveness = host_liveness::silent;
   for (health_time now = 0s; now < 25min; now += 3s) events.update(now, health);
   REQUIRE(log.size() == 3);
-  CHECK(log[0].what.find("host 163, host 164 and 92 more have been silent") != std::string::npos);
+  CHECK(log[0].what.find("163, 164 and 92 more have been silent") != std::string::npos);
 }
 
 TEST_CASE(

@@ -27,6 +27,13 @@ void starve_new_replicas(called_cluster& c) {
   };
 }
 
+// A disk is noticed to stall only while it has something to write.
+void stall_disk(called_cluster& c, std::uint64_t id) {
+  c[id].disk_stalls = true;
+  REQUIRE(!c.ask(1, {operator_action::lead, 0, node_id(2)}));
+  c.step(200);
+}
+
 void check_full_replication(called_cluster& c) {
   c.calm_down();
   const shard_map& map = (*c.running().front())->shards();
@@ -76,11 +83,92 @@ TEST_CASE("operations: a move whose target dies gets another one, or else stays"
     c.step(250);
     CHECK(!move.outcome);
     const failure outcome = c.await(move);
-    CHECK(outcome.code ==
-          (hosts == 5 ? std::error_code() : std::make_error_code(std::errc::operation_canceled)));
+    CHECK(outcome.code == std::errc::operation_canceled);
+    CHECK(mentions(outcome.what,
+                   hosts == 5 ? "the move to host 4 was cancelled, and partition 0 is on hosts 1, 2 and 5"
+                              : "host 3 keeps the replica"));
     check_full_replication(c);
     CHECK(c[1]->shards().shards[0].find(node_id(hosts == 5 ? 5 : 3)));
   }
+}
+
+TEST_CASE("operations: a host whose disk is stalled gets no replica until the disk works again") {
+  called_cluster c({.hosts = 5, .partitions = 1});
+  c.calm_down();
+  stall_disk(c, 4);
+  const failure refused = c.await(c.begin(1, first_partition_moves(3, 4)));
+  CHECK(refused.code == errc::bad_change);
+  CHECK(mentions(refused.what, "host 4 has a stalled disk"));
+  CHECK(c.await(c.begin(1, change_of(operator_action::drain, 3))).what == "");
+  CHECK(c[1]->shards().shards[0].find(node_id(5)));
+  CHECK(
+      mentions(c.await(c.begin(1, change_of(operator_action::drain, 5))).what, "host 4 has a stalled disk"));
+  // The directory's leader does not refill the partition there either.
+  CHECK(c.await(c.begin(1, change_of(operator_action::drain, 5, true))).what == "");
+  c.step(100);
+  CHECK(c[1]->shards().shards[0].replicas.size() == 2);
+  c[4].disk_stalls = false;
+  REQUIRE(c.run_until([&] { return c[4]->serves(0); }));
+  check_full_replication(c);
+}
+
+TEST_CASE("operations: a target whose disk stalls during the move is replaced") {
+  called_cluster c({.hosts = 5, .partitions = 1});
+  c.calm_down();
+  starve_new_replicas(c);
+  noted_change& drain = c.begin(1, change_of(operator_action::drain, 3));
+  REQUIRE(c.run_until([&] { return c[4]->find(group_of(0)) != nullptr; }));
+  c[4].disk_stalls = true;
+  c.loses = nullptr;
+  CHECK(c.await(drain).what == "");
+  CHECK(c[1]->shards().shards[0].find(node_id(5)));
+  c[4].disk_stalls = false;
+  check_full_replication(c);
+}
+
+TEST_CASE("operations: a change whose only possible target fails says so, and goes on when a host joins") {
+  for (const bool dies : {true, false}) {
+    CAPTURE(dies);
+    called_cluster c({.hosts = 4, .partitions = 1});
+    c.calm_down();
+    starve_new_replicas(c);
+    noted_change& call =
+        c.begin(1, change_of(dies ? operator_action::drain : operator_action::remove, 3), 60000);
+    REQUIRE(c.run_until([&] { return c[4]->find(group_of(0)) != nullptr; }));
+    c.step(100);
+    if (dies) c.crash(4);
+    c[4].disk_stalls = !dies;
+    c.loses = nullptr;
+    c.step(250);
+    CHECK(!call.outcome);
+    const failure stuck = c.await(call);
+    CHECK(stuck.code == errc::timed_out);
+    CHECK(mentions(stuck.what, dies ? "host 4 is down" : "host 4 has a stalled disk"));
+    CHECK(mentions(stuck.what, "no other host can take a replica of partition 0"));
+    CHECK(mentions(stuck.what, "let another host join"));
+    c.start(5);
+    CHECK(c.run_until([&] { return c[5]->serves(0) && replicas_on(c[1]->shards(), node_id(3)) == 0; }));
+  }
+}
+
+TEST_CASE("operations: resuming a host fails if it is dead, or dies before it has a replica") {
+  called_cluster c({.hosts = 4, .partitions = 4});
+  c.calm_down();
+  REQUIRE(!c.await(c.begin(1, change_of(operator_action::drain, 4))));
+  c.crash(4);
+  const failure refused = c.await(c.begin(1, change_of(operator_action::resume, 4)));
+  CHECK(refused.code == errc::bad_change);
+  CHECK(mentions(refused.what, "host 4 is down"));
+  CHECK(c[1]->shards().find(node_id(4))->state == host_state::draining);
+  c.start(4);
+  c.calm_down();
+  c.loses = [](const message& m) { return group_of(m) > meta_group && m.to == node_id(4); };
+  noted_change& resume = c.begin(1, change_of(operator_action::resume, 4));
+  c.step(50);
+  c.crash(4);
+  const failure empty = c.await(resume);
+  CHECK(empty.code == std::errc::operation_canceled);
+  CHECK(mentions(empty.what, "host 4 is active again, but has no replicas; host 4 is down"));
 }
 
 TEST_CASE("operations: a target that only the directory's leader misses is not replaced") {

@@ -190,6 +190,52 @@ TEST_CASE("recovery: it takes the most recent of several survivors") {
   }
 }
 
+TEST_CASE("recovery: it keeps the other survivors, and does not complete, until the partition is refilled") {
+  for (const bool lost_again : {false, true}) {
+    CAPTURE(lost_again);
+    called_cluster c(
+        {.hosts = 7, .partitions = 1, .replicas = 4, .tune = [](host_options& o) { o.meta_voters = 7; }});
+    c.calm_down();
+    REQUIRE(!c.await(c.put(1, 0)));
+    c.calm_down();
+    c.crash(1);
+    c.crash(2);
+    c.loses = [](const message& m) { return group_of(m) == group_of(0) && m.to > node_id(4); };
+    noted_change* call = &c.begin(7, recovery_of({1, 2}));
+    c.step(400);
+    CHECK(!call->outcome);
+    const shard_map map = c[7]->shards();
+    CHECK((map.shards[0].leader == node_id(3) && !map.shards[0].restarting));
+    CHECK(*decode_shard_map(encode_shard_map(map)) == map);
+    REQUIRE(c[4]->find(group_of(0)));
+    CHECK(c[4]->state(group_of(0))->get(c.writes.front().key));
+    CHECK(!c[4]->serves(0));
+    if (lost_again) {
+      c.crash(3);
+      call = &c.begin(7, recovery_of({1, 2, 3}));
+    }
+    c.loses = nullptr;
+    REQUIRE(c.await(*call).what == "");
+    CHECK(call->report.partitions.at(0).from == node_id(lost_again ? 4 : 3));
+    CHECK(c[c.leader(group_of(0))]->find(group_of(0))->core().members().incoming.size() == 4);
+    CHECK(call->report.what.find("fewer than") == std::string::npos);
+    check_recovered_cluster(c);
+  }
+}
+
+TEST_CASE("recovery: it reports the partitions that it cannot refill") {
+  called_cluster c({.hosts = 5, .partitions = 1, .replicas = 4});
+  c.calm_down();
+  REQUIRE(!c.await(c.put(1, 0)));
+  c.calm_down();
+  c.crash(1);
+  c.crash(2);
+  noted_change& call = c.begin(5, recovery_of({1, 2}));
+  REQUIRE(c.await(call).what == "");
+  CHECK(mentions(call.report.what, "has finished, but partition 0 has fewer than 4 replicas"));
+  check_recovered_cluster(c);
+}
+
 TEST_CASE("recovery: of two replicas, the survivor has every acknowledged write") {
   called_cluster c({.partitions = 3, .replicas = 2});
   c.calm_down();

@@ -162,6 +162,22 @@ TEST_CASE("shard map: it has version 2 only while a partition restarts") {
   CHECK(encode_shard_map(map)[0] == 1);
 }
 
+TEST_CASE("shard map: a superseded replica never returns, and makes room if no other host is free") {
+  shard_map map = map_of(2, 1, 2);
+  shard& s = map.shards[0];
+  s = {{{node_id(1), 0, true}, {node_id(2), 9}}, node_id(2), 9, true, true};
+  finish_move(s);
+  CHECK(!replenish(map));
+  REQUIRE(s.replicas.size() == 2);
+  CHECK((s.moving && is_superseded(s, s.replicas[0])));
+  CHECK(encode_shard_map(map)[0] == 2);
+  CHECK(!begin_change(map, {shard_change::action::drain, 0, node_id(2)}, {{}, true}));
+  finish_move(s);
+  CHECK(replenish(map));
+  CHECK(s.find(node_id(1))->generation == 10);
+  CHECK(encode_shard_map(map)[0] == 1);
+}
+
 TEST_CASE("shard map: no change gives a dead host a replica or a leadership") {
   using action = shard_change::action;
   const host_facts facts{{node_id(4)}};

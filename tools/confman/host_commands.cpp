@@ -196,7 +196,7 @@ void confirm_host_change(const invocation& asked, const member_report& observer,
                   change.force ? ", even if partitions lose their majority or have too few replicas" : ""));
 }
 
-// Both a drain and a removal also end when somebody cancels them.
+// A move, a drain and a removal also end when they are cancelled.
 std::string outcome_of_change(const shard_change& change, const host_view& view) {
   const std::uint64_t id = change.host.value();
   const shard_host* const host = view.shards.find(change.host);
@@ -205,6 +205,8 @@ std::string outcome_of_change(const shard_change& change, const host_view& view)
       ((drains && host->state == host_state::active) || (removes && host->state != host_state::leaving)))
     throw command_error(exit_code::no,
                         fmt::format("the {} of host {} was cancelled", drains ? "drain" : "removal", id));
+  if (const failure missed = detail::check_arrival(view.shards, change))
+    throw command_error(exit_code::no, missed.what);
   if (drains) return fmt::format("host {} is drained", id);
   if (removes) return fmt::format("host {} was removed: stop its process, and delete its data directory", id);
   if (change.what == host_action::rebalance) return "the replicas are spread evenly";
@@ -253,8 +255,9 @@ void recover_hosts(cluster& in, const invocation& asked) {
   change.force = true;
   show(begin_host_change(in, asked, change));
   if (asked.has("detach")) return tell(has_begun);
-  (void)move_follower(in, asked, change).run();
-  tell("the recovery has finished");
+  const std::string missing =
+      detail::explain_missing_replicas(move_follower(in, asked, change).run()->shards);
+  tell("the recovery has finished" + (missing.empty() ? "" : ", but " + missing));
 }
 
 // A view_poller asks only one host, because each answer describes all partitions. It asks all hosts again now

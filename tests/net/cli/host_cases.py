@@ -129,7 +129,7 @@ def case_a_host_is_dead(c):
     next_line(watch.stderr)
     c.kill(3)
     eventually(lambda: "host 3 has been silent" in problems(c, "hosts"), "the check")
-    eventually(lambda: "8 partitions" in problems(c, "replicas"), "under-replicated partitions")
+    eventually(lambda: "5, 6 and 7" in problems(c, "replicas"), "under-replicated partitions")
     shown = c("status").prints("8 under-replicated", "3(silent)", "confman hosts remove 3")
     equal(shown.rows()[3][3], "silent")
     c("check", code=1)

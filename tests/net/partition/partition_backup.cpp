@@ -239,8 +239,8 @@ TEST_CASE("a partitioned cluster is recovered offline from one survivor or from 
 
   const failure unconfirmed =
       recover_lost_majority({one, two}, o, next.how, lost_writes::must_not_happen).error();
-  CHECK(says(unconfirmed.what, "ALL their keys will be LOST: 2 (on hosts 3), 5 (on hosts 3)"));
-  CHECK(says(unconfirmed.what, "add it to the list of survivors: 3."));
+  CHECK(says(unconfirmed.what, "ALL their keys will be LOST: 2 (on host 3), 5 (on host 3)"));
+  CHECK(says(unconfirmed.what, "add it to the list of survivors: host 3."));
   CHECK(!std::filesystem::exists(o.directory));
   CHECK(!std::filesystem::exists(o.directory + ".recovery"));
   CHECK(says(recover_lost_majority({one, one}, o, next.how, accepted_loss).error().what, "the same host"));
@@ -249,7 +249,7 @@ TEST_CASE("a partitioned cluster is recovered offline from one survivor or from 
   SUBCASE("one") {
     const result<recovery_report> report = recover_lost_majority(one, o, accepted_loss);
     REQUIRE(text_of(report.error()) == "");
-    CHECK(says(report->what, "add it to the list of survivors: 2, 3."));
+    CHECK(says(report->what, "add it to the list of survivors: hosts 2 and 3."));
   }
   SUBCASE("several") {
     keys = 6;

@@ -38,8 +38,8 @@ struct host_recovery_report {
   bool applied = false;       // If this is false, nothing has changed, and the report says what would happen.
   std::vector<node_id> lost;  // These of the named hosts were still in the cluster.
   std::vector<restarted_partition> partitions;  // These partitions had lost their majority.
-  // Each element lists the known keys of an open transaction that involves such a partition, and may
-  // therefore end up partly applied. It has at most 64 transactions, with at most 16 keys each.
+  // Each element lists the known keys of an open transaction that involves such a partition that is not
+  // complete, and may end up partly applied. It has at most 64 transactions, with at most 16 keys each.
   std::vector<std::vector<std::string>> doubtful_transactions;
   std::string what;  // This readable summary has one line for each partition, and says what may be lost.
 };

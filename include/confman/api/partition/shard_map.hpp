@@ -67,6 +67,8 @@ struct shard {
   bool moving = false;                  // This is true until the group is known to have these members.
   // A recovery is restarting the group from the only replica that is not leaving. This implies `moving`.
   bool restarting = false;
+  // While a restarted group is refilled, this is the generation of its first replica. Otherwise it is 0.
+  std::uint32_t restarted_as = 0;
 
   // Returns the replica on `host`, or null. The pointer is valid until the shard changes.
   [[nodiscard]] const shard_replica* find(node_id host) const noexcept {
@@ -99,6 +101,12 @@ struct shard_map {
 
 namespace detail {
 
+// Returns whether the replica belongs to the group from before a recovery. It takes no part in the new group,
+// and is kept only in case the restarted replica is lost too.
+[[nodiscard]] inline bool is_superseded(const shard& s, const shard_replica& r) noexcept {
+  return r.leaving && (s.restarting || r.generation < s.restarted_as);
+}
+
 // A shard_change describes an operator's change to the shard map.
 struct shard_change {
   enum class action : std::uint8_t {
@@ -124,12 +132,18 @@ struct shard_change {
 
 // Placement takes these facts about the hosts into account.
 struct host_facts {
-  std::vector<node_id> down{};  // These hosts are not heard.
-  bool all_upgraded = false;    // No host may be running release 0.2.0.
+  std::vector<node_id> down{};     // These hosts are not heard.
+  bool all_upgraded = false;       // No host may be running release 0.2.0.
+  std::vector<node_id> stalled{};  // These hosts are heard, but their disks finish no write.
 
   [[nodiscard]] bool is_down(node_id id) const noexcept {
     return std::find(down.begin(), down.end(), id) != down.end();
   }
+  // Returns whether the host can store entries.
+  [[nodiscard]] bool works(node_id id) const noexcept {
+    return !is_down(id) && std::find(stalled.begin(), stalled.end(), id) == stalled.end();
+  }
+  [[nodiscard]] bool all_work() const noexcept { return down.empty() && stalled.empty(); }
 };
 
 // Returns a cluster's first map, which assigns replicas and leaders to the founders round-robin.
@@ -149,10 +163,15 @@ struct host_facts {
                                                           const host_facts& facts = {});
 // Returns whether all moves for this change have finished. The change must have begun.
 [[nodiscard]] CONFMAN_DECL bool change_is_done(const shard_map& map, const shard_change& change);
+// Returns operation_canceled if a move that is done has not brought the replica to its target.
+[[nodiscard]] CONFMAN_DECL failure check_arrival(const shard_map& map, const shard_change& change);
+// Says which partitions have fewer replicas than they should, and what to do. It is empty if there is none.
+[[nodiscard]] CONFMAN_DECL std::string explain_missing_replicas(const shard_map& map);
 // Returns the partitions whose moves this change waits for, in order. The change must have begun.
 [[nodiscard]] CONFMAN_DECL std::vector<partition_id> awaited_partitions(const shard_map& map,
                                                                         const shard_change& change);
-// Ends the shard's move. Call it once the group consists of the replicas that stay.
+// Ends the shard's move. Call it once the group consists of the replicas that stay. After a restart,
+// the move goes on while superseded replicas remain, so call replenish() before the map is stored.
 CONFMAN_DECL void finish_move(shard& moved);
 
 // Adds an active host. With `rebalance`, the host gets its share of the replicas.

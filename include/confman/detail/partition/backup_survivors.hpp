@@ -3,28 +3,22 @@
 
 #include <map>
 #include <memory>
-#include <string>
 #include <vector>
 
 #include "confman/api/partition/recovery.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/partition/backup_restore.hpp"
 #include "confman/detail/partition/host_disk_jobs.hpp"
+#include "confman/detail/partition/shard_survivors.hpp"
 
 namespace confman::detail {
-
-// This open transaction may be partly applied.
-struct doubtful_transaction {
-  std::vector<partition_id> partitions;  // These are the partitions that it is known to involve.
-  std::vector<std::string> keys;
-};
 
 struct survived_cluster {
   old_cluster states;
   std::uint32_t replicas = 0;
   recovered_partition config;
   std::vector<recovered_partition> partitions;
-  std::vector<doubtful_transaction> doubtful;
+  std::vector<open_transaction> doubtful;  // These transactions may be partly applied.
 };
 
 class survivor_choice {

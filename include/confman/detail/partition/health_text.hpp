@@ -10,7 +10,7 @@
 
 namespace confman::detail {
 
-// Names the partitions in this condition, as in "12 partitions (0, 3, 4, 7, 9 and 7 more)" or "partition 3".
+// Names the partitions in this condition, as in "partitions 0, 3 and 4" or "no partition".
 [[nodiscard]] CONFMAN_DECL std::string partitions_text(const cluster_health& health,
                                                        group_condition condition);
 // Describes a move, as in "partition 3 from host 1 to host 4: copying, 1024 of 4096 bytes".

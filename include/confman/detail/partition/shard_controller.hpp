@@ -51,7 +51,7 @@ class shard_controller {
   [[nodiscard]] const shard_map& map() const noexcept { return map_; }
   [[nodiscard]] bool ready() const noexcept { return ready_; }
   // Returns whether proceed() must run at the next turn, even without news.
-  [[nodiscard]] bool waits() const noexcept { return waits_; }
+  [[nodiscard]] bool waits() noexcept { return survey_.write_age() >= stall_timeouts * election() || waits_; }
 
   // Takes every step that has become possible. Don't call it while groups are being pumped.
   CONFMAN_DECL void proceed();
@@ -117,11 +117,13 @@ class shard_controller {
   void edit();
   [[nodiscard]] bool finish_moves(shard_map& next);
   void update_hosts(shard_map& next) const;
-  void replace_dead_targets(shard_map& next);
-  // Returns the hosts of the map that this host does not hear, and has not heard for so long.
-  [[nodiscard]] CONFMAN_DECL std::vector<node_id> silent_for(tick_count time) const;
-  // This host's own view suffices to choose among hosts, but not to take anything from one.
-  [[nodiscard]] host_facts facts() const { return {silent_for(0)}; }
+  void replace_faulty_targets(shard_map& next);
+  // Returns the hosts that have been silent or stalled for so long, as this host sees it. That view suffices
+  // to choose among hosts, but not to take anything from one.
+  [[nodiscard]] CONFMAN_DECL host_facts facts(tick_count time = 0) const;
+  [[nodiscard]] bool works(node_id id) const noexcept { return groups_.alive(id) && !survey_.is_stalled(id); }
+  // A move gives up a target that has not worked for this long.
+  [[nodiscard]] tick_count patience() const noexcept { return 10 * election(); }
 
   // --- the operators' changes: impl/shard_requests.ipp ---
 
@@ -130,6 +132,8 @@ class shard_controller {
   CONFMAN_DECL void begin_requests(shard_map& next);
   CONFMAN_DECL void end_requests(bool current);
   [[nodiscard]] failure cancellation_of(const request& r) const;
+  [[nodiscard]] failure conclude(const request& r) const;
+  [[nodiscard]] std::string obstacle_of(const request& r);
   [[nodiscard]] std::optional<failure> outcome_of(const request& r);
   [[nodiscard]] std::string progress_of(const request& r) const;
   [[nodiscard]] failure unfinished(const request& r, errc unsent) const;
@@ -181,7 +185,7 @@ class shard_controller {
 
   controller_write edit_;
   tick_count edit_at_ = 0;      // The next edit must not begin earlier.
-  tick_count retarget_at_ = 0;  // Dead targets are not looked for earlier.
+  tick_count retarget_at_ = 0;  // Faulty targets are not looked for earlier.
   host_survey survey_;
   replica_restarter restarter_;
   std::vector<request> requests_;

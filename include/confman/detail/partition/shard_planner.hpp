@@ -12,12 +12,13 @@
 namespace confman::detail {
 
 // The planner changes a shard map so that the active hosts have about equal loads. It neither gives a host
-// that is down anything, nor takes anything from it for balance. Both arguments must outlive the planner.
+// that is down or stalled anything, nor takes anything from it for balance. Both arguments must outlive the
+// planner.
 class shard_planner {
  public:
   shard_planner(shard_map& map, const host_facts& facts) : map_(map), facts_(facts) {
     for (const shard_host& h : map.hosts)
-      if (h.state == host_state::active && !facts.is_down(h.id)) loads_[h.id] = 0;
+      if (h.state == host_state::active && facts.works(h.id)) loads_[h.id] = 0;
     for (const shard& s : map.shards)
       for (const shard_replica& r : s.replicas)
         if (!r.leaving) count(r.host, 1);
@@ -33,7 +34,7 @@ class shard_planner {
   }
 
   [[nodiscard]] static std::size_t staying_live(const shard& s, const host_facts& facts) {
-    const auto counts = [&facts](const shard_replica& r) { return !r.leaving && !facts.is_down(r.host); };
+    const auto counts = [&facts](const shard_replica& r) { return !r.leaving && facts.works(r.host); };
     return static_cast<std::size_t>(std::count_if(s.replicas.begin(), s.replicas.end(), counts));
   }
 
@@ -58,7 +59,7 @@ class shard_planner {
     count(from, -1);
     if (s.leader != from) return;
     for (const shard_replica& r : s.replicas)
-      if (!r.leaving && (s.leader == from || !facts_.is_down(r.host))) s.leader = r.host;
+      if (!r.leaving && (s.leader == from || facts_.works(r.host))) s.leader = r.host;
   }
   // Moves the replica to another host. If none can take it, a replica that was moving away stays instead.
   // Returns false, without a change, if neither is possible.
@@ -104,7 +105,7 @@ class shard_planner {
   // `generations` ensures that. Release 0.2.0 compares only the replicas, which cannot repeat either as long
   // as a newer replica leaves for each one that stays.
   [[nodiscard]] bool take_back(shard& s, shard_replica& r, const shard_replica* instead) {
-    if (!r.leaving || loads_.count(r.host) == 0 || s.restarting || s.generations == max_generation)
+    if (!r.leaving || loads_.count(r.host) == 0 || is_superseded(s, r) || s.generations == max_generation)
       return false;
     if (!facts_.all_upgraded && !(instead && instead->generation > r.generation)) return false;
     r.leaving = false;

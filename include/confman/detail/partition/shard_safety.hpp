@@ -27,10 +27,10 @@ namespace confman::detail {
 [[nodiscard]] CONFMAN_DECL std::optional<bool> has_majority(const survey_result& survey,
                                                             partition_id partition, const shard& s,
                                                             const host_facts& without);
-// Returns those hosts of these partitions that are down.
-[[nodiscard]] CONFMAN_DECL std::vector<node_id> down_hosts_of(const shard_map& map,
-                                                              const std::vector<partition_id>& partitions,
-                                                              const host_facts& facts);
+// Returns the facts about those hosts that have a replica of one of these partitions.
+[[nodiscard]] CONFMAN_DECL host_facts facts_about(const shard_map& map,
+                                                  const std::vector<partition_id>& partitions,
+                                                  host_facts facts);
 // Says which of these partitions have no majority, and what to do. The text is empty if there is none.
 [[nodiscard]] CONFMAN_DECL std::string explain_lost_majority(const shard_map& map,
                                                              const std::vector<partition_id>& partitions,
@@ -43,8 +43,16 @@ namespace confman::detail {
                                                 const shard_change& change, const survey_result& survey,
                                                 const configuration& directory, std::uint32_t meta_voters);
 
-// Gives another target to each move that cannot finish without the host `dead`.
-CONFMAN_DECL void retarget_moves(shard_map& map, node_id dead, const survey_result& survey);
+// Gives another target to each move that cannot finish without a host that is faulty both in `lasting` and in
+// the survey. Returns the partitions for which there is no other target, in order.
+[[nodiscard]] CONFMAN_DECL std::vector<partition_id> retarget_moves(shard_map& map, const host_facts& lasting,
+                                                                    const survey_result& survey);
+// Says for which of these partitions retarget_moves() finds no target, and what to do. The text is empty if
+// there is none.
+[[nodiscard]] CONFMAN_DECL std::string explain_missing_targets(const shard_map& map,
+                                                               const std::vector<partition_id>& partitions,
+                                                               const host_facts& lasting,
+                                                               const survey_result& survey);
 
 }  // namespace confman::detail
 

@@ -12,6 +12,7 @@
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/group/operation.hpp"
+#include "confman/detail/partition/shard_survivors.hpp"
 
 namespace confman::detail {
 
@@ -20,6 +21,8 @@ class host_groups;
 inline constexpr std::uint8_t survey_service_number = 5;
 // Hosts that read this format answer surveys, and know version 2 of the shard map.
 inline constexpr format_number survey_format = 3;
+// A disk is stalled once a write has been pending for this many election timeouts.
+inline constexpr tick_count stall_timeouts = 2;
 
 struct surveyed_replica {
   incarnation_id incarnation;
@@ -30,23 +33,11 @@ struct surveyed_replica {
   configuration members;
 };
 
-// A replica holds an intent or the decision of this transaction.
-struct surveyed_transaction {
-  std::string name;
-  std::vector<partition_id> partitions;  // The record names these partitions.
-  std::vector<std::string> keys;
-
-  template <class Archive>
-  void serialize(Archive& archive) {
-    archive(name, partitions, keys);
-  }
-};
-
 struct survey_answer {
   std::map<node_id, tick_count> heard;  // The host has heard these peers so many ticks ago.
-  // The rest is filled in only if the asking host misses some host.
+  // The rest is filled in only if the asking host misses some host, or knows of a stalled disk.
   std::map<partition_id, surveyed_replica> replicas;
-  std::vector<surveyed_transaction> transactions;
+  std::vector<open_transaction> transactions;
 };
 
 struct survey_result {
@@ -58,7 +49,7 @@ struct survey_result {
 };
 
 // The rules of class host apply. One survey runs at a time, and serves everyone who has asked before it
-// began.
+// began. A host whose disk stalls may never get to answer, so it tells all hosts without being asked.
 class host_survey {
  public:
   explicit host_survey(host_groups& groups) noexcept : groups_(groups) {}
@@ -70,12 +61,25 @@ class host_survey {
   // valid until the next proceed().
   [[nodiscard]] CONFMAN_DECL const survey_result* recent(std::uint64_t number);
 
-  // `revision` is that of `map`. Returns true while a survey runs.
+  // Returns for how long the calls of this function have seen the same write in flight. Call it in each turn.
+  [[nodiscard]] CONFMAN_DECL tick_count write_age() noexcept;
+  // Returns the hosts of the map, including this one, whose disks are stalled by a write of at least this
+  // age.
+  [[nodiscard]] CONFMAN_DECL std::vector<node_id> stalled_for(const shard_map& map, tick_count time) const;
+  [[nodiscard]] bool is_stalled(node_id id) const noexcept { return stalls_.contains(id); }
+
+  // `revision` is that of `map`. Returns true while a survey runs or a disk is stalled.
   [[nodiscard]] CONFMAN_DECL bool proceed(const shard_map& map, std::uint64_t revision);
   // `revision` is that of the local shard map. Malformed bytes are ignored.
   CONFMAN_DECL void receive(node_id from, std::string_view bytes, std::uint64_t revision);
 
  private:
+  struct stall {
+    tick_count age = 0, told_at = 0;
+  };
+
+  void track_stalls(const shard_map& map);
+  [[nodiscard]] bool advance(const shard_map& map, std::uint64_t revision);
   [[nodiscard]] std::vector<node_id> silent_hosts(const shard_map& map) const;
   [[nodiscard]] bool awaits(const survey_result& running, node_id id) const;
   [[nodiscard]] survey_answer own_answer(bool details) const;
@@ -87,6 +91,9 @@ class host_survey {
   std::vector<node_id> silent_;  // This host did not hear these when the survey began.
   std::optional<survey_result> running_;
   survey_result result_;
+  std::map<node_id, stall> stalls_;
+  std::uint64_t seen_write_ = 0;  // write_age() first saw the write with this number at `seen_at_`.
+  tick_count seen_at_ = 0;
 };
 
 }  // namespace confman::detail

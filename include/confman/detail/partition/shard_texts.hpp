@@ -8,6 +8,7 @@
 
 #include "confman/api/core/ids.hpp"
 #include "confman/api/partition/key_hash.hpp"
+#include "confman/api/partition/shard_map.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {
@@ -34,6 +35,17 @@ template <class T, class Number>
 // Returns "host 3 is down" or "hosts 3 and 4 are down".
 [[nodiscard]] inline std::string hosts_are_down(const std::vector<node_id>& hosts) {
   return name_hosts(hosts) + (hosts.size() == 1 ? " is down" : " are down");
+}
+// Returns a text such as "host 3 is down, and host 4 has a stalled disk". It is empty if all hosts work.
+[[nodiscard]] inline std::string name_faults(const host_facts& facts) {
+  std::string text = facts.down.empty() ? "" : hosts_are_down(facts.down);
+  if (facts.stalled.empty()) return text;
+  return text + (text.empty() ? "" : ", and ") + name_hosts(facts.stalled) +
+         (facts.stalled.size() == 1 ? " has a stalled disk" : " have stalled disks");
+}
+// Returns that text after a semicolon, or nothing.
+[[nodiscard]] inline std::string and_faults(const host_facts& facts) {
+  return facts.all_work() ? "" : "; " + name_faults(facts);
 }
 
 [[nodiscard]] inline failure no_such_host(node_id id) {

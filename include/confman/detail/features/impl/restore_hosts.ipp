@@ -15,6 +15,8 @@
 #include "confman/detail/partition/backup_founder.hpp"
 #include "confman/detail/partition/backup_survivors.hpp"
 #include "confman/detail/partition/config_space.hpp"
+#include "confman/detail/partition/shard_limits.hpp"
+#include "confman/detail/partition/shard_texts.hpp"
 #include "confman/detail/transport/cluster_kind.hpp"
 
 namespace confman {
@@ -26,13 +28,7 @@ inline result<restore_plan> plan_founder(const options& o, const node_options& n
   const auto bad = [](const std::string& why) {
     return failure(errc::bad_option, why + "; nothing was changed");
   };
-  if (shape.partitions < 1 || shape.partitions > max_partitions)
-    return bad(
-        fmt::format("partitioning.partitions is {}: choose 1 to {}", shape.partitions, max_partitions));
-  if (shape.replicas < 1 || shape.replicas > max_replicas)
-    return bad(fmt::format("partitioning.replicas is {}: choose 1 to {}", shape.replicas, max_replicas));
-  if (o.members.size() > max_hosts)
-    return bad(fmt::format("options.members has {} hosts: list at most {}", o.members.size(), max_hosts));
+  if (const failure f = check_shape(o.members.size(), shape)) return bad(f.what);
   if (how.keep_revisions)
     return bad("restore_options.keep_revisions is set, but restored partitions need new revisions: unset it");
   for (const std::string& prefix : how.partitioned_prefixes)
@@ -125,29 +121,19 @@ inline std::string list_some(const std::vector<std::string>& items, const char* 
   return items.size() > most ? fmt::format("{} and {} more", text, items.size() - most) : text;
 }
 
-inline std::string list_hosts(const std::vector<node_id>& ids) {
-  std::vector<std::string> hosts;
-  hosts.reserve(ids.size());
-  for (const node_id id : ids) hosts.push_back(std::to_string(id.value()));
-  return list_some(hosts);
-}
-
 inline std::string describe_losses(const survived_cluster& found, std::uint64_t keys) {
   std::vector<std::string> lost, behind, doubtful;
+  doubtful.reserve(found.doubtful.size());
   for (std::size_t p = 0; p < found.partitions.size(); ++p) {
     const recovered_partition& one = found.partitions[p];
     if (!one.from)
-      lost.push_back(fmt::format("{} (on hosts {})", p, list_hosts(one.missing)));
+      lost.push_back(fmt::format("{} (on {})", p, name_hosts(one.missing)));
     else if (!one.complete)
       behind.push_back(fmt::format("{} (after revision {})", p, one.last.index.value()));
   }
-  for (const doubtful_transaction& each : found.doubtful) {
-    std::vector<std::string> partitions;
-    partitions.reserve(each.partitions.size());
-    for (const partition_id p : each.partitions) partitions.push_back(std::to_string(p));
-    doubtful.push_back(fmt::format("one in partitions {}{}", list_some(partitions),
-                                   each.keys.empty() ? "" : " with the key " + detail::quoted(each.keys[0])));
-  }
+  for (const open_transaction& each : found.doubtful)
+    doubtful.push_back("one in " + name_partitions(each.partitions) +
+                       (each.keys.empty() ? "" : " with the key " + detail::quoted(each.keys[0])));
   const std::size_t count = found.partitions.size();
   std::string text = fmt::format(
       "recovery from a lost majority: the survivors hold {} keys, and {} of {} "
@@ -165,7 +151,7 @@ inline std::string describe_losses(const survived_cluster& found, std::uint64_t 
     text += ". These open transactions may be partly applied: " + list_some(doubtful, "; ");
   if (!found.config.missing.empty() && (!lost.empty() || !behind.empty() || !found.config.complete))
     text += ". If one of these hosts still has its data directory, add it to the list of survivors: " +
-            list_hosts(found.config.missing);
+            name_hosts(found.config.missing);
   return text + ". The other hosts of the old cluster must be stopped permanently";
 }
 
@@ -193,7 +179,7 @@ CONFMAN_DECL result<partitioned_recovery_report> recover_hosts(const std::vector
   report.known_committed = report.config.known_committed;
   report.keys = report.config.keys;
   for (const recovered_partition& one : report.partitions) report.keys += one.keys;
-  for (const doubtful_transaction& each : found->doubtful) report.doubtful_transactions.push_back(each.keys);
+  for (const open_transaction& each : found->doubtful) report.doubtful_transactions.push_back(each.keys);
   report.what = describe_losses(*found, report.keys);
   if (failure f = confirm_loss(report.what, o, confirmation)) return f;
   if (failure f = create_founder(restore_states(std::move(found->states), *plan), o, *n, how)) return f;

@@ -2,27 +2,17 @@
 
 #include <algorithm>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/core/configuration_log.hpp"
-#include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/partition/backup_survivors.hpp"
 #include "confman/detail/partition/config_space.hpp"
 #include "confman/detail/partition/restore_seed.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
 
 namespace confman::detail {
 
 namespace surviving {
-
-// An online recovery restarts a partition far above its old log, whose replicas may have higher terms.
-[[nodiscard]] inline bool is_more_recent(version a, version b) noexcept {
-  constexpr std::uint64_t restart_distance = least_restore_skip / 2;
-  if (std::max(a.index, b.index) - std::min(a.index, b.index) >= restart_distance) return a.index > b.index;
-  return std::pair(a.term, a.index) > std::pair(b.term, b.index);
-}
 
 // After a crash during a snapshot's installation, the log may not lead to the snapshot. It is void then.
 [[nodiscard]] inline failure apply_rest(const recovered_log& log, map_state& map) {
@@ -53,66 +43,19 @@ namespace surviving {
 
 [[nodiscard]] inline std::uint64_t count_keys(const map_state& state, bool is_config) {
   const map_snapshot view = state.snapshot();
-  if (is_config) return view.size() - (view.find(reserved_config_key) ? 1 : 0);
-  std::uint64_t reserved = 0;
-  view.for_each_prefix(reserved_prefix, [&reserved](const record&) { return ++reserved != 0; });
-  return view.size() - reserved;
+  if (!is_config) return count_partitioned_keys(view);
+  return view.size() - (view.find(reserved_config_key) ? 1 : 0);
 }
 
-struct open_transaction {
-  partition_id home = 0;
-  std::optional<decision_record> decision;
-  std::set<partition_id> intents;
-  std::set<std::string> keys;
-};
-
-[[nodiscard]] inline std::map<std::string, open_transaction> find_open(const old_cluster& old) {
-  std::map<std::string, open_transaction> all;
-  const auto count = static_cast<std::uint32_t>(old.partitions.size());
-  for (partition_id p = 0; p < count; ++p) {
-    if (!old.partitions[p]) continue;
-    old.partitions[p]->snapshot().for_each_prefix(reserved_prefix, [&](const record& r) {
-      const auto named = [&]() -> auto& {
-        return all[std::string(r.key().substr(intent_prefix.size()))];
-      };
-      if (r.key().starts_with(decision_prefix)) {
-        named().home = p;
-        named().decision = decode_decision(r.value(), count);
-      }
-      const auto intent = r.key().starts_with(intent_prefix) ? decode_intent(r.value(), count) : std::nullopt;
-      if (!intent) return true;
-      open_transaction& open = named();
-      open.home = intent->home;
-      open.intents.insert(p);
-      transaction_item item;
-      for (transaction_reader reader(intent->items); reader.next(item);)
-        if (item.kind <= item_kind::erase_below && !item.expects()) open.keys.emplace(item.key);
-      return true;
-    });
+[[nodiscard]] inline std::vector<open_transaction> doubtful_transactions(const survived_cluster& all) {
+  std::vector<open_transaction> records;
+  std::vector<partition_id> incomplete;
+  for (partition_id p = 0; p < all.partitions.size(); ++p) {
+    if (!all.partitions[p].complete) incomplete.push_back(p);
+    if (const std::shared_ptr<map_state>& state = all.states.partitions[p])
+      for (open_transaction& t : list_transactions(state->snapshot(), p)) records.push_back(std::move(t));
   }
-  return all;
-}
-
-// A part without an intent has been resolved, unless its partition has lost entries. The decision may not be
-// the real one if the home has lost entries. An intent without a decision was aborted, unless its partition
-// has lost the entry that applied it: the home erases the decision after that entry.
-[[nodiscard]] inline std::vector<doubtful_transaction> find_doubtful(const survived_cluster& all) {
-  std::vector<doubtful_transaction> found;
-  for (const auto& [name, open] : find_open(all.states)) {
-    const bool sure = all.partitions[open.home].complete;
-    std::set<partition_id> involved = open.intents;
-    involved.insert(open.home);
-    const auto is_behind = [&all](partition_id p) { return !all.partitions[p].complete; };
-    bool doubtful = !open.decision && std::any_of(involved.begin(), involved.end(), is_behind);
-    if (const std::optional<decision_record>& decision = open.decision)
-      for (const partition_id other : decision->others) {
-        involved.insert(other);
-        if (!open.intents.contains(other))
-          doubtful = doubtful || !sure || (decision->branch && !all.partitions[other].complete);
-      }
-    if (doubtful) found.push_back({{involved.begin(), involved.end()}, {open.keys.begin(), open.keys.end()}});
-  }
-  return found;
+  return find_doubtful(records, incomplete);
 }
 
 }  // namespace surviving
@@ -125,8 +68,7 @@ CONFMAN_DECL failure survivor_choice::add(node_id host, recovered_host&& found) 
     group_survivors& known = groups_[r.id.group];
     known.replicas[host] = found.incarnation + r.id.generation;
     if (const std::shared_ptr<map_state>& best = known.best.state;
-        best && !surviving::is_more_recent(last, best->applied()) &&
-        (last != best->applied() || host > known.best.host))
+        best && !is_more_recent(last, best->applied()) && (last != best->applied() || host > known.best.host))
       continue;
     const log_index committed = std::max(std::min(r.log.state.commit, last.index),
                                          r.log.snapshot ? r.log.snapshot->at.index : log_index());
@@ -149,7 +91,8 @@ inline recovered_partition survivor_choice::describe(const group_survivors& foun
     const auto at = found.replicas.find(m.id);
     return at == found.replicas.end() || (m.incarnation && m.incarnation != at->second);
   };
-  // Half of the voters is not enough: the other half may have added a voter, and then committed without them.
+  // The shard map may be stale, so this goes by the log. Half of the voters is then not enough: the other
+  // half may have added a voter, and then committed without them.
   report.complete = !found.best.members.empty();
   for (const configuration& members : found.best.members)
     for (const std::vector<member>* voters : {&members.incoming, &members.outgoing})
@@ -189,18 +132,20 @@ CONFMAN_DECL result<survived_cluster> survivor_choice::finish() {
     const std::vector<shard_replica>& placed = map->shards[p].replicas;
     // The old replicas of a restarting partition say nothing about the writes since the restart.
     const auto is_later = [&](const shard_replica& r) {
-      return r.generation > found.best.generation || (map->shards[p].restarting && r.leaving);
+      return r.generation > found.best.generation || is_superseded(map->shards[p], r);
     };
     if (found.best.generation == 0 && found.best.members.empty())
       found.best.members.push_back(founding_members(*map, p));
     if (std::all_of(placed.begin(), placed.end(), is_later)) found.best.members.clear();  // It is left over.
     hosts.clear();
     for (const shard_replica& r : placed) hosts.push_back(r.host);
-    all.partitions.push_back(take(found, hosts, false));
+    recovered_partition& report = all.partitions.emplace_back(take(found, hosts, false));
+    if (all.config.complete && survivors_are_complete(map->shards[p], report.missing.size()))
+      report.complete = true;
     all.states.partitions.push_back(found.best.state);
   }
   groups_.clear();
-  all.doubtful = surviving::find_doubtful(all);
+  all.doubtful = surviving::doubtful_transactions(all);
   return all;
 }
 

@@ -7,6 +7,7 @@
 #include "confman/detail/monitor/lag_times.hpp"
 #include "confman/detail/partition/health_events.hpp"
 #include "confman/detail/partition/health_text.hpp"
+#include "confman/detail/partition/shard_texts.hpp"
 
 namespace confman::detail {
 
@@ -52,18 +53,6 @@ CONFMAN_DECL void health_topic::pause(health_time now) {
 
 // --- health
 
-// Returns a text such as "host 3 and host 4". Each host has its own word, so that a search finds it.
-[[nodiscard]] inline std::string named_hosts_text(const std::vector<node_id>& hosts) {
-  constexpr std::size_t most_named = 8;
-  std::string text;
-  for (std::size_t i = 0; i < std::min(hosts.size(), most_named); ++i) {
-    if (i != 0) text += i + 1 == hosts.size() ? " and " : ", ";
-    text += "host " + std::to_string(hosts[i].value());
-  }
-  return hosts.size() > most_named ? text + " and " + std::to_string(hosts.size() - most_named) + " more"
-                                   : text;
-}
-
 [[nodiscard]] inline std::vector<node_id> silent_hosts_in(const cluster_health& health) {
   std::vector<node_id> silent;
   for (const host_health& h : health.hosts)
@@ -97,7 +86,7 @@ CONFMAN_DECL void health_events::follow_isolation(health_time now, const cluster
              " hosts, counting itself. Writes through it fail for " +
              partitions_text(health, group_condition::no_majority) +
              " and for the config space. Check this host's network; if it works, check whether " +
-             named_hosts_text(silent) + (silent.size() == 1 ? " is running" : " are running")});
+             name_hosts(silent) + (silent.size() == 1 ? " is running" : " are running")});
 }
 
 CONFMAN_DECL void health_events::end_host_faults(const cluster_health& health,
@@ -107,8 +96,7 @@ CONFMAN_DECL void health_events::end_host_faults(const cluster_health& health,
   for (const node_id id : hosts) (health.find(id) ? present : removed).push_back(id);
   const auto tell = [&](const std::vector<node_id>& list, const char* state) {
     if (!list.empty())
-      sink_(
-          {severity::info, kind, {}, named_hosts_text(list) + (list.size() == 1 ? " is " : " are ") + state});
+      sink_({severity::info, kind, {}, name_hosts(list) + (list.size() == 1 ? " is " : " are ") + state});
   };
   tell(present, text);
   tell(removed, "no longer part of the cluster");
@@ -124,7 +112,7 @@ CONFMAN_DECL void health_events::follow_silence(health_time now, const cluster_h
   health_time shortest = health_time::max();
   for (const node_id id : news.faulty) shortest = std::min(shortest, health.find(id)->silence);
   sink_({severity::warning, event_kind::peer, errc::timed_out,
-         named_hosts_text(news.faulty) + (news.faulty.size() == 1 ? " has" : " have") + " been silent for " +
+         name_hosts(news.faulty) + (news.faulty.size() == 1 ? " has" : " have") + " been silent for " +
              rough_time(shortest) +
              ": start or restart the process, or check the network; remove a host that is permanently lost"});
 }
@@ -142,7 +130,7 @@ CONFMAN_DECL void health_events::follow_lag(health_time now, const cluster_healt
   std::string what =
       lag_text(*health.find(news.faulty.front())) + ": check its disk, its load and the network";
   news.faulty.erase(news.faulty.begin());
-  if (!news.faulty.empty()) what += ". The same applies to " + named_hosts_text(news.faulty);
+  if (!news.faulty.empty()) what += ". The same applies to " + name_hosts(news.faulty);
   sink_({severity::warning, event_kind::lag, errc::timed_out, std::move(what)});
 }
 
@@ -156,7 +144,7 @@ CONFMAN_DECL void health_events::follow_lag(health_time now, const cluster_healt
   search(health.directory);
   for (const group_health& g : health.partitions) search(g);
   if (!unlinked.empty())
-    return "check the network between " + named_hosts_text({unlinked.begin(), unlinked.end()}) +
+    return "check the network between " + name_hosts({unlinked.begin(), unlinked.end()}) +
            " and the other hosts";
   if (!std::all_of(health.hosts.begin(), health.hosts.end(), std::mem_fn(&host_health::healthy)))
     return "check the hosts that are behind";
@@ -174,7 +162,7 @@ CONFMAN_DECL void health_events::follow_lag(health_time now, const cluster_healt
   if (condition == group_condition::no_leader)
     return what + (one ? " has" : " have") +
            " no leader, so writes fail: check that the hosts reach each other, and that their disks work";
-  const std::string start = silent.empty() ? "" : "start " + named_hosts_text(silent);
+  const std::string start = silent.empty() ? "" : "start " + name_hosts(silent);
   if (condition == group_condition::no_majority)
     return what + (one ? " has" : " have") + " no majority, so writes fail: " +
            (silent.empty() ? "check the hosts' disks and the network between them"

@@ -1,22 +1,19 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "confman/detail/monitor/lag_times.hpp"
 #include "confman/detail/partition/health_text.hpp"
+#include "confman/detail/partition/shard_texts.hpp"
 
 namespace confman::detail {
 
 CONFMAN_DECL std::string partitions_text(const cluster_health& health, group_condition condition) {
-  constexpr std::size_t most_named = 5;
-  std::size_t count = 0;
-  std::string numbers;
-  for (std::size_t p = 0; p < health.partitions.size(); ++p)
-    if (health.partitions[p].condition == condition && ++count <= most_named)
-      numbers += (count == 1 ? "" : ", ") + std::to_string(p);
-  if (count <= 1) return count == 0 ? "no partition" : "partition " + numbers;
-  if (count > most_named) numbers += " and " + std::to_string(count - most_named) + " more";
-  return std::to_string(count) + " partitions (" + numbers + ")";
+  std::vector<partition_id> found;
+  for (partition_id p = 0; p < health.partitions.size(); ++p)
+    if (health.partitions[p].condition == condition) found.push_back(p);
+  return found.empty() ? "no partition" : name_partitions(found);
 }
 
 CONFMAN_DECL std::string move_text(const move_health& move) {

@@ -8,6 +8,7 @@
 #include "confman/detail/partition/config_space.hpp"
 #include "confman/detail/partition/restore_seed.hpp"
 #include "confman/detail/partition/shard_controller.hpp"
+#include "confman/detail/partition/shard_planner.hpp"
 #include "confman/detail/partition/shard_safety.hpp"
 
 namespace confman::detail {
@@ -123,7 +124,7 @@ CONFMAN_DECL void shard_controller::start_found() {
 [[nodiscard]] inline std::uint32_t oldest_generation_of(const shard& s) {
   std::uint32_t oldest = s.generations;
   for (const shard_replica& r : s.replicas)
-    if (!s.restarting || !r.leaving) oldest = std::min(oldest, r.generation);
+    if (!is_superseded(s, r)) oldest = std::min(oldest, r.generation);
   return oldest;
 }
 
@@ -256,7 +257,7 @@ CONFMAN_DECL void shard_controller::edit() {
   if (finish_moves(next) && !updates_hosts) (void)replenish(next, facts());
   if (updates_hosts) {
     update_hosts(next);
-    replace_dead_targets(next);
+    replace_faulty_targets(next);
   }
   if (!map_.shards.empty()) begin_requests(next);
   if (next == map_) {
@@ -308,31 +309,30 @@ CONFMAN_DECL void shard_controller::update_hosts(shard_map& next) const {
   (void)replenish(next, known);
 }
 
-// The meta group's leader gives up a target that no host has heard for ten election timeouts.
-CONFMAN_DECL void shard_controller::replace_dead_targets(shard_map& next) {
-  const auto is_awaited = [&next](node_id id) {
-    return std::any_of(next.shards.begin(), next.shards.end(),
-                       [id](const shard& s) { return s.moving && s.find(id) && !s.find(id)->leaving; });
+// The meta group's leader gives up a target that no host hears, or whose disk is stalled.
+CONFMAN_DECL void shard_controller::replace_faulty_targets(shard_map& next) {
+  const auto holds_up_moves = [&next](const host_facts& known) {
+    return std::any_of(next.shards.begin(), next.shards.end(), [&known](const shard& s) {
+      return s.moving && shard_planner::staying_live(s, known) < shard_planner::staying(s);
+    });
   };
-  const std::vector<node_id> silent = silent_for(0);
-  if (std::none_of(silent.begin(), silent.end(), is_awaited)) return;
+  if (!holds_up_moves(facts())) return;
   waits_ = true;
-  const std::vector<node_id> absent = silent_for(10 * election());
-  if (groups_.now() < retarget_at_ || std::none_of(absent.begin(), absent.end(), is_awaited)) return;
+  const host_facts lasting = facts(patience());
+  if (groups_.now() < retarget_at_ || !holds_up_moves(lasting)) return;
   const survey_result* const survey = survey_.recent(0);
   if (!survey) return;
   retarget_at_ = groups_.now() + 3 * election();
-  for (const node_id id : absent)
-    if (survey->facts.is_down(id)) retarget_moves(next, id, *survey);
+  (void)retarget_moves(next, lasting, *survey);
 }
 
-CONFMAN_DECL std::vector<node_id> shard_controller::silent_for(tick_count time) const {
-  std::vector<node_id> silent;
+CONFMAN_DECL host_facts shard_controller::facts(tick_count time) const {
+  host_facts known{.stalled = survey_.stalled_for(map_, time)};
   for (const shard_host& h : map_.hosts) {
     const host_peer* const p = groups_.peer(h.id);
-    if (!groups_.alive(h.id) && (!p || groups_.now() - p->heard_at >= time)) silent.push_back(h.id);
+    if (!groups_.alive(h.id) && (!p || groups_.now() - p->heard_at >= time)) known.down.push_back(h.id);
   }
-  return silent;
+  return known;
 }
 
 }  // namespace confman::detail

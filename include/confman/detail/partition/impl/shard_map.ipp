@@ -20,6 +20,16 @@ inline void rebalance_shards(shard_map& map, const host_facts& facts) {
   planner.balance_leaders();
 }
 
+// Returns why the host can't be given replicas now, if there is a reason.
+[[nodiscard]] inline failure refuse_faulty_host(node_id id, const host_facts& facts,
+                                                const char* alternative) {
+  if (facts.works(id)) return {};
+  return {errc::bad_change, host_name(id) +
+                                (facts.is_down(id) ? " is down: no other host hears it. Start that host, or "
+                                                   : " has a stalled disk. Repair that disk, or ") +
+                                alternative};
+}
+
 [[nodiscard]] inline failure begin_move(shard_map& map, const shard_change& change, const host_facts& facts) {
   shard& s = map.shards[change.partition];
   const std::string what = "partition " + std::to_string(change.partition);
@@ -43,10 +53,7 @@ inline void rebalance_shards(shard_map& map, const host_facts& facts) {
     return {errc::bad_change, host_name(change.to) +
                                   " is being drained or removed, and can't take partitions; resume that "
                                   "host, or choose another host"};
-  if (facts.is_down(change.to))
-    return {
-        errc::bad_change,
-        host_name(change.to) + " is down: no other host hears it. Start that host, or choose another host"};
+  if (failure faulty = refuse_faulty_host(change.to, facts, "choose another host")) return faulty;
   if (s.generations == max_generation)
     return {errc::bad_change,
             what + " can't be moved again: it has reached the maximum number of moves for a partition"};
@@ -74,12 +81,11 @@ inline void rebalance_shards(shard_map& map, const host_facts& facts) {
     shard& s = map.shards[p];
     if (!shard_planner::stays_on(s, host.id) || planner.replace(s, host.id)) continue;
     if (!may_drop || shard_planner::staying(s) == 1)
-      return {
-          may_drop ? errc::last_voter : errc::bad_change,
-          "no other host can take the replica of partition " + std::to_string(p) + " from " +
-              host_name(host.id) + "; " +
-              (facts.down.empty() ? "" : "start the hosts that are down (" + name_hosts(facts.down) + "), ") +
-              "let another host join first, or wait for the current moves to finish"};
+      return {may_drop ? errc::last_voter : errc::bad_change,
+              "no other host can take the replica of partition " + std::to_string(p) + " from " +
+                  host_name(host.id) + and_faults(facts) +
+                  (facts.all_work() ? ". Let" : ". Start or repair the faulty hosts, let") +
+                  " another host join first, or wait for the current moves to finish"};
     planner.move(s, host.id, {});
   }
   planner.balance_leaders();
@@ -108,6 +114,10 @@ inline void reinstate_host(shard_map& map, shard_host& host, const host_facts& f
                 "let the host rejoin with an empty directory after it has finished"};
   if (change.what == shard_change::action::drain)
     return vacate_host(map, *host, host_state::draining, change.force, facts);
+  if (change.what == shard_change::action::resume)
+    if (failure faulty =
+            refuse_faulty_host(host->id, facts, "cancel its drain, which gives it no replicas for now"))
+      return faulty;
   reinstate_host(map, *host, facts);
   return {};
 }
@@ -190,6 +200,30 @@ CONFMAN_DECL bool change_is_done(const shard_map& map, const shard_change& chang
   return std::none_of(map.shards.begin(), map.shards.end(), [](const shard& s) { return s.moving; });
 }
 
+CONFMAN_DECL failure check_arrival(const shard_map& map, const shard_change& change) {
+  if (change.what != shard_change::action::move) return {};
+  const shard& s = map.shards[change.partition];
+  if (s.find(change.host) ? shard_planner::stays_on(s, change.to) : s.find(change.to) != nullptr) return {};
+  std::vector<node_id> holders;
+  for (const shard_replica& r : s.replicas)
+    if (!r.leaving) holders.push_back(r.host);
+  std::sort(holders.begin(), holders.end());
+  return {std::make_error_code(std::errc::operation_canceled),
+          "the move to " + host_name(change.to) + " was cancelled, and " +
+              name_partitions({change.partition}) + " is on " + name_hosts(holders) +
+              "; check whether the target host is down, has a stalled disk, or was removed"};
+}
+
+CONFMAN_DECL std::string explain_missing_replicas(const shard_map& map) {
+  std::vector<partition_id> too_few;
+  for (partition_id p = 0; p < map.shards.size(); ++p)
+    if (shard_planner::staying(map.shards[p]) < map.replicas) too_few.push_back(p);
+  if (too_few.empty()) return {};
+  return name_partitions(too_few) + (too_few.size() == 1 ? " has" : " have") + " fewer than " +
+         std::to_string(map.replicas) +
+         " replicas, because no other host can take one; start or resume a host, or let one join";
+}
+
 CONFMAN_DECL std::vector<partition_id> awaited_partitions(const shard_map& map, const shard_change& change) {
   using action = shard_change::action;
   const bool of_host = change.what == action::drain || change.what == action::remove;
@@ -202,9 +236,16 @@ CONFMAN_DECL std::vector<partition_id> awaited_partitions(const shard_map& map, 
   return awaited;
 }
 
+// If replenish() finds no other host, the same proof of arrival ends the move next. The superseded replicas
+// must then make room, because a host has only one replica of a group.
 CONFMAN_DECL void finish_move(shard& moved) {
+  if (std::exchange(moved.restarting, false) && moved.replicas.size() > 1) {
+    moved.restarted_as = moved.find(moved.leader)->generation;
+    return;
+  }
   std::erase_if(moved.replicas, [](const shard_replica& r) { return r.leaving; });
-  moved.moving = moved.restarting = false;
+  moved.moving = false;
+  moved.restarted_as = 0;
 }
 
 CONFMAN_DECL void add_host(shard_map& map, node_id id, bool rebalance, const host_facts& facts) {
@@ -263,6 +304,8 @@ void read_shard_list(bounded_reader& a, std::vector<T>& list, std::size_t least,
   }
   if (s.restarting && (!s.moving || shard_planner::staying(s) != 1))
     return "a partition is restarting, but not from exactly one replica";
+  if (s.restarted_as > (s.moving ? s.generations : 0))
+    return "a partition's restart has an invalid generation";
   const shard_replica* const leader = s.find(s.leader);
   return leader && !leader->leaving
              ? nullptr
@@ -281,8 +324,8 @@ CONFMAN_DECL std::string encode_shard_map(const shard_map& map) {
   std::string bytes;
   bounded_writer a(bytes);
   const auto count = [&a](const auto& list) { a(static_cast<std::uint32_t>(list.size())); };
-  const bool restarts =
-      std::any_of(map.shards.begin(), map.shards.end(), [](const shard& s) { return s.restarting; });
+  const bool restarts = std::any_of(map.shards.begin(), map.shards.end(),
+                                    [](const shard& s) { return s.restarting || s.restarted_as != 0; });
   a(restarts ? restarting_shard_map_version : shard_map_version, map.replicas);
   count(map.founders);
   for (const member& m : map.founders) a(m.id, m.incarnation);
@@ -291,7 +334,7 @@ CONFMAN_DECL std::string encode_shard_map(const shard_map& map) {
   count(map.shards);
   for (const shard& s : map.shards) {
     a(s.leader, s.generations, s.moving);
-    if (restarts) a(s.restarting);
+    if (restarts) a(s.restarting, s.restarted_as);
     count(s.replicas);
     for (const shard_replica& r : s.replicas) a(r.host, r.generation, r.leaving);
   }
@@ -318,7 +361,7 @@ CONFMAN_DECL result<shard_map> decode_shard_map(std::string_view bytes) {
     a.fail("the host ids are not in ascending order");
   read_shard_list(a, map.shards, 30, max_partitions, [&](shard& s) {
     a(s.leader, s.generations, s.moving);
-    if (written == restarting_shard_map_version) a(s.restarting);
+    if (written == restarting_shard_map_version) a(s.restarting, s.restarted_as);
     read_shard_list(a, s.replicas, 13, max_hosts,
                     [&](shard_replica& r) { a(r.host, r.generation, r.leaving); });
     if (const char* fault = fault_of_shard(map, s)) a.fail(fault);

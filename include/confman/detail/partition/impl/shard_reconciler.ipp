@@ -5,13 +5,9 @@
 #include <utility>
 
 #include "confman/detail/partition/shard_controller.hpp"
+#include "confman/detail/partition/shard_planner.hpp"
 
 namespace confman::detail {
-
-[[nodiscard]] inline bool replica_stays(const shard& s, node_id host) {
-  const shard_replica* const place = s.find(host);
-  return place && !place->leaving;
-}
 
 CONFMAN_DECL shard_controller::reconciler& shard_controller::reconciler_of(group_id group) {
   if (reconcilers_.size() <= group.value()) reconcilers_.resize(group.value() + 1);
@@ -21,7 +17,7 @@ CONFMAN_DECL shard_controller::reconciler& shard_controller::reconciler_of(group
 }
 
 CONFMAN_DECL bool shard_controller::willing(node_id host) const {
-  return host != self() && groups_.alive(host) && !groups_.peer(host)->stopping;
+  return host != self() && works(host) && !groups_.peer(host)->stopping;
 }
 
 // Returns the willing and eligible voter with the longest log, or 0. The group id breaks ties.
@@ -71,7 +67,7 @@ CONFMAN_DECL void shard_controller::reconcile_all() {
   groups_.for_each([&](const hosted_replica& r) {
     if (const shard* const wanted = led(r))
       for (const member& m : r.core().members().learners)
-        if (replica_stays(*wanted, m.id) && groups_.alive(m.id)) ++filling;
+        if (shard_planner::stays_on(*wanted, m.id) && works(m.id)) ++filling;
   });
   groups_.for_each([&](hosted_replica& r) {
     const shard* const wanted = led(r);
@@ -120,19 +116,19 @@ CONFMAN_DECL void shard_controller::reconcile(hosted_replica& r, const shard& wa
 }
 
 // Takes the next step of a move. New replicas become learners and then voters. Only then are the old ones
-// removed, the dead ones first. Returns false if the move waits for a host that is down.
+// removed, the faulty ones first. Returns false if the move waits for a faulty host.
 CONFMAN_DECL bool shard_controller::move_replicas(hosted_replica& r, const shard& wanted,
                                                   std::uint32_t& filling) {
   using action = member_change::action;
   const configuration& members = r.core().members();
   for (const member& m : members.learners)
-    if (!replica_stays(wanted, m.id)) return change(r, {action::remove, m}), true;
+    if (!shard_planner::stays_on(wanted, m.id)) return change(r, {action::remove, m}), true;
   bool lacks = false;
   for (const shard_replica& place : wanted.replicas) {
     if (place.leaving || members.is_voter(place.host)) continue;
     lacks = true;
     const member* const host = meta_->core().members().find_member(place.host);
-    if (!host || !host->incarnation || !groups_.alive(place.host)) continue;
+    if (!host || !host->incarnation || !works(place.host)) continue;
     if (!members.contains(place.host)) {
       if (filling >= groups_.options().max_moves) return true;
       ++filling;
@@ -140,10 +136,10 @@ CONFMAN_DECL bool shard_controller::move_replicas(hosted_replica& r, const shard
     return change(r, {action::add_voter, {place.host, host->incarnation + place.generation}}), true;
   }
   if (lacks) return false;
-  const auto stays = [&wanted](node_id id) { return replica_stays(wanted, id); };
+  const auto stays = [&wanted](node_id id) { return shard_planner::stays_on(wanted, id); };
   const member* goes = nullptr;
   for (const member& m : members.incoming)
-    if (!stays(m.id) && m.id != self() && (!goes || !groups_.alive(m.id))) goes = &m;
+    if (!stays(m.id) && m.id != self() && (!goes || !works(m.id))) goes = &m;
   if (goes)
     change(r, {action::remove, *goes});
   else if (stays(self()))
@@ -201,11 +197,10 @@ CONFMAN_DECL std::optional<member_change> shard_controller::next_for_meta_group(
   const auto voters =
       static_cast<std::size_t>(std::count_if(hosts.incoming.begin(), hosts.incoming.end(), active));
   for (const member& m : hosts.learners) {
-    const bool there = groups_.alive(m.id);
-    if (active(m) && there && voters < groups_.options().meta_voters)
+    if (active(m) && works(m.id) && voters < groups_.options().meta_voters)
       return member_change{action::add_voter, m};
     if (is(m, host_state::leaving) && replicas_on(map_, m.id) == 0 &&
-        (!there || core.progress_of(m.id)->match.value() >= revision_ ||
+        (!groups_.alive(m.id) || core.progress_of(m.id)->match.value() >= revision_ ||
          groups_.now() - followed_at_ >= 10 * election()))
       return member_change{action::remove, m};
   }

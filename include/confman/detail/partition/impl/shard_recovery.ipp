@@ -1,7 +1,6 @@
 #pragma once
 
 #include <algorithm>
-#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -72,13 +71,11 @@ static_assert(restart_revision(1) % restore_alignment == 0 &&
   found.last = best->last;
   found.known_committed = best->commit;
   found.keys = best->keys;
-  // A survivor's configuration proves nothing, because the lost hosts may have committed a later one without
-  // it. Only the shard map knows the voters, and only while the partition is not moving.
-  found.complete = !s.moving && 2 * found.missing.size() <= s.replicas.size();
+  found.complete = survivors_are_complete(s, found.missing.size());
   return found;
 }
 
-// The other survivors keep their replicas until the restart has succeeded, in case its host is lost too.
+// The other survivors keep their replicas until the group is refilled, in case this host is lost too.
 inline void restart(shard& s, node_id on, std::uint32_t generation, const host_facts& lost) {
   std::erase_if(s.replicas, [&](const shard_replica& r) { return r.host == on || lost.is_down(r.host); });
   for (shard_replica& r : s.replicas) r.leaving = true;
@@ -89,24 +86,19 @@ inline void restart(shard& s, node_id on, std::uint32_t generation, const host_f
 }
 
 [[nodiscard]] inline std::vector<std::vector<std::string>> doubtful_transactions(
-    const survey_result& survey, const std::vector<partition_id>& restarted) {
-  constexpr std::size_t most_transactions = 64, most_keys = 16;
-  const auto restarts = [&](partition_id p) {
-    return std::binary_search(restarted.begin(), restarted.end(), p);
-  };
-  std::map<std::string, std::set<std::string>> keys;
-  std::set<std::string> doubtful;
-  for (const auto& answer : survey.answers) {
-    for (const surveyed_transaction& t : answer.second.transactions) {
-      keys[t.name].insert(t.keys.begin(), t.keys.end());
-      if (std::any_of(t.partitions.begin(), t.partitions.end(), restarts)) doubtful.insert(t.name);
-    }
-  }
+    const survey_result& survey, const std::vector<restarted_partition>& restarted) {
+  constexpr std::size_t most_transactions = 64;
+  std::vector<partition_id> incomplete;
+  for (const restarted_partition& p : restarted)
+    if (!p.complete) incomplete.push_back(p.partition);
+  std::vector<open_transaction> records;
+  for (const auto& answer : survey.answers)
+    records.insert(records.end(), answer.second.transactions.begin(), answer.second.transactions.end());
   std::vector<std::vector<std::string>> all;
-  for (const std::string& name : doubtful) {
+  for (open_transaction& t : find_doubtful(records, incomplete)) {
     if (all.size() == most_transactions) break;
-    const std::set<std::string>& known = keys[name];
-    all.emplace_back(known.begin(), known.end()).resize(std::min(known.size(), most_keys));
+    t.keys.resize(std::min(t.keys.size(), most_reported_keys));
+    all.push_back(std::move(t.keys));
   }
   return all;
 }
@@ -130,9 +122,9 @@ inline void restart(shard& s, node_id on, std::uint32_t generation, const host_f
   if (report.partitions.empty()) return text + " No partition needs a new restart.";
   for (const restarted_partition& p : report.partitions) text += "\n" + describe(p);
   text +=
+      "\nEach of these partitions has only one current copy until it is refilled."
       "\nWrites that reached a survivor take effect, even if they were not acknowledged. A transaction "
-      "across "
-      "partitions that wrote to one of these partitions may be partly applied.";
+      "across partitions that wrote to one of these partitions may be partly applied.";
   for (const std::vector<std::string>& keys : report.doubtful_transactions) {
     text += keys.empty() ? "\nAn open transaction has no known keys."
                          : "\nCheck the keys of this open transaction:";
@@ -167,8 +159,7 @@ CONFMAN_DECL result<shard_map> begin_recovery(const shard_map& map, const shard_
   }
   const result<std::vector<partition_id>> partitions = recoveries::find_lost(map, survey, lost);
   if (!partitions) return partitions.error();
-  host_recovery_report planned{
-      change.force, lost.down, {}, recoveries::doubtful_transactions(survey, *partitions), {}};
+  host_recovery_report planned{change.force, lost.down, {}, {}, {}};
   shard_map next = map;
   for (const partition_id p : *partitions) {
     shard& s = next.shards[p];
@@ -191,6 +182,7 @@ CONFMAN_DECL result<shard_map> begin_recovery(const shard_map& map, const shard_
     if (!vacated) return recoveries::refusal(errc::last_voter, vacated.error().what);
     next = *std::move(vacated);
   }
+  planned.doubtful_transactions = recoveries::doubtful_transactions(survey, planned.partitions);
   planned.what = recoveries::describe(planned);
   report = std::move(planned);
   if (!change.force) return map;

@@ -96,14 +96,51 @@ CONFMAN_DECL failure shard_controller::cancellation_of(const request& r) const {
   const shard_host* const listed = map_.find(change.host);
   if (!listed || subject_of(map_, change) != r.subject) return {};
   if (change.what == action::move && !map_.shards[change.partition].find(change.host)->leaving)
-    return {code, "the move was cancelled, and " + host_name(change.host) +
-                      " keeps the replica; check whether the target host is down or was removed"};
+    return {
+        code,
+        "the move was cancelled, and " + host_name(change.host) +
+            " keeps the replica; check whether the target host is down, has a stalled disk, or was removed"};
   if (change.what == action::drain && listed->state == host_state::active)
     return {code, "the drain of " + host_name(change.host) + " was cancelled; the host keeps its replicas"};
+  if (change.what == action::resume && listed->state != host_state::active)
+    return {code, host_name(change.host) + " was resumed, but is now being drained or removed"};
   if (change.what == action::remove && listed->state != host_state::leaving)
     return {code,
             "the removal of " + host_name(change.host) + " was cancelled; the host stays in the cluster"};
   return {};
+}
+
+// The end of a change's moves does not prove that it has reached its goal, because they may have got other
+// targets, or none.
+CONFMAN_DECL failure shard_controller::conclude(const request& r) const {
+  const shard_change& change = r.operation->change;
+  if (change.what == shard_change::action::recover && !r.operation->report.lost.empty())
+    if (const std::string missing = explain_missing_replicas(map_); !missing.empty())
+      r.operation->report.what += "\nThe recovery has finished, but " + missing + ".";
+  if (change.what == shard_change::action::resume && r.moves != 0 && replicas_on(map_, change.host) == 0 &&
+      !facts().works(change.host))
+    return {std::make_error_code(std::errc::operation_canceled),
+            host_name(change.host) + " is active again, but has no replicas" + and_faults(facts()) +
+                ". Start or repair that host, and call rebalance()"};
+  return check_arrival(map_, change);
+}
+
+// Returns why the change can't finish without an operator, or an empty text. A host that merely restarts must
+// not end the wait.
+CONFMAN_DECL std::string shard_controller::obstacle_of(const request& r) {
+  const host_facts absent = facts(3 * election());
+  if (absent.all_work()) return {};
+  std::vector<partition_id> awaited = awaited_partitions(map_, r.operation->change);
+  std::erase_if(awaited, [&](partition_id p) { return facts_about(map_, {p}, absent).all_work(); });
+  const survey_result* const survey = awaited.empty() ? nullptr : survey_.recent(r.survey);
+  if (!survey) return {};
+  std::vector<partition_id> lost;
+  for (const partition_id p : awaited) {
+    if (!is_surveyed(*survey, p, map_.shards[p])) return (void)survey_.ask(), std::string();
+    if (!has_majority(*survey, p, map_.shards[p], absent).value_or(true)) lost.push_back(p);
+  }
+  if (std::string why = explain_lost_majority(map_, lost, *survey); !why.empty()) return why;
+  return explain_missing_targets(map_, awaited, facts(patience()), *survey);
 }
 
 // Returns nothing while the change must wait. A host that removes itself never learns of the last step.
@@ -113,36 +150,20 @@ CONFMAN_DECL std::optional<failure> shard_controller::outcome_of(const request& 
   if (revision_ < r.revision) return std::nullopt;
   if (failure cancelled = cancellation_of(r)) return cancelled;
   const bool removes_self = change.what == shard_change::action::remove && change.host == self();
-  if (removes_self ? replicas_on(map_, self()) == 0 : change_is_done(map_, change)) return failure{};
-  // A host that merely restarts must not end the wait.
-  const host_facts absent{silent_for(3 * election())};
-  if (absent.down.empty()) return std::nullopt;
-  std::vector<partition_id> awaited = awaited_partitions(map_, change);
-  std::erase_if(awaited, [&](partition_id p) { return down_hosts_of(map_, {p}, absent).empty(); });
-  const survey_result* const survey = awaited.empty() ? nullptr : survey_.recent(r.survey);
-  if (!survey) return std::nullopt;
-  for (const partition_id p : awaited)
-    if (!is_surveyed(*survey, p, map_.shards[p])) return (void)survey_.ask(), std::nullopt;
-  std::erase_if(awaited, [&](partition_id p) {
-    return has_majority(*survey, p, map_.shards[p], absent).value_or(true);
-  });
-  const std::string lost = explain_lost_majority(map_, awaited, *survey);
-  if (lost.empty()) return std::nullopt;
-  return failure(errc::timed_out, "the shard map was changed, but the change can't finish: " + lost);
+  if (removes_self ? replicas_on(map_, self()) == 0 : change_is_done(map_, change)) return conclude(r);
+  const std::string obstacle = obstacle_of(r);
+  if (obstacle.empty()) return std::nullopt;
+  return failure(errc::timed_out, "the shard map was changed, but the change can't finish: " + obstacle);
 }
 
 CONFMAN_DECL std::string shard_controller::progress_of(const request& r) const {
   const std::vector<partition_id> left = awaited_partitions(map_, r.operation->change);
   if (revision_ < r.revision) return "this host has not received the new map yet; check its connections";
-  const host_facts known = facts();
-  if (left.empty())
-    return "its Raft group has not removed the host yet" +
-           (known.down.empty() ? "" : "; " + hosts_are_down(known.down));
+  if (left.empty()) return "its Raft group has not removed the host yet" + and_faults(facts());
   const std::size_t all = std::max(r.moves, left.size());
-  const std::vector<node_id> down = down_hosts_of(map_, left, known);
   return "replicas are still moving: " + std::to_string(all - left.size()) + " of " + std::to_string(all) +
          " partitions have finished, and the change waits for " + name_partitions(left) +
-         (down.empty() ? "" : "; " + hosts_are_down(down));
+         and_faults(facts_about(map_, left, facts()));
 }
 
 CONFMAN_DECL failure shard_controller::unfinished(const request& r, errc unsent) const {

@@ -23,7 +23,7 @@ CONFMAN_DECL node_id most_recent(const survey_result& survey, partition_id parti
   version last;
   for (const shard_replica& place : s.replicas) {
     const surveyed_replica* const r = find_surveyed(survey, place.host, partition);
-    if (!r || r->last <= last) continue;
+    if (!r || !is_more_recent(r->last, last)) continue;
     best = place.host;
     last = r->last;
   }
@@ -35,13 +35,13 @@ CONFMAN_DECL node_id most_recent(const survey_result& survey, partition_id parti
 CONFMAN_DECL std::optional<bool> has_majority(const survey_result& survey, partition_id partition,
                                               const shard& s, const host_facts& without) {
   if (!s.moving || s.restarting)
-    return 2 * shard_planner::staying_live(s, without) > shard_planner::staying(s);
+    return 2 * shard_planner::staying_live(s, {without.down}) > shard_planner::staying(s);
   const auto is_down = [&without](const shard_replica& r) { return without.is_down(r.host); };
   if (std::none_of(s.replicas.begin(), s.replicas.end(), is_down)) return true;
   if (!is_surveyed(survey, partition, s)) return std::nullopt;
   bool all_answered = true;
   for (const shard_replica& place : s.replicas) {
-    if (is_down(place)) continue;
+    if (is_down(place) || is_superseded(s, place)) continue;
     all_answered = all_answered && survey.answers.count(place.host) != 0;
     const surveyed_replica* const candidate = find_surveyed(survey, place.host, partition);
     if (!candidate || !candidate->members.is_voter(place.host)) continue;
@@ -57,15 +57,15 @@ CONFMAN_DECL std::optional<bool> has_majority(const survey_result& survey, parti
   return all_answered ? std::optional(false) : std::nullopt;
 }
 
-CONFMAN_DECL std::vector<node_id> down_hosts_of(const shard_map& map,
-                                                const std::vector<partition_id>& partitions,
-                                                const host_facts& facts) {
-  std::vector<node_id> down = facts.down;
-  std::erase_if(down, [&](node_id id) {
+CONFMAN_DECL host_facts facts_about(const shard_map& map, const std::vector<partition_id>& partitions,
+                                    host_facts facts) {
+  const auto is_unrelated = [&](node_id id) {
     return std::none_of(partitions.begin(), partitions.end(),
                         [&](partition_id p) { return map.shards[p].find(id) != nullptr; });
-  });
-  return down;
+  };
+  std::erase_if(facts.down, is_unrelated);
+  std::erase_if(facts.stalled, is_unrelated);
+  return facts;
 }
 
 CONFMAN_DECL std::string explain_lost_majority(const shard_map& map,
@@ -76,7 +76,7 @@ CONFMAN_DECL std::string explain_lost_majority(const shard_map& map,
     if (!has_majority(survey, p, map.shards[p], survey.facts).value_or(true)) stuck.push_back(p);
   if (stuck.empty()) return {};
   return name_partitions(stuck) + (stuck.size() == 1 ? " has" : " have") + " no majority, because " +
-         hosts_are_down(down_hosts_of(map, stuck, survey.facts)) +
+         hosts_are_down(facts_about(map, stuck, survey.facts).down) +
          ". Start the hosts that are down. If they are lost for good, call recover() with their ids";
 }
 
@@ -92,20 +92,20 @@ namespace removals {
   return best ? !best->members.is_voter(id) : generation != 0 && generation == s.generations;
 }
 
-// A dead host has nothing to lose, but a drain or removal of a live host may be waiting for it. If no other
+// A faulty host has nothing to lose, but a drain or removal of a live host may be waiting for it. If no other
 // host takes its place, that change goes on without a replacement. Returns why that is unsafe, or an empty
 // text.
-[[nodiscard]] inline std::string unreplaced(const shard_map& before, const shard_map& after, node_id dead,
+[[nodiscard]] inline std::string unreplaced(const shard_map& before, const shard_map& after, node_id faulty,
                                             const survey_result& survey) {
   std::vector<partition_id> too_few;
   std::set<node_id> sources;
   for (partition_id p = 0; p < before.shards.size(); ++p) {
     const shard& s = after.shards[p];
     if (shard_planner::staying(s) >= shard_planner::staying(before.shards[p]) ||
-        !is_target(survey, p, before.shards[p], dead))
+        !is_target(survey, p, before.shards[p], faulty))
       continue;
     for (const shard_replica& r : s.replicas) {
-      if (!r.leaving || survey.facts.is_down(r.host) || after.find(r.host)->state == host_state::active)
+      if (!r.leaving || !survey.facts.works(r.host) || after.find(r.host)->state == host_state::active)
         continue;
       sources.insert(r.host);
       if (too_few.empty() || too_few.back() != p) too_few.push_back(p);
@@ -128,10 +128,10 @@ namespace removals {
   for (const member& m : directory.incoming) {
     if (!active(m)) continue;
     ++voters;
-    if (!facts.is_down(m.id)) ++live;
+    if (facts.works(m.id)) ++live;
   }
   for (const member& m : directory.learners)
-    if (active(m) && !facts.is_down(m.id) && voters < meta_voters) ++voters, ++live;
+    if (active(m) && facts.works(m.id) && voters < meta_voters) ++voters, ++live;
   return 2 * live > voters;
 }
 
@@ -158,10 +158,10 @@ namespace removals {
   std::vector<node_id> going;
   for (const shard_host& h : map.hosts)
     if (h.state != host_state::active) going.push_back(h.id);
-  std::string text = facts.down.empty() ? "" : "; " + hosts_are_down(facts.down);
+  std::string text = and_faults(facts);
   if (!going.empty())
     text += "; " + name_hosts(going) + (going.size() == 1 ? " is" : " are") + " being drained or removed";
-  return text + (facts.down.empty() ? ". Let" : ". Start the hosts that are down, let") +
+  return text + (facts.all_work() ? ". Let" : ". Start or repair the faulty hosts, let") +
          " another host join first, or force the change";
 }
 
@@ -185,7 +185,7 @@ CONFMAN_DECL failure check_change(const shard_map& before, const shard_map& afte
       !lost.empty())
     return {errc::majority_at_risk, refusal + lost};
   const host_facts& facts = survey.facts;
-  if (facts.is_down(id)) {
+  if (!facts.works(id)) {
     const std::string unsafe = removals::unreplaced(before, after, id, survey);
     return unsafe.empty() ? failure() : failure(errc::majority_at_risk, refusal + unsafe);
   }
@@ -197,19 +197,41 @@ CONFMAN_DECL failure check_change(const shard_map& before, const shard_map& afte
   return {errc::majority_at_risk, refusal + why + removals::circumstances(before, facts)};
 }
 
-// A dead replica that already votes does not hold up a move, unless the replicas that stay have no majority
+// A faulty replica that already votes does not hold up a move, unless the replicas that stay have no majority
 // without it.
-CONFMAN_DECL void retarget_moves(shard_map& map, node_id dead, const survey_result& survey) {
+CONFMAN_DECL std::vector<partition_id> retarget_moves(shard_map& map, const host_facts& lasting,
+                                                      const survey_result& survey) {
+  std::vector<partition_id> stuck;
   shard_planner planner(map, survey.facts);
   for (partition_id p = 0; p < map.shards.size(); ++p) {
     shard& s = map.shards[p];
-    if (!s.moving || !shard_planner::stays_on(s, dead) || !is_surveyed(survey, p, s) ||
-        !has_majority(survey, p, s, survey.facts).value_or(true))
+    if (!s.moving || !is_surveyed(survey, p, s) || !has_majority(survey, p, s, survey.facts).value_or(true))
       continue;
-    if (removals::is_target(survey, p, s, dead) ||
-        2 * shard_planner::staying_live(s, survey.facts) <= shard_planner::staying(s))
-      (void)planner.replace(s, dead);
+    bool replaced = true;
+    for (const shard_replica& r : survey.map.shards[p].replicas) {
+      if (r.leaving || lasting.works(r.host) || survey.facts.works(r.host)) continue;
+      if (removals::is_target(survey, p, s, r.host) ||
+          2 * shard_planner::staying_live(s, survey.facts) <= shard_planner::staying(s))
+        replaced = planner.replace(s, r.host) && replaced;
+    }
+    if (!replaced) stuck.push_back(p);
   }
+  return stuck;
+}
+
+CONFMAN_DECL std::string explain_missing_targets(const shard_map& map,
+                                                 const std::vector<partition_id>& partitions,
+                                                 const host_facts& lasting, const survey_result& survey) {
+  shard_map trial = map;
+  std::vector<partition_id> stuck = retarget_moves(trial, lasting, survey);
+  std::erase_if(stuck,
+                [&](partition_id p) { return !std::binary_search(partitions.begin(), partitions.end(), p); });
+  if (stuck.empty()) return {};
+  return name_faults(facts_about(map, stuck, survey.facts)) + ", and no other host can take a replica of " +
+         name_partitions(stuck) +
+         ". Start or repair the faulty hosts, or let another host join, and the moves continue. To end a "
+         "drain or "
+         "removal instead, call cancel_removal()";
 }
 
 }  // namespace confman::detail

@@ -3,17 +3,15 @@
 #include <algorithm>
 #include <utility>
 
-#include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/partition/host_groups.hpp"
 #include "confman/detail/partition/shard_survey.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
 #include "confman/detail/wire/archive.hpp"
 
 namespace confman::detail {
 
 namespace surveys {
 
-inline constexpr std::uint8_t question_tag = 1, answer_tag = 2;
+inline constexpr std::uint8_t question_tag = 1, answer_tag = 2, stall_tag = 3;
 inline constexpr std::size_t max_transaction_list_bytes = 256 << 10;
 
 inline void write_answer(bounded_writer& out, const survey_answer& answer) {
@@ -46,38 +44,18 @@ inline void write_answer(bounded_writer& out, const survey_answer& answer) {
   return answer;
 }
 
-// Adds the replica's open transactions while `room` lasts. Returns the number of its internal keys.
-inline std::uint64_t list_transactions(const map_view& view, partition_id partition, std::size_t& room,
-                                       std::vector<surveyed_transaction>& out) {
-  std::uint64_t internal = 0;
-  view.for_each_prefix(reserved_prefix, [&](const record& r) {
-    ++internal;
-    surveyed_transaction found;
-    if (r.key().starts_with(intent_prefix)) {
-      const std::optional<intent_record> intent = decode_intent(r.value(), max_partitions);
-      if (!intent || wrong_transaction(intent->items)) return true;
-      found.partitions = {intent->home};
-      transaction_item item;
-      for (transaction_reader reader(intent->items); reader.next(item) && found.keys.size() < 16;)
-        if (!item.expects() && item.kind <= item_kind::erase_below) found.keys.emplace_back(item.key);
-    } else if (r.key().starts_with(decision_prefix)) {
-      const std::optional<decision_record> decision = decode_decision(r.value(), max_partitions);
-      if (!decision) return true;
-      found.partitions = decision->others;
-    } else {
-      return true;
-    }
-    found.name = r.key().substr(intent_prefix.size());
-    found.partitions.push_back(partition);
+// Adds the transactions while `room` lasts.
+inline void add_transactions(std::vector<open_transaction>&& found, std::size_t& room,
+                             survey_answer& answer) {
+  for (open_transaction& t : found) {
+    t.keys.resize(std::min(t.keys.size(), most_reported_keys));
     byte_counter size;
     basic_writer<byte_counter> measure(size);
-    measure(found);
-    if (size.size() > room) return true;
+    measure(t);
+    if (size.size() > room) continue;
     room -= size.size();
-    out.push_back(std::move(found));
-    return true;
-  });
-  return internal;
+    answer.transactions.push_back(std::move(t));
+  }
 }
 
 }  // namespace surveys
@@ -123,25 +101,60 @@ CONFMAN_DECL survey_answer host_survey::own_answer(bool details) const {
     const partition_id partition = partition_of(r.id.group);
     const raft_core& core = r.core();
     const read_guard view = r.map->read();
-    const std::uint64_t internal = surveys::list_transactions(view, partition, room, answer.transactions);
-    answer.replicas[partition] = {core.options().incarnation, r.leads(),     core.log().last(), core.commit(),
-                                  view.size() - internal,     core.members()};
+    surveys::add_transactions(list_transactions(view, partition), room, answer);
+    answer.replicas[partition] = {
+        core.options().incarnation,   r.leads(),     core.log().last(), core.commit(),
+        count_partitioned_keys(view), core.members()};
   });
   return answer;
 }
 
+CONFMAN_DECL tick_count host_survey::write_age() noexcept {
+  if (std::exchange(seen_write_, groups_.writes) != groups_.writes) seen_at_ = groups_.now();
+  return groups_.write_in_flight() ? groups_.now() - seen_at_ : 0;
+}
+
+CONFMAN_DECL std::vector<node_id> host_survey::stalled_for(const shard_map& map, tick_count time) const {
+  std::vector<node_id> stalled;
+  for (const auto& [id, known] : stalls_)
+    if (known.age >= time && map.find(id) && groups_.alive(id)) stalled.push_back(id);
+  return stalled;
+}
+
+// A notice counts for one election timeout, and is repeated four times as often.
+CONFMAN_DECL void host_survey::track_stalls(const shard_map& map) {
+  const tick_count now = groups_.now(), election = groups_.raft().election_ticks, age = write_age();
+  const node_id self = groups_.raft().self;
+  std::erase_if(stalls_, [&](const auto& each) { return now - each.second.told_at > election; });
+  if (age < stall_timeouts * election || (is_stalled(self) && now - stalls_[self].told_at < election / 4))
+    return;
+  stalls_[self] = {age, now};
+  std::string bytes;
+  bounded_writer out(bytes);
+  out(surveys::stall_tag, groups_.raft().boot, std::uint64_t{age});
+  const shared_bytes notice = shared_bytes::copy(bytes);
+  for (const shard_host& h : map.hosts)
+    if (h.id != self) groups_.send(h.id, survey_service_number, notice);
+}
+
+CONFMAN_DECL bool host_survey::proceed(const shard_map& map, std::uint64_t revision) {
+  track_stalls(map);
+  return advance(map, revision) || !stalls_.empty();
+}
+
 // When a host falls silent or returns, the last result is void and a running survey begins again. The answers
 // may still vouch for a host that has died, or miss one that is back.
-CONFMAN_DECL bool host_survey::proceed(const shard_map& map, std::uint64_t revision) {
+CONFMAN_DECL bool host_survey::advance(const shard_map& map, std::uint64_t revision) {
   std::vector<node_id> silent = silent_hosts(map);
   if (silent != silent_) ended_ = 0;
   if (map.shards.empty() || (!running_ && wanted_ <= begun_)) return false;
   const tick_count now = groups_.now(), election = groups_.raft().election_ticks;
+  const bool details = !silent.empty() || !stalls_.empty();
   if (!running_ || silent != silent_) {
     silent_ = std::move(silent);
     ++begun_;
     begun_at_ = repeat_at_ = now;
-    running_ = survey_result{map, revision, {}, {}, {{groups_.raft().self, own_answer(!silent_.empty())}}};
+    running_ = survey_result{map, revision, {}, {}, {{groups_.raft().self, own_answer(details)}}};
   }
   survey_result& running = *running_;
   std::vector<node_id> awaited;
@@ -157,7 +170,7 @@ CONFMAN_DECL bool host_survey::proceed(const shard_map& map, std::uint64_t revis
   repeat_at_ = now + election / 4 + 1;
   std::string bytes;
   bounded_writer out(bytes);
-  out(surveys::question_tag, groups_.raft().boot, begun_, running.revision, !silent_.empty());
+  out(surveys::question_tag, groups_.raft().boot, begun_, running.revision, details);
   const shared_bytes question = shared_bytes::copy(bytes);
   for (const node_id id : awaited) groups_.send(id, survey_service_number, question);
   return true;
@@ -182,6 +195,7 @@ CONFMAN_DECL void host_survey::conclude(survey_result&& running) {
         std::none_of(result_.answers.begin(), result_.answers.end(), vouches))
       result_.facts.down.push_back(h.id);
   }
+  result_.facts.stalled = stalled_for(result_.map, 0);
   result_.facts.all_upgraded = result_.outdated.empty();
 }
 
@@ -191,6 +205,11 @@ CONFMAN_DECL void host_survey::receive(node_id from, std::string_view bytes, std
   std::uint8_t tag = 0;
   std::uint64_t boot = 0, number = 0;
   in(tag, boot, number);
+  if (tag == surveys::stall_tag && in.complete()) {
+    stalls_[from] = {number, groups_.now()};
+    groups_.news = true;
+    return;
+  }
   if (tag == surveys::answer_tag) {
     std::optional<survey_answer> answer = surveys::read_answer(in);
     if (!answer || !running_ || boot != groups_.raft().boot || number != begun_) return;
