@@ -69,6 +69,13 @@ void host_clients::work(micros length, std::optional<promise> never_failing) {
   never_failing_ = never_failing;
   for (client& c : clients_)
     if (!std::exchange(c.busy, true)) think(c);
+  if (stage_.p.crowd != 0) stage_.after(dice_.below(length / 2), [this] { send_crowd(); });
+}
+
+// Only such a load has rounds of many partitions, which hosts pace and gather.
+void host_clients::send_crowd() {
+  if (machine* const on = any_host())
+    for (unsigned i = 0; i < stage_.p.crowd; ++i) put_through(*on, fmt::format("/crowd/{}", i), 3);
 }
 
 void host_clients::use_all_keys() {
@@ -87,8 +94,8 @@ void host_clients::use_all_keys() {
   ask(draw_read(c, route_kind::get_many, accounts_));
 }
 
-void host_clients::put_through(machine& on, const std::string& key) {
-  if (working()) begin(extra_, on, draw_put(key));
+void host_clients::put_through(machine& on, const std::string& key, unsigned times) {
+  if (working() && on.takes_calls() && usable_(on)) begin(extra_, on, draw_put(key), times - 1);
 }
 
 machine* host_clients::any_host() {
@@ -224,7 +231,7 @@ call host_clients::continue_transfer(client& c) {
   return commit;
 }
 
-void host_clients::begin(client& c, machine& on, call asked) {
+void host_clients::begin(client& c, machine& on, call asked, unsigned repeats) {
   if (dice_.coin() && !on.clock().observe(c.time))
     on.latest_time() = std::max(on.latest_time(), c.time.micros());
   const bool config = asked.in_config();
@@ -241,15 +248,25 @@ void host_clients::begin(client& c, machine& on, call asked) {
   const std::uint64_t id = asked.id;
   operation& op = *(under_way_[id] = std::make_unique<operation>(*this, c, on, std::move(asked)));
   op.never_failing = never_failing_;
-  const tick_count timeout = stage_.p.host.group.raft.election_ticks;
-  on.input([&] {
-    op.deadline = on.own_router().now() +
-                  (never_failing_ ? stage_.p.call_timeouts * timeout : dice_.skewed(1, 20 * timeout));
-    config ? submit_to_config(on.own_host(), op, stage_.p.host.partitions) : on.calls().submit(op);
-  });
+  op.repeats = repeats;
+  on.queue().send(
+      op.what.writes() && op.request.value.size() < 1000, [this, &op] { submit(op); },
+      [&op] { op.abandon(); });
   if (never_failing_ || config || !dice_.chance(30)) return;
-  on.later(dice_.skewed(0, stage_.p.timeout()),
-           [&on, id] { on.calls().cancel(id, std::make_error_code(std::errc::operation_canceled)); });
+  on.later(dice_.skewed(0, stage_.p.timeout()), [&on, id] {
+    on.queue().take();
+    on.calls().cancel(id, std::make_error_code(std::errc::operation_canceled));
+  });
+}
+
+void host_clients::submit(operation& op) {
+  machine& on = op.where;
+  const tick_count timeout = stage_.p.host.group.raft.election_ticks;
+  op.deadline = on.own_router().now() +
+                (op.never_failing ? stage_.p.call_timeouts * timeout : dice_.skewed(1, 20 * timeout));
+  if (op.what.in_config()) return submit_to_config(on.own_host(), op, stage_.p.host.partitions);
+  if (op.what.writes() && on.watches().starts().any_unheard()) stage_.count("writes held for a watch");
+  on.calls().submit(op);
 }
 
 // --- what they are answered
@@ -294,6 +311,9 @@ void host_clients::finish(operation& op, const route_answer* answer) {
   if (!failed && c.kind == route_kind::get_many) stage_.count("consistent reads");
   if (c.end == call::outcome::answered) learn(op.who, c);
   if (op.who.busy) think(op.who);
+  if (op.repeats != 0)
+    stage_.after(dice_.below(20), [this, &on = op.where, key = c.branches[0].edits[0].key,
+                                   times = op.repeats] { put_through(on, key, times); });
   under_way_.erase(std::uint64_t{c.id});
 }
 

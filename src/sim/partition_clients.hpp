@@ -22,8 +22,8 @@ class host_clients {
   void work(micros length, std::optional<promise> never_failing);
   // Writes each register once, through the hosts in turn, and reads all.
   void use_all_keys();
-  // Writes the key through this host, if the clients are at work.
-  void put_through(machine& on, const std::string& key);
+  // Writes the key through this host, if the clients are at work. Each answer is followed by the next write.
+  void put_through(machine& on, const std::string& key, unsigned times = 1);
   [[nodiscard]] bool working() const noexcept { return stage_.now() < until_; }
   [[nodiscard]] bool usable(const machine& m) const { return usable_(m); }
   // Returns a usable host that takes calls, or null.
@@ -52,12 +52,14 @@ class host_clients {
     machine& where;
     call what;
     std::optional<promise> never_failing;
+    unsigned repeats = 0;  // Its caller writes the key so many more times.
 
    private:
     host_clients& all_;
     std::string key_, value_;  // the request points to them
   };
 
+  void send_crowd();
   void think(client& c);
   void act(client& c);
   [[nodiscard]] machine* choose_host(client& c);
@@ -69,7 +71,8 @@ class host_clients {
   [[nodiscard]] call draw_read(const client& c, route_kind kind, std::vector<std::string> keys);
   [[nodiscard]] call continue_transfer(client& c);
   [[nodiscard]] std::string next_value(std::size_t branch, std::int64_t number = 0);
-  void begin(client& c, machine& on, call asked);
+  void begin(client& c, machine& on, call asked, unsigned repeats = 0);
+  void submit(operation& op);
   void finish(operation& op, const route_answer* answer);
   void take_answer(call& c, const route_answer& answer);
   void learn(client& c, const call& ended);

@@ -187,7 +187,9 @@ void config_users::continue_flood() {
   write(*on,
         {puts ? command_kind::put : command_kind::erase, "/flood", puts ? "x" : "", 0, first_time_of_day,
          on->id()},
-        [](std::error_code, const apply_result&) {});
+        [this](std::error_code code, const apply_result&) {
+          if (!code) stage_.count(flood_writes);
+        });
 }
 
 }  // namespace confman::sim::detail::partitions

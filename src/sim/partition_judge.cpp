@@ -102,6 +102,7 @@ void judge::on_applied(node_id host, group_id group, const entry& e) {
                     host.value(), index, group.value()));
   record.map.apply(e);
   record.map.publish();
+  record.calls = calls_.size();
   record.entries.push_back({e.hash, record.map.read().replica_hash(), e.term});
   note_changes(record, group == meta_group ? partitions_ : partition_of(group), index);
 }
@@ -145,7 +146,7 @@ void judge::note_changes(group_record& record, partition_id partition, std::uint
     if (!config && put.stamp <= before)
       throw invariant_violation(promise::time_order, text_of(put) + " isn't later than the change before it");
     record.stamp = put.stamp;
-    note_effect(put);
+    if (!is_replaced(partition, index)) note_effect(put);
     record.keys[put.key] = index;
     note_change({index, put});
     return true;
@@ -184,6 +185,7 @@ void judge::note_effect(const seen_key& put) {
     fail(promise::one_effect, " is a second effect of ");
   record.branch = branch;
   if (!c.in_config() && put.stamp <= c.after) fail(promise::time_order, " has a time from before ");
+  if (is_replaced(space_of(put.key), put.revision)) return;
   for (const seen_key& e : c.branches[branch].expected)
     if (e.key == put.key && state_at(e.key, put.revision).to.revision != e.revision)
       fail(promise::true_answer, " has replaced what wasn't expected by ");
@@ -264,11 +266,17 @@ void judge::on_call(call begun) {
 void judge::on_answer(const call& ended) {
   const call& c = calls_[ended.id - 1] = ended;
   if (is_doubtful(c)) return;
+  // An answer from the rest of a survivor's log names an entry that no record has, so only its effects count.
+  const auto from_survivor = [&](const auto& each) {
+    return is_replaced(each.first, c.versions.changes_of(each.first));
+  };
+  const bool recovered = c.writes() && std::any_of(restarts_.begin(), restarts_.end(), from_survivor);
+  if (c.end == call::outcome::answered && recovered) return;
   if (c.end == call::outcome::answered) return c.writes() ? check_write(c) : check_read(c);
   if (c.end != call::outcome::unknown && !records_[c.id - 1].effects.empty())
     throw invariant_violation(promise::true_refusal,
                               records_[c.id - 1].effects.begin()->first + " was written by " + describe(c));
-  if (c.end == call::outcome::unmet && c.kind != route_kind::commit) check_unmet(c);
+  if (c.end == call::outcome::unmet && c.kind != route_kind::commit && !recovered) check_unmet(c);
 }
 
 void judge::check_unmet(const call& c) const {
@@ -277,12 +285,17 @@ void judge::check_unmet(const call& c) const {
     throw invariant_violation(promise::true_answer, "the key was as expected by " + describe(c));
 }
 
-void judge::check_whole(const call& c, promise which) const {
+const key_edit* judge::missing_put(const call& c) const {
   const call_record& record = records_[c.id - 1];
   const std::size_t branch = c.end == call::outcome::answered ? c.branch : record.branch;
   for (const key_edit& e : c.branches[branch].edits)
-    if (e.value && (record.branch != branch || !record.effects.contains(e.key)))
-      throw invariant_violation(which, e.key + " was not written by " + describe(c));
+    if (e.value && (record.branch != branch || !record.effects.contains(e.key))) return &e;
+  return nullptr;
+}
+
+void judge::check_whole(const call& c, promise which) const {
+  if (const key_edit* const e = missing_put(c))
+    throw invariant_violation(which, e->key + " was not written by " + describe(c));
 }
 
 void judge::check_write(const call& c) {
@@ -344,9 +357,11 @@ void judge::check_read(const call& c) {
     sum += number_in(seen.value);
   }
   // Transfers read their two accounts one by one, so whoever reads accounts together reads all.
-  const auto restarted = [this](const std::string& key) { return restarted_at_.contains(space_of(key)); };
+  const auto lost_entries = [this](const std::string& key) {
+    return restarts_.contains(space_of(key)) && restarts_.at(space_of(key)).lost_entries;
+  };
   if (c.kind == route_kind::get_many && c.keys.front().starts_with(bank_prefix) && sum != 0 &&
-      std::none_of(c.keys.begin(), c.keys.end(), restarted))
+      std::none_of(c.keys.begin(), c.keys.end(), lost_entries))
     throw invariant_violation(promise::constant_sum, fmt::format("{} in {}", sum, describe(c)));
 }
 

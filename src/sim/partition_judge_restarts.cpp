@@ -57,58 +57,119 @@ void judge::on_restored(const std::map<group_id, std::shared_ptr<map_state>>& se
   for (const auto& [key, changes] : changes_) records_.back().effects[key] = changes.back().index;
 }
 
+// --- recovery
+
+void judge::on_survivor(node_id host, group_id group, const map_state& state,
+                        const std::vector<entry>& unapplied) {
+  if (!may_restart_.contains(group)) return;
+  const version last =
+      unapplied.empty() ? state.applied() : version{unapplied.back().term, unapplied.back().index};
+  if (survivors_.contains(group) && last <= survivors_[group].last) return;
+  survivors_.erase(group);
+  survivor& best = survivors_[group];
+  best.host = host;
+  best.last = last;
+  best.unapplied = unapplied;
+  if (state.revision() != 0) copy_state(state, best.map);
+}
+
+// The result includes the intents and decisions of transactions.
+static std::vector<seen_key> all_keys(const map_state& state) {
+  std::vector<seen_key> all;
+  state.read().for_each_prefix("", [&](const confman::record& r) {
+    all.push_back({std::string(r.key()), r.modify_revision(), std::string(r.value()), r.timestamp()});
+    return true;
+  });
+  return all;
+}
+
 void judge::on_replica(replica_id replica, const map_state& state) {
   if (state.revision() <= executed(replica.group) || !may_restart_.contains(replica.group)) return;
-  constexpr std::uint64_t gap = std::uint64_t{1} << 39;
-  if (state.revision() - executed(replica.group) < gap)
-    throw invariant_violation(promise::recovered,
-                              fmt::format("group {} restarts at {}, so revisions may repeat",
-                                          replica.group.value(), state.revision()));
+  const auto fail = [&](const char* why) {
+    throw invariant_violation(promise::recovered, fmt::format("group {} restarts at {}, {}",
+                                                              replica.group.value(), state.revision(), why));
+  };
+  const group_record& old = groups_.at(replica.group).back();
+  if (state.revision() - old.end() < std::uint64_t{1} << 39) fail("so revisions may repeat");
+  survivor& best = survivors_[replica.group];
+  restart& made =
+      restarts_[partition_of(replica.group)] = {best.host, best.last, best.map.revision(), state.revision()};
+  for (const entry& e : best.unapplied)
+    if (e.index.value() <= old.end() && old.at(e.index.value()).entry == e.hash) made.kept = e.index.value();
+  made.lost_entries = made.kept < old.end();
+  if (made.lost_entries)
+    forget_lost_writes(partition_of(replica.group), made, made.kept < best.last.index.value());
+  apply_rest_of_log(best, made);
+  if (all_keys(state) != all_keys(best.map))
+    fail("but not with the state after the most recent survivor's log");
   begin_history(replica.group, replica.generation, state);
-  restarted_at_[partition_of(replica.group)] = next_id();
 }
 
-bool judge::is_doubtful(const call& c) const {
-  const auto restarted = [&](const std::string& key) {
-    return std::any_of(restarted_at_.begin(), restarted_at_.end(), [&](const auto& each) {
-      return c.id < each.second && (key.ends_with('/') || space_of(key) == each.first);
-    });
-  };
-  return !restarted_at_.empty() &&
-         std::any_of(c.branches.begin(), c.branches.end(), [&](const call_branch& b) {
-           return std::any_of(b.edits.begin(), b.edits.end(),
-                              [&](const key_edit& e) { return restarted(e.key); }) ||
-                  std::any_of(b.expected.begin(), b.expected.end(),
-                              [&](const seen_key& e) { return restarted(e.key); });
-         });
-}
-
-void judge::on_recovered(const restarted_partition& report) const {
-  const auto demand = [&](bool good, const char* otherwise) {
-    if (good) return;
-    throw invariant_violation(
-        promise::recovered,
-        fmt::format("group {} restarts from entry {} of host {}, but {}", group_of(report.partition).value(),
-                    report.last.index.value(), report.from.value(), otherwise));
-  };
-  const group_id group = group_of(report.partition);
-  demand(may_restart_.contains(group), "it had a majority");
-  demand(record_at(group, report.first_revision).base == report.first_revision,
-         "not at the reported revision");
-  const std::uint64_t last = report.last.index.value(), known = report.known_committed.value();
-  const group_record& old = record_at(group, last);
-  const bool committed = last == old.base || (last <= old.end() && old.at(last).term == report.last.term);
-  const std::map<std::string, seen_key> seed = keys_at(report.partition, report.first_revision);
-  demand(!committed || seed == keys_at(report.partition, last), "it has another state");
-  demand(!report.complete || old.entries.empty() || (old.end() <= last && (committed || old.end() < last)),
-         "it loses writes that the report promises");
-  // The survivor's uncommitted entries may have changed a key, but only to a value that a client has sent.
-  const std::map<std::string, seen_key> certain = keys_at(report.partition, std::min(known, old.end()));
-  for (const auto& [key, kept] : seed) {
-    if (certain.contains(key) && certain.at(key) == kept) continue;
-    demand(kept.revision > std::min(known, old.end()), "it loses a write that is known to be committed");
-    demand(kept.revision <= last && is_asked_for(kept), "it has a value that nobody has written");
+// `conflicts`: the survivor has other entries in the place of the lost ones.
+void judge::forget_lost_writes(partition_id partition, restart& made, bool conflicts) {
+  for (std::size_t i = 0; i < groups_.at(group_of(partition)).back().calls; ++i) {
+    const call& c = calls_[i];
+    bool here = false, elsewhere = false;
+    const auto involves = [&](const std::string& key) {
+      here = here || key.ends_with('/') || space_of(key) == partition;
+      elsewhere = elsewhere || key.ends_with('/') || space_of(key) != partition;
+    };
+    for (const call_branch& b : c.branches) {
+      for (const seen_key& e : b.expected) involves(e.key);
+      for (const key_edit& e : b.edits) involves(e.key);
+    }
+    if (!here || c.in_config()) continue;
+    call_record& record = records_[i];
+    const auto is_lost = [&](const auto& put) {
+      return space_of(put.first) == partition && put.second > made.kept;
+    };
+    const bool lost =
+        std::erase_if(record.effects, is_lost) != 0 || c.versions.changes_of(partition) > made.kept;
+    if (lost && c.end == call::outcome::answered) ++made.lost_writes;
+    // A transaction across partitions may have lost an intent or its decision. A refused write may be among
+    // the survivor's conflicting entries. Any other write whose effect is lost may simply happen again.
+    record.doubtful = record.doubtful || (c.end == call::outcome::answered ? lost || missing_put(c) != nullptr
+                                          : c.end == call::outcome::unknown ? elsewhere
+                                                                            : conflicts);
   }
+}
+
+void judge::apply_rest_of_log(survivor& best, restart& made) {
+  for (const entry& e : best.unapplied) {
+    best.map.apply(e);
+    best.map.publish();
+    for (const seen_key& put : all_keys(best.map)) {
+      if (put.revision != e.index.value() || is_reserved_key(put.key)) continue;
+      ++made.unapplied_writes;
+      if (put.revision > made.kept) note_effect(put);
+    }
+  }
+}
+
+bool judge::is_replaced(partition_id partition, std::uint64_t index) const {
+  const auto found = restarts_.find(partition);
+  return found != restarts_.end() && index > found->second.kept && index < found->second.base;
+}
+
+void judge::on_recovered(const host_recovery_report& report) const {
+  const auto demand = [](bool good, partition_id partition, const char* otherwise) {
+    if (good) return;
+    throw invariant_violation(promise::recovered, fmt::format("for group {}, the report {}",
+                                                              group_of(partition).value(), otherwise));
+  };
+  std::set<partition_id> named;
+  for (const restarted_partition& told : report.partitions) {
+    const partition_id p = *named.insert(told.partition).first;
+    demand(restarts_.contains(p), p, "names a restart that has not happened");
+    const restart& made = restarts_.at(p);
+    demand(told.first_revision == made.base, p, "names another first revision");
+    demand(told.from == made.from, p, "does not name the most recent survivor");
+    // A survivor that still leads may append entries after the report.
+    demand(told.last <= made.last && told.last.index.value() >= made.kept, p, "names another last entry");
+    demand(told.known_committed.value() <= made.kept, p, "calls an entry committed that nobody has executed");
+    demand(!told.complete || !made.lost_entries, p, "denies a loss");
+  }
+  for (const auto& each : restarts_) demand(named.contains(each.first), each.first, "omits the restart");
 }
 
 }  // namespace confman::sim::detail::partitions

@@ -27,7 +27,8 @@ machine::process::process(machine& on, tick_clock::time_point now)
             [&on] { return std::chrono::duration_cast<std::chrono::microseconds>(on.boot_time()); }),
       watches(on.stage_, on, replicas, on.dice_.next()),
       monitor(std::chrono::milliseconds(plan::tick / 1000),
-              [&on](const event& e) { on.stage_.say("host {} logs: {}", on.id_.value(), e.what); }) {}
+              [&on](const event& e) { on.stage_.say("host {} logs: {}", on.id_.value(), e.what); }),
+      queue(on.stage_, on) {}
 
 machine::machine(stage& on, host_network& net, node_id id, std::vector<node_id> contacts)
     : stage_(on),
@@ -154,6 +155,7 @@ void machine::crash(survival mode, micros down) {
       stage_.fail(promise::harness, "a router has refused another one's message");
   }
   const std::set<node_id> peers = process_->addresses;
+  queue().discard();
   process_->backups.reset();
   process_->held.reset();
   process_->routes.reset();
@@ -188,7 +190,10 @@ void machine::stop(micros down) {
   if (!takes_calls()) return;
   stage_.say("host {} is told to stop", id_.value());
   process_->leaving = true;
-  input([this] { own_host().hand_over(); });
+  input([this] {
+    queue().take();
+    own_host().hand_over();
+  });
   continue_stopping(stage_.now() + stage_.p.timeout(), down);
 }
 
@@ -271,6 +276,11 @@ void machine::later(micros delay, std::function<void()> what) {
   });
 }
 
+void machine::at(tick_clock::time_point when, std::function<void()> what) {
+  const auto left = static_cast<std::uint64_t>(std::max<std::int64_t>((when - steady()).count(), 0));
+  later(left / clock_rate_ + 1, std::move(what));
+}
+
 void machine::beside(micros delay, std::function<void()> what) {
   stage_.after(delay, [this, life = life_, what = std::move(what)] {
     if (life == life_) paused() ? input(what) : what();
@@ -285,15 +295,20 @@ void machine::pump_in(micros delay) {
 }
 
 bool machine::pump_within(std::chrono::microseconds time) {
+  if (!stage_.p.fine_timers || leaves()) return false;
+  tick_clock::time_point& expiry = process_->round_timer;
+  if (steady() < expiry && expiry <= steady() + time + time / 8) return true;
   stage_.count("waits for a shared round");
-  later(static_cast<micros>(time.count()), [] {});
+  at(expiry = steady() + time, [] {});
   return true;
 }
 
 void machine::pump() {
   process_->pump_at = process::never;
   calls().release(!own_host().stopped());
+  queue().follow_answers();
   if (own_router().pump()) pump_in(1);
+  queue().follow_answers();
   if (own_host().stopped()) backups().stop();
   if (backups().pump()) pump_in(1);
   if (!is_old() && !own_host().stopped()) (void)process_->monitor.poll(own_host());
@@ -303,9 +318,7 @@ void machine::pump() {
   if (!process_->ticks.plan(calls().empty() ? std::min(own_router().quiet_ticks(), backups().quiet_ticks())
                                             : 1))
     return;
-  const tick_clock::time_point wake = process_->ticks.wake();
-  const auto left = static_cast<std::uint64_t>(std::max<std::int64_t>((wake - steady()).count(), 0));
-  later(left / clock_rate_ + 1, [this, alarm = ++process_->alarms] {
+  at(process_->ticks.wake(), [this, alarm = ++process_->alarms] {
     if (alarm == process_->alarms) process_->ticks.woke();
   });
 }
@@ -316,6 +329,16 @@ void machine::show_states() {
     if (std::exchange(process_->shown[replica.group], state.revision()) == state.revision()) continue;
     stage_.judged([&] { stage_.referee.on_state(id_, replica.group, state); });
   }
+}
+
+void machine::show_survivor(group_id group) {
+  const auto* const replica = own_host().find(group);
+  if (!replica) return;
+  const raft_core& core = replica->core();
+  std::vector<entry> unapplied;
+  for (log_index i = core.applied() + 1; i <= core.log().last_index(); ++i)
+    unapplied.push_back(core.log().at(i));
+  stage_.judged([&] { stage_.referee.on_survivor(id_, group, *own_host().state(group), unapplied); });
 }
 
 void machine::check_readiness() {
@@ -412,6 +435,11 @@ void machine::maintain_log() {
 }
 
 void machine::run(snapshot_job&& job) {
+  // Only a recovery's seed is ahead of its group. The survivor's log may have grown since the operator
+  // looked.
+  if (const auto* const take = std::get_if<snapshot_job::take>(&job.what);
+      take && take->meta.at.index.value() > stage_.referee.executed(job.replica.group))
+    show_survivor(job.replica.group);
   process_->snapshot_jobs.push_back(std::move(job));
   if (process_->snapshot_jobs.size() == 1) next_snapshot_job();
 }

@@ -18,6 +18,7 @@
 #include "confman/detail/partition/router.hpp"
 #include "confman/sim/detail/partition_picture.hpp"
 #include "confman/sim/disk.hpp"
+#include "partition_call_queue.hpp"
 #include "partition_stage.hpp"
 #include "partition_watch_thread.hpp"
 
@@ -43,7 +44,10 @@ class machine final : private host_owner, private host_listener {
   // Returns a number that changes whenever a process starts or ends.
   [[nodiscard]] std::uint64_t life() const noexcept { return life_; }
   [[nodiscard]] confman::detail::boot_time boot_time() const override;
+  [[nodiscard]] tick_clock::time_point steady() const;
   // These need a process.
+  [[nodiscard]] bool leaves() const { return process_->leaving; }
+  [[nodiscard]] call_queue& queue() const { return process_->queue; }
   [[nodiscard]] watch_thread& watches() const { return process_->watches; }
   [[nodiscard]] backup_service& backups() const { return *process_->backups; }
   [[nodiscard]] cluster_health health() const { return process_->monitor.read(); }
@@ -56,11 +60,15 @@ class machine final : private host_owner, private host_listener {
   // The latest hybrid time that this process has answered to a write, or observed.
   [[nodiscard]] std::int64_t& latest_time() const { return process_->latest_time; }
   [[nodiscard]] host_picture portray();
+  // Shows the judge the state and the log of this host's replica, if it has one.
+  void show_survivor(group_id group);
 
   // Does that on the host's queue, if the process runs: now, or when its pause is over.
   void input(const std::function<void()>& what);
   // The same later, unless the process has ended by then.
   void later(micros delay, std::function<void()> what);
+  // The same when the steady clock has reached that time.
+  void at(tick_clock::time_point when, std::function<void()> what);
   // Does that later on another thread of the process, which does not pump the host.
   void beside(micros delay, std::function<void()> what);
   void receive(message&& m);
@@ -93,6 +101,7 @@ class machine final : private host_owner, private host_listener {
     confman::detail::replica_table replicas;
     watch_thread watches;
     health_monitor monitor;
+    call_queue queue;
     std::unique_ptr<host_disk<disk>> storage;
     std::unique_ptr<host> groups;
     std::unique_ptr<router> routes;
@@ -105,7 +114,8 @@ class machine final : private host_owner, private host_listener {
     std::map<group_id, std::uint64_t> shown;    // the revisions that the judge has seen
     std::int64_t latest_time = 0;
     micros pump_at = never;
-    std::uint64_t alarms = 0;  // only the last one that was set counts
+    tick_clock::time_point round_timer;  // See pump_within().
+    std::uint64_t alarms = 0;            // only the last one that was set counts
     bool ready = false;
     bool leaving = false;
     bool failed = false;
@@ -144,7 +154,6 @@ class machine final : private host_owner, private host_listener {
 
   [[nodiscard]] bool is_old() const noexcept { return stage_.p.format_of(id_) < newest_format; }
   [[nodiscard]] bool paused() const noexcept { return stage_.now() < paused_until_; }
-  [[nodiscard]] tick_clock::time_point steady() const;
   [[nodiscard]] host_disk_options options_of_disk();
   [[nodiscard]] host_options options_of_host(const recovered_host& found);
   void pump_in(micros delay);

@@ -161,9 +161,13 @@ void cluster_operator::finish_removals() {
 void cluster_operator::change_promptly() {
   using action = shard_change::action;
   const auto demand = [this](const shard_change& change) {
+    const std::uint64_t written = stage_.counts[flood_writes];
     if (const failure error = await(change))
       throw invariant_violation(promise::progress, "a change fails under load: " + error.what);
-    stage_.count("changes under load");
+    if (stage_.counts[flood_writes] == written) return;
+    stage_.count(change.what == action::lead   ? "leaders named under load"
+                 : change.what == action::move ? "moves under load"
+                                               : "drains and removals under load");
   };
   const shard_map map = any_host()->own_host().shards();
   const std::vector<node_id> active = active_hosts(map);

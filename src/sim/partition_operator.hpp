@@ -3,7 +3,6 @@
 
 #include <deque>
 #include <functional>
-#include <map>
 #include <set>
 #include <vector>
 
@@ -35,6 +34,8 @@ class cluster_operator {
   [[nodiscard]] bool lose_majorities();
   // Recovers from lose_majorities(). Some of the lost hosts start again afterwards.
   void recover();
+  // Checks the reports of recover(), once the cluster has settled.
+  void check_recovery();
 
  private:
   class request final : public shard_operation {
@@ -52,7 +53,6 @@ class cluster_operator {
   void add_host();
   void remove(machine& on, machine& named, const shard_change& change);
   [[nodiscard]] std::vector<node_id> draw_victims(const host& settled);
-  void check_report(const host_recovery_report& report, const std::map<group_id, std::uint64_t>& applied);
   void ask(machine& on, const shard_change& change, std::function<void(const failure&)> then = {});
   [[nodiscard]] failure await(const shard_change& change);
   [[nodiscard]] failure insist(const shard_change& change);
@@ -65,6 +65,7 @@ class cluster_operator {
   std::set<node_id> doomed_;
   bool finishing_ = false;        // The removals of the doomed hosts are final.
   std::vector<node_id> victims_;  // These hosts have taken majorities with them.
+  std::vector<host_recovery_report> reports_;
 };
 
 }  // namespace confman::sim::detail::partitions

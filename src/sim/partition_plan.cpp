@@ -76,6 +76,7 @@ plan restored_plan(const plan& p) {
   next.host.partitions = d.pick(p.host.partitions, 1u, 3u, 7u);
   next.host.replicas = d.pick(1u, 3u, 3u);
   next.rounds = 1;
+  next.crowd = 0;
   next.restores = next.recovers = next.floods = false;
   return next;
 }
@@ -107,8 +108,10 @@ plan draw_plan(std::uint64_t seed) {
   }
   // A host waits for a shared round only if one write has steps of many groups.
   if (d.chance(80)) p.host.partitions = d.pick(12u, 12u, 32u);
+  if (p.host.partitions >= 12) p.crowd = 32;
   draw_users(p, d);
   draw_operations(p, d);
+  p.fine_timers = d.chance(800);
   return p;
 }
 
@@ -118,7 +121,7 @@ std::string describe(const plan& p) {
       "seed {}: {} founders, {} newcomers, {} partitions of {} replicas, timeout {} us, rest after {} ticks, "
       "snapshots each {} entries, troubles {} each {} us, changes each {} us, loss {}, duplicates {}, "
       "replays {}, "
-      "jitter {} us{}, skew {} us, {} clients, {} watchers{}{}{}, old hosts {}",
+      "jitter {} us{}, skew {} us, {} clients, {} watchers{}{}{}{}, old hosts {}",
       p.seed, p.founders, p.newcomers, p.host.partitions, p.host.replicas, p.timeout(), p.host.quiesce_after,
       group.snapshots.log_entries, p.troubles, p.trouble_interval, p.change_interval, p.loss, p.duplication,
       p.replay, p.jitter, p.in_order ? "" : " out of order", p.skew, p.clients, p.watchers,
@@ -126,7 +129,7 @@ std::string describe(const plan& p) {
       p.restores   ? ", restore"
       : p.backs_up ? ", backups"
                    : "",
-      p.recovers ? ", recovery" : "", p.old_hosts);
+      p.recovers ? ", recovery" : "", p.fine_timers ? "" : ", coarse timers", p.old_hosts);
 }
 
 }  // namespace confman::sim::detail::partitions

@@ -59,50 +59,30 @@ bool cluster_operator::lose_majorities() {
   return true;
 }
 
-void cluster_operator::check_report(const host_recovery_report& report,
-                                    const std::map<group_id, std::uint64_t>& applied) {
-  for (const restarted_partition& each : report.partitions) {
-    stage_.referee.on_recovered(each);
-    const auto known = applied.find(group_of(each.partition));
-    if (known != applied.end() && each.last.index.value() < known->second)
-      throw invariant_violation(promise::recovered,
-                                fmt::format("group {} restarts before entry {}, which a survivor has applied",
-                                            known->first.value(), known->second));
-    stage_.count(each.from ? "partitions recovered from a survivor" : "partitions recovered empty");
-  }
-}
-
 void cluster_operator::recover() {
   shard_change change{shard_change::action::recover};
   change.lost = victims_;
   stage_.pass(dice_.between(2, 6) * stage_.p.timeout());
-  std::map<group_id, std::uint64_t> applied, committed;
-  for (const machine& m : hosts_) {
-    if (!stays(m)) continue;
-    for (const replica_id replica : m.own_host().replicas()) {
-      applied[replica.group] =
-          std::max(applied[replica.group], m.own_host().state(replica.group)->revision());
-      committed[replica.group] = stage_.referee.executed(replica.group);
-    }
-  }
-  if (applied != committed) stage_.count("recoveries with lagging survivors");
-  (void)await(change);
-  if (stage_.referee.has_restarted())
+  if (const failure error = await(change))
+    throw invariant_violation(promise::recovered, "a dry run fails: " + error.what);
+  reports_.push_back(requests_.back().report);
+  for (machine& m : hosts_)
+    if (stays(m))
+      for (const replica_id replica : m.own_host().replicas()) m.show_survivor(replica.group);
+  if (!stage_.referee.restarts().empty())
     throw invariant_violation(promise::recovered, "a dry run has an effect");
   change.force = true;
-  const bool disturbed = dice_.coin();
-  if (disturbed) {
+  if (dice_.coin()) {
     machine& m = *any_host();
     const micros down = dice_.below(2 * stage_.p.timeout());
     m.crash_at_effect(dice_.below(300), down);
-    applied.clear();  // A crash may lose applied entries that the replica had not stored yet.
     net_.set_calm(false);
   }
   failure error = await(change);
+  if (!error) reports_.push_back(requests_.back().report);
   net_.set_calm(true);
   for (machine& m : hosts_)
     if (stays(m)) m.heal();
-  if (!error) check_report(requests_.back().report, applied);
   if (error) error = insist(change);
   if (error && error.code != errc::not_a_member)
     throw invariant_violation(promise::recovered, "the recovery fails: " + error.what);
@@ -110,6 +90,17 @@ void cluster_operator::recover() {
     if (dice_.coin()) continue;
     stage_.count("lost hosts that returned");
     hosts_[id.value() - 1].start();
+  }
+}
+
+void cluster_operator::check_recovery() {
+  for (const host_recovery_report& report : reports_) stage_.referee.on_recovered(report);
+  for (const auto& [partition, each] : stage_.referee.restarts()) {
+    stage_.count(each.from ? "partitions recovered from a survivor" : "partitions recovered empty");
+    if (!each.from) continue;
+    if (!each.lost_entries) stage_.count("partitions recovered without loss");
+    stage_.count("acknowledged writes that no survivor had", each.lost_writes);
+    stage_.count("writes recovered from unapplied entries", each.unapplied_writes);
   }
 }
 

@@ -18,6 +18,9 @@
 
 namespace confman::sim::detail::partitions {
 
+// This counter tells whether a flood of the config space had an effect.
+inline constexpr const char* flood_writes = "writes of a flood";
+
 class stage {
  public:
   stage(const plan& of, std::function<void(const std::string&)> trace, micros start)

@@ -43,7 +43,6 @@ void host_watchers::begin(watcher& w, machine& on) {
     if (number == w.number) receive(w, std::move(batch));
   });
   if (w.what.after || calm_) return;
-  if (on.watches().starts().any_unheard()) stage_.count("writes held for a watch");
   clients_.put_through(on, w.what.prefixes[0] == "/{together}/" ? "/{together}/x" : "/a/x");
 }
 

@@ -135,6 +135,10 @@ class host_world {
     if (operator_.lose_majorities()) operator_.recover();
     clients_.work(2 * p_.timeout(), std::nullopt);
     settle();
+    operator_.check_recovery();
+    const auto lost = [](const auto& each) { return each.second.lost_entries; };
+    if (std::none_of(stage_.referee.restarts().begin(), stage_.referee.restarts().end(), lost))
+      linear_calls_.reset();
     clients_.use_all_keys();
     settle();
     stage_.referee.at_end();
@@ -360,6 +364,7 @@ run_result run(const plan& p, const std::function<void(const std::string&)>& tra
   if (outcome.broken || !p.restores) return outcome;
   run_result restored = host_world(restored_plan(p), trace, first.left()).run();
   for (const auto& [what, times] : restored.counts) outcome.counts[what] += times;
+  if (restored_plan(p).host.partitions != p.host.partitions) ++outcome.counts["restores that repartition"];
   outcome.broken = restored.broken;
   outcome.ended = restored.ended;
   outcome.restored_calls = std::move(restored.calls);

@@ -276,38 +276,104 @@ TEST_CASE_FIXTURE(actors, "the judge of a backup wants whole transactions and al
   CHECK(holding({half, rest}, 1, between - 1, 1) == "time_order");
 }
 
-TEST_CASE_FIXTURE(actors, "the judge of a recovery holds the report against what was lost") {
-  put(write());
-  map_state seed;
-  seed.apply(last[0]);
-  seed.publish();
-  put(write());
-  restarted_partition report;
-  report.last = seed.applied();
-  report.known_committed = report.last.index;
-  report.first_revision = std::uint64_t{1} << 40;
-  referee.allow_restart(group_of(0));
+// Partition 0 has executed three writes. Its survivor has applied the first, and holds the second in its log.
+struct recovery_actors : actors {
+  std::vector<entry> log;
+  host_recovery_report report;
+
+  recovery_actors() {
+    for (std::uint64_t index = 1; index <= 3; ++index) {
+      const call c = write();
+      put(c), end(c, index);
+      log.push_back(last[0]);
+    }
+    restarted_partition& told = report.partitions.emplace_back();
+    told.from = two;
+    told.last = {term_t(1), log_index(2)};
+    told.known_committed = log_index(1);
+    told.first_revision = std::uint64_t{1} << 40;
+    referee.allow_restart(group_of(0));
+  }
+  // The survivor holds `held` entries, and the partition restarts with the first `applied` of them.
+  void restart(std::size_t held, std::size_t applied, std::uint64_t revision = std::uint64_t{1} << 40) {
+    map_state seed;
+    seed.apply(log[0]);
+    seed.publish();
+    referee.on_survivor(two, group_of(0), seed,
+                        {log.begin() + 1, log.begin() + static_cast<std::ptrdiff_t>(held)});
+    for (std::size_t i = 1; i < applied; ++i) seed.apply(log[i]);
+    seed.publish();
+    seed.skip_to(log_index(revision));
+    seed.publish();
+    referee.on_replica({group_of(0), 1}, seed);
+  }
+  // A replica executes the call's put after the restart.
+  void put_after_restart(const call& c) {
+    last[0].index = log_index(referee.executed(group_of(0)));
+    replicas[0].skip_to(last[0].index);
+    put(c);
+  }
+};
+
+TEST_CASE_FIXTURE(recovery_actors, "the judge of a recovery wants all that the survivor's log held") {
+  SUBCASE("and no more") {
+    CHECK(verdict([&] { restart(2, 2), referee.at_end(); }) == "kept");
+    CHECK(referee.restarts().at(0).lost_writes == 1);
+  }
+  SUBCASE("also if it was not applied") {
+    CHECK(verdict([&] { restart(2, 1); }) == "recovered");
+  }
+  SUBCASE("also if it was not committed") {
+    const call c = write();
+    const command_view command{command_kind::put, a, *c.branches[0].edits[0].value, 0, ++time, one};
+    log.push_back({term_t(1), log_index(4), entry_type::command, encode(command), chain_hash(4)});
+    CHECK(verdict([&] { restart(4, 3); }) == "recovered");
+  }
+  SUBCASE("at revisions that can't repeat") {
+    CHECK(verdict([&] { restart(2, 2, 100); }) == "recovered");
+  }
+}
+
+TEST_CASE_FIXTURE(recovery_actors, "the judge of a recovery keeps following the writes that overlap it") {
+  const call c = write();
+  put(c);
+  log.push_back(last[0]);
+  SUBCASE("a write that survived must not happen again") {
+    CHECK(verdict([&] { restart(4, 4), put_after_restart(c); }) == "one_effect");
+  }
+  SUBCASE("a write that survived must not be refused") {
+    CHECK(verdict([&] { restart(4, 4), refuse(c); }) == "true_refusal");
+  }
+  SUBCASE("a write that was lost may happen again") {
+    CHECK(verdict([&] { restart(2, 2), put_after_restart(c), referee.at_end(); }) == "kept");
+  }
+  SUBCASE("a write that was lost must not be acknowledged afterwards") {
+    CHECK(verdict([&] { restart(2, 2), end(c, 4), referee.at_end(); }) == "no_lost_write");
+  }
+}
+
+TEST_CASE_FIXTURE(recovery_actors, "the judge of a recovery holds the report against what was lost") {
+  restart(2, 2);
   std::string expected = "recovered";
   SUBCASE("that is right") {
     expected = "kept";
   }
   SUBCASE("that denies the loss") {
-    report.complete = true;
+    report.partitions[0].complete = true;
+  }
+  SUBCASE("that omits the partition") {
+    report.partitions.clear();
   }
   SUBCASE("that names a later entry") {
-    report.last = replicas[0].applied();
+    report.partitions[0].last = replicas[0].applied();
   }
-  SUBCASE("that could reuse revisions") {
-    report.first_revision = 100;
+  SUBCASE("that names another host") {
+    report.partitions[0].from = three;
   }
   SUBCASE("of a partition with a majority") {
-    report.partition = 1;
+    report.partitions.emplace_back().partition = 1;
   }
-  seed.skip_to(log_index(report.first_revision));
-  seed.publish();
-  CHECK(verdict([&] {
-          referee.on_replica({group_of(0), 1}, seed), referee.on_recovered(report);
-        }) == expected);
+  CHECK(verdict([&] { referee.on_recovered(report); }) == expected);
 }
 
 // Three hosts that have all of three partitions.

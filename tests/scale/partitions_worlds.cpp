@@ -112,6 +112,8 @@ constexpr const char* expected_events[] = {
     "abandoned transactions completed",
     "abandoned transactions aborted",
     "requests sent again",
+    "calls that shared a paced round",
+    "waits for a shared round",
     "moves",
     "replicas dropped",
     "hosts that joined",
@@ -142,7 +144,8 @@ constexpr const char* expected_events[] = {
     "calls in the config space",
     "writes to a full config space",
     "locks taken",
-    "changes under load",
+    "moves under load",
+    "drains and removals under load",
     "removals refused",
     "cancellations",
     "changes beside a dead host",
@@ -151,9 +154,11 @@ constexpr const char* expected_events[] = {
     "backups",
     "backups with open transactions",
     "restores",
+    "restores that repartition",
     "partitions recovered from a survivor",
-
-    "recoveries with lagging survivors",
+    "partitions recovered without loss",
+    "acknowledged writes that no survivor had",
+    "writes recovered from unapplied entries",
     "lost hosts that returned",
 };
 

@@ -29,6 +29,17 @@ class judge {
     seen_key to;
   };
 
+  // A recovery has restarted a partition.
+  struct restart {
+    node_id from;                        // This survivor had the most recent log. It is 0 if there was none.
+    version last;                        // That log ended here.
+    std::uint64_t kept = 0;              // Up to this entry, that log had what the group had executed.
+    std::uint64_t base = 0;              // The partition continues at this revision.
+    bool lost_entries = false;           // The group had executed entries after `kept`.
+    std::uint64_t lost_writes = 0;       // So many acknowledged writes were in those entries.
+    std::uint64_t unapplied_writes = 0;  // So many puts were in entries that the survivor had not applied.
+  };
+
   // For a cluster of so many partitions.
   explicit judge(std::uint32_t partitions);
 
@@ -36,12 +47,14 @@ class judge {
   void on_restored(const std::map<group_id, std::shared_ptr<map_state>>& seeds, std::uint64_t old_calls);
   // The group has lost its majority, so a recovery may restart it.
   void allow_restart(group_id group) { may_restart_.insert(group); }
+  // A replica on a surviving host has this state, and these further entries in its log.
+  void on_survivor(node_id host, group_id group, const map_state& state, const std::vector<entry>& unapplied);
   // A replica begins with this state, which may be a recovery's seed.
   void on_replica(replica_id replica, const map_state& state);
-  // A recovery has succeeded with this report.
-  void on_recovered(const restarted_partition& report) const;
-  // Returns whether a recovery has restarted a partition.
-  [[nodiscard]] bool has_restarted() const noexcept { return !restarted_at_.empty(); }
+  // The recovery has finished, and it or its dry run has returned this report.
+  void on_recovered(const host_recovery_report& report) const;
+  // Returns the partitions that a recovery has restarted.
+  [[nodiscard]] const std::map<partition_id, restart>& restarts() const noexcept { return restarts_; }
 
   // This host leads the group, with a replica of this generation.
   void on_leader(group_id group, term_t term, node_id host, std::uint32_t generation = 0);
@@ -112,6 +125,7 @@ class judge {
     std::map<std::string, std::uint64_t> keys;  // with their revisions
     std::int64_t stamp = 0;
     std::map<term_t, node_id> leaders;
+    std::uint64_t calls = 0;  // So many calls had begun when the last entry was executed.
 
     [[nodiscard]] std::uint64_t end() const noexcept { return base + entries.size(); }
     [[nodiscard]] const executed_entry& at(std::uint64_t index) const { return entries.at(index - base - 1); }
@@ -123,6 +137,13 @@ class judge {
     std::vector<std::pair<std::string, std::uint64_t>> awaited;  // and which of owed_ it must see
     told_keys effects;                                           // of a write: where it has put each key
     std::size_t branch = 0;
+    bool doubtful = false;  // A recovery has lost entries that its outcome may depend on.
+  };
+  struct survivor {
+    node_id host;
+    version last;
+    map_state map;
+    std::vector<entry> unapplied;
   };
 
   void note_changes(group_record& record, partition_id partition, std::uint64_t index);
@@ -132,14 +153,19 @@ class judge {
   [[nodiscard]] const group_record& record_at(group_id group, std::uint64_t index) const {
     return groups_.at(group)[record_number(group, index)];
   }
-  // Returns whether a recovery may have lost, repeated or split this write.
-  [[nodiscard]] bool is_doubtful(const call& c) const;
+  void forget_lost_writes(partition_id partition, restart& made, bool conflicts);
+  void apply_rest_of_log(survivor& best, restart& made);
+  // Returns whether a recovery has replaced the history to which this entry of the partition belongs.
+  [[nodiscard]] bool is_replaced(partition_id partition, std::uint64_t index) const;
+  [[nodiscard]] bool is_doubtful(const call& c) const { return records_[c.id - 1].doubtful; }
   [[nodiscard]] bool is_asked_for(const seen_key& put) const;
   void note_change(key_change change);
   void note_effect(const seen_key& put);
   [[nodiscard]] std::uint64_t place_of(const call& c, const std::string& key) const;
   void check_write(const call& c);
   void check_unmet(const call& c) const;
+  // Returns the first put of the call that has had no effect, or null.
+  [[nodiscard]] const key_edit* missing_put(const call& c) const;
   void check_whole(const call& c, promise which) const;
   [[nodiscard]] std::uint64_t floor_of(const call& read, const std::string& key) const;
   void check_read(const call& c);
@@ -149,7 +175,8 @@ class judge {
   std::vector<std::string> samples_;                     // by partition
   std::map<group_id, std::deque<group_record>> groups_;  // Every group has at least one record.
   std::set<group_id> may_restart_;
-  std::map<partition_id, std::uint64_t> restarted_at_;  // The partition restarted before this call began.
+  std::map<group_id, survivor> survivors_;  // Each has the most recent log of its group.
+  std::map<partition_id, restart> restarts_;
   std::map<std::string, std::vector<key_change>> changes_;
   std::deque<call> calls_;
   std::deque<call_record> records_;

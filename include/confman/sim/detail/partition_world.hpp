@@ -39,6 +39,7 @@ struct plan {
   std::uint64_t segment_bytes = 4096;
   micros sync_time = 1000;
   micros pump_delay = 0;
+  bool fine_timers = true;  // With coarse timers, a host neither paces its calls nor waits for appends.
 
   micros latency = 500;
   micros jitter = 0;
@@ -55,6 +56,7 @@ struct plan {
   micros change_interval = 0;           // of the operator's calls; 0: there are none
   unsigned clients = 3;
   micros think_time = 100'000;
+  unsigned crowd = 0;         // Now and then, so many callers write through one host at once.
   unsigned large_values = 0;  // those that travel in pieces
   unsigned rounds = 2;        // each has a busy time and an idle one
 
@@ -96,7 +98,7 @@ struct plan {
 struct run_result {
   std::optional<invariant_violation> broken;
   micros ended = 0;
-  std::vector<call> calls;           // for the checkers of histories; it ends before a recovery
+  std::vector<call> calls;  // for the checkers of histories; it ends before a recovery that loses entries
   std::vector<call> restored_calls;  // These are the calls in the restored cluster.
   std::map<std::string, std::uint64_t> counts;
   std::uint64_t digest = 0;  // of every message and its time: equal for equal plans
