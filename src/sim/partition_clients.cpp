@@ -78,6 +78,14 @@ void host_clients::send_crowd() {
     for (unsigned i = 0; i < stage_.p.crowd; ++i) put_through(*on, fmt::format("/crowd/{}", i), 3);
 }
 
+void host_clients::rush() {
+  for (const std::vector<std::string>& family : families_) {
+    if (machine* const on = any_host()) begin(extra_, *on, draw_transaction(extra_, family));
+    for (const std::string& key : family)
+      if (machine* const on = dice_.coin() ? any_host() : nullptr) put_through(*on, key, 2);
+  }
+}
+
 void host_clients::use_all_keys() {
   never_failing_ = promise::served;
   client& c = clients_.front();

@@ -24,6 +24,8 @@ class host_clients {
   void use_all_keys();
   // Writes the key through this host, if the clients are at work. Each answer is followed by the next write.
   void put_through(machine& on, const std::string& key, unsigned times = 1);
+  // Begins many writes and transactions at once, through any hosts.
+  void rush();
   [[nodiscard]] bool working() const noexcept { return stage_.now() < until_; }
   [[nodiscard]] bool usable(const machine& m) const { return usable_(m); }
   // Returns a usable host that takes calls, or null.

@@ -27,7 +27,7 @@ machine::process::process(machine& on, tick_clock::time_point now)
             [&on] { return std::chrono::duration_cast<std::chrono::microseconds>(on.boot_time()); }),
       watches(on.stage_, on, replicas, on.dice_.next()),
       monitor(std::chrono::milliseconds(plan::tick / 1000),
-              [&on](const event& e) { on.stage_.say("host {} logs: {}", on.id_.value(), e.what); }),
+              [&on](const confman::event& e) { on.stage_.say("host {} logs: {}", on.id_.value(), e.what); }),
       queue(on.stage_, on) {}
 
 machine::machine(stage& on, host_network& net, node_id id, std::vector<node_id> contacts)

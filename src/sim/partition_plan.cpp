@@ -1,5 +1,7 @@
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "confman/sim/detail/dice.hpp"
 #include "confman/sim/detail/partition_world.hpp"
 
@@ -68,6 +70,20 @@ static void draw_operations(plan& p, dice& d) {
   }
 }
 
+static void draw_rounds(plan& p, dice& d) {
+  p.fine_timers = d.chance(800);
+  if (p.host.partitions < 12) return;
+  p.crowd = 32;
+  if (d.chance(300)) return;
+  // A host waits for a shared round only if the appends for many of its groups arrive at about the same time.
+  p.founders = p.host.replicas = 3;
+  p.host.partitions = std::max(p.host.partitions, 16u);
+  p.jitter = p.latency;
+  p.old_hosts = 0;
+  p.recovers = false;
+  p.fine_timers = true;
+}
+
 plan restored_plan(const plan& p) {
   dice d = dice(p.seed).fork(9);
   plan next = p;
@@ -106,12 +122,10 @@ plan draw_plan(std::uint64_t seed) {
     p.large_values = 30;
     p.host.group.snapshots.transfer.piece_bytes = 100'000;
   }
-  // A host waits for a shared round only if one write has steps of many groups.
   if (d.chance(80)) p.host.partitions = d.pick(12u, 12u, 32u);
-  if (p.host.partitions >= 12) p.crowd = 32;
   draw_users(p, d);
   draw_operations(p, d);
-  p.fine_timers = d.chance(800);
+  draw_rounds(p, d);
   return p;
 }
 

@@ -37,7 +37,7 @@ std::vector<node_id> cluster_operator::draw_victims(const host& settled) {
   return {};
 }
 
-bool cluster_operator::lose_majorities() {
+bool cluster_operator::lose_majorities(const std::function<void()>& begin_writes) {
   const shard_map map = any_host()->own_host().shards();
   victims_ = draw_victims(any_host()->own_host());
   if (victims_.empty()) return false;
@@ -50,6 +50,9 @@ bool cluster_operator::lose_majorities() {
         links.emplace_back(from.id, to.id);
   const micros apart = dice_.below(3 * stage_.p.timeout());
   stage_.pass(dice_.below(2 * stage_.p.timeout()));
+  // The fault interrupts writes at every stage, so survivors hold entries that they have not applied.
+  begin_writes();
+  stage_.pass(dice_.below(4 * (stage_.p.latency + stage_.p.sync_time)));
   net_.cut(links, apart);
   stage_.pass(apart);
   for (const node_id id : victims_) {

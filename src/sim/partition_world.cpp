@@ -132,7 +132,7 @@ class host_world {
     linear_calls_ = stage_.referee.calls().size();
     balanced_ = false;
     clients_.work(12 * p_.timeout(), std::nullopt);
-    if (operator_.lose_majorities()) operator_.recover();
+    if (operator_.lose_majorities([this] { clients_.rush(); })) operator_.recover();
     clients_.work(2 * p_.timeout(), std::nullopt);
     settle();
     operator_.check_recovery();
