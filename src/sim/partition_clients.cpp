@@ -69,7 +69,7 @@ void host_clients::work(micros length, std::optional<promise> never_failing) {
   never_failing_ = never_failing;
   for (client& c : clients_)
     if (!std::exchange(c.busy, true)) think(c);
-  if (stage_.p.crowd != 0) stage_.after(dice_.below(length / 2), [this] { send_crowd(); });
+  if (stage_.p.crowd != 0) stage_.after(length / 2 + dice_.below(length / 4), [this] { send_crowd(); });
 }
 
 // Only such a load has rounds of many partitions, which hosts pace and gather.

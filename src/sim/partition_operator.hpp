@@ -31,7 +31,7 @@ class cluster_operator {
   // Asks for changes that must not place a replica on this host, which has been down for long.
   void avoid(node_id dead);
   // Kills the majority of some partitions. Returns false if the directory group would not survive that.
-  // It calls begin_writes() just before the first fault.
+  // It calls begin_writes() just before and after the first fault.
   [[nodiscard]] bool lose_majorities(const std::function<void()>& begin_writes);
   // Recovers from lose_majorities(). Some of the lost hosts start again afterwards.
   void recover();

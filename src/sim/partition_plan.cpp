@@ -1,7 +1,5 @@
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "confman/sim/detail/dice.hpp"
 #include "confman/sim/detail/partition_world.hpp"
 
@@ -77,7 +75,10 @@ static void draw_rounds(plan& p, dice& d) {
   if (d.chance(300)) return;
   // A host waits for a shared round only if the appends for many of its groups arrive at about the same time.
   p.founders = p.host.replicas = 3;
-  p.host.partitions = std::max(p.host.partitions, 16u);
+  p.host.partitions = 32;
+  p.rounds = 1;
+  p.trouble_interval = 8 * p.timeout();
+  p.loss = 0;
   p.jitter = p.latency;
   p.old_hosts = 0;
   p.recovers = false;

@@ -54,6 +54,7 @@ bool cluster_operator::lose_majorities(const std::function<void()>& begin_writes
   begin_writes();
   stage_.pass(dice_.below(4 * (stage_.p.latency + stage_.p.sync_time)));
   net_.cut(links, apart);
+  begin_writes();
   stage_.pass(apart);
   for (const node_id id : victims_) {
     doomed_.insert(id);

@@ -211,6 +211,20 @@ TEST_CASE("a partitioned world recovers partitions of which no replica survives"
   CHECK(run.counts["partitions recovered empty"] > 0);
 }
 
+TEST_CASE("in a partitioned world, only hosts with fine timers wait for rounds") {
+  parts::plan plan;
+  plan.host.partitions = plan.crowd = 32;
+  plan.rounds = 1;
+  plan.jitter = plan.latency;
+  for (const bool fine : {true, false}) {
+    plan.fine_timers = fine;
+    parts::run_result run = parts::run(plan);
+    CHECK(fault_of(run) == "");
+    CHECK((run.counts["waits for a shared round"] > 0) == fine);
+    CHECK((run.counts["calls that shared a paced round"] > 0) == fine);
+  }
+}
+
 TEST_CASE("a partitioned world notices disks that only say that they sync") {
   const std::string fault = first_fault([](parts::plan& plan) {
     plan.troubles = parts::power_losses;
