@@ -79,8 +79,9 @@ file(GLOB partition_worlds CONFIGURE_DEPENDS "${copy}/src/sim/partition_*.cpp")
 list(APPEND partition_worlds transaction_bodies.cpp "${root}/tests/scale/partitions_worlds.cpp")
 set(partition_logic clock config_space core group health health_values map partition_backup
                     partition_backup_file partition_host partition_operations partition_stop
-                    partition_watch_gate partition_watches platform router router_over_host shared_log
-                    shared_round storage wire check/linearizability check/writes sim/disk sim/trace)
+                    partition_survivors partition_watch_gate partition_watches platform router
+                    router_over_host shared_log shared_round storage wire check/linearizability check/writes
+                    sim/disk sim/trace)
 list(TRANSFORM partition_logic REPLACE ".+" "${copy}/src/\\0.cpp")
 add_executable(confman_partition_sim "${root}/tests/unit/main.cpp")
 foreach(batch partition_logic partition_worlds)
