@@ -1,4 +1,4 @@
-// A new cluster raises its format before its first write if its leader asks for that.
+// A cluster switches to format 3 on request, or before its first write if its leader asks for that.
 #include <doctest/doctest.h>
 
 #include <memory>
@@ -14,6 +14,14 @@ namespace {
 void restart_opted_in(mixed_cluster& c, std::uint64_t id, mixed_cluster::link kind) {
   c[id].options.format_if_new = system_keys_format;
   kind == mixed_cluster::link::custom ? c.upgrade(id, system_keys_format) : c.start(id, system_keys_format);
+}
+
+std::error_code ask_for_upgrade(mixed_cluster& c, std::uint64_t id) {
+  command_view raise;
+  raise.kind = command_kind::transaction;
+  const std::string items = format_raise().encoded();
+  raise.value = items;
+  return c.write(id, raise);
 }
 
 std::size_t count_control_messages(mixed_cluster& c, std::uint64_t from, std::uint64_t to) {
@@ -62,11 +70,7 @@ TEST_CASE("first format: an old member keeps it down, and does not hold up write
   for (std::uint64_t id = 1; id <= 3; ++id) restart_opted_in(c, id, mixed_cluster::link::tcp);
   const std::uint64_t leader = c.leader();
   CHECK_FALSE(c.put(leader));
-  command_view raise;
-  raise.kind = command_kind::transaction;
-  const std::string items = format_raise().encoded();
-  raise.value = items;
-  CHECK(c.write(leader, raise) == errc::format_unsupported);
+  CHECK(ask_for_upgrade(c, leader) == errc::format_unsupported);
   CHECK(c.why.find("upgrade member 4 to confman 0.3.0") != std::string::npos);
 
   c.tick(50);
@@ -75,8 +79,48 @@ TEST_CASE("first format: an old member keeps it down, and does not hold up write
   c.start(4, system_keys_format);
   c.tick(200);
   CHECK(c[leader].map.format() < system_keys_format);
-  CHECK_FALSE(c.write(leader % 3 + 1, raise));
+  CHECK_FALSE(ask_for_upgrade(c, leader % 3 + 1));
   CHECK(c[leader].map.format() == system_keys_format);
+}
+
+TEST_CASE("first format: a member that is down delays the first write, which then keeps the old format") {
+  mixed_cluster c(3, 1, system_keys_format);
+  for (std::uint64_t id = 1; id <= 3; ++id) restart_opted_in(c, id, mixed_cluster::link::tcp);
+  c.stop(4);
+  CHECK_FALSE(c.put(c.leader() % 3 + 1));
+  CHECK(c[c.leader()].map.format() == oldest_format);
+}
+
+TEST_CASE("upgrade: only what the members say after the request counts") {
+  for (const auto kind : {mixed_cluster::link::tcp, mixed_cluster::link::custom})
+    for (const bool forwarded : {false, true}) {
+      CAPTURE(kind);
+      CAPTURE(forwarded);
+      mixed_cluster c(3, 1, system_keys_format, kind);
+      for (std::uint64_t id = 1; id <= 4; ++id) c.upgrade(id, system_keys_format);
+      const std::uint64_t leader = c.leader(), other = leader % 3 + 1, asked = forwarded ? other : leader;
+      const auto refusal = [&] {
+        CHECK(ask_for_upgrade(c, asked) == errc::format_unsupported);
+        return c.why.substr(c.why.find(": ") + 2);
+      };
+      REQUIRE_FALSE(c.put(leader));
+      c.tick(20);
+      c.stop(4);
+      CHECK(refusal() == "member 4 is unreachable, so start it or remove it");
+
+      // The third voter has answered the request above, and is downgraded just before the next one.
+      const std::uint64_t third = other % 3 + 1;
+      c.upgrade(4, system_keys_format);
+      c.start(third, 2);
+      CHECK(refusal().starts_with("upgrade member " + std::to_string(third) + " to"));
+      c.tick(50);
+      CHECK(c[leader].map.format() == oldest_format);
+
+      c.upgrade(third, system_keys_format);
+      CHECK_FALSE(ask_for_upgrade(c, asked));
+      c.check_equal();
+      CHECK(c[4].map.format() == system_keys_format);
+    }
 }
 
 TEST_CASE("control messages: only a member's are accepted, and their term has no effect") {

@@ -240,6 +240,11 @@ class raft_core {
   [[nodiscard]] const std::optional<contradiction>& contradicted() const noexcept { return contradicted_; }
   // The member that refused this data directory, if one did.
   [[nodiscard]] node_id refused_by() const noexcept { return refused_by_; }
+  // Returns the last heartbeat round that this leader has begun for reads, or 0 on another member.
+  [[nodiscard]] std::uint64_t latest_round() const noexcept {
+    const auto* const self = std::get_if<leader_role>(&role_);
+    return self ? self->rounds.latest() : 0;
+  }
   // A leader's view of one follower; null elsewhere.
   [[nodiscard]] CONFMAN_DECL const progress* progress_of(node_id id) const noexcept;
   // Shows a visitor all that the next inputs and outputs depend on, apart from options(). A copy of a core is

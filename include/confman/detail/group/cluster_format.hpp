@@ -2,7 +2,9 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -17,8 +19,10 @@
 namespace confman::detail {
 
 // Every member listens, and the leader acts. A newer format is written only when *all* members, learners
-// included, have said that they read it. A member that is away counts by what it last said, if that is known.
-// Free of I/O; belongs to a group and follows its rules.
+// included, have said that they read it. For format 2, which an ordinary write may need, a member that is
+// away counts by what it last said (ADR 39). A later format is raised on purpose, and needs a roll call:
+// every member must answer a heartbeat that was sent after the request, because it may just have been
+// downgraded. Free of I/O; belongs to a group and follows its rules.
 class cluster_format {
  public:
   // `reads`: the newest format of this node. `timeout`: a member is away after that many ticks, more than an
@@ -51,10 +55,14 @@ class cluster_format {
   }
   // Whether the leader may propose a command of `needed`, a format that the cluster doesn't write yet. `yes`:
   // its log has, or got by this, the command that raises the format, so that it comes first. `soon`: ask
-  // again at a later tick; a new leader hasn't heard from everybody, or members are just changing. `no`: see
+  // again at a later tick; the leader hasn't heard from everybody, or members are just changing. `no`: see
   // explain().
   enum class answer : std::uint8_t { yes, soon, no };
   [[nodiscard]] CONFMAN_DECL answer may_write(raft_core& core, format_number needed, format_number written);
+  // Call this when a write arrives while no other waits, so that it cannot use the answers to an earlier one.
+  void end_roll_call() noexcept { roll_call_.reset(); }
+  // Time has passed without calls of raise().
+  void skip_to(tick_count now) noexcept { now_ = now; }
   // One sentence: which members keep the cluster from writing `needed`, and what to do about each.
   [[nodiscard]] CONFMAN_DECL std::string explain(const raft_core& core, format_number needed) const;
   // The same where only the leader can be the reason: it doesn't know the format at all.
@@ -84,6 +92,11 @@ class cluster_format {
     format_number reads = oldest_format;
     tick_count at = 0;
   };
+  struct roll_call {
+    term_t term;
+    std::uint64_t round = 0;  // A member must answer this heartbeat round, or a later one.
+    tick_count began = 0;
+  };
 
   // Returns the newest format that a member reads, or 0 if that is unknown.
   [[nodiscard]] format_number reads_of(node_id id, tick_count now) const;
@@ -94,6 +107,13 @@ class cluster_format {
   [[nodiscard]] lacking who_lacks(const raft_core& core, format_number needed) const;
   [[nodiscard]] format_number unasked() const noexcept { return std::max(unasked_format, assured_); }
   void note_lead(const raft_core& core);
+  [[nodiscard]] bool needs_roll_call(format_number needed) const noexcept {
+    return needed > std::max<format_number>(2, unasked());
+  }
+  [[nodiscard]] bool has_answered(const raft_core& core, node_id id) const;
+  // Begins a roll call unless one is under way. Returns `yes` if all members have answered, and `no` if the
+  // time is up.
+  [[nodiscard]] answer call_roll(raft_core& core);
 
   format_number reads_;
   tick_count timeout_;
@@ -113,6 +133,7 @@ class cluster_format {
   term_t leads_in_;
   tick_count leads_since_ = 0;
   std::map<node_id, word> heard_;
+  std::optional<roll_call> roll_call_;
 };
 
 }  // namespace confman::detail

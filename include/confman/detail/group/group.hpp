@@ -87,7 +87,7 @@ class group {
   [[nodiscard]] CONFMAN_DECL bool idle() const;
   // So many ticks passed while an idle group was left alone, since its owner has watched the other members
   // for it. They count for no election and no heartbeat.
-  void skip_ticks(tick_count passed) noexcept { clock_.tick(now_ += passed); }
+  CONFMAN_DECL void skip_ticks(tick_count passed);
 
   // A message from a peer. The error says why it was not accepted.
   CONFMAN_DECL std::error_code receive(message&& m);

@@ -351,6 +351,10 @@ class group_writes {
   void end_forwarded();
   // Merges the writes to retry into `unsent_`, in the order of their submission.
   void put_back();
+  // A new write gets a roll call of its own, unless it joins writes that wait for one.
+  void end_unused_roll_call() noexcept {
+    if (first_format_ == 0 && unsent_.empty() && held_.empty()) formats_.end_roll_call();
+  }
   // The leader checks the format with this before it proposes a write that passed the gate.
   [[nodiscard]] cluster_format::answer may_write(const write_gate::verdict& passed) {
     if (first_format_ != 0 && raise_first()) return cluster_format::answer::soon;

@@ -68,8 +68,29 @@ CONFMAN_DECL void cluster_format::note_lead(const raft_core& core) {
   leads_since_ = now_;
 }
 
+CONFMAN_DECL bool cluster_format::has_answered(const raft_core& core, node_id id) const {
+  if (id == core.options().self) return true;
+  const progress* const follower = core.progress_of(id);
+  return follower && roll_call_ && follower->round >= roll_call_->round;
+}
+
+CONFMAN_DECL cluster_format::answer cluster_format::call_roll(raft_core& core) {
+  if (!roll_call_ || roll_call_->term != core.term()) {
+    roll_call_ = {core.term(), core.latest_round() + 1, now_};
+    // A read begins the round, and the leader then asks each member until it answers. Nobody waits for id 0.
+    (void)core.read(read_id{});
+  }
+  const bool time_is_up = now_ - roll_call_->began > timeout_;
+  for (const node_id id : core.members().ids())
+    if (!has_answered(core, id)) return time_is_up ? answer::no : answer::soon;
+  return answer::yes;
+}
+
 CONFMAN_DECL cluster_format::answer cluster_format::may_write(raft_core& core, format_number needed,
                                                               format_number written) {
+  if (raised_in_ == core.term() && raised_to_ >= needed) return answer::yes;
+  if (needs_roll_call(needed))
+    if (const answer all = call_roll(core); all != answer::yes) return all;
   ask_for(needed);
   raise(core, written, now_);
   if (raised_in_ == core.term() && raised_to_ >= needed) return answer::yes;
@@ -85,7 +106,8 @@ CONFMAN_DECL cluster_format::lacking cluster_format::who_lacks(const raft_core& 
   if (needed <= assured_) return found;
   for (const node_id id : core.members().ids()) {
     if (id == core.options().self) continue;
-    const format_number reads = reads_of(id, now_);
+    const bool counts = !needs_roll_call(needed) || has_answered(core, id);
+    const format_number reads = counts ? reads_of(id, now_) : format_number{0};
     if (reads >= needed) continue;
     std::string& list = reads == 0 ? found.silent : found.old;
     list += (list.empty() ? "" : ", ") + std::to_string(id.value());

@@ -45,6 +45,14 @@ CONFMAN_DECL void group::tick(tick_count passed) {
   for (; passed > 0; --passed) tick_once();
 }
 
+// Every part that remembers the time must learn it, because inputs may arrive before the next tick.
+CONFMAN_DECL void group::skip_ticks(tick_count passed) {
+  clock_.tick(now_ += passed);
+  hosts_.tick(now_);
+  formats_.skip_to(now_);
+  if (running()) snapshots_.tick(now_);
+}
+
 CONFMAN_DECL tick_count group::quiet_ticks() const {
   if (!running()) return expiry_interval;
   if (core_.role() == role::leader &&

@@ -16,6 +16,7 @@ CONFMAN_DECL void group_writes::submit(write_operation& operation) {
   if (waiting() >= limits_.max_waiting) return operation.complete(errc::busy, {});
   operation.turn = ++turns_;
   put_back();
+  end_unused_roll_call();
   // The write queues after those that wait, so one caller's writes keep their order. The exception is a write
   // that needs a format which the cluster does not write yet.
   if (!unsent_.empty() || !offer(operation)) unsent_.push_back(&operation);
@@ -257,6 +258,7 @@ CONFMAN_DECL void group_writes::accept(node_id from, term_t term, extended_forwa
   if (term != core_.term() || core_.role() != role::leader) return;
   if (!filter_.accept(term, from, request.request)) return;
   if (waiting() >= limits_.max_waiting) return respond(from, {request.request, forward_status::busy, {}, {}});
+  end_unused_roll_call();
   if (holds_first_) return held_.push_back({from, term, std::move(request)});
   if (core_.transferring_to()) return held_.push_back({from, term, std::move(request)});
   propose(from, std::move(request));
