@@ -134,6 +134,24 @@ TEST_CASE_FIXTURE(process_with_address,
   CHECK(calls() == "a1 b2 a1 b2 a1 ");
 }
 
+TEST_CASE_FIXTURE(map_with_a_write,
+                  "an idle member takes a candidate as soon as it has confirmed its state") {
+  test_process member(map, {.program = "billing"}, 1);
+  const setting<int> port{member.all, "/port", 1};
+  member.start();
+  member.pass(1h, false);
+  CHECK(member.reporter.next_time() == fleet::instant::max());
+  test_rollout{map, {{"/port", "2"}}}.begin_stage();
+  member.settle();
+  member.pass(5s, false);
+  CHECK((*port == 1 && member.row().candidates.empty()));
+  member.facts.age = 0s;
+  member.pass(100ms);
+  CHECK(*port == 2);
+  member.pass(29s, false);
+  CHECK((*port == 1 && member.report().state == candidate_state::dropped));
+}
+
 TEST_CASE_FIXTURE(one_process, "a state from before the start activates no candidate") {
   const setting<int> port{all, "/port", 1};
   const test_rollout change{map, {{"/port", "2"}}};

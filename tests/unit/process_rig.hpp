@@ -91,8 +91,9 @@ struct test_process {
   setting_calls due;
   std::vector<std::string> problems;
 
-  explicit test_process(map_state& of, const process_options& options = {.program = "billing"})
-      : map(of), reporter(options, {7, 0, "host-7", clock.time}, of) {}
+  explicit test_process(map_state& of, const process_options& options = {.program = "billing"},
+                        std::uint64_t member = 0)
+      : map(of), reporter(options, {7, member, "host-7", clock.time}, of) {}
 
   settings& attach(std::string_view below) {
     attached_group& group = groups.emplace_back(map, below, &clock);

@@ -51,6 +51,20 @@ struct shop_hosts {
                         [done](result<typename Request::answer> got) { done->set_value(std::move(got)); });
     return done->get_future().get();
   }
+  // Starts a rollout on this host, and waits until the host has the promoted value.
+  void roll_out(std::uint64_t id, int workers) {
+    REQUIRE(eventually([&] { return ask(id, control::summarize_fleet{})->complete; }, 40s));
+    const rollout::plan stages{.stages = {{rollout::stage_kind::count, 1}}, .bake_ms = 1000};
+    const std::string items = putting("/shop/workers", std::to_string(workers)).encoded();
+    const auto started = ask(id, control::start_rollout{items, stages, 78});
+    REQUIRE_GOOD(started.error());
+    const auto now = [&] {
+      return ask(id, control::list_rollouts{started->rollouts.at(0).id})->rollouts.at(0);
+    };
+    REQUIRE(eventually([&] { return rollout::has_ended(now().state); }, 60s));
+    CHECK_MESSAGE(now().state == rollout::phase::promoted, now().reason);
+    CHECK(eventually([&] { return *values[id].workers == workers; }));
+  }
 
   std::map<std::uint64_t, shop_settings> values;
   socket_hosts hosts;
@@ -136,6 +150,68 @@ TEST_CASE("config(): hosts that name their program validate writes, and finish a
   CHECK_MESSAGE(now().state == rollout::phase::promoted, now().reason);
   CHECK(eventually([&] { return *shop.values[other].workers == 8; }));
   CHECK(eventually([&] { return shop.ask(other, control::summarize_fleet{})->left == 1; }));
+}
+
+TEST_CASE("config(): hosts that name their program quiesce, also after a rollout") {
+  shop_hosts shop(as_shop);
+  REQUIRE(shop.all_show([](const metrics& m) { return m.live_processes == 3 && m.catalogs == 1; }));
+  // The hosts confirm their state once a second during a rollout, so a longer rest shows that they have
+  // ended.
+  const auto rests = [&] {
+    auto awake_at = std::chrono::steady_clock::now();
+    return eventually(
+        [&] {
+          const auto now = std::chrono::steady_clock::now();
+          for (std::uint64_t id = 1; id <= 3; ++id)
+            if (shop.hosts[id].status().awake != 0) awake_at = now;
+          return now - awake_at > 1500ms;
+        },
+        40s);
+  };
+  CHECK(rests());
+  shop.roll_out(1, 8);
+  CHECK(rests());
+}
+
+TEST_CASE("config(): locks, elections, history, readers and rollouts outlast the replacement of the leader") {
+  shop_settings of_reader;
+  shop_hosts shop(as_shop);
+  socket_hosts& hosts = shop.hosts;
+  REQUIRE(shop.all_show([](const metrics& m) { return m.live_processes == 3 && m.catalogs == 1; }));
+  const std::uint64_t old = hosts[1].config().status().leader.value(), other = old % 3 + 1;
+  REQUIRE(old != 0);
+  const std::uint64_t good = hosts[old].config().put("/shop/workers", "5").revision;
+  hosts[old].config().put("/shop/workers", "6");
+  reader copy({.addresses = {hosts.address(old)}, .cluster = "test"});
+  REQUIRE_GOOD(copy.attach(of_reader.group));
+  REQUIRE_GOOD(copy.start());
+  REQUIRE_GOOD(copy.wait_until_ready(40s));
+  const held_lock kept = hosts[other].config().lock("/locks/kept", {.time_to_live = 60s, .who = "other"});
+  held_lock leaving = hosts[old].config().lock("/locks/job", {.time_to_live = 60s});
+  const std::uint64_t fence = leaving.fence();
+
+  hosts.start(4);
+  hosts.wait_until_ready(4);
+  std::atomic<std::uint64_t> next_fence{0};
+  const elected successor(hosts[4].config(), "/locks/job", 60s, [&](const term_of_office& term) {
+    next_fence = term.fence();
+    while (term.wait_for(1h)) {
+    }
+  });
+  CHECK(value_of(hosts[4].config().holder("/locks/kept")) == "other");
+  CHECK(next_fence == 0);
+  leaving.release();
+  REQUIRE_GOOD(hosts[other].remove_host(old));
+  hosts.destroy(old);
+  CHECK(eventually([&] { return next_fence > fence; }, 40s));
+
+  const result<transaction> undo = hosts[4].config().revert("/shop/workers", good);
+  REQUIRE_GOOD(undo.error());
+  hosts[4].config().commit(*undo);
+  CHECK(eventually([&] { return *of_reader.workers == 5; }, 40s));
+  shop.roll_out(4, 8);
+  CHECK(eventually([&] { return *of_reader.workers == 8; }, 40s));
+  CHECK(kept.still_held());
 }
 
 TEST_CASE("config(): an existing cluster keeps the format of 0.2.0 until it is upgraded") {

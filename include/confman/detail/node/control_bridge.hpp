@@ -61,10 +61,12 @@ class control_bridge final : private read_operation {
   // wait ends a second after the member is ready, or after half of `request_timeout` if that is less.
   CONFMAN_DECL void work(group& raft, const map_state& map, bool ready,
                          std::chrono::milliseconds request_timeout);
-  // Returns the time before which work() would do nothing, unless the group has other input.
+  // Returns the time before which work() can be omitted, unless the group has other input. Only the
+  // candidates of rollouts need a small age(), so without them a partition host lets its directory group
+  // quiesce.
   [[nodiscard]] tick_count next_work_at() const noexcept {
     if (holds_writes_) return 0;
-    return reports_ && !asked_at_ ? ask_at_ : ~tick_count{0};
+    return reports_ && has_candidates_ && !asked_at_ ? ask_at_ : ~tick_count{0};
   }
   // Call this after the group is pumped. Once, it returns a warning that the cluster needs an upgrade.
   [[nodiscard]] CONFMAN_DECL failure publish(const group& raft, const map_state& map, bool ready);
@@ -88,6 +90,7 @@ class control_bridge final : private read_operation {
   std::tuple<format_number, node_id, term_t, log_index, std::uint64_t, bool, bool> told_{};
   std::optional<boot_time> asked_at_;  // The pending read began at this time.
   tick_count ask_at_ = 0;
+  bool has_candidates_ = false;
   tick_count goodbye_until_ = 0;
   std::atomic<bool> holds_writes_{reports_};
   std::optional<tick_count> hold_until_;

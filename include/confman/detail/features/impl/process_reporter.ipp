@@ -107,6 +107,13 @@ CONFMAN_DECL void process_reporter::update_progress(fleet::process_row& next) co
                                one_line(one->reason, fleet::max_reason_bytes)});
 }
 
+// A partition host confirms its state only while candidates exist, so its age is large when the first one
+// arrives. A member therefore waits for the confirmation, instead of dropping that candidate.
+[[nodiscard]] inline bool awaits_confirmation(const process_reporter::situation& at,
+                                              const fleet::process_row& row, const rollout::canary& canary) {
+  return row.member != 0 && !canary.active() && at.age && *at.age >= rollout::candidate_lease / 2;
+}
+
 CONFMAN_DECL void process_reporter::plan_next_step(const situation& at) {
   constexpr std::chrono::milliseconds soon{100};
   next_time_ = catalog_due_ && row_.sequence != 0 ? *catalog_due_ : fleet::instant::max();
@@ -114,6 +121,8 @@ CONFMAN_DECL void process_reporter::plan_next_step(const situation& at) {
   // Nothing announces a change of the age or the leader, or that a call has become overdue.
   if (options_.health || canary_.active() || row_.first_revision == 0) within(health_interval);
   if (row_.first_revision == 0 && at.now - started_ < std::chrono::seconds(5)) within(soon);
+  if (awaits_confirmation(at, row_, canary_) && system_hash(map_.snapshot(), key_tag::candidate) != 0)
+    within(soon);
   if (!used_.empty() && at.age) within(std::max<fleet::duration>(rollout::candidate_lease - *at.age, soon));
   for (const group& one : groups_)
     if (one.report.busy) within(soon);
@@ -222,7 +231,8 @@ CONFMAN_DECL void process_reporter::update_candidates(const situation& at, const
       if (obstacle.superseded) canary_.drop(obstacle.rollout);
       any_superseded = any_superseded || obstacle.superseded;
     }
-  std::vector<rollout::candidate> offers = canary_.update(view, facts, at.now);
+  std::vector<rollout::candidate> offers;
+  if (!awaits_confirmation(at, next, canary_)) offers = canary_.update(view, facts, at.now);
 
   // All groups check a candidate before any of them uses it.
   std::vector<setting_candidate> wanted;

@@ -54,8 +54,10 @@ CONFMAN_DECL failure control_bridge::publish(const group& raft, const map_state&
   const raft_core& core = raft.core();
   const read_guard view = map.read();
   const bool is_new = !upgraded && !has_had_writes(view);
+  const std::uint64_t candidates = system_hash(view, key_tag::candidate);
+  has_candidates_ = candidates != 0;
   const std::uint64_t stored = system_hash(view, key_tag::catalog) + system_hash(view, key_tag::declared) +
-                               system_hash(view, key_tag::rollout) + system_hash(view, key_tag::candidate);
+                               system_hash(view, key_tag::rollout) + candidates;
   const decltype(told_) now{map.format(), core.leader(), core.term(), core.members_at(),
                             stored,       ready,         is_new};
   if (std::exchange(told_, now) == now) return {};
