@@ -25,7 +25,7 @@ struct retries {
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(retries, count, pauses)
 
-struct service {
+struct web_service {
   bool on = false;
   double share = 0.5;
   std::string version = "1";
@@ -35,7 +35,7 @@ struct service {
   std::map<std::string, bool> flags{{"old", true}};
   std::map<std::string, std::string> labels{};
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(service, on, share, version, retry, ports, hosts, flags, labels)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(web_service, on, share, version, retry, ports, hosts, flags, labels)
 
 enum class verbosity : unsigned char { info, debug, trace };
 NLOHMANN_JSON_SERIALIZE_ENUM(verbosity, {{verbosity::info, "info"},
@@ -100,21 +100,22 @@ TEST_CASE("a map has the keys that its text names, and a write takes out what wa
 }
 
 TEST_CASE("a struct that nlohmann/json converts is read from keys, by the types of its fields") {
-  CHECK(from_keys<service>({{"on", "True"},
-                            {"share", "250m"},
-                            {"version", "1.10"},
-                            {"retry/count", "1_000"},
-                            {"ports", "80, 1k"},
-                            {"hosts", "1,b"},
-                            {"flags/new", "on"},
-                            {"labels/a", "5"},
-                            {"newer", "x"}}) ==
+  CHECK(from_keys<web_service>({{"on", "True"},
+                                {"share", "250m"},
+                                {"version", "1.10"},
+                                {"retry/count", "1_000"},
+                                {"ports", "80, 1k"},
+                                {"hosts", "1,b"},
+                                {"flags/new", "on"},
+                                {"labels/a", "5"},
+                                {"newer", "x"}}) ==
         R"({"flags":{"new":true},"hosts":["1","b"],"labels":{"a":"5"},"on":true,"ports":[80,1000],)"
         R"("retry":{"count":1000,"pauses":[1,2]},"share":0.25,"version":"1.10"})");
   CHECK(from_keys<retries>({{"pauses", "[5, 6]"}, {"count/note", "x"}}) == R"({"count":3,"pauses":[5,6]})");
-  CHECK(from_keys<service>({{"retry", R"({"count": 4})"}}).find(R"({"count":4,"pauses":[1,2]})") !=
+  CHECK(from_keys<web_service>({{"retry", R"({"count": 4})"}}).find(R"({"count":4,"pauses":[1,2]})") !=
         std::string::npos);
-  CHECK(from_keys<service>({{"share", "1,000"}}).find("share: the comma is ambiguous") != std::string::npos);
+  CHECK(from_keys<web_service>({{"share", "1,000"}}).find("share: the comma is ambiguous") !=
+        std::string::npos);
   for (const char* wrong : {"1.5", "5G", "many"})
     CHECK(from_keys<retries>({{"count", wrong}}).find("count: it is not a whole number") !=
           std::string::npos);
