@@ -490,10 +490,12 @@ class partitioned_map {
   //   majority_at_risk, no_leader, busy, stopped.
   // - The shard map may have the change: outcome_unknown.
   // - The shard map has the change, and replicas are still moving after partitioning.change_timeout, or
-  //   cannot move because a partition has no majority: timed_out. The message says what the change waits for.
-  // No change places a replica on a host that is down.
+  //   cannot move because a partition has no majority or no host can replace a faulty target: timed_out. The
+  //   message says what the change waits for.
+  // No change places a replica on a host that is down or has a stalled disk.
 
-  // Moves the replica of `partition` from the host `from` to the host `to`.
+  // Moves the replica of `partition` from the host `from` to the host `to`. It fails with
+  // std::errc::operation_canceled if the replica goes to another host or stays, because `to` has failed.
   template <class CompletionToken>
   auto async_move(partition_id partition, std::uint64_t from, std::uint64_t to, CompletionToken&& token) {
     return call(changing(action::move, from, partition, to), std::forward<CompletionToken>(token));
@@ -533,7 +535,8 @@ class partitioned_map {
   [[nodiscard]] failure drain(std::uint64_t host_id, forced_t) {
     return wait_for(forcing(action::drain, host_id)).error;
   }
-  // Gives a drained host its share of the replicas again.
+  // Gives a drained host its share of the replicas again. It fails with bad_change if the host is down or has
+  // a stalled disk, and with std::errc::operation_canceled if the host fails before it has a replica.
   template <class CompletionToken>
   auto async_resume(std::uint64_t host_id, CompletionToken&& token) {
     return call(changing(action::resume, host_id), std::forward<CompletionToken>(token));
@@ -582,16 +585,18 @@ class partitioned_map {
 
   // Says whether the cluster keeps serving every key if the host `host_id` stops now. Any host answers from
   // its own knowledge, and does not wait. That knowledge is up to half an election timeout old, and a host
-  // that hangs or loses power is noticed only after about two. The verdict reserves nothing, so stop one host
-  // at a time.
+  // that hangs or loses power is noticed only after about two. The verdict respects a reservation of
+  // `confman hosts can-stop`, but makes none, so programs that stop hosts concurrently should hold a lock of
+  // config().
   [[nodiscard]] CONFMAN_DECL stop_verdict safe_to_stop(std::uint64_t host_id) const;
 
   // --- recovery and backup ---
 
   // Recovers from the permanent loss of hosts, while the shard map's group still has a majority. Each
   // partition that has no majority without them restarts from its most recent surviving replica, or empty if
-  // there is none. The call completes when the hosts are removed and the replicas are refilled. Without the
-  // confirmation it changes nothing, and only returns the report. It can be repeated after any error.
+  // there is none. The call completes when the hosts are removed and the replicas are refilled. The report
+  // says so if too few hosts are left for that. Without the confirmation the call changes nothing, and only
+  // returns the report. It can be repeated after any error.
   // Signature: void(std::error_code, host_recovery_report). Errors: those of every cluster change; bad_change
   // if a named host is alive or a surviving host does not answer; format_unsupported if a host runs 0.2.0.
   template <class CompletionToken>

@@ -29,9 +29,10 @@ CONFMAN_DECL bool metadata_exchange::knows_timeline(format_number leader_reads) 
 
 CONFMAN_DECL std::vector<member> metadata_exchange::too_old_for_leases() const {
   std::vector<member> old;
-  for (const member_format& f : known_.formats)
-    if (const member* const m = core_.members().find_member(f.id); m && f.reads < extended_messages_format)
-      old.push_back(*m);
+  for (const member_format& f : known_.formats) {
+    if (f.reads >= extended_messages_format) continue;
+    if (const member* const m = core_.members().find_member(f.id)) old.push_back(*m);
+  }
   return old;
 }
 

@@ -40,7 +40,6 @@ CONFMAN_DECL host_node::host_node(asio::any_io_executor callbacks, host_node_opt
 }
 
 CONFMAN_DECL host_node::~host_node() {
-  backups_->close();
   discard_requests();
 }
 
@@ -221,7 +220,8 @@ CONFMAN_DECL void host_node::interrupt() {
 }
 
 CONFMAN_DECL bool host_node::release() {
-  watches_->close();  // Watchers must not wait for the last disk write.
+  // Neither watchers nor backups wait for the last disk write.
+  watches_->close();
   backups_->close();
   return runtime_.release([this] { return numbered_write{host_->last_write(), {}}; });
 }
@@ -229,8 +229,7 @@ CONFMAN_DECL bool host_node::release() {
 CONFMAN_DECL void host_node::on_stopped() {
   all_ready_.end(errc::stopped);
   health_.stopped();
-  backups_->close();
-  watches_->close();
+  watches_->close();  // A node that has never run has watches, but is not released.
   update_status();
   machine_->watches().close();
   if (host_ && !last_failure())

@@ -93,6 +93,7 @@ CONFMAN_DECL host_node_options translate(const options& o, const partitioning& h
   all.router.abandoned_ticks = 5 * election;
   all.tcp = std::move(tcp);
   all.tcp.named = cluster;
+  all.tcp.max_incoming = 2 * std::size_t{max_hosts};  // A peer that reconnects briefly has two connections.
   all.change_timeout = how.change_timeout;
   return all;
 }

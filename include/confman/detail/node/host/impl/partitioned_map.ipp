@@ -128,6 +128,9 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
   const shard_host* const listed = now.shards.find(now.id);
   if (listed && listed->state == host_state::leaving && detail::replicas_on(now.shards, now.id) == 0)
     why = "it was removed from the cluster; to rejoin, start it with options.join and an empty directory";
+  else if (!listed && now.shards.hosts.size() >= detail::max_hosts)
+    why = "the cluster already has " + std::to_string(detail::max_hosts) +
+          " hosts, which is the limit; remove another host, and this one takes its place";
   else if (!listed)
     why =
         "it isn't in the shard map (the cluster's list of hosts and partitions) yet; check that a majority "
