@@ -9,6 +9,7 @@
 #include "confman/config_map.hpp"
 #include "confman/detail/features/config_map_make_node.hpp"
 #include "confman/detail/node/host/host_node_options.hpp"
+#include "confman/detail/partition/shard_limits.hpp"
 #include "confman/detail/transport/cluster_kind.hpp"
 #include "confman/partitioned_map.hpp"
 
@@ -108,18 +109,7 @@ CONFMAN_DECL failure validate(const options& o, const partitioning& how) {
     return bad(
         "options.cluster is empty: the hosts of a partitioned_map identify their cluster by name; set the "
         "same name on every host");
-  if (o.members.size() > detail::max_hosts)
-    return bad(
-        fmt::format("options.members has {} hosts: list at most {}", o.members.size(), detail::max_hosts));
-  if (how.partitions < 1 || how.partitions > detail::max_partitions)
-    return bad(
-        fmt::format("partitioning.partitions is {}: choose 1 to {}, ideally several times the largest number "
-                    "of hosts that you expect",
-                    how.partitions, detail::max_partitions));
-  if (how.replicas < 1 || how.replicas > detail::max_replicas)
-    return bad(fmt::format(
-        "partitioning.replicas is {}: choose 1 to {}; with 3, a partition survives the loss of one host",
-        how.replicas, detail::max_replicas));
+  if (failure error = detail::check_shape(o.members.size(), how)) return error;
   if (how.change_timeout < std::chrono::milliseconds(1) || how.change_timeout > std::chrono::hours(24))
     return bad(fmt::format("partitioning.change_timeout is {} ms: choose 1 to 86400000 ms (a day)",
                            how.change_timeout.count()));
