@@ -250,6 +250,18 @@ TEST_CASE("host: one that was removed while it was down wakes nobody when it run
   CHECK(c[1]->figures().wakes == wakes);
 }
 
+TEST_CASE("host: one that was removed while it was down keeps no group awake") {
+  // The removed host campaigns several times before the directory group has been idle for long enough.
+  called_cluster c({.partitions = 2, .tune = [](host_options& o) { o.quiesce_after = 100; }});
+  c.calm_down();
+  c.crash(3);
+  CHECK(!c.await(c.begin(1, host_change(shard_action::remove, 3))));
+  c.start(3);
+  c.step(600);
+  CHECK(c[1]->figures().awake == 0);
+  CHECK(c[2]->figures().awake == 0);
+}
+
 TEST_CASE("host: beyond the bound, hosts only learn the shard map") {
   called_cluster c({.hosts = 4, .partitions = 2, .tune = [](host_options& o) { o.meta_voters = 3; }});
   c.start(5);

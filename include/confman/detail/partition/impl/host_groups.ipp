@@ -163,17 +163,18 @@ CONFMAN_DECL std::error_code host_groups::deliver(message&& m, bool is_work) {
   // Answers to its last heartbeats would wake a leader that has just quiesced.
   if (r->quiesced && m.term <= r->core().term() && std::holds_alternative<heartbeat_response>(m.body))
     return {};
-  // A host that was removed while it was down would keep waking the group. A quiesced group has a leader, so
-  // it can refuse the pre-vote. A metadata notice precedes each pre-vote.
+  // A host that was removed while it was down must neither wake the group nor keep it awake. A quiesced group
+  // has a leader, so it can refuse the pre-vote. A metadata notice precedes each pre-vote.
   const bool campaigns =
       std::holds_alternative<pre_vote_request>(m.body) || std::holds_alternative<metadata_notice>(m.body);
-  if (r->quiesced && campaigns && !r->core().members().contains(m.from)) return errc::unknown_peer;
+  const bool stranger_campaigns = campaigns && !r->core().members().contains(m.from);
+  if (r->quiesced && stranger_campaigns) return errc::unknown_peer;
   if (route.generation != 0 && would_pass_for_founder(r->core().members(), m)) return errc::wrong_incarnation;
   m.group = route.group;
   m.incarnation = m.incarnation + route.generation;
   // The fleet's reports do not involve Raft, so they must not keep the group awake.
   if (std::holds_alternative<control_message>(m.body)) return r->raft.receive(std::move(m));
-  return (is_work ? busy(*r) : touch(*r)).receive(std::move(m));
+  return (is_work && !stranger_campaigns ? busy(*r) : touch(*r)).receive(std::move(m));
 }
 
 // A quiesced group has no message in flight that could be lost.
