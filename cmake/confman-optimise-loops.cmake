@@ -9,8 +9,9 @@ endfunction()
 
 if(CONFMAN_LIBRARY_BATCHES)
   # A source with options of its own would leave its batch, so the batch gets them.
-  confman_optimise_sources(confman src/core.cpp
-                           "${PROJECT_BINARY_DIR}/CMakeFiles/confman.dir/Unity/unity_plain_cxx.cxx")
+  set(confman_batches "${PROJECT_BINARY_DIR}/CMakeFiles/confman.dir/Unity")
+  confman_optimise_sources(confman src/core.cpp "${confman_batches}/unity_plain_cxx.cxx"
+                           "${confman_batches}/unity_plain_partitions_cxx.cxx")
 else()
   set(confman_plain_sources ${confman_sources})
   list(REMOVE_ITEM confman_plain_sources ${confman_asio_sources})
