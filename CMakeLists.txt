@@ -69,7 +69,8 @@ if(CONFMAN_LIBRARY_BATCHES)
   set_source_files_properties(${confman_sources} PROPERTIES UNITY_GROUP plain)
   # One batch of all sources without Asio would take minutes after each change, and leave a core idle.
   set(confman_partition_sources ${confman_sources})
-  list(FILTER confman_partition_sources INCLUDE REGEX "/(partition_|router|shared_|health|config_space|restore)[^/]*$")
+  list(FILTER confman_partition_sources INCLUDE REGEX
+       "/(partition_|router|shared_|health|config_space|restore)[^/]*$")
   set_source_files_properties(${confman_partition_sources} PROPERTIES UNITY_GROUP plain_partitions)
   set_source_files_properties(${confman_asio_sources} PROPERTIES UNITY_GROUP asio)
   set_source_files_properties(src/catalog.cpp src/control.cpp src/process.cpp src/rollout.cpp
