@@ -61,6 +61,10 @@ class cluster_format {
   [[nodiscard]] CONFMAN_DECL answer may_write(raft_core& core, format_number needed, format_number written);
   // Call this when a write arrives while no other waits, so that it cannot use the answers to an earlier one.
   void end_roll_call() noexcept { roll_call_.reset(); }
+  // Returns whether the roll call is so old that every write which waited for it has had its answer.
+  [[nodiscard]] bool roll_call_is_stale() const noexcept {
+    return roll_call_ && now_ - roll_call_->began > 2 * timeout_;
+  }
   // Time has passed without calls of raise().
   void skip_to(tick_count now) noexcept { now_ = now; }
   // One sentence: which members keep the cluster from writing `needed`, and what to do about each.
@@ -79,8 +83,10 @@ class cluster_format {
   // whenever the state has changed.
   CONFMAN_DECL void follow(format_number written, group_owner& owner);
 
-  // Something here needs a later format than this: every tick may be the one that raises it.
-  [[nodiscard]] bool waits(format_number written) const noexcept { return written < wanted_; }
+  // Returns whether something here needs a later format. Any tick may then raise it, or end a roll call.
+  [[nodiscard]] bool waits(format_number written) const noexcept {
+    return written < wanted_ || (written < reads_ && roll_call_ && now_ - roll_call_->began <= timeout_);
+  }
 
   // A proposed raise may still be on its way: members are not changed until it has arrived or is given up.
   [[nodiscard]] bool raising(format_number written, tick_count now) const noexcept {

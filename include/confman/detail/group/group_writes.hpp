@@ -353,7 +353,8 @@ class group_writes {
   void put_back();
   // A new write gets a roll call of its own, unless it joins writes that wait for one.
   void end_unused_roll_call() noexcept {
-    if (first_format_ == 0 && unsent_.empty() && held_.empty()) formats_.end_roll_call();
+    if (first_format_ == 0 && ((unsent_.empty() && held_.empty()) || formats_.roll_call_is_stale()))
+      formats_.end_roll_call();
   }
   // The leader checks the format with this before it proposes a write that passed the gate.
   [[nodiscard]] cluster_format::answer may_write(const write_gate::verdict& passed) {
