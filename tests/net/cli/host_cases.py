@@ -98,7 +98,7 @@ def case_backup_of_partitions(c):
 def case_replicas_move(c):
     keys = fill(c)
     c("hosts", "remove", 3, "--yes", code=1).says("--force")
-    c("hosts", "drain", 3, code=1).says("let another host join")
+    c("hosts", "drain", 3, code=1).says("Let another host join")
     c("hosts", "drain", 3, "--force", code=2).says("too few replicas", "--yes")
     join(c, 4)
     c("hosts", "drain", 4).prints("host 4 is drained")
@@ -137,7 +137,7 @@ def case_a_host_is_dead(c):
     equal(next_line(watch.stdout).split()[3:], ["put", "/during", "1"])
     require(c("hosts", "can-stop", 1, "--json", code=1).json()["reasons"])
     c("hosts", "can-stop", 1, "--wait", "300ms", code=1).says("not safe")
-    waiting = c.spawn("hosts", "can-stop", 1, "--wait", f"{PATIENCE}s")
+    waiting = c.spawn("hosts", "can-stop", 1, "--dry-run", "--wait", f"{PATIENCE}s")
     c.start(3)
     equal(waiting.wait(PATIENCE + 5), 0)
     c.wait_healthy()

@@ -74,18 +74,16 @@ def recover_partitions(drill, plan, recover):
 
 
 def stalled_move(drill, signs, wait, remove):
-    disk = disk_of(drill, 4)
+    relays = drill.keep(Relays([drill.nodes[n] for n in FOUNDERS]))
     drill.begin()
-    with drill.writer.writing:  # Without writes, nobody notices the disk before the move has begun.
-        disk.takes(HANGS)
-        drill.run("confman hosts move 0 1 4 --detach")
+    relays.broken_link = {drill.nodes[1], drill.nodes[4]}  # Host 1 leads partition 0.
+    drill.run("confman hosts move 0 1 4 --detach")
     drill.follow(signs)
-    disk.takes(0)
+    relays.broken_link = set()
     drill.follow(wait)
     drill.run("confman check --wait 1m")
-    with drill.writer.writing:
-        disk.takes(HANGS)
-        drill.run("confman hosts move 4 5 4 --detach")
+    relays.broken_link = {drill.nodes[5], drill.nodes[4]}
+    drill.run("confman hosts move 4 5 4 --detach")
     drill.nodes[4].freeze()
     drill.follow(remove)
     drill.hosts = (1, 2, 3, 5)

@@ -19,6 +19,7 @@ class Relays:
 
     def __init__(self, nodes):
         self.nodes, self.cut_off, self.listeners = nodes, None, []
+        self.broken_link = set()  # two nodes
         for node in nodes:
             node.flags += ["--listen", f"{node.host}:{BEHIND_RELAY}"]
             self.listeners.append(socket.create_server((node.host, PEER_PORT)))
@@ -41,6 +42,8 @@ class Relays:
                 for end in select.select(list(other), [], [])[0]:
                     data = end.recv(65536)
                     if not data or (callers and self.cut_off in (callee, *callers)):
+                        return
+                    if self.broken_link == {callee, *callers} and callers:
                         return
                     other[end].sendall(data)
 
