@@ -515,7 +515,7 @@ class partitioned_map {
     return wait_for(changing(action::lead, to, partition)).error;
   }
   // Moves all replicas off the host, which gets no new ones until it is resumed. It still accepts calls.
-  // It fails with majority_at_risk if a partition or the shard map's group would lose its majority, if a
+  // It fails with majority_at_risk if a partition or the directory group would lose its majority, if a
   // partition would be left with fewer live replicas than it has and should have, or if one of the host's
   // partitions has no majority now. It fails with std::errc::operation_canceled after cancel_removal().
   template <class CompletionToken>
@@ -592,13 +592,14 @@ class partitioned_map {
 
   // --- recovery and backup ---
 
-  // Recovers from the permanent loss of hosts, while the shard map's group still has a majority. Each
+  // Recovers from the permanent loss of hosts, while the directory group still has a majority. Each
   // partition that has no majority without them restarts from its most recent surviving replica, or empty if
   // there is none. The call completes when the hosts are removed and the replicas are refilled. The report
   // says so if too few hosts are left for that. Without the confirmation the call changes nothing, and only
-  // returns the report. It can be repeated after any error.
+  // returns the report. It can be repeated after any error. Hosts that are down and already being removed
+  // count as lost too.
   // Signature: void(std::error_code, host_recovery_report). Errors: those of every cluster change; bad_change
-  // if a named host is alive or a surviving host does not answer; format_unsupported if a host runs 0.2.0.
+  // if a named host is alive or a needed host does not answer; format_unsupported if a host runs 0.2.0.
   template <class CompletionToken>
   auto async_recover(const std::vector<std::uint64_t>& lost, lost_writes confirmation,
                      CompletionToken&& token) {

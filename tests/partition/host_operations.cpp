@@ -215,7 +215,7 @@ TEST_CASE("operations: removing the wrong host of three, while one is dead, is r
     c.crash(3);
     const failure refused = c.await(c.begin(1, change_of(operator_action::remove, 2)));
     CHECK(refused.code == errc::majority_at_risk);
-    CHECK(mentions(refused.what, "the shard map's group would have no majority; host 3 is down"));
+    CHECK(mentions(refused.what, "the directory group would have no majority; host 3 is down"));
     if (replicas == 3) CHECK(mentions(refused.what, "partitions 0 and 1 would have no majority"));
     CHECK(!c.await(c.begin(1, change_of(operator_action::remove, 3))));
   }

@@ -306,6 +306,59 @@ TEST_CASE("recovery: it works after forced removals, and from a survivor that is
   CHECK(replicas_on(c[1]->shards(), node_id(3)) == 0);
 }
 
+TEST_CASE("recovery: it refuses to leave a partition without a majority") {
+  five_written_hosts c;
+  c.lose_two();
+  c.step(100);
+  const shard_map before = c[1]->shards();
+  for (const bool confirmed : {false, true})
+    CHECK(mentions(c.await(c.begin(1, recovery_of({4}, confirmed))).what,
+                   "partitions 2 and 3 would still have no majority, because host 5 is down too"));
+  CHECK(c[1]->shards() == before);
+}
+
+TEST_CASE("recovery: it counts a host that an earlier recovery or forced removal has given up") {
+  for (const bool recovers : {true, false}) {
+    CAPTURE(recovers);
+    five_written_hosts c;
+    c.crash(4);
+    c.step(100);
+    c.loses = [](const message& m) { return group_of(m) == group_of(2) || group_of(m) == group_of(3); };
+    REQUIRE(!c.ask(1, recovers ? recovery_of({4})
+                               : shard_change{shard_change::action::remove, 0, node_id(4), {}, true}));
+    c.crash(5);
+    c.loses = nullptr;
+    c.step(100);
+    noted_change& call = c.begin(1, recovery_of({5}));
+    REQUIRE(c.await(call).what == "");
+    CHECK(call.report.partitions.size() >= 2);
+    CHECK(mentions(call.report.what, "also counts host 4 as lost"));
+    REQUIRE(c.run_until([&] { return c[1]->shards().hosts.size() == 3; }));
+    check_recovered_cluster(c);
+  }
+}
+
+TEST_CASE("recovery: if the target of the refill dies, removing it lets the other survivors take over") {
+  called_cluster c(
+      {.hosts = 7, .partitions = 1, .replicas = 6, .tune = [](host_options& o) { o.meta_voters = 7; }});
+  c.start(8);
+  c.calm_down();
+  const shard placed = c[1]->shards().shards[0];
+  std::vector<std::uint64_t> lost, spare;
+  for (std::uint64_t id = 1; id <= 8; ++id) (placed.find(node_id(id)) ? lost : spare).push_back(id);
+  const std::uint64_t asker = lost.back();
+  lost.resize(3);
+  for (const std::uint64_t id : lost) c.crash(id);
+  c.loses = [&placed](const message& m) { return group_of(m) == group_of(0) && !placed.find(m.to); };
+  noted_change& call = c.begin(asker, recovery_of(lost));
+  REQUIRE(c.run_until([&] { return c[asker]->shards().hosts.size() == 5; }));
+  c.crash(spare.back());
+  c.loses = nullptr;
+  CHECK(mentions(c.await(call).what, "lost for good, remove it"));
+  REQUIRE(c.await(c.begin(asker, {shard_change::action::remove, 0, node_id(spare.back())})).what == "");
+  check_recovered_cluster(c);
+}
+
 TEST_CASE("recovery: the hosts can be lost at any moment of a move") {
   std::set<std::size_t> restarts;
   for (tick_count moment = 0; moment <= 24; ++moment) {

@@ -23,14 +23,30 @@ static_assert(restart_revision(1) % restore_alignment == 0 &&
   return {code, "recovery: " + why + ". Nothing was changed"};
 }
 
-// Returns the partitions that have no majority without the lost hosts.
+// Adds the hosts that are down and being removed, for example by an earlier recovery.
+[[nodiscard]] inline host_facts with_departed(const shard_map& map, const survey_result& survey,
+                                              const host_facts& named) {
+  host_facts lost;
+  for (const shard_host& h : map.hosts)
+    if (named.is_down(h.id) || (h.state == host_state::leaving && survey.facts.is_down(h.id)))
+      lost.down.push_back(h.id);
+  return lost;
+}
+
+// Returns the partitions of the named hosts that have no majority without the lost hosts. Their other
+// partitions need a majority now, or the named hosts could never leave them.
 [[nodiscard]] inline result<std::vector<partition_id>> find_lost(const shard_map& map,
                                                                  const survey_result& survey,
+                                                                 const host_facts& named,
                                                                  const host_facts& lost) {
-  std::vector<partition_id> partitions;
+  std::vector<partition_id> partitions, stuck;
   std::set<node_id> unanswered;
   for (partition_id p = 0; p < map.shards.size(); ++p) {
-    if (has_majority(survey, p, map.shards[p], lost).value_or(false)) continue;
+    if (facts_about(map, {p}, named).all_work()) continue;
+    if (has_majority(survey, p, map.shards[p], lost).value_or(false)) {
+      if (!has_majority(survey, p, map.shards[p], survey.facts).value_or(true)) stuck.push_back(p);
+      continue;
+    }
     partitions.push_back(p);
     for (const shard_replica& r : map.shards[p].replicas)
       if (!lost.is_down(r.host) && survey.answers.count(r.host) == 0) unanswered.insert(r.host);
@@ -46,7 +62,13 @@ static_assert(restart_revision(1) % restore_alignment == 0 &&
                    name_hosts({unanswered.begin(), unanswered.end()}) +
                        " did not answer, but may have the most recent replica of a partition; start "
                        "or reconnect each such host, or name it as lost");
-  return partitions;
+  if (stuck.empty()) return partitions;
+  std::vector<node_id> others = facts_about(map, stuck, survey.facts).down;
+  std::erase_if(others, [&](node_id id) { return lost.is_down(id); });
+  return refusal(errc::bad_change, name_partitions(stuck) + " would still have no majority, because " +
+                                       hosts_are_down(others) +
+                                       (others.size() == 1 ? " too: start it, or name it as well"
+                                                           : " too: start them, or name them as well"));
 }
 
 // Without a survivor, only the other groups tell how far a restore has moved the revisions. It lets all
@@ -120,6 +142,12 @@ inline void restart(shard& s, node_id on, std::uint32_t generation, const host_f
                                     : "Nothing was changed. With the confirmation, the recovery removes ";
   text += name_hosts(report.lost) + ".";
   if (report.partitions.empty()) return text + " No partition needs a new restart.";
+  std::set<node_id> unnamed;
+  for (const restarted_partition& p : report.partitions) unnamed.insert(p.missing.begin(), p.missing.end());
+  for (const node_id id : report.lost) unnamed.erase(id);
+  if (!unnamed.empty())
+    text += " It also counts " + name_hosts({unnamed.begin(), unnamed.end()}) + " as lost, because " +
+            (unnamed.size() == 1 ? "it is" : "they are") + " down and being removed.";
   for (const restarted_partition& p : report.partitions) text += "\n" + describe(p);
   text +=
       "\nEach of these partitions has only one current copy until it is refilled."
@@ -149,17 +177,18 @@ CONFMAN_DECL bool covers_recovery(const shard_map& map, const shard_change& chan
 CONFMAN_DECL result<shard_map> begin_recovery(const shard_map& map, const shard_change& change,
                                               const survey_result& survey, host_recovery_report& report) {
   if (change.lost.empty()) return recoveries::refusal(errc::bad_change, "name the hosts that are lost");
-  host_facts lost;
+  host_facts named;
   for (const shard_host& h : map.hosts) {
     if (std::find(change.lost.begin(), change.lost.end(), h.id) == change.lost.end()) continue;
     if (!survey.facts.is_down(h.id))
       return recoveries::refusal(errc::bad_change,
                                  host_name(h.id) + " is alive; name only hosts that are lost for good");
-    lost.down.push_back(h.id);
+    named.down.push_back(h.id);
   }
-  const result<std::vector<partition_id>> partitions = recoveries::find_lost(map, survey, lost);
+  const host_facts lost = recoveries::with_departed(map, survey, named);
+  const result<std::vector<partition_id>> partitions = recoveries::find_lost(map, survey, named, lost);
   if (!partitions) return partitions.error();
-  host_recovery_report planned{change.force, lost.down, {}, {}, {}};
+  host_recovery_report planned{change.force, named.down, {}, {}, {}};
   shard_map next = map;
   for (const partition_id p : *partitions) {
     shard& s = next.shards[p];
@@ -176,7 +205,7 @@ CONFMAN_DECL result<shard_map> begin_recovery(const shard_map& map, const shard_
     recoveries::restart(s, on, static_cast<std::uint32_t>(generation), lost);
     found.first_revision = restart_revision(s.generations);
   }
-  for (const node_id id : lost.down) {
+  for (const node_id id : named.down) {
     result<shard_map> vacated =
         begin_change(std::move(next), {shard_change::action::remove, 0, id}, survey.facts);
     if (!vacated) return recoveries::refusal(errc::last_voter, vacated.error().what);

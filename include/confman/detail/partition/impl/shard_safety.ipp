@@ -192,7 +192,7 @@ CONFMAN_DECL failure check_change(const shard_map& before, const shard_map& afte
   std::string why = removals::losses(before, after, id, facts);
   if (!removals::directory_works(after, directory, meta_voters, facts) &&
       (directory.is_voter(id) || removals::directory_works(before, directory, meta_voters, facts)))
-    why += std::string(why.empty() ? "" : ", and ") + "the shard map's group would have no majority";
+    why += std::string(why.empty() ? "" : ", and ") + "the directory group would have no majority";
   if (why.empty()) return {};
   return {errc::majority_at_risk, refusal + why + removals::circumstances(before, facts)};
 }
@@ -227,11 +227,14 @@ CONFMAN_DECL std::string explain_missing_targets(const shard_map& map,
   std::erase_if(stuck,
                 [&](partition_id p) { return !std::binary_search(partitions.begin(), partitions.end(), p); });
   if (stuck.empty()) return {};
+  const bool refills = std::any_of(stuck.begin(), stuck.end(),
+                                   [&map](partition_id p) { return map.shards[p].restarted_as != 0; });
   return name_faults(facts_about(map, stuck, survey.facts)) + ", and no other host can take a replica of " +
          name_partitions(stuck) +
-         ". Start or repair the faulty hosts, or let another host join, and the moves continue. To end a "
-         "drain or "
-         "removal instead, call cancel_removal()";
+         ". Start or repair the faulty hosts, or let another host join, and the moves continue. " +
+         (refills ? "If a faulty host is lost for good, remove it, so that the hosts with replicas from "
+                    "before the recovery can take its place"
+                  : "To end a drain or removal instead, call cancel_removal()");
 }
 
 }  // namespace confman::detail
