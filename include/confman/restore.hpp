@@ -50,9 +50,9 @@ struct restore_options {
 
 // Creates the data directory o.directory for one founder of a new partitioned cluster. Call it for each host
 // in o.members, with the same file, o.cluster, o.members, `shape` and `how`, and then start them all. The
-// cluster bootstraps only when all founders run, and they stop with wrong_cluster if their arguments
-// differed. The call blocks, and needs memory for the config space and this host's partitions. Any thread may
-// call it.
+// cluster bootstraps only when all founders run, and never if their arguments differed: they then report
+// no_leader, or stop with wrong_cluster. The call blocks, and needs memory for the config space and this
+// host's partitions. Any thread may call it.
 //
 // `backup` is a file of partitioned_map::backup() or of a config_map. The numbers of partitions, replicas and
 // hosts may differ from the old cluster's. Keys keep their values, notes, timestamps and revisions, and every
@@ -112,7 +112,7 @@ struct partitioned_recovery_report : recovery_report {
                                                                          const restore_options& how = {});
 
 // Creates a new partitioned cluster from the data directories of stopped hosts, as a last resort when the
-// shard map's group has permanently lost its majority. It takes the config space and each partition from the
+// directory group has permanently lost its majority. It takes the config space and each partition from the
 // survivor with the most recent log, completes or drops the open transactions, and continues like restore().
 // It does not modify the survivors. Pass all that are left, because a partition that none of them has is
 // lost.

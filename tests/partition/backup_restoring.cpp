@@ -339,6 +339,17 @@ TEST_CASE("offline recovery: a transaction is whole if nothing is lost, and is r
   CHECK(halves != 0);
 }
 
+TEST_CASE("offline recovery: the empty target of a move is not named as a holder") {
+  backed_cluster c(3, 1, 1);
+  c.put(1, key_in(0, 1), "lost");
+  c.hosts.loses = [](const message& m) { return group_of(m) == group_of(0); };
+  REQUIRE(!c.hosts.ask(2, {shard_change::action::move, 0, node_id(1), node_id(2)}));
+  c.hosts.step(50);
+  const survived_cluster found = choose_survivors(c, {2, 3});
+  CHECK(!found.partitions[0].from);
+  CHECK(found.partitions[0].missing == std::vector{node_id(1)});
+}
+
 TEST_CASE("offline recovery: half of a group's voters do not prove that it is complete") {
   backed_cluster c(2, 1, 2);
   const survived_cluster found = choose_survivors(c, {1});

@@ -228,6 +228,37 @@ TEST_CASE("health: partitions without a majority, and without a leader, are told
   }
 }
 
+TEST_CASE("health: all targets of a stalled move count as learners") {
+  monitored_cluster c({.hosts = 6, .partitions = 1});
+  c.crash(1);
+  c.crash(2);
+  c.step(timeouts(3));
+  for (const std::uint64_t from : {1u, 2u})
+    REQUIRE(!c.ask(6, {shard_change::action::move, 0, node_id(from), node_id(from + 3)}));
+  c.step(timeouts(3));
+  const group_health seen = c.health(6).partitions.at(0);
+  REQUIRE(seen.replicas.size() == 5);
+  for (const replica_health& r : seen.replicas) CHECK(r.voter == (r.host <= node_id(3)));
+  CHECK(seen.condition == group_condition::no_majority);
+}
+
+TEST_CASE("health: a host that was removed does not blame its network") {
+  for (const bool was_down : {false, true}) {
+    CAPTURE(was_down);
+    monitored_cluster c({.hosts = 4});
+    if (was_down) c.crash(4);
+    REQUIRE(!c.await(c.begin(1, {shard_change::action::remove, 0, node_id(4)})));
+    c.isolate(4);
+    if (was_down) {
+      c.start(4);
+      c.step(timeouts(1));
+      for (const std::uint64_t id : {1u, 2u, 3u}) c.at(4).unknown_to(node_id(id));
+    }
+    c.step(timeouts(40));
+    CHECK(c.logged(4, severity::warning, "cut off") == 0);
+  }
+}
+
 TEST_CASE("health: a host that is cut off says so, and blames no other") {
   monitored_cluster c;
   c.isolate(3);

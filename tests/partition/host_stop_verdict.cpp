@@ -57,7 +57,7 @@ TEST_CASE("stop verdict: only voters that are live and caught up count") {
   CHECK(c.obstacles(3).starts_with("partition 0 would have no majority"));
   c.health.directory.replicas[3].state = replica_state::behind;
   CHECK(c.obstacles(5) ==
-        "the shard map's group would have no majority without host 5; wait for hosts 1 and 4 to run and "
+        "the directory group would have no majority without host 5; wait for hosts 1 and 4 to run and "
         "catch up");
   CHECK(judged_cluster(2).obstacles(1).find("too few voters") != std::string::npos);
 }
@@ -74,7 +74,7 @@ TEST_CASE("stop verdict: moves, and unknown or stale knowledge, are never safe")
   c.health.partitions[1].reported = false;
   CHECK(c.obstacles(4).starts_with("there is no current report about partition 1"));
   c.health.directory.reported = false;
-  CHECK(c.obstacles(4).starts_with("there is no current report about the shard map's group"));
+  CHECK(c.obstacles(4).starts_with("there is no current report about the directory group"));
   c.health.cut_off = true;
   CHECK(c.obstacles(4).ends_with("ask another host"));
   c.health = {};

@@ -54,7 +54,7 @@ backup_source up_to_date_member(const invocation& asked) {
       if (std::chrono::steady_clock::now() < deadline) continue;
       throw command_error(
           exit_code::not_done,
-          "no backup was taken, because the config space and every partition need a majority: "
+          "no backup was taken, because the directory group and every partition need a majority: "
           "run `confman status` to find the cause");
     }
     const node_status& best = all.best().node;

@@ -232,6 +232,11 @@ void change_hosts(cluster& in, const invocation& asked) {
   require_changeable(observer);
   confirm_host_change(asked, observer, change);
   (void)begin_host_change(in, asked, change);
+  // The request was sent anyway, because the observer may not have seen a change that has just begun.
+  if (change.what == host_action::cancel &&
+      observer.host->shards.find(change.host)->state == host_state::active)
+    tell(fmt::format("confman: no drain or removal of host {} was seen, so there was nothing to cancel",
+                     change.host.value()));
   if (asked.has("detach")) return print_host_outcome(asked, false, std::string(has_begun));
   print_host_outcome(asked, true, outcome_of_change(change, *move_follower(in, asked, change).run()));
 }

@@ -59,9 +59,9 @@ class host_examination {
     if (directory.condition == group_condition::no_majority) return problem(without_majority(directory));
     if (!directory.leader)
       return problem(
-          "the config space has no leader, although enough voters are live: if this persists, check their "
+          "the directory group has no leader, although enough voters are live: if this persists, check their "
           "logs and the network between them");
-    return fmt::format("host {} leads the config space", directory.leader.value());
+    return fmt::format("host {} leads the directory group", directory.leader.value());
   }
 
   // The check `hosts` reports the hosts that the cluster doesn't hear either.
@@ -84,7 +84,8 @@ class host_examination {
     if (tolerance > 0)
       return fmt::format("any {} may fail without losing a majority",
                          counted(static_cast<std::uint64_t>(tolerance), "host"));
-    if (tolerance < 0) return problem("a partition or the config space has no majority of working replicas");
+    if (tolerance < 0)
+      return problem("a partition or the directory group has no majority of working replicas");
     if (view_.shards.replicas < 3 || view_.shards.hosts.size() < 3)
       return problem(fmt::format(
           "with {} and {} of each partition, one failure stops writes: use at least three of both",
@@ -149,7 +150,7 @@ class host_examination {
       problem(fmt::format("too few working replicas in {}: {}", named(group_condition::under_replicated),
                           remedy));
     if (health_.directory.condition == group_condition::under_replicated)
-      problem(fmt::format("the config space has {} of {} working voters: {}",
+      problem(fmt::format("the directory group has {} of {} working voters: {}",
                           health_.directory.caught_up_voters, health_.directory.wanted, remedy));
     return "no partition with a leader is under-replicated";
   }
@@ -194,7 +195,7 @@ std::vector<finding> examine_hosts(const survey& all) {
 
 std::string without_majority(const group_health& directory) {
   return fmt::format(
-      "the config space has {} of {} live voters, so neither it nor the shard map can change. Start the "
+      "the directory group has {} of {} live voters, so neither it nor the shard map can change. Start the "
       "other "
       "hosts; if they are permanently lost, restore a backup or recover offline, as the runbooks describe",
       directory.live_voters, directory.voters);

@@ -291,7 +291,8 @@ void run_members(const invocation& asked) {
     tell("confman: there is no leader, so this list may be out of date");
   if (!changes && in.is_partitioned())
     tell(
-        "confman: this cluster is partitioned, and these are the members of its config space: see `confman "
+        "confman: this cluster is partitioned, and these are the members of its directory group: see "
+        "`confman "
         "hosts`");
   print(members_view(now.members, now.leader, asked.has("json")));
 }
@@ -305,7 +306,7 @@ void run_leader(const invocation& asked) {
       wrong_usage(
           "this cluster is partitioned, so each partition has a leader of its own: run `confman hosts prefer "
           "PARTITION ID`. A host that stops hands over its leaderships by itself");
-    tell("confman: this is the leader of the config space; `confman hosts partitions` shows the others");
+    tell("confman: this is the leader of the directory group; `confman hosts partitions` shows the others");
   }
   node_status now = overview_of_cluster(in);
   if (to && !now.members.is_voter(member_of(now.members, to).id))

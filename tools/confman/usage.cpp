@@ -234,7 +234,7 @@ const std::vector<command_usage> commands = {
      "hosts partitions\nhosts partitions 2\nhosts partitions --problems --json"},
     {"hosts locate", "KEY", "", "show the partition of a key", "", "hosts locate /carts/alice"},
     {"hosts can-stop", "ID", "wait dry-run", "check that a host may be stopped",
-     "The exit code is 0 if every partition and the config space keep their majority\n"
+     "The exit code is 0 if every partition and the directory group keep a majority\n"
      "without the host, and 1 otherwise. --wait repeats the check until it passes.\n"
      "A check that passes reserves the stop: no other host passes until this one has\n"
      "restarted, or for one minute. --dry-run reserves nothing.",

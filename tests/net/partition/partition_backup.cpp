@@ -73,6 +73,8 @@ TEST_CASE("a partitioned backup under load restores into another shape, with con
   next.how.partitions = 3;
   name_successor(next);
   CHECK(says(restore(files / "backup", next.options_of(1)).what, "restore(backup, options, partitioning)"));
+  CHECK(says(restore(files / "none", next.options_of(1)).what, "check the backup's path"));
+  CHECK(says(restore(files / "none", next.options_of(1), next.how).what, "check the backup's path"));
   CHECK(
       says(restore(files / "backup", next.options_of(1), next.how, {.keep_revisions = true}).what, "unset"));
   CHECK(says(restore(files / "backup", next.options_of(1), next.how, {.partitioned_prefixes = {"/"}}).what,

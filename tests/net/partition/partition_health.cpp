@@ -1,6 +1,8 @@
 // The health, the metrics and the events of real hosts.
 #include <doctest/doctest.h>
 
+#include <atomic>
+
 #include "confman/prometheus.hpp"
 #include "net/partition/hosts.hpp"
 
@@ -62,4 +64,18 @@ TEST_CASE("partitioned map: status, metrics and log show a host that is gone, an
   CHECK(hosts[leader].metrics().count(severity::warning, event_kind::peer) > 0);
   hosts.start(other);
   CHECK(hosts.logs("this host is no longer cut off"));
+}
+
+TEST_CASE("partitioned map: a joining host is not told to add itself to the cluster") {
+  socket_hosts hosts(2);
+  hosts.start_founders();
+  const auto told_off = std::make_shared<std::atomic<bool>>(false);
+  hosts.change = [told_off](options& o) {
+    o.on_log = [told_off](const event& e) {
+      if (e.what.find("node 3 at") != std::string::npos && e.code == errc::unknown_peer) *told_off = true;
+    };
+  };
+  hosts.start(3);
+  hosts.wait_until_ready(3);
+  CHECK(!*told_off);
 }

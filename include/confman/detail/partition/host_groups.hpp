@@ -133,7 +133,8 @@ struct host_peer {
   tick_count heard_at = 0;
   tick_count there_since = 0;
   bool silent = false;
-  bool broken = false;  // Its link has broken since its latest beat.
+  bool broken = false;   // Its link has broken since its latest beat.
+  bool rejects = false;  // It has refused this host as a stranger since its latest beat.
   bool stopping = false;
   std::optional<host_time::distance> clock;  // The reading in its latest beat.
 
@@ -221,6 +222,7 @@ class host_groups {
   [[nodiscard]] tick_count until_turn() const noexcept { return turn_at_ + raft().heartbeat_ticks - now_; }
   [[nodiscard]] CONFMAN_DECL tick_count quiet_ticks() const;
   CONFMAN_DECL std::error_code receive(message&& m);
+  CONFMAN_DECL void unknown_to(node_id id);
   CONFMAN_DECL void unreachable(node_id id);
   CONFMAN_DECL void done(disk_answer&& answer);
   CONFMAN_DECL void done(snapshot_answer&& answer);

@@ -321,6 +321,14 @@ inline failure create_member(const std::string& file, const std::string& directo
   return write_replaces(directory, how);
 }
 
+// The file system's own error would blame the data directory.
+inline failure check_backup_exists(const std::string& path) {
+  if (kind_of_file(path) != file_kind::missing) return {};
+  return {errc::storage_failed,
+          "restore: '" + path +
+              "' does not exist or is not accessible; nothing was changed: check the backup's path"};
+}
+
 // Returns false if the file can't be read. Its reader then reports the reason.
 inline bool is_partitioned_backup_file(const std::string& path) {
   const result<backup_input> input = open_backup(path);
@@ -361,6 +369,7 @@ CONFMAN_DECL failure restore(const std::string& backup, const options& o, const 
   const result<detail::node_options> n = detail::translate_without_prefixes(o, how, "restore");
   if (!n) return n.error();
   if (failure f = detail::check_directory_is_new(o.directory)) return f;
+  if (failure f = detail::check_backup_exists(backup)) return f;
   if (detail::is_partitioned_backup_file(backup))
     return {errc::bad_option, "restore: '" + backup +
                                   "' is the backup of a partitioned cluster; nothing was changed: call "

@@ -127,7 +127,8 @@ inline std::string describe_losses(const survived_cluster& found, std::uint64_t 
   for (std::size_t p = 0; p < found.partitions.size(); ++p) {
     const recovered_partition& one = found.partitions[p];
     if (!one.from)
-      lost.push_back(fmt::format("{} (on {})", p, name_hosts(one.missing)));
+      lost.push_back(one.missing.empty() ? std::to_string(p)
+                                         : fmt::format("{} (on {})", p, name_hosts(one.missing)));
     else if (!one.complete)
       behind.push_back(fmt::format("{} (after revision {})", p, one.last.index.value()));
   }
@@ -197,6 +198,7 @@ CONFMAN_DECL failure restore(const std::string& backup, const options& o, const 
   const result<detail::restore_plan> plan = detail::plan_founder(o, *n, shape, how);
   if (!plan) return plan.error();
   if (failure f = detail::check_directory_is_new(o.directory)) return f;
+  if (failure f = detail::check_backup_exists(backup)) return f;
   if (partitioned) {
     const result<detail::backup_input> input = detail::open_backup(backup);
     if (!input) return input.error();

@@ -142,6 +142,9 @@ CONFMAN_DECL result<survived_cluster> survivor_choice::finish() {
     recovered_partition& report = all.partitions.emplace_back(take(found, hosts, false));
     if (all.config.complete && survivors_are_complete(map->shards[p], report.missing.size()))
       report.complete = true;
+    // A survivor without the replica, such as the empty target of a move, has nothing more to offer.
+    std::erase_if(report.missing, [&](node_id id) { return directory.replicas.contains(id); });
+    std::sort(report.missing.begin(), report.missing.end());
     all.states.partitions.push_back(found.best.state);
   }
   groups_.clear();

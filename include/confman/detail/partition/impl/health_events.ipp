@@ -85,7 +85,7 @@ CONFMAN_DECL void health_events::follow_isolation(health_time now, const cluster
              " of " + std::to_string(health.hosts.size()) +
              " hosts, counting itself. Writes through it fail for " +
              partitions_text(health, group_condition::no_majority) +
-             " and for the config space. Check this host's network; if it works, check whether " +
+             " and for the directory group. Check this host's network; if it works, check whether " +
              name_hosts(silent) + (silent.size() == 1 ? " is running" : " are running")});
 }
 

@@ -36,6 +36,16 @@ namespace confman::detail {
          std::equal(a.backlogs.begin(), a.backlogs.end(), b.backlogs.begin(), b.backlogs.end(), same_backlog);
 }
 
+// A removed host may never receive the shard map that omits it. It then hears nobody, but its network works.
+[[nodiscard]] inline bool seems_removed(const host& below) {
+  const shard_map& map = below.shards();
+  return std::any_of(map.hosts.begin(), map.hosts.end(), [&](const shard_host& h) {
+    if (h.id == below.self()) return h.state == host_state::leaving && replicas_on(map, h.id) == 0;
+    const host_peer* const p = below.peer(h.id);
+    return p && p->rejects;
+  });
+}
+
 // Reports are not acknowledged. Instead, each host repeats the number of its current report now and then, and
 // a receiver that does not have that report asks for it.
 class health_monitor::parts {
@@ -80,7 +90,7 @@ class health_monitor::parts {
     if (below.stopped()) return false;
     const cluster_health& health = refresh(below);
     if (below.options().format >= reports_since) send_reports(below, health);
-    stages_->events.update(time_of(below), health);
+    if (!health.cut_off || !seems_removed(below)) stages_->events.update(time_of(below), health);
     return true;
   }
 

@@ -157,9 +157,16 @@ CONFMAN_DECL bool health_view::infer(const host& below, group_id id, group_healt
     const configuration& members = local->core().members();
     for (const node_id on : members.ids()) g.replicas.push_back({on, members.is_voter(on)});
   } else {
-    // The newest replica of a partition that moves is probably still a learner.
-    for (const shard_replica& r : s->replicas)
-      g.replicas.push_back({r.host, !s->moving || r.generation == 0 || r.generation != s->generations});
+    // While a partition moves, its newest replica and all surplus ones are probably still learners.
+    for (const shard_replica& r : s->replicas) {
+      const auto older =
+          std::count_if(s->replicas.begin(), s->replicas.end(), [&](const shard_replica& other) {
+            return other.generation < r.generation && !is_superseded(*s, other);
+          });
+      const bool is_new =
+          r.generation == s->generations || static_cast<std::size_t>(older) >= below.shards().replicas;
+      g.replicas.push_back({r.host, !s->moving || r.generation == 0 || !is_new});
+    }
   }
   std::sort(g.replicas.begin(), g.replicas.end(),
             [](const replica_health& a, const replica_health& b) { return a.host < b.host; });

@@ -40,7 +40,7 @@ CONFMAN_DECL void host::unreachable(node_id peer) {
 }
 
 CONFMAN_DECL void host::unknown_to(node_id peer) {
-  groups_->touch(*groups_->find(meta_group)).unknown_to(peer);
+  groups_->unknown_to(peer);
 }
 
 CONFMAN_DECL void host::heard_at(node_id peer, const std::string& address) {

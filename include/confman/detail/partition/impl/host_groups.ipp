@@ -177,6 +177,11 @@ CONFMAN_DECL std::error_code host_groups::deliver(message&& m, bool is_work) {
   return (is_work && !stranger_campaigns ? busy(*r) : touch(*r)).receive(std::move(m));
 }
 
+CONFMAN_DECL void host_groups::unknown_to(node_id id) {
+  if (const auto known = peers_.find(id); known != peers_.end()) known->second.rejects = true;
+  touch(*find(meta_group)).unknown_to(id);
+}
+
 // A quiesced group has no message in flight that could be lost.
 CONFMAN_DECL void host_groups::unreachable(node_id id) {
   if (!running()) return;

@@ -88,7 +88,7 @@ CONFMAN_DECL void host_groups::hear(node_id id, host_peer& p, const message& m, 
   p.sequence = beat.sequence;
   p.reads = m.reads;
   p.heard_at = now_;
-  p.silent = p.broken = false;
+  p.silent = p.broken = p.rejects = false;
   const host_time::distance boot = since_boot();
   p.clock = host_time::distance_of(beat.own_time, boot);
   if (!time_.agreed()) compare_clocks(host_time::distance_of(beat.cluster_time, boot));

@@ -156,7 +156,7 @@ CONFMAN_DECL void hosted_replica::on_snapshot(const snapshot_meta& meta) {
 }
 
 CONFMAN_DECL failure hosted_replica::named(const failure& what) const {
-  if (is_meta_group()) return {what.code, "the shard map's group: " + what.what};
+  if (is_meta_group()) return {what.code, "the directory group: " + what.what};
   const std::string name = "partition " + std::to_string(partition_of(id.group));
   // A group's last advice is recover_lost_majority(), but a partition is recovered with recover().
   std::string text = what.what;

@@ -159,7 +159,7 @@ CONFMAN_DECL std::optional<failure> shard_controller::outcome_of(const request& 
 CONFMAN_DECL std::string shard_controller::progress_of(const request& r) const {
   const std::vector<partition_id> left = awaited_partitions(map_, r.operation->change);
   if (revision_ < r.revision) return "this host has not received the new map yet; check its connections";
-  if (left.empty()) return "its Raft group has not removed the host yet" + and_faults(facts());
+  if (left.empty()) return "the directory group has not removed the host yet" + and_faults(facts());
   const std::size_t all = std::max(r.moves, left.size());
   return "replicas are still moving: " + std::to_string(all - left.size()) + " of " + std::to_string(all) +
          " partitions have finished, and the change waits for " + name_partitions(left) +
@@ -179,10 +179,11 @@ CONFMAN_DECL failure shard_controller::unfinished(const request& r, errc unsent)
             "the shard map wasn't changed: the time ran out while this host was checking which hosts are "
             "alive; retry"};
   const bool recovers = r.operation->change.what == shard_change::action::recover;
-  return {unsent,
-          std::string("the shard map wasn't changed: its Raft group has no leader; check that a majority of "
-                      "its hosts are running") +
-              (recovers ? ". If that majority is lost for good, use recover_lost_majority() offline" : "")};
+  return {
+      unsent,
+      std::string("the shard map wasn't changed: the directory group has no leader; check that a majority of "
+                  "its hosts are running") +
+          (recovers ? ". If that majority is lost for good, use recover_lost_majority() offline" : "")};
 }
 
 CONFMAN_DECL void shard_controller::end_requests(bool current) {

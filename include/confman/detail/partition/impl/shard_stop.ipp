@@ -117,7 +117,7 @@ CONFMAN_DECL stop_verdict judge_stop(const shard_map& map, const cluster_health&
   if (!map.find(id) && !health.directory.find(id)) return {false, {no_such_host(id).what}};
   std::vector<std::string> reasons;
   std::set<node_id> unfit;
-  const std::string directory = "the shard map's group";
+  const std::string directory = "the directory group";
   if (!stopping::can_spare(health, health.directory, id, unfit))
     reasons.push_back(stopping::needs_host(health, directory, id, unfit));
   else if (!health.directory.reported && !stopping::is_led_by_old_release(health, health.directory))

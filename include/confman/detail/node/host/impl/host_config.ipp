@@ -33,7 +33,7 @@ CONFMAN_DECL failure host_node::check_operation(const cluster_operation& operati
   if (operation.what != cluster_operation::action::change_members) return {};
   return {
       errc::bad_change,
-      "nothing was changed: a partitioned cluster chooses the voters of its config space itself. To add a "
+      "nothing was changed: a partitioned cluster chooses the voters of its directory group itself. To add a "
       "host, start it with options.join. To remove one, call partitioned_map::remove_host()"};
 }
 

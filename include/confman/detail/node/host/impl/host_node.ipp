@@ -352,7 +352,10 @@ CONFMAN_DECL void host_node::run(snapshot_job&& job) {
 // --- the host's reports
 
 CONFMAN_DECL void host_node::report_and_note(event_source source, const failure& what) {
-  report_failure(source, what);
+  // A joining host and the other hosts refuse each other's connections until it has been admitted.
+  const bool joins = !host_options_.group.join.contacts.empty() && host_ && !host_->shards().find(self());
+  if (!joins || source != event_source::transport || what.code != errc::unknown_peer)
+    report_failure(source, what);
   const auto refusals = {errc::wrong_cluster,    errc::wrong_incarnation, errc::unknown_peer,
                          errc::already_a_member, errc::bad_certificate,   errc::tls_mismatch};
   if (std::none_of(refusals.begin(), refusals.end(), [&](errc code) { return what.code == code; })) return;
