@@ -333,6 +333,25 @@ TEST_CASE("service: a lock is revoked only with the fencing token of its holder"
   CHECK(listed.revoked);
 }
 
+TEST_CASE("service: a lock from before a restore is not listed with a token that its holder never had") {
+  served_world w;
+  test_peer& admin = w.connect();
+  const p::lease_opened old = admin.must(p::open_lease{{1, 1}, 10'000});
+  const std::uint64_t token = old.fence_base + join_queue(admin, {old.id, {1, 1}}, "ann").revision;
+  CHECK(admin.must(p::list_leases{}).entries.at(0).fence == token);
+
+  w.backend.map.skip_to(log_index(w.backend.map.revision() + (std::uint64_t{1} << 40)));
+  const p::lease_opened fresh = admin.must(p::open_lease{{2, 1}, 10'000});
+  const p::await_turn next = join_queue(admin, {fresh.id, {2, 1}}, "bob");
+  const p::lease_page listed = admin.must(p::list_leases{});
+  CHECK(listed.entries.at(0).fence == 0);
+  CHECK(listed.entries.at(1).fence == fresh.fence_base + next.revision);
+  CHECK(listed.entries.at(1).fence > token);
+  CHECK(admin.ask(p::revoke_lock{"/lock", token}).error.what.find("before a restore") != std::string::npos);
+  (void)admin.must(p::revoke_lock{"/lock", 0});
+  CHECK(admin.must(p::list_leases{}).entries.at(0).revoked);
+}
+
 TEST_CASE("service: leases are listed in pages, however many other keys lie between them") {
   served_world w;
   const p::lease_name lease = w.add_lease(1);

@@ -98,9 +98,10 @@ std::optional<leased_key> holder_among(const std::vector<leased_key>& keys, cons
 }
 
 std::string held_by(const leased_key& holder) {
-  return fmt::format("the lock {} is held by {} with the fencing token {}", word(holder.lock),
+  return fmt::format("the lock {} is held by {} with {}", word(holder.lock),
                      holder.entry.value.empty() ? "a process without a name" : excerpt(holder.entry.value),
-                     holder.fence);
+                     holder.fence == 0 ? std::string("an unknown fencing token from before a restore")
+                                       : fmt::format("the fencing token {}", holder.fence));
 }
 
 std::string unlock_line(const invocation& asked, const leased_key& holder) {
@@ -118,6 +119,10 @@ leased_key holder_to_revoke(cluster& in, const invocation& asked, const std::str
   if (!holder)
     throw command_error(exit_code::no,
                         fmt::format("nobody has the lock {}: `confman leases` lists the locks", word(lock)));
+  if (fence && *fence != 0 && holder->fence == 0)
+    throw command_error(
+        exit_code::no,
+        held_by(*holder) + ". Nothing was revoked, but nobody renews that lease, so it will expire");
   if (fence && *fence != holder->fence)
     throw command_error(exit_code::no,
                         fmt::format("{}, not {}. Nothing was revoked", held_by(*holder), *fence));
@@ -212,7 +217,8 @@ void run_unlock(const invocation& asked) {
   const bool released = wait != 0ms && await_release(in, holder, wait);
   if (asked.has("json")) {
     json_line json;
-    json.bytes("key", lock).bytes("holder", holder.entry.value).number("fence", holder.fence);
+    json.bytes("key", lock).bytes("holder", holder.entry.value);
+    json.number("fence", holder.fence == 0 ? std::nullopt : std::optional(holder.fence));
     json.number("ttl_ms", static_cast<std::uint64_t>(holder.time_to_live.count()));
     print(json.boolean("released", released).finish());
   }

@@ -16,6 +16,11 @@ std::string_view kind_at(const std::vector<leased_key>& keys, std::size_t index)
   return index > 0 && keys[index - 1].lock == keys[index].lock ? "waiter" : "holder";
 }
 
+std::string fence_text(const leased_key& one) {
+  if (one.lock.empty()) return {};
+  return one.fence == 0 ? "unknown" : std::to_string(one.fence);
+}
+
 }  // namespace
 
 std::vector<leased_key> in_queue_order(std::vector<leased_key> keys) {
@@ -36,10 +41,10 @@ std::string leases_text(const std::vector<leased_key>& keys) {
   table rows{{"KEY", "KIND", "FENCE", "LEASE", "TTL", "STATE", "SINCE", "VALUE"}};
   for (std::size_t i = 0; i < keys.size(); ++i) {
     const leased_key& one = keys[i];
-    rows.push_back(
-        {word(one.name()), std::string(kind_at(keys, i)), one.lock.empty() ? "" : std::to_string(one.fence),
-         in_hex(one.lease), without_spaces(time_in_words(one.time_to_live)), one.revoked ? "revoked" : "live",
-         utc_time(one.entry.written.time), one.entry.value.empty() ? "" : excerpt(one.entry.value)});
+    rows.push_back({word(one.name()), std::string(kind_at(keys, i)), fence_text(one), in_hex(one.lease),
+                    without_spaces(time_in_words(one.time_to_live)), one.revoked ? "revoked" : "live",
+                    utc_time(one.entry.written.time),
+                    one.entry.value.empty() ? "" : excerpt(one.entry.value)});
   }
   return aligned(rows);
 }
@@ -50,7 +55,7 @@ std::string leases_json(const std::vector<leased_key>& keys) {
   for (std::size_t i = 0; i < keys.size(); ++i) {
     const leased_key& one = keys[i];
     line.object().bytes("key", one.name()).text("kind", kind_at(keys, i));
-    line.number("fence", one.lock.empty() ? std::nullopt : std::optional(one.fence));
+    line.number("fence", one.lock.empty() || one.fence == 0 ? std::nullopt : std::optional(one.fence));
     line.text("lease", in_hex(one.lease))
         .number("ttl_ms", static_cast<std::uint64_t>(one.time_to_live.count()));
     line.boolean("revoked", one.revoked).bytes("value", one.entry.value).origin(one.entry.written).end();

@@ -105,7 +105,7 @@ struct member_status {
 // A lease_info describes an ephemeral key: an announcement, or a place in a lock's queue.
 struct lease_info {
   map_entry entry{};        // Its owner() is the lease, and the value of a place is lock_options::who.
-  std::uint64_t fence = 0;  // The owner of a place has this fencing token when it holds the lock.
+  std::uint64_t fence = 0;  // This is the fencing token of a place, or 0 if a restore has lost it.
   std::chrono::milliseconds time_to_live{};
   bool revoked = false;  // The lease is no longer renewed, and will expire.
 };

@@ -26,6 +26,14 @@ inline constexpr std::uint64_t restored_revision_limit = std::uint64_t{1} << 52;
   return a / restore_alignment != b / restore_alignment;
 }
 
+// Returns the fencing token of a lock's place in the state at revision `now`, or 0 if its lease is from
+// before a restore. A state has only one fence base, and a restore replaces it, so that token cannot be
+// computed.
+[[nodiscard]] constexpr std::uint64_t known_fence(std::uint64_t fence_base, std::uint64_t lease,
+                                                  std::uint64_t place_revision, std::uint64_t now) noexcept {
+  return now - lease >= least_restore_skip ? 0 : fence_base + place_revision;
+}
+
 // Returns the first revision of `cluster`, or nothing if that would reach the limit. Every member must
 // compute the same one, so this function must not change between releases.
 [[nodiscard]] inline std::optional<std::uint64_t> restored_revision(const snapshot_meta& backup,

@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/service/requests.hpp"
 
 namespace confman::detail::service {
@@ -192,11 +193,21 @@ CONFMAN_DECL void handle(const request_context& o, protocol::await_turn&& r) {
 // Returns the lease whose place holds the lock with this fencing token.
 [[nodiscard]] inline result<std::uint64_t> find_holder(server& home, const protocol::revoke_lock& r) {
   const std::string refused = "the lock " + detail::quoted(r.lock) + " was not revoked, because ";
-  const std::optional<map_entry> place = home.holders.of(home.map().state().snapshot(), r.lock);
+  const map_snapshot state = home.map().state().snapshot();
+  const std::optional<map_entry> place = home.holders.of(state, r.lock);
   if (!place) return failure(errc::compare_failed, refused + "nobody holds it");
   const result<lease_row> row = home.map().find_lease(place->owner());
   if (!row && row.error().code != errc::session_expired) return row.error();
-  if (row && row->fence_base + place->create_revision() == r.fence) return place->owner();
+  if (row) {
+    const std::uint64_t fence =
+        known_fence(row->fence_base, place->owner(), place->create_revision(), state.revision());
+    if (fence == r.fence) return place->owner();
+    if (fence == 0)
+      return failure(
+          errc::compare_failed,
+          refused +
+              "it was taken before a restore, so its fencing token is unknown: wait until its lease expires");
+  }
   return failure(errc::compare_failed, refused + "its holder does not have the fencing token " +
                                            std::to_string(r.fence) + ": look up the current holder");
 }

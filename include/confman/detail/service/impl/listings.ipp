@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/service/list_items.hpp"
 #include "confman/detail/service/requests.hpp"
 #include "confman/storage/file_system.hpp"
@@ -256,8 +257,9 @@ class lease_pager {
     size_ += 17 + wire_bytes(r);
     made_.truncated = size_ > bytes && !made_.entries.empty();
     if (!made_.truncated)
-      made_.entries.push_back({map_entry(r), row->fence_base + r.create_revision(),
-                               static_cast<std::uint64_t>(row->time_to_live.count()), row->revoked});
+      made_.entries.push_back(
+          {map_entry(r), known_fence(row->fence_base, r.owner(), r.create_revision(), state_.revision()),
+           static_cast<std::uint64_t>(row->time_to_live.count()), row->revoked});
     return {};
   }
 
