@@ -22,6 +22,7 @@ std::unique_ptr<confman::partitioned_map> make_host(std::uint64_t id) {
   options.self = id;
   options.members = {{1, "127.0.0.1:7431"}, {2, "127.0.0.1:7432"}, {3, "127.0.0.1:7433"}};
   options.directory = "data/partitions/" + std::to_string(id);
+  options.process.program = "shop";  // The cluster then validates writes to this program's settings.
   options.segment_bytes = 1 << 20;
   // Two replicas, so that a host has somewhere to give its partitions to. Use three on real machines.
   return std::make_unique<confman::partitioned_map>(options,

@@ -78,6 +78,35 @@ TEST_CASE_FIXTURE(hosts_fixture, "client core: a commit across partitions is rep
   CHECK(a.asked.size() + b.asked.size() + c.asked.size() == 0);
 }
 
+TEST_CASE_FIXTURE(hosts_fixture, "client core: a timeout on partitioned keys blames a partition's majority") {
+  transaction t;
+  t.put(key_of(1), "1").put(key_of(2), "1");
+  const started_call& across = commit(t);
+  net.pass(60s);
+  const std::string what = across.result.value_or(protocol::answer()).error.what;
+  CHECK_MESSAGE(what.find("each partition needs a majority of its replicas") != what.npos, what);
+}
+
+TEST_CASE_FIXTURE(hosts_fixture, "client core: only a new cluster is said to need all of its founders") {
+  bool is_new = true;
+  SUBCASE("the cluster has never had a leader") {}
+  SUBCASE("its hosts have restarted, and find no leader") {
+    is_new = false;
+  }
+  for (auto& [name, m] : net.members) {
+    m.welcome.leader = {};
+    m.welcome.ready = false;
+    m.welcome.partitions = m.partitions = 0;
+    if (!is_new) continue;
+    for (auto& founder : m.welcome.members.incoming) founder.incarnation = {};
+  }
+  const started_call& write = put(key_of(1), "1");
+  net.pass(60s);
+  const std::string what = write.result.value_or(protocol::answer()).error.what;
+  CHECK(write.failed_with(errc::no_leader));
+  CHECK_MESSAGE((what.find("all of its founding members") != what.npos) == is_new, what);
+}
+
 TEST_CASE_FIXTURE(hosts_fixture, "client core: a partition without a leader opens no breaker") {
   o.breaker_failures = 1;
   get(key_of(1));

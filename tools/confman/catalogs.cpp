@@ -35,10 +35,10 @@ void require_upgrade(cluster& in, std::string_view what) {
   if (in.is_upgraded()) return;
   throw command_error(
       exit_code::not_done,
-      fmt::format(
-          "{} needs an upgraded cluster, so nothing was done: run confman 0.3 or later on all members, "
-          "and then run `confman upgrade`",
-          what));
+      fmt::format("{} needs an upgraded cluster, so nothing was done: run `confman upgrade`, which names any "
+                  "member that is too old. To publish its settings, your program must also set "
+                  "`process.program` in its options",
+                  what));
 }
 
 std::vector<control::catalog_summary> catalog_summaries(cluster& in) {

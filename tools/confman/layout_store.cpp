@@ -34,7 +34,16 @@ result<key_list> list_if_allowed(cluster& in, const list_request& what) {
 result<key_list> list_records(cluster& in, const std::string& directory,
                               std::optional<std::uint64_t> revision = {}) {
   if (directory.size() > max_layout_directory_bytes || directory.starts_with(layout_root)) return key_list();
-  return list_if_allowed(in, {.prefix = records_directory(directory), .values = true, .revision = revision});
+  const std::string records = records_directory(directory);
+  try {
+    return list_if_allowed(in, {.prefix = records, .values = true, .revision = revision});
+  } catch (const failure_exception& error) {
+    // The cluster's trouble is not specific to the records, so the message names the user's directory.
+    std::string what = error.what();
+    if (const std::size_t at = what.find(records); at != what.npos)
+      what.replace(at, records.size(), directory);
+    throw failure_exception(failure(error.code(), std::move(what)));
+  }
 }
 
 // Lists the keys that the records depend on, as far as the role may.

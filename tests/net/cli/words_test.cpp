@@ -285,6 +285,11 @@ TEST_CASE("cli: messages name flags and commands instead of the library's option
       {"set client_options.cluster", "set --cluster"},
       {"allow more time (options.request_timeout)", "allow more time (--timeout)"},
       {"request_timeout expired", "--timeout expired"},
+      {"Discard the watched keys, call list(), and start a new watch from the versions in its result, with "
+       "the "
+       "map's timeline()",
+       "Discard the watched keys, run `confman ls --json`, and start a new watch with its `position` as "
+       "--after"},
       {"see members()", "see `confman members`"},
       {"divide the file, or raise the option `max_keys`", "divide the file"},
       {"raise options.max_state_bytes", "raise the member option max_state_bytes"}};

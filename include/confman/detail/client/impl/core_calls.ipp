@@ -434,7 +434,13 @@ CONFMAN_DECL void client_core::time_is_up(client_call& call, client_time now) {
     return deliver(call, std::move(*std::exchange(call.search.final_answer, nullptr)), now);
   const auto taken = std::chrono::duration_cast<std::chrono::milliseconds>(call.deadline - call.began);
   const std::string time = std::to_string(taken.count()) + " ms";
-  const char* const advice = "; check that a majority of the members is running, or allow more time";
+  const char* advice = "; check that a majority of the members is running, or allow more time";
+  if (partitioned_.value_or(false))
+    advice =
+        call.space == key_space::partitions
+            ? "; each partition needs a majority of its replicas: see `confman status`, or allow more time"
+            : "; the directory group needs a majority of its voters: see `confman status`, or allow more "
+              "time";
   if (call.link)
     return fail(call,
                 {errc::timed_out, call.link->member.name() + " had not answered after " + time + advice});

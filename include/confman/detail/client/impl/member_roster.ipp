@@ -375,6 +375,11 @@ CONFMAN_DECL failure member_roster::explain() const {
   }
   if (refuses) return {refuses->why.code, refuses->last_failure().what + each};
   if (slow) return {errc::busy, "the cluster is overloaded: retry later or allow more time" + each};
+  if (leaderless && incarnations_.empty())  // A cluster's first leader binds the incarnations.
+    return {errc::no_leader,
+            "no reachable member has a known leader yet: a new cluster needs all of its founding members to "
+            "start, and a joining member must reach a running cluster" +
+                each};
   if (leaderless)
     return {
         errc::no_leader,

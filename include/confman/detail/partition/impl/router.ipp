@@ -222,9 +222,10 @@ class router::parts final : public host_listener, private route_receiver {
     waiter* const w = waiters_.find(id);
     if (!w || links.below.now() < w->operation->deadline) return !w;
     route_operation& operation = take(*w);
-    refuse(operation, {operation.request.writes() ? errc::no_leader : errc::timed_out,
-                       "this host doesn't know the shard map yet, so nothing was done: check that a majority "
-                       "of the hosts are running and reachable"});
+    refuse(operation,
+           {operation.request.writes() ? errc::no_leader : errc::timed_out,
+            "this host doesn't know the shard map yet, so nothing was done: a new cluster needs "
+            "all of its hosts to start, and afterwards the directory group needs a majority of its voters"});
     return true;
   }
 

@@ -42,8 +42,8 @@ CONFMAN_DECL failure check_kind(const connection& client, const protocol::reques
     if (host->count() != 0 || std::holds_alternative<protocol::inspect_hosts>(asked))
       return check_partitioned_fields(asked);
     return {errc::no_leader,
-            "this host does not know the shard map yet, so nothing was done: check that a majority of the "
-            "hosts is running"};
+            "this host does not know the shard map yet, so nothing was done: a new cluster needs all of its "
+            "hosts to start, and afterwards the directory group needs a majority of its voters"};
   }
   if (!host) return {};
   if (protocol::is_any_of<protocol::change_members, protocol::transfer_leadership>(asked))
