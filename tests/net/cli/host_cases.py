@@ -58,7 +58,7 @@ def case_members_and_hosts_point_to_each_other(c):
     equal(len(c("members").says("confman hosts").rows()), 4)
     c("members", "remove", 2, "--yes", code=2).says("confman hosts remove 2")
     c("members", "add", 4, "127.0.0.1:1", code=2).says("join")
-    c("leader").says("config space")
+    c("leader").says("directory group")
     c("leader", 2, code=2).says("confman hosts prefer")
     with c.another("whole", [1]).start().wait_healthy("disk,spare") as whole:
         whole("hosts", code=2).says("confman members")
@@ -116,6 +116,7 @@ def case_replicas_move(c):
     equal({host["replicas"] for host in hosts(c).values()}, {6})
     c("hosts", "drain", 4, "--detach")
     c("hosts", "cancel", 4).prints("host 4 is active")
+    c("hosts", "cancel", 4).says("nothing to cancel")
     c.terminal("hosts", "remove", 4).expect("remove host 4 (127.0.0.1:").type("n\n").end(1)
     c("hosts", "remove", 4, "--yes", "-a", c.addresses[4]).prints("host 4 was removed")
     c.kill(4)

@@ -123,12 +123,12 @@ CONFMAN_DECL failure founding_guard::explain() const {
     const auto text = [](version at) {
       return std::to_string(at.term.value()) + ":" + std::to_string(at.index.value());
     };
-    return {errc::no_leader, "no leader: this member was restored at log position " +
-                                 text(core_.log().last()) + " (term:index), but " +
-                                 name_of(*core_.members().find_member(other)) + " at " + text(base) +
-                                 ", so this member will not bootstrap the cluster. Restore all members again "
-                                 "into empty directories, "
-                                 "from the same backup, with the same confman version and the same options"};
+    return {errc::no_leader,
+            "no leader: this member was restored at log position " + text(core_.log().last()) +
+                " (term:index), but " + name_of(*core_.members().find_member(other)) + " at " + text(base) +
+                ", so this member will not bootstrap the cluster. They were probably restored from "
+                "different backups, or with different partitionings. Restore all members again into empty "
+                "directories, from the same backup, with the same confman version and the same options"};
   }
   const node_id id = founds() && !core_.leader() ? objector() : node_id{};
   if (!id) return {};
