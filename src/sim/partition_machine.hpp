@@ -67,7 +67,7 @@ class machine final : private host_owner, private host_listener {
   void input(const std::function<void()>& what);
   // The same later, unless the process has ended by then.
   void later(micros delay, std::function<void()> what);
-  // The same when the steady clock has reached that time.
+  // Calls input(what) when the steady clock reaches `when`, unless the process has ended by then.
   void at(tick_clock::time_point when, std::function<void()> what);
   // Does that later on another thread of the process, which does not pump the host.
   void beside(micros delay, std::function<void()> what);

@@ -43,7 +43,7 @@ TEST_CASE(
   c.step(200);
   CHECK(c[leader]->state(meta_group)->format() == 2);
 
-  // The leader's patience must begin with the request, and not when the group has quiesced.
+  // The leader's timeout must begin with the request, and not when the group has quiesced.
   restart({});
   c.calm_down();
   c.step(1000);

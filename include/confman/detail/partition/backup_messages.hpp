@@ -81,7 +81,7 @@ class backup_links {
   }
   [[nodiscard]] tick_count election() const noexcept { return below.options().group.raft.election_ticks; }
   // A backup fails, and its captures expire, after this long without progress.
-  [[nodiscard]] tick_count patience() const noexcept {
+  [[nodiscard]] tick_count progress_timeout() const noexcept {
     return std::max(15 * election(), ticks(std::chrono::seconds(10)));
   }
 };

@@ -123,7 +123,7 @@ class shard_controller {
   [[nodiscard]] CONFMAN_DECL host_facts facts(tick_count time = 0) const;
   [[nodiscard]] bool works(node_id id) const noexcept { return groups_.alive(id) && !survey_.is_stalled(id); }
   // A move gives up a target that has not worked for this long.
-  [[nodiscard]] tick_count patience() const noexcept { return 10 * election(); }
+  [[nodiscard]] tick_count target_timeout() const noexcept { return 10 * election(); }
 
   // --- the operators' changes: impl/shard_requests.ipp ---
 

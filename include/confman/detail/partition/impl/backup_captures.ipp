@@ -47,7 +47,7 @@ inline void backup_captures::capture(const name& of, const backup_message& reque
   pin& p = backup->second.pins[section];
   if (p.reported && p.capture->state) return report(of, section, *p.capture->state);
   if (p.capture || p.waiting) return;
-  p.close_at = below.now() + std::min(request.number, links_.patience());
+  p.close_at = below.now() + std::min(request.number, links_.progress_timeout());
   auto* const fresh = new confirming_read;
   fresh->deadline = below.now() + 3 * links_.election();
   p.waiting = fresh->ended;
@@ -133,7 +133,7 @@ CONFMAN_DECL void backup_captures::tick() {
       const bool stays = p->second.reported || advance(b->first, backup.time, p->first, p->second);
       p = stays ? std::next(p) : backup.pins.erase(p);
     }
-    const bool over = backup.pins.empty() || links_.below.now() - backup.heard_at > links_.patience();
+    const bool over = backup.pins.empty() || links_.below.now() - backup.heard_at > links_.progress_timeout();
     b = over ? backups_.erase(b) : std::next(b);
   }
 }

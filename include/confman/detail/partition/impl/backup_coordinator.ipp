@@ -18,7 +18,7 @@ CONFMAN_DECL backup_coordinator::backup_coordinator(backup_links& links, std::ui
     : links_(links),
       id_(seed),
       lead_(links.ticks(std::chrono::milliseconds(100)) + 2),
-      deadline_(links.below.now() + links.patience()) {
+      deadline_(links.below.now() + links.progress_timeout()) {
   // Without the time for one attempt, the error would blame partitions that are healthy.
   if (timeout)
     deadline_ = std::min(deadline_, links.below.now() + std::max(links.ticks(*timeout), 3 * lead_));
@@ -134,7 +134,7 @@ inline void backup_coordinator::tick_capturing(tick_count now) {
   if (now >= deadline_) return fail_to_capture();
   if (links_.below.partitions() == 0 || !links_.below.knows_time()) return;
   if (uncaptured_ > 1 && retry_at_ && now >= *retry_at_) {
-    lead_ = std::min(3 * lead_, links_.patience() / 4);
+    lead_ = std::min(3 * lead_, links_.progress_timeout() / 4);
     sources_.clear();
   }
   if (sources_.empty()) begin_attempt();
@@ -180,7 +180,7 @@ inline void backup_coordinator::got_block(const backup_message& answer) {
 CONFMAN_DECL std::optional<result<backup_chunk>> backup_coordinator::take() {
   std::optional<result<backup_chunk>> next = std::exchange(ready_, std::nullopt);
   if (!next || ended_) return next;
-  deadline_ = links_.below.now() + links_.patience();
+  deadline_ = links_.below.now() + links_.progress_timeout();
   section_ == sources_.size() ? emit(encoder_.end(), true) : request_block();
   return next;
 }

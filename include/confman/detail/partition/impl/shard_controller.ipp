@@ -318,7 +318,7 @@ CONFMAN_DECL void shard_controller::replace_faulty_targets(shard_map& next) {
   };
   if (!holds_up_moves(facts())) return;
   waits_ = true;
-  const host_facts lasting = facts(patience());
+  const host_facts lasting = facts(target_timeout());
   if (groups_.now() < retarget_at_ || !holds_up_moves(lasting)) return;
   const survey_result* const survey = survey_.recent(0);
   if (!survey) return;

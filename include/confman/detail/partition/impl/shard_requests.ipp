@@ -140,7 +140,7 @@ CONFMAN_DECL std::string shard_controller::obstacle_of(const request& r) {
     if (!has_majority(*survey, p, map_.shards[p], absent).value_or(true)) lost.push_back(p);
   }
   if (std::string why = explain_lost_majority(map_, lost, *survey); !why.empty()) return why;
-  return explain_missing_targets(map_, awaited, facts(patience()), *survey);
+  return explain_missing_targets(map_, awaited, facts(target_timeout()), *survey);
 }
 
 // Returns nothing while the change must wait. A host that removes itself never learns of the last step.

@@ -266,7 +266,7 @@ class partition_watch final : public partition_task<partition_watch> {
   [[nodiscard]] std::string_view selected(std::size_t i) const noexcept {
     return i < what_.keys.size() ? what_.keys[i] : what_.prefixes[i - what_.keys.size()];
   }
-  // One read at a time keeps a watch of many keys within max_requests_per_connection.
+  // The watch reads its keys one after another, so that it stays within max_requests_per_connection.
   void read_next_selection() {
     --unread_;
     read_start(unread_ < what_.keys.size() ? route_kind::get : route_kind::list, selected(unread_));
