@@ -64,8 +64,9 @@ class background_thread {
   [[nodiscard]] CONFMAN_DECL bool begin();
 
   const char* name_;
+  std::mutex close_mutex_;  // It serializes close().
   std::mutex mutex_;
-  bool closed_ = false;
+  bool closed_ = false;  // Once it is set, only close() uses thread_.
   std::unique_ptr<asio::thread_pool> thread_;
 };
 

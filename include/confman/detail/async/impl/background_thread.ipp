@@ -8,8 +8,12 @@
 namespace confman::detail {
 
 CONFMAN_DECL void background_thread::close() {
-  const std::lock_guard lock(mutex_);
-  closed_ = true;
+  const std::lock_guard closing(close_mutex_);
+  {
+    // The jobs may call run(), so this mutex must be free during the wait for them.
+    const std::lock_guard lock(mutex_);
+    closed_ = true;
+  }
   if (!thread_) return;
   thread_->join();
   thread_.reset();
