@@ -1,4 +1,6 @@
 // The client service checks requests about partitioned keys, and bounds what they cost a host.
+#include "confman/detail/partition/health_codec.hpp"
+#include "confman/detail/service/partition_requests.hpp"
 #include "confman/detail/service/served_partitions.hpp"
 #include "unit/service_world.hpp"
 
@@ -16,6 +18,10 @@ struct fake_host final : service::served_partitions {
   [[nodiscard]] std::uint32_t count() const noexcept override { return partitions; }
   [[nodiscard]] timeline_id timeline() const noexcept override { return timeline_id(1); }
   [[nodiscard]] partitioned_status status() const override { return shown; }
+  [[nodiscard]] std::string encoded_health() const override { return encode_health(shown.health); }
+  void serve(const service::request_context& o, p::request_body&& asked) override {
+    service::serve_on_host(o, std::move(asked));
+  }
   void route(route_request request, std::function<void(route_answer)> done) override {
     route_answer answer;
     answer.applied.revision = 7;

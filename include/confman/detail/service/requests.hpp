@@ -180,23 +180,16 @@ CONFMAN_DECL void handle(const request_context& o, protocol::diff&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::revert&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::backup&& r);
 CONFMAN_DECL void handle(const request_context& o, protocol::list_leases&& r);
-// impl/partition_requests.ipp
-// Refuses a request that does not suit the kind of this cluster, or that a host cannot serve yet.
-[[nodiscard]] CONFMAN_DECL failure check_kind(const connection& client, const protocol::request_body& asked);
-CONFMAN_DECL void handle_partitioned(const request_context& o, const protocol::get& r);
-CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::write&& r);
-CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::commit&& r);
-CONFMAN_DECL void open_session_in(const request_context& o, partition_id partition,
-                                  std::uint64_t time_to_live_ms);
-CONFMAN_DECL void close_session_in(const request_context& o, partition_id partition,
-                                   const protocol::session_name& session);
-CONFMAN_DECL void handle(const request_context& o, protocol::get_many&& r);
-CONFMAN_DECL void handle(const request_context& o, protocol::inspect_hosts&& r);
-CONFMAN_DECL void handle(const request_context& o, protocol::change_hosts&& r);
-// impl/partition_streams.ipp
-CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::list&& r);
-CONFMAN_DECL void back_up_partitions(const request_context& o, const protocol::backup& r);
-CONFMAN_DECL void handle(const request_context& o, protocol::watch_partitions&& r);
+// impl/requests.ipp
+// Passes a request about partitioned keys or hosts to the host. Precondition: this server belongs to a host.
+CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::request_body&& asked);
+inline void open_session_in(const request_context& o, partition_id partition, std::uint64_t time_to_live_ms) {
+  handle_partitioned(o, protocol::open_session{time_to_live_ms, partition});
+}
+inline void close_session_in(const request_context& o, partition_id partition,
+                             const protocol::session_name& session) {
+  handle_partitioned(o, protocol::close_session{session, partition});
+}
 // impl/watches.ipp
 CONFMAN_DECL void handle(const request_context& o, protocol::watch&& r);
 // impl/readers.ipp

@@ -5,14 +5,18 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 
 #include "confman/api/partition/partitioned_batch.hpp"
 #include "confman/api/partition/partitioned_results.hpp"
 #include "confman/api/partition/recovery.hpp"
 #include "confman/detail/partition/backup_stream.hpp"
 #include "confman/detail/partition/route_operation.hpp"
+#include "confman/detail/protocol/protocol.hpp"
 
 namespace confman::detail::service {
+
+struct request_context;
 
 // This is a client's watch on the host. Destroying it ends the watch.
 class served_watch {
@@ -34,6 +38,11 @@ class served_partitions {
   [[nodiscard]] virtual std::uint32_t count() const noexcept = 0;
   [[nodiscard]] virtual timeline_id timeline() const noexcept = 0;
   [[nodiscard]] virtual partitioned_status status() const = 0;
+
+  // These call encode_health() and serve_on_host(). They are virtual, so that a program without a host
+  // contains neither function.
+  [[nodiscard]] virtual std::string encoded_health() const = 0;
+  virtual void serve(const request_context& o, protocol::request_body&& asked) = 0;
 
   // Copies the request's views, and calls `done` once.
   virtual void route(route_request request, std::function<void(route_answer)> done) = 0;

@@ -1,4 +1,5 @@
-// This header includes the whole client service. Its parts call each other, so all declarations come first.
+// This header includes the client service, apart from the handlers in partition_requests.hpp. Its parts call
+// each other, so all declarations come first.
 #pragma once
 
 #include "confman/detail/service/connection.hpp"
@@ -12,8 +13,6 @@
 #include "confman/detail/service/impl/leases.ipp"
 #include "confman/detail/service/impl/listings.ipp"
 #include "confman/detail/service/impl/locks.ipp"
-#include "confman/detail/service/impl/partition_requests.ipp"
-#include "confman/detail/service/impl/partition_streams.ipp"
 #include "confman/detail/service/impl/readers.ipp"
 #include "confman/detail/service/impl/requests.ipp"
 #include "confman/detail/service/impl/server.ipp"

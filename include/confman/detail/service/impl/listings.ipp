@@ -331,7 +331,7 @@ class backup_file {
 
 CONFMAN_DECL void handle(const request_context& o, protocol::backup&& r) {
   server& home = o.client.home;
-  if (home.partitions) return back_up_partitions(o, r);
+  if (home.partitions) return handle_partitioned(o, r);
   if (home.backup_directory.empty())
     return o.refuse({errc::storage_failed, "this member has no directory for a backup: use another member"});
   if (!home.backup.expired())

@@ -15,54 +15,10 @@
 #include "confman/detail/control/forced_note.hpp"
 #include "confman/detail/partition/health_codec.hpp"
 #include "confman/detail/protocol/key_spaces.hpp"
+#include "confman/detail/service/partition_requests.hpp"
 #include "confman/detail/service/routing.hpp"
 
 namespace confman::detail::service {
-
-// --- requests that do not suit the cluster
-
-// Returns whether a request about partitioned keys has a field that only the config space supports.
-[[nodiscard]] inline failure check_partitioned_fields(const protocol::request_body& asked) {
-  const auto* const get = std::get_if<protocol::get>(&asked);
-  const auto* const list = std::get_if<protocol::list>(&asked);
-  if ((get && get->revision) || (list && list->revision)) return protocol::no_history();
-  const auto* const write = std::get_if<protocol::write>(&asked);
-  const auto* const commit = std::get_if<protocol::commit>(&asked);
-  if ((write && write->after != 0) || (commit && (commit->after != 0 || commit->lease.id != 0)))
-    return {errc::bad_option,
-            "a write of partitioned keys can name neither a predecessor nor a lease: check which program "
-            "sends it"};
-  return {};
-}
-
-CONFMAN_DECL failure check_kind(const connection& client, const protocol::request_body& asked) {
-  const served_partitions* const host = client.home.partitions.get();
-  if (protocol::needs_host(asked)) {
-    if (!host) return protocol::not_a_host("this member");
-    if (host->count() != 0 || std::holds_alternative<protocol::inspect_hosts>(asked))
-      return check_partitioned_fields(asked);
-    return {errc::no_leader,
-            "this host does not know the shard map yet, so nothing was done: a new cluster needs all of its "
-            "hosts to start, and afterwards the directory group needs a majority of its voters"};
-  }
-  if (!host) return {};
-  if (protocol::is_any_of<protocol::change_members, protocol::transfer_leadership>(asked))
-    return {
-        errc::bad_option,
-        "a partitioned cluster chooses its voters and leaders itself: use `confman hosts`, or "
-        "partitioned_map's drain(), remove_host() and prefer_leader(). A new host joins with options.join"};
-  if (std::holds_alternative<protocol::take_snapshot>(asked))
-    return {
-        errc::bad_option,
-        "the hosts of a partitioned cluster take snapshots automatically: to save the keys, take a backup"};
-  // Such a client could not say which keys it means, and would take the config space for all keys.
-  if (client.speaks() < 2 && (protocol::concerns_keys(asked) ||
-                              protocol::is_any_of<protocol::open_session, protocol::backup>(asked)))
-    return {errc::protocol_mismatch,
-            "this is a partitioned cluster, whose keys a client of confman 0.2 cannot read or write: upgrade "
-            "the client to 0.3 or later"};
-  return {};
-}
 
 // --- reads
 
@@ -150,13 +106,13 @@ class value_read : public std::enable_shared_from_this<value_read> {
   route_request request_;
 };
 
-CONFMAN_DECL void handle_partitioned(const request_context& o, const protocol::get& r) {
+inline void handle_on_host(const request_context& o, protocol::get&& r) {
   route_request request = read_request(route_kind::get, r.fresh, r.partitioned.value_or(version_vector()));
   request.key = r.key;
   value_read::begin(o, std::move(request));
 }
 
-CONFMAN_DECL void handle(const request_context& o, protocol::get_many&& r) {
+inline void handle_on_host(const request_context& o, protocol::get_many&& r) {
   route_request request = read_request(route_kind::get_many, {protocol::freshness::level::linearizable}, {});
   request.keys = std::move(r.keys);
   value_read::begin(o, std::move(request));
@@ -171,14 +127,14 @@ CONFMAN_DECL void handle(const request_context& o, protocol::get_many&& r) {
                                        ": check which program sends the request");
 }
 
-CONFMAN_DECL void open_session_in(const request_context& o, partition_id partition,
-                                  std::uint64_t time_to_live_ms) {
+inline void handle_on_host(const request_context& o, protocol::open_session&& r) {
+  const partition_id partition = *r.partition;
   const result<call_pointer> waits = begin_in(o, partition, {});
   if (!waits) return o.refuse(waits.error());
   route_request request;
   request.kind = route_kind::open_session;
   request.partition = partition;
-  request.expected = time_to_live_ms;
+  request.expected = r.time_to_live_ms;
   route(*waits, std::move(request), [partition](const call_pointer& waiting, route_answer&& done) {
     // A session that may have been opened changes no key.
     if (done.error.code == errc::outcome_unknown)
@@ -194,14 +150,13 @@ CONFMAN_DECL void open_session_in(const request_context& o, partition_id partiti
   });
 }
 
-CONFMAN_DECL void close_session_in(const request_context& o, partition_id partition,
-                                   const protocol::session_name& session) {
-  const result<call_pointer> waits = begin_in(o, partition, session);
+inline void handle_on_host(const request_context& o, protocol::close_session&& r) {
+  const result<call_pointer> waits = begin_in(o, *r.partition, r.session);
   if (!waits) return o.refuse(waits.error());
   route_request request;
   request.kind = route_kind::close_session;
-  request.partition = partition;
-  request.session.id = session.id;
+  request.partition = *r.partition;
+  request.session.id = r.session.id;
   route(*waits, std::move(request), [](const call_pointer& waiting, route_answer&& done) {
     waiting->answer(std::move(done.error), protocol::write_answer{done.applied});
   });
@@ -335,7 +290,7 @@ class named_write : public std::enable_shared_from_this<named_write> {
   std::uint64_t earlier_ = forgotten_revision;  // The key had this revision just before the write.
 };
 
-CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::write&& r) {
+inline void handle_on_host(const request_context& o, protocol::write&& r) {
   const bool puts = named_write::puts(r);
   if (failure mistake = puts ? check_not_a_setting(o.client, r.key) : failure())
     return o.refuse(std::move(mistake));
@@ -368,7 +323,7 @@ CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::write&&
   return {};
 }
 
-CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::commit&& r) {
+inline void handle_on_host(const request_context& o, protocol::commit&& r) {
   if (forces(o.client)) r.items = control::mark_as_forced(r.items);
   const result<transaction> t = transaction::decoded(r.items, o.client.who().actor);
   if (failure wrong = t ? t->problem() : t.error()) return o.refuse(std::move(wrong));
@@ -392,7 +347,7 @@ CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::commit&
 
 // --- the hosts
 
-CONFMAN_DECL void handle(const request_context& o, protocol::inspect_hosts&&) {
+inline void handle_on_host(const request_context& o, protocol::inspect_hosts&&) {
   protocol::hosts_answer told{o.client.home.partitions->status()};
   hide_incarnations(told.status.hosts, o.client.who());
   hide_incarnations(told.status.shards.founders, o.client.who());
@@ -430,7 +385,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::inspect_hosts&&) {
   return text;
 }
 
-CONFMAN_DECL void handle(const request_context& o, protocol::change_hosts&& r) {
+inline void handle_on_host(const request_context& o, protocol::change_hosts&& r) {
   if (r.change.lost.size() > max_hosts)
     return o.refuse({errc::bad_change, "a recovery can name at most " + std::to_string(max_hosts) +
                                            " hosts: name only the hosts that are lost"});
@@ -445,6 +400,17 @@ CONFMAN_DECL void handle(const request_context& o, protocol::change_hosts&& r) {
                : waiting->answer(done.error(), {});
         });
       }));
+}
+
+CONFMAN_DECL void serve_on_host(const request_context& o, protocol::request_body&& asked) {
+  std::visit(
+      [&o](auto& r) {
+        if constexpr (requires { handle_on_host(o, std::move(r)); })
+          handle_on_host(o, std::move(r));
+        else
+          CONFMAN_ASSERT(false, "only requests about partitioned keys and hosts are passed to a host");
+      },
+      asked);
 }
 
 }  // namespace confman::detail::service

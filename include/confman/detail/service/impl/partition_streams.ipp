@@ -18,6 +18,7 @@
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/protocol/key_spaces.hpp"
 #include "confman/detail/service/list_items.hpp"
+#include "confman/detail/service/partition_requests.hpp"
 #include "confman/detail/service/routing.hpp"
 
 namespace confman::detail::service {
@@ -187,7 +188,7 @@ class partition_listing final : public partition_task<partition_listing> {
   bool reading_ = false;
 };
 
-CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::list&& r) {
+CONFMAN_DECL void handle_on_host(const request_context& o, protocol::list&& r) {
   if (failure full = o.client.lacks(resource::listings)) return o.refuse(std::move(full));
   const auto list = std::make_shared<partition_listing>(o, std::move(r));
   o.client.add(list);
@@ -336,7 +337,7 @@ class partition_watch final : public partition_task<partition_watch> {
   bool moves_ = false;  // The position has changed with the last batch.
 };
 
-CONFMAN_DECL void handle(const request_context& o, protocol::watch_partitions&& r) {
+CONFMAN_DECL void handle_on_host(const request_context& o, protocol::watch_partitions&& r) {
   const watch_options selected{r.what.keys, r.what.prefixes};
   if (failure wrong = watch_selection::check(selected)) return o.refuse(std::move(wrong));
   server& home = o.client.home;
@@ -388,7 +389,7 @@ class partition_backup final : public partition_task<partition_backup> {
   bool reading_ = false;
 };
 
-CONFMAN_DECL void back_up_partitions(const request_context& o, const protocol::backup& r) {
+CONFMAN_DECL void handle_on_host(const request_context& o, protocol::backup&& r) {
   if (o.client.home.ended()) return o.refuse(failure(errc::stopped));
   report_administration(o.client, "take a backup");
   const auto backup = std::make_shared<partition_backup>(

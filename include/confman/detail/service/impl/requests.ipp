@@ -7,7 +7,6 @@
 #include <variant>
 
 #include "confman/detail/map/system_state.hpp"
-#include "confman/detail/partition/health_codec.hpp"
 #include "confman/detail/protocol/key_spaces.hpp"
 #include "confman/detail/service/requests.hpp"
 #include "confman/detail/service/served_partitions.hpp"
@@ -172,7 +171,7 @@ inline void handle(const request_context& o, protocol::cancel&&) {
 // --- reads of one entry
 
 inline void handle(const request_context& o, protocol::get&& r) {
-  if (r.partitioned) return handle_partitioned(o, r);
+  if (r.partitioned) return handle_partitioned(o, std::move(r));
   o.when_fresh(r.fresh, [o, key = std::move(r.key), revision = r.revision](const failure& stale) {
     if (stale) return o.refuse(stale);
     const map_reader& state = o.client.home.map().state();
@@ -214,7 +213,7 @@ inline void handle(const request_context& o, protocol::status&& r) {
   if (home.newest_version >= 2) told.plain_beyond_loopback = home.counters.plain_beyond_loopback.load();
   if (o.client.speaks() >= 2) {
     told.timeline = home.map().timeline();
-    if (r.wants_health && home.partitions) told.health = encode_health(home.partitions->status().health);
+    if (r.wants_health && home.partitions) told.health = home.partitions->encoded_health();
     told.client_leases = home.map().client_leases();
     if (r.counts_holders) told.renewed_here = home.leases->count();
     if (r.counts_holders) told.holders_on_other_authority = home.count_holders_on_other_authority();
@@ -279,6 +278,74 @@ inline void handle(const request_context& o, protocol::transfer_leadership&& r) 
 inline void handle(const request_context& o, protocol::take_snapshot&&) {
   administer(o, "take a snapshot",
              [&](served_map::cluster_done done) { o.client.home.map().take_snapshot({}, std::move(done)); });
+}
+
+// --- partitioned keys and hosts
+
+CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::request_body&& asked) {
+  o.client.home.partitions->serve(o, std::move(asked));
+}
+
+inline void handle(const request_context& o, protocol::get_many&& r) {
+  handle_partitioned(o, std::move(r));
+}
+
+inline void handle(const request_context& o, protocol::watch_partitions&& r) {
+  handle_partitioned(o, std::move(r));
+}
+
+inline void handle(const request_context& o, protocol::inspect_hosts&& r) {
+  handle_partitioned(o, r);
+}
+
+inline void handle(const request_context& o, protocol::change_hosts&& r) {
+  handle_partitioned(o, std::move(r));
+}
+
+// --- requests that do not suit the cluster
+
+// Returns whether a request about partitioned keys has a field that only the config space supports.
+[[nodiscard]] inline failure check_partitioned_fields(const protocol::request_body& asked) {
+  const auto* const get = std::get_if<protocol::get>(&asked);
+  const auto* const list = std::get_if<protocol::list>(&asked);
+  if ((get && get->revision) || (list && list->revision)) return protocol::no_history();
+  const auto* const write = std::get_if<protocol::write>(&asked);
+  const auto* const commit = std::get_if<protocol::commit>(&asked);
+  if ((write && write->after != 0) || (commit && (commit->after != 0 || commit->lease.id != 0)))
+    return {errc::bad_option,
+            "a write of partitioned keys can name neither a predecessor nor a lease: check which program "
+            "sends it"};
+  return {};
+}
+
+// Refuses a request that does not suit the kind of this cluster, or that a host cannot serve yet.
+[[nodiscard]] inline failure check_kind(const connection& client, const protocol::request_body& asked) {
+  const served_partitions* const host = client.home.partitions.get();
+  if (protocol::needs_host(asked)) {
+    if (!host) return protocol::not_a_host("this member");
+    if (host->count() != 0 || std::holds_alternative<protocol::inspect_hosts>(asked))
+      return check_partitioned_fields(asked);
+    return {errc::no_leader,
+            "this host does not know the shard map yet, so nothing was done: a new cluster needs all of its "
+            "hosts to start, and afterwards the directory group needs a majority of its voters"};
+  }
+  if (!host) return {};
+  if (protocol::is_any_of<protocol::change_members, protocol::transfer_leadership>(asked))
+    return {
+        errc::bad_option,
+        "a partitioned cluster chooses its voters and leaders itself: use `confman hosts`, or "
+        "partitioned_map's drain(), remove_host() and prefer_leader(). A new host joins with options.join"};
+  if (std::holds_alternative<protocol::take_snapshot>(asked))
+    return {
+        errc::bad_option,
+        "the hosts of a partitioned cluster take snapshots automatically: to save the keys, take a backup"};
+  // Such a client could not say which keys it means, and would take the config space for all keys.
+  if (client.speaks() < 2 && (protocol::concerns_keys(asked) ||
+                              protocol::is_any_of<protocol::open_session, protocol::backup>(asked)))
+    return {errc::protocol_mismatch,
+            "this is a partitioned cluster, whose keys a client of confman 0.2 cannot read or write: upgrade "
+            "the client to 0.3 or later"};
+  return {};
 }
 
 [[nodiscard]] inline bool needs_version_2(const protocol::request_body& asked) {

@@ -3,11 +3,14 @@
 #include <functional>
 #include <memory>
 #include <new>
+#include <string>
 #include <utility>
 
 #include "confman/detail/node/host/host_backups.hpp"
 #include "confman/detail/node/host/host_clients.hpp"
 #include "confman/detail/node/host/host_watches.hpp"
+#include "confman/detail/partition/health_codec.hpp"
+#include "confman/detail/service/partition_requests.hpp"
 #include "confman/detail/service/served_partitions.hpp"
 
 namespace confman::detail {
@@ -19,6 +22,10 @@ class host_clients final : public service::served_partitions {
   [[nodiscard]] std::uint32_t count() const noexcept override { return node_.replicas().partitions(); }
   [[nodiscard]] timeline_id timeline() const noexcept override { return node_.replicas().timeline(); }
   [[nodiscard]] partitioned_status status() const override { return node_.host_status(); }
+  [[nodiscard]] std::string encoded_health() const override { return encode_health(status().health); }
+  void serve(const service::request_context& o, protocol::request_body&& asked) override {
+    service::serve_on_host(o, std::move(asked));
+  }
 
   void route(route_request request, std::function<void(route_answer)> done) override {
     partitioned_request what;
