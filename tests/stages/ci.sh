@@ -127,6 +127,10 @@ stage_pkg_config() {
   mkdir -p "$build/consumer"
   g++ -std=c++20 tests/consumer/main.cpp -o "$build/consumer/pkg_config" "${flags[@]}"
   "$build/consumer/pkg_config"
+  if nm -C "$build/consumer/pkg_config" | grep -F serve_on_host; then
+    echo "error: a program without a partitioned_map contains the request handlers of a partition host"
+    return 1
+  fi
 }
 
 # --- compatibility with the releases (tests/promises/README.md) ---
