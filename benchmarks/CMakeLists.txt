@@ -1,7 +1,8 @@
-add_executable(confman_cluster_bench cluster_bench.cpp against_etcd.cpp against_limits.cpp growth.cpp
-                                     measured.cpp member.cpp raw_limits.cpp recovery.cpp)
+add_executable(confman_cluster_bench cluster_bench.cpp against_etcd.cpp against_limits.cpp against_peers.cpp
+                                     deployment.cpp footprint.cpp growth.cpp latency.cpp measured.cpp
+                                     member.cpp raw_limits.cpp recovery.cpp slow_sync.cpp transfers.cpp)
 # As one file, the headers that they share are compiled once.
-set_target_properties(confman_cluster_bench PROPERTIES UNITY_BUILD ON)
+set_target_properties(confman_cluster_bench PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 target_link_libraries(confman_cluster_bench PRIVATE confman::confman)
 confman_own_target(confman_cluster_bench)
 
@@ -55,11 +56,19 @@ add_executable(confman_separate_maps_study studies/separate_maps.cpp)
 target_link_libraries(confman_separate_maps_study PRIVATE confman::confman)
 confman_own_target(confman_separate_maps_study)
 
-foreach(name readers_bench partitions_bench)
+foreach(name readers_bench partitions_bench small_member)
   add_executable(confman_${name} ${name}.cpp)
   target_link_libraries(confman_${name} PRIVATE confman::confman)
   confman_own_target(confman_${name})
 endforeach()
+
+# code_size.sh measures the README's program.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/README.md")
+file(READ "${PROJECT_SOURCE_DIR}/README.md" readme)
+string(REGEX MATCH "```cpp\n([^`]*)```" first_program "${readme}")
+file(CONFIGURE OUTPUT readme_program.cpp CONTENT "${CMAKE_MATCH_1}" @ONLY)
+add_executable(confman_readme_program "${CMAKE_CURRENT_BINARY_DIR}/readme_program.cpp")
+target_link_libraries(confman_readme_program PRIVATE confman::confman)
 
 if(TARGET confman_cli)
   add_executable(confman_changes_bench changes_bench.cpp)

@@ -1,6 +1,7 @@
 // Runs the same loads on confman and on etcd, in turn. Callers that are threads of a member count as
 // confman's processor time. Client processes count for neither system.
 #include <memory>
+#include <span>
 #include <sstream>
 #include <string>
 #include <thread>
@@ -73,6 +74,29 @@ struct contest {
   }
 };
 
+// The clients are those of `count` members from `first` on. The leader is member 0.
+struct client_contest : contest {
+  std::size_t first = 0, count = 1;
+
+  [[nodiscard]] auto among(std::span<const std::unique_ptr<child>> clients) const {
+    return clients.subspan(first, count);
+  }
+};
+
+std::vector<client_contest> client_contests(const plan& p) {
+  std::vector<client_contest> all;
+  const auto add = [&](const std::string& where, std::size_t first, std::size_t count) {
+    all.push_back({{where + " 1 writer", {"write", 1, p.seconds}, 3}, first, count});
+    all.push_back({{where + " 8 writers", {"write", 8, p.seconds}, 4}, first, count});
+    all.push_back({{where + " 64 writers", {"write", 64, p.seconds}, 6}, first, count});
+    all.push_back({{where + " 1024 in flight", {"pipeline", 1024, p.seconds}, 8}, first, count});
+  };
+  add("client at leader", 0, 1);
+  add("client at follower", 1, 1);
+  add("client at each member", 0, 3);
+  return all;
+}
+
 }  // namespace
 
 void compare_small_values(const plan& p) {
@@ -121,36 +145,33 @@ void compare_large_values(const plan& p) {
 }
 
 void compare_clients(const plan& p) {
-  std::vector<contest> all{
-      {"client at each member 64 writers", {"write", 64, p.seconds}, 5},
-      {"client at each member 1024 in flight", {"pipeline", 1024, p.seconds}, 5},
-  };
+  std::vector<client_contest> all = client_contests(p);
   cluster c(p.directory);
   etcd_cluster etcd(p);
   etcd.fill();
   c.age();
   // For a second after a member's own writes, its clients get the smaller share of CPU time.
   std::this_thread::sleep_for(std::chrono::seconds(2));
-  std::vector<std::unique_ptr<child>> own_clients;
-  for (const std::string& address : c.addresses())
-    own_clients.push_back(std::make_unique<child>(std::vector<std::string>{"client", address}));
+  std::vector<std::unique_ptr<child>> own_clients(c.all().size());
+  for (std::size_t place = 0; place < own_clients.size(); ++place)
+    own_clients[place] = c.connect("client", place);
   const auto etcd_clients = etcd.client_at_each_member(p);
-  const auto on_confman = [&](const job& j) {
-    return run_divided_load(own_clients, j, [&] { return c.used(); });
+  const auto on_confman = [&](std::span<const std::unique_ptr<child>> clients, const job& j) {
+    return run_divided_load(clients, j, [&] { return c.used(); });
   };
-  const auto on_etcd = [&](const job& j) {
+  const auto on_etcd = [&](std::span<const std::unique_ptr<child>> clients, const job& j) {
     c.rest();
-    return run_divided_load(etcd_clients, j, [&] { return etcd.used(); });
+    return run_divided_load(clients, j, [&] { return etcd.used(); });
   };
-  on_confman({"write", 64, 0.2});
-  on_etcd({"write", 64, 0.2});
+  on_confman(own_clients, {"write", 64, 0.2});
+  on_etcd(etcd_clients, {"write", 64, 0.2});
   for (int round = 0; round < p.rounds; ++round)
-    for (contest& each : all) {
-      if (round % 2 == 0) each.own.push_back(on_confman(each.load));
-      each.etcds.push_back(on_etcd(each.load));
-      if (round % 2 != 0) each.own.push_back(on_confman(each.load));
+    for (client_contest& each : all) {
+      if (round % 2 == 0) each.own.push_back(on_confman(each.among(own_clients), each.load));
+      each.etcds.push_back(on_etcd(each.among(etcd_clients), each.load));
+      if (round % 2 != 0) each.own.push_back(on_confman(each.among(own_clients), each.load));
     }
-  for (const contest& each : all) each.print();
+  for (const client_contest& each : all) each.print();
 }
 
 }  // namespace bench

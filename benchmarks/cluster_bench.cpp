@@ -1,6 +1,7 @@
-// Measures real processes on loopback: against the limits of their machine, against etcd, and while one thing
-// grows. See benchmarks/README.md.
+// Measures real processes: against the limits of their machine, against etcd and other peers, with delayed
+// links and syncs, and while one thing grows. See benchmarks/README.md.
 #include <signal.h>
+#include <unistd.h>
 
 #include <filesystem>
 #include <iostream>
@@ -19,6 +20,8 @@ namespace {
 constexpr const char* help = R"(usage: confman_cluster_bench DIRECTORY SECONDS_PER_LOAD [--rounds N] [PART...]
   by default       writes idle memory reads watch large failover restart
   against_etcd.sh  etcd_small etcd_large etcd_clients, with --etcd ETCD_MEMBERS_PY CLIENT
+  deployments.sh   peers lan wan slow_disk transfers catch_up stability, with any --peer NAME=PROGRAM
+                   footprint, also with --small SMALL_MEMBER
   growth.sh        grow_keys grow_values grow_members grow_watches grow_clients, up to --most N)";
 
 // Returns whether its bounds are kept.
@@ -42,6 +45,14 @@ const std::map<std::string, part> parts{
     {"etcd_small", unbounded<bench::compare_small_values>},
     {"etcd_large", unbounded<bench::compare_large_values>},
     {"etcd_clients", unbounded<bench::compare_clients>},
+    {"peers", unbounded<bench::compare_peers>},
+    {"lan", unbounded<bench::measure_lan>},
+    {"wan", unbounded<bench::measure_wan>},
+    {"slow_disk", unbounded<bench::measure_slow_disk>},
+    {"transfers", unbounded<bench::measure_transfers>},
+    {"catch_up", unbounded<bench::measure_catch_up>},
+    {"stability", unbounded<bench::measure_stability>},
+    {"footprint", unbounded<bench::measure_footprint>},
     {"grow_keys", unbounded<bench::grow_keys>},
     {"grow_values", unbounded<bench::grow_values>},
     {"grow_members", unbounded<bench::grow_members>},
@@ -59,6 +70,17 @@ double number(const std::string& word, double least) {
   if (*end != '\0' || !(value >= least && value <= 1e9))
     refuse(fmt::format("'{}' is no number from {} to 1e9", word, least));
   return value;
+}
+
+std::string executable(const std::string& path) {
+  if (::access(path.c_str(), X_OK) != 0) refuse(fmt::format("'{}' is not the path of a program", path));
+  return std::filesystem::absolute(path).string();
+}
+
+bench::contender parse_peer(const std::string& word) {
+  const std::size_t equals = word.find('=');
+  if (equals == 0 || equals == std::string::npos) refuse(fmt::format("'{}' is not NAME=PROGRAM", word));
+  return {word.substr(0, equals), executable(word.substr(equals + 1))};
 }
 
 bool measure(const std::vector<std::string>& words) {
@@ -80,6 +102,10 @@ bool measure(const std::vector<std::string>& words) {
     } else if (word == "--etcd") {
       p.etcd_members = next();
       p.etcd_client = next();
+    } else if (word == "--peer") {
+      p.systems.push_back(parse_peer(next()));
+    } else if (word == "--small") {
+      p.small_member = executable(next());
     } else {
       if (!parts.contains(word)) refuse("there is no part " + word);
       if (word.starts_with("etcd") && p.etcd_client.empty()) refuse(word + " needs --etcd before it");
@@ -96,12 +122,16 @@ bool measure(const std::vector<std::string>& words) {
 }  // namespace
 
 int main(int count, char** arguments) try {
-  const std::vector<std::string> words(arguments, arguments + count);
-  if (count == 6 && words[0] == "member")
+  std::vector<std::string> words(arguments, arguments + count);
+  // As the peer of another build, this program gets its role as the first argument, and not as its name.
+  if (count > 2 && (words[1] == "member" || words[1] == "client" || words[1] == "reader"))
+    words.erase(words.begin());
+  if (words.size() == 6 && words[0] == "member")
     return bench::run_member(bench::member_options("bench", std::stoull(words[1]), std::stoi(words[2]),
                                                    words[3], std::stoull(words[4])),
                              words[5]);
-  if (count == 2 && words[0] == "client") return bench::run_client(words[1]);
+  if (words.size() == 2 && words[0] == "client") return bench::run_client(words[1]);
+  if (words.size() == 2 && words[0] == "reader") return bench::run_reader(words[1]);
   ::signal(SIGPIPE, SIG_IGN);
   return measure(words) ? 0 : 1;
 } catch (const std::exception& error) {

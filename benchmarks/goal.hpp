@@ -40,4 +40,12 @@ inline void goal(std::string name, std::vector<double> figures, limit wanted) {
   std::fflush(stdout);
 }
 
+// Prints the line of a goal that this run has no means to measure.
+inline void unmeasured_goal(std::string name, limit wanted, const std::string& why) {
+  std::ranges::replace(name, ' ', '_');
+  std::printf("goal %s - %s%.10g unmeasured  [%s]\n", name.c_str(), wanted.upper ? "<=" : ">=", wanted.value,
+              why.c_str());
+  std::fflush(stdout);
+}
+
 }  // namespace bench

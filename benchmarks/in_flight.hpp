@@ -5,9 +5,9 @@
 #include <functional>
 #include <future>
 #include <string>
+#include <system_error>
 #include <utility>
 
-#include "confman/config_map.hpp"
 #include "job.hpp"
 #include "samples.hpp"
 
@@ -37,11 +37,10 @@ class in_flight {
       if (--open_ == 0) std::promise<void>(std::move(end_)).set_value();
       return;
     }
-    map_.async_put(key_of(job_, next_++).view(), value_,
-                   [this, start](std::error_code error, const confman::write_result&) {
-                     done_(!error, microseconds_since(start));
-                     submit();
-                   });
+    map_.async_put(key_of(job_, next_++).view(), value_, [this, start](std::error_code error, const auto&) {
+      done_(!error, microseconds_since(start));
+      submit();
+    });
   }
 
   Store& map_;

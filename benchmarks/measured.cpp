@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <limits>
+#include <numeric>
 #include <sstream>
 #include <stdexcept>
 #include <thread>
@@ -26,25 +28,31 @@ usage when_calm(usage last, const std::function<usage()>& servers) {
 }
 
 std::string directory_of(const std::string& parent, const std::string& storage, int size) {
-  return fmt::format("{}/{}-{}-{}", parent, storage, size, ::getpid());
+  static int clusters = 0;
+  return fmt::format("{}/{}-{}-{}-{}", parent, storage, size, ::getpid(), ++clusters);
 }
 
 // A process answers a load with this line: see member.hpp.
 struct load_report {
-  double operations = 0, seconds = 0, p50 = 0, p99 = 0;
+  double operations = 0, failures = 0, seconds = 0, p50 = 0, p99 = 0;
   usage outside;
 };
 
-load_report await_report(child& of, const job& j) {
+load_report read_report(child& of, const job& j) {
   std::istringstream said(of.answer());
   std::string ok;
-  double failures = 0;
   load_report r;
-  said >> ok >> r.operations >> failures >> r.seconds >> r.p50 >> r.p99 >> r.outside.processor >>
+  said >> ok >> r.operations >> r.failures >> r.seconds >> r.p50 >> r.p99 >> r.outside.processor >>
       r.outside.switches;
-  if (!said || ok != "ok" || r.operations == 0) throw std::runtime_error(j.line() + ": " + said.str());
-  if (failures != 0) figure("FAILED operations of " + j.line(), failures, "");
-  failures_so_far += failures;
+  if (!said || ok != "ok") throw std::runtime_error(j.line() + ": " + said.str());
+  if (r.failures != 0) figure("FAILED operations of " + j.line(), r.failures, "");
+  return r;
+}
+
+load_report await_report(child& of, const job& j) {
+  const load_report r = read_report(of, j);
+  if (r.operations == 0) throw std::runtime_error(j.line() + ": no operation succeeded");
+  failures_so_far += r.failures;
   return r;
 }
 
@@ -99,6 +107,13 @@ void print_spread(const std::string& name, const std::vector<double>& figures, c
   figure(name, median(figures), fmt::format("{}  [{:.2f}..{:.2f}]", unit, lowest, highest));
 }
 
+std::vector<std::size_t> turns(std::size_t count, int round) {
+  std::vector<std::size_t> order(count);
+  std::iota(order.begin(), order.end(), std::size_t{0});
+  if (round % 2 != 0) std::ranges::reverse(order);
+  return order;
+}
+
 double failed_operations() {
   return failures_so_far;
 }
@@ -120,12 +135,18 @@ outcome run_load(child& clients, const job& j, const std::function<usage()>& ser
   return outcome_of(await_report(clients, j), before, servers);
 }
 
-outcome run_divided_load(const std::vector<std::unique_ptr<child>>& processes, const job& j,
+double latency_or_infinity(child& clients, const job& j) {
+  clients.tell(j.line());
+  const load_report r = read_report(clients, j);
+  return r.failures == 0 ? r.p50 : std::numeric_limits<double>::infinity();
+}
+
+outcome run_divided_load(std::span<const std::unique_ptr<child>> processes, const job& j,
                          const std::function<usage()>& servers) {
   const usage before = servers();
   for (std::size_t i = 0; i < processes.size(); ++i) {
     job part = j;
-    part.clients = (j.clients + i) / processes.size();
+    part.clients = std::max<std::size_t>((j.clients + i) / processes.size(), 1);
     processes[i]->tell(part.line());
   }
   load_report all;
@@ -139,9 +160,11 @@ outcome run_divided_load(const std::vector<std::unique_ptr<child>>& processes, c
   return outcome_of(all, before, servers);
 }
 
-cluster::cluster(const std::string& parent, const std::string& storage, int size)
-    : members(directory_of(parent, storage, size), size, {std::to_string(size), storage}),
-      directory_(directory_of(parent, storage, size)) {}
+cluster::cluster(const std::string& parent, const std::string& storage, int size, const std::string& program)
+    : cluster(directory_of(parent, storage, size), size, storage, program) {}
+
+cluster::cluster(std::string directory, int size, const std::string& storage, const std::string& program)
+    : members(directory, size, {std::to_string(size), storage}, program), directory_(std::move(directory)) {}
 
 cluster::~cluster() {
   for (auto& m : all()) m->kill_now();
@@ -151,7 +174,16 @@ cluster::~cluster() {
 
 outcome cluster::run(const job& j, side on) {
   find_leader();
-  return run_load(on == side::leader ? leader() : follower(), j, [this] { return used(); });
+  return run(j, on == side::leader ? leader() : follower());
+}
+
+outcome cluster::run(const job& j, child& in) {
+  return run_load(in, j, [this] { return used(); });
+}
+
+void cluster::settle() {
+  for (auto& m : all()) m->ask("first_write");
+  find_leader();
 }
 
 usage cluster::used() {
@@ -161,7 +193,7 @@ usage cluster::used() {
 }
 
 void cluster::warm_up() {
-  demand(leader(), {"fill"});
+  if (is_confman()) demand(leader(), {"fill"});
   run({"pipeline", 64, 0.3});
 }
 

@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,9 @@ using outcomes = std::vector<outcome>;
 void print_medians(const std::string& name, const outcomes& all);
 void print_spread(const std::string& name, const std::vector<double>& figures, const std::string& unit);
 
+// Returns the order in which `count` systems take their turns. It is reversed in every other round.
+[[nodiscard]] std::vector<std::size_t> turns(std::size_t count, int round);
+
 // How many operations have failed in all jobs so far.
 [[nodiscard]] double failed_operations();
 
@@ -42,23 +46,34 @@ void demand(child& of, const job& j);
 [[nodiscard]] usage ask_usage(child& of);
 // Has `clients` do a load. `servers` tells what the cluster has used so far.
 outcome run_load(child& clients, const job& j, const std::function<usage()>& servers);
-// Divides a load among processes that are not members, and runs them at once. The latencies are those of the
-// slowest process.
-outcome run_divided_load(const std::vector<std::unique_ptr<child>>& processes, const job& j,
+// Returns the p50 of a load that is allowed to fail, or infinity if an operation did.
+[[nodiscard]] double latency_or_infinity(child& clients, const job& j);
+// Divides a load among processes that are not members, and runs them at once. Each gets at least one client.
+// The latencies are those of the slowest process.
+outcome run_divided_load(std::span<const std::unique_ptr<child>> processes, const job& j,
                          const std::function<usage()>& servers);
 
 enum class side { leader, follower };
 
-// Members of member.hpp in a directory of their own, which is removed with them.
+// Members of member.hpp in a directory of their own, which is removed with them. If `program` is
+// not empty, the members are processes of that program.
 class cluster : public members {
  public:
-  explicit cluster(const std::string& parent, const std::string& storage = "file", int size = 3);
+  explicit cluster(const std::string& parent, const std::string& storage = "file", int size = 3,
+                   const std::string& program = {});
   cluster(const cluster&) = delete;
   cluster& operator=(const cluster&) = delete;
   ~cluster();
 
   [[nodiscard]] child& follower() { return *all().back(); }
+  [[nodiscard]] const std::string& directory() const { return directory_; }
+  // A build of confman obeys all commands, and another system only those that README.md lists.
+  [[nodiscard]] bool is_confman() { return leader().ask("system") == "confman"; }
   outcome run(const job& j, side on = side::leader);
+  // Runs a load in a client or a reader.
+  outcome run(const job& j, child& in);
+  // Writes through each member, which has then applied all earlier writes.
+  void settle();
   // Returns what all members have used so far.
   [[nodiscard]] usage used();
   // Puts all keys, and writes for a moment, so that the first round is like the others.
@@ -72,6 +87,8 @@ class cluster : public members {
   [[nodiscard]] double peak_memory();
 
  private:
+  cluster(std::string directory, int size, const std::string& storage, const std::string& program);
+
   std::string directory_;
 };
 

@@ -1,9 +1,7 @@
 #include "member.hpp"
 
-#include <atomic>
-#include <future>
+#include <cstdint>
 #include <iostream>
-#include <latch>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -13,9 +11,11 @@
 
 #include "confman/client.hpp"
 #include "confman/confman.hpp"
+#include "confman/lock.hpp"
+#include "confman/reader.hpp"
 #include "confman/transport/tcp_transport.hpp"
-#include "in_flight.hpp"
 #include "job.hpp"
+#include "loads.hpp"
 #include "members.hpp"
 #include "samples.hpp"
 #include "usage.hpp"
@@ -23,145 +23,54 @@
 namespace bench {
 namespace {
 
-// Tells the measured time of a load from the work before and after it.
-class stopwatch {
- public:
-  void start() {
-    within_ = own_usage();
-    begin_ = clock::now();
-  }
-  [[nodiscard]] double seconds(clock::time_point now) const {
-    return std::chrono::duration<double>(now - begin_).count();
-  }
-  void stop() {
-    seconds_ = seconds(clock::now());
-    within_ = own_usage() - within_;
-  }
-  // Each sample stands for `each` operations.
-  std::string answer(samples& latencies, std::size_t failures, std::size_t each = 1) const {
-    const double p50 = latencies.percentile(0.5) / static_cast<double>(each);
-    const double p99 = latencies.percentile(0.99) / static_cast<double>(each);
-    const usage outside = own_usage() - made_ - within_;
-    return fmt::format("ok {} {} {} {} {} {} {}", latencies.values.size() * each, failures, seconds_, p50,
-                       p99, outside.processor, outside.switches);
-  }
-
- private:
-  usage made_ = own_usage(), within_;
-  clock::time_point begin_;
-  double seconds_ = 0;
-};
-
-// The loads that both a map and a client can run.
+// Adds the load that a map, a reader and a client all have.
 template <class Store>
-class writer {
+class caller : public writer<Store> {
  public:
-  explicit writer(Store& map) : map_(map) {}
+  using writer<Store>::writer;
 
-  std::string write(const job& j) {
-    const std::string value(j.bytes, 'v');
-    return run_clients(j, 1, [&](std::size_t i) { return put(key_of(j, i).view(), value); });
+  std::string run(const job& j) {
+    if (j.command != "read_linearizable") return this->obey(j);
+    return this->run_clients(j, 1, [&](std::size_t i) {
+      std::error_code error;
+      return this->map_.get(key_of(j, i).view(), confman::linearizable, error).has_value();
+    });
   }
-
-  std::string pipeline(const job& j) {
-    stopwatch time;
-    samples all;
-    time.start();
-    in_flight(map_, j, [&](bool good, double latency) { note(all, good, latency); }).wait();
-    time.stop();
-    return time.answer(all, seen_->failures.exchange(0));
-  }
-
- protected:
-  // What callbacks write to. They share it, since one may still run when its watch is given up.
-  struct observed {
-    std::atomic<std::size_t> failures{0};
-    std::mutex mutex;
-    samples ages;
-    confman::failure stamps_ended;
-  };
-
-  void note(samples& latencies, bool good, double latency) {
-    if (good)
-      latencies.values.push_back(latency);
-    else
-      ++seen_->failures;
-  }
-
-  // Calls `body(number)` on each client's thread until the time is over; it returns whether it went well.
-  // Thousands of threads take long to begin and to end, so they do neither while any is measured.
-  template <class Body>
-  std::string run_clients(const job& j, std::size_t each, Body body) {
-    stopwatch time;
-    std::vector<samples> latencies(j.clients);
-    std::vector<std::thread> threads;
-    std::promise<void> begin, end;
-    const std::shared_future<void> begun = begin.get_future(), ended = end.get_future();
-    std::latch working(static_cast<std::ptrdiff_t>(j.clients));
-    for (std::size_t c = 0; c < j.clients; ++c)
-      threads.emplace_back([&, c, begun, ended] {
-        begun.wait();
-        std::size_t i = c;
-        for (auto start = clock::now(); time.seconds(start) < j.seconds;
-             start = clock::now(), i += j.clients) {
-          const bool good = body(i);
-          note(latencies[c], good, microseconds_since(start));
-        }
-        working.count_down();
-        ended.wait();
-      });
-    time.start();
-    begin.set_value();
-    working.wait();
-    time.stop();
-    end.set_value();
-    for (std::thread& t : threads) t.join();
-    samples all;
-    for (const samples& s : latencies) all.merge(s);
-    return time.answer(all, seen_->failures.exchange(0), each);
-  }
-
-  bool put(std::string_view key, std::string_view value) {
-    std::error_code error;
-    map_.put(key, value, error);
-    return !error;
-  }
-
-  Store& map_;
-  const std::shared_ptr<observed> seen_ = std::make_shared<observed>();
 };
 
-class obedient_member : writer<confman::any_config_map> {
+class obedient_member : caller<confman::any_config_map> {
  public:
-  using writer::writer;
+  using caller::caller;
 
-  std::string obey(const job& j) {
-    if (j.command == "write") return write(j);
-    if (j.command == "pipeline") return pipeline(j);
-    if (j.command == "read_linearizable") return read_linearizable(j);
+  std::string answer(const job& j) {
     if (j.command == "read_local") return read_local(j);
     if (j.command == "write_stamps") return write_stamps(j);
     if (j.command == "fill") return fill(j);
     if (j.command == "watch_prefix" || j.command == "watch_keys") return watch(j);
     if (j.command == "watch_stamps") return watch_stamps();
     if (j.command == "stamps") return stamps();
-    if (j.command == "first_write") return first_write();
+    if (j.command == "lock") return lock();
+    if (j.command == "unlock") return unlock();
+    if (j.command == "await_applied") return await_applied(j.clients);
+    if (j.command == "take_snapshot") return map_.take_snapshot() ? "ok" : "the snapshot failed";
+    if (j.command == "system") return "confman";
+    if (j.command == "term") return std::to_string(map_.status().term.value());
+    if (j.command == "applied") return std::to_string(map_.status().applied.value());
+    if (j.command == "snapshot") return std::to_string(map_.status().snapshot.value());
     if (j.command == "ready") return map_.wait_until_ready(std::chrono::seconds(60)) ? "not ready" : "ok";
     if (j.command == "leads") return leads(map_) ? "1" : "0";
-    if (j.command == "usage") return fmt::format("{} {}", own_usage().processor, own_usage().switches);
     if (j.command == "wakes") return std::to_string(own_resources().ru_nvcsw);
-    if (j.command == "blocks") return std::to_string(own_resources().ru_oublock);
     if (j.command == "memory") return std::to_string(peak_mebibytes());
-    return "unknown command " + j.command;
+    return run(j);
   }
 
  private:
-  std::string read_linearizable(const job& j) {
-    return run_clients(j, 1, [&](std::size_t i) {
-      std::error_code error;
-      return map_.get(key_of(j, i).view(), confman::linearizable, error).has_value();
-    });
-  }
+  // A watch's callback shares this, because it may still run after the watch was dropped.
+  struct observed {
+    std::mutex mutex;
+    samples ages;
+    confman::failure stamps_ended;
+  };
 
   std::string read_local(const job& j) {
     constexpr std::size_t each = 1000;  // one read is as quick as a look at the clock
@@ -186,7 +95,7 @@ class obedient_member : writer<confman::any_config_map> {
       std::this_thread::sleep_for(std::chrono::milliseconds(2));
     }
     time.stop();
-    return time.answer(all, seen_->failures.exchange(0));
+    return time.answer(all, failures_->exchange(0));
   }
 
   // By transactions, since millions of single puts would take minutes.
@@ -205,8 +114,8 @@ class obedient_member : writer<confman::any_config_map> {
     watches_.clear();
     for (std::size_t i = 0; i < j.clients; ++i) {
       const std::string prefix(j.command == "watch_keys" ? key_of(j, i).view() : "/bench/");
-      watches_.push_back(map_.watch(prefix, [seen = seen_](const confman::change_batch& batch) {
-        if (batch.error) ++seen->failures;
+      watches_.push_back(map_.watch(prefix, [failures = failures_](const confman::change_batch& batch) {
+        if (batch.error) ++*failures;
       }));
     }
     return "ok";
@@ -233,23 +142,36 @@ class obedient_member : writer<confman::any_config_map> {
     return fmt::format("{} {}", ages.percentile(0.5), ages.percentile(0.99));
   }
 
-  std::string first_write() {
-    for (const auto begin = clock::now(); !put("/first", "1");) {
-      if (microseconds_since(begin) > 20e6) throw std::runtime_error("no write succeeded within 20 seconds");
-      std::this_thread::sleep_for(std::chrono::microseconds(500));
-    }
+  std::string lock() {
+    held_ = map_.lock("/lock");
     return std::to_string(shared_microseconds());
   }
 
+  std::string unlock() {
+    const std::int64_t released = shared_microseconds();
+    held_.release();
+    return std::to_string(released);
+  }
+
+  std::string await_applied(std::uint64_t index) {
+    for (const auto begin = clock::now(); map_.status().applied.value() < index;) {
+      if (microseconds_since(begin) > 60e6) return "the member has not caught up within a minute";
+      std::this_thread::sleep_for(std::chrono::milliseconds(2));
+    }
+    return "ok";
+  }
+
+  const std::shared_ptr<observed> seen_ = std::make_shared<observed>();
+  confman::held_lock held_;
   std::size_t filled_ = 0;
   std::vector<confman::watch_handle> watches_;
 };
 
-int serve(confman::any_config_map&& map) {
+int serve(confman::any_config_map& map) {
   if (!start(map)) return 1;
   obedient_member member(map);
   for (std::string line; std::getline(std::cin, line);)
-    std::cout << member.obey(job::parse(line)) << std::endl;
+    std::cout << member.answer(job::parse(line)) << '\n' << std::flush;
   map.stop();
   return map.wait() ? 1 : 0;
 }
@@ -257,19 +179,28 @@ int serve(confman::any_config_map&& map) {
 }  // namespace
 
 int run_member(confman::options options, const std::string& storage) {
-  using memory_map = confman::basic_config_map<confman::tcp_transport, confman::memory_storage>;
+  if (storage == "memory") {
+    confman::basic_config_map<confman::tcp_transport, confman::memory_storage> map(options);
+    return serve(map);
+  }
   if (storage == "whole_log")
     options.snapshot_log_bytes = options.snapshot_log_entries = std::size_t{1} << 36;
-  return storage == "memory" ? serve(memory_map(options)) : serve(confman::config_map(options));
+  if (storage == "small_cache") options.log_cache_bytes = 1 << 20;
+  if (storage == "short_tail") options.log_tail_entries = 100;
+  confman::config_map map(options);
+  return serve(map);
+}
+
+int run_reader(const std::string& address) {
+  confman::reader reader({.addresses = {address}});
+  return serve(reader.as_map());
 }
 
 int run_client(const std::string& address) {
   confman::client client({.addresses = {address}, .learn_members = false});
-  writer loads(client);
-  for (std::string line; std::getline(std::cin, line);) {
-    const job j = job::parse(line);
-    std::cout << (j.command == "write" ? loads.write(j) : loads.pipeline(j)) << '\n' << std::flush;
-  }
+  caller<confman::client> loads(client);
+  for (std::string line; std::getline(std::cin, line);)
+    std::cout << loads.run(job::parse(line)) << '\n' << std::flush;
   return 0;
 }
 

@@ -6,6 +6,7 @@
 //
 //   write               so many threads put and wait
 //   pipeline            so many puts are in flight
+//   poisson             so many puts arrive per second, at random times
 //   read_linearizable   so many threads read and wait
 //   read_local          so many threads read this member's state
 //   write_stamps        single puts of the current time, with pauses between them
@@ -19,7 +20,12 @@
 //   stamps              p50 and p99 of these ages since the last time
 //   first_write         puts until it succeeds; shared_microseconds() at that moment
 //   ready               waits until this member has caught up
-//   leads, usage, wakes, memory, blocks (written to files)
+//   lock, unlock        acquire and release one lock; shared_microseconds() at that moment
+//   await_applied       waits until this member has applied the index that is given as the number of clients
+//   take_snapshot       waits until the snapshot is durable
+//   system, leads, term, applied, snapshot (its index), usage, wakes, memory, blocks (written to files)
+//
+// README.md says which of these commands another system must obey to be measured as a peer.
 #pragma once
 
 #include <string>
@@ -28,11 +34,16 @@
 
 namespace bench {
 
-// `storage` is "file", "memory", or "whole_log": a file that no snapshot cuts. Returns the exit code.
+// `storage` is "memory", "file", or a variant of "file": "whole_log" takes no snapshots, "small_cache" keeps
+// little of the log in memory, and "short_tail" keeps little of it after a snapshot. Returns the exit code.
 int run_member(confman::options options, const std::string& storage);
 
-// Runs a process with one confman::client, which uses only the member at `address`. It obeys `write` and
-// `pipeline`. Returns the exit code.
+// Runs a process with one confman::client, which uses only the member at `address`. It obeys `write`,
+// `pipeline`, `poisson` and `read_linearizable`. Returns the exit code.
 int run_client(const std::string& address);
+
+// Runs a process with one confman::reader, which starts at `address` and obeys like a member. Returns the
+// exit code.
+int run_reader(const std::string& address);
 
 }  // namespace bench

@@ -1,4 +1,4 @@
-// The members of a cluster, each a process of its own on loopback.
+// The members of a cluster, each a process of its own on this machine.
 #pragma once
 
 #include <fmt/format.h>
@@ -17,6 +17,7 @@
 #include "child.hpp"
 #include "confman/api/monitor/node_status.hpp"
 #include "confman/options.hpp"
+#include "route.hpp"
 
 namespace bench {
 
@@ -28,7 +29,9 @@ inline confman::options member_options(const std::string& cluster, std::uint64_t
   o.self = id;
   o.cluster = cluster;
   for (std::uint64_t m = 1; m <= size; ++m)
-    o.members[m] = fmt::format("127.0.0.1:{}", first_port + static_cast<int>(m));
+    o.members[m] = fmt::format("{}:{}", dial_host(), first_port + static_cast<int>(m));
+  if (listen_host() != dial_host())
+    o.listen = fmt::format("{}:{}", listen_host(), first_port + static_cast<int>(id));
   o.directory = directory;
   return o;
 }
@@ -56,17 +59,30 @@ inline int first_port() {
   return 16'000 + static_cast<int>(::getpid() % 16'000) + calls++ % 64 * 10;
 }
 
+// Starts `program` with these arguments. If it is empty, this program is started with the role as its name.
+inline std::unique_ptr<child> spawn(std::vector<std::string> arguments, const std::string& program) {
+  if (program.empty()) return std::make_unique<child>(arguments);
+  arguments.insert(arguments.begin(), program);
+  return std::make_unique<child>(arguments, program);
+}
+
+inline void await_start(child& process) {
+  if (const std::string said = process.answer(); said != "started") throw std::runtime_error(said);
+}
+
 // Each is started with the arguments `member ID FIRST_PORT DIRECTORY MORE...`, and answers `leads` with 1 or
 // 0.
 class members {
  public:
-  explicit members(const std::string& directory, int size = 3, const std::vector<std::string>& more = {}) {
+  explicit members(const std::string& directory, int size = 3, const std::vector<std::string>& more = {},
+                   std::string program = {})
+      : program_(std::move(program)) {
     std::filesystem::create_directories(directory);
     const std::string port = std::to_string(first_port());
     for (int id = 1; id <= size; ++id) {
       std::vector<std::string> own{"member", std::to_string(id), port, directory + "/" + std::to_string(id)};
       own.insert(own.end(), more.begin(), more.end());
-      all_.push_back(std::make_unique<child>(own));
+      all_.push_back(spawn(own, program_));
       arguments_.push_back(std::move(own));
     }
     for (auto& m : all_) await_start(*m);
@@ -80,13 +96,18 @@ class members {
     std::vector<std::string> found;
     found.reserve(arguments_.size());
     for (const auto& own : arguments_)
-      found.push_back(fmt::format("127.0.0.1:{}", std::stoi(own[2]) + std::stoi(own[1])));
+      found.push_back(fmt::format("{}:{}", dial_host(), std::stoi(own[2]) + std::stoi(own[1])));
     return found;
+  }
+
+  // Starts a "client" or a "reader" of the members' program, and gives it the address of all()[place].
+  [[nodiscard]] std::unique_ptr<child> connect(const std::string& role, std::size_t place) const {
+    return spawn({role, addresses().at(place)}, program_);
   }
 
   // Waits for a leader and moves it to the front.
   void find_leader() {
-    for (int tries = 0; tries < 500; ++tries, ::usleep(20'000))
+    for (int tries = 0; tries < 5000; ++tries, ::usleep(2000))
       for (std::size_t i = 0; i < all_.size(); ++i) {
         if (all_[i]->ask("leads") != "1") continue;
         std::swap(all_[0], all_[i]);
@@ -98,16 +119,13 @@ class members {
 
   // Starts all()[place] again, on its old directory, after it has ended.
   child& revive(std::size_t place) {
-    all_[place] = std::make_unique<child>(arguments_[place]);
+    all_[place] = spawn(arguments_[place], program_);
     await_start(*all_[place]);
     return *all_[place];
   }
 
  private:
-  static void await_start(child& member) {
-    if (const std::string said = member.answer(); said != "started") throw std::runtime_error(said);
-  }
-
+  std::string program_;
   std::vector<std::unique_ptr<child>> all_;
   std::vector<std::vector<std::string>> arguments_;  // in the order of all_
 };

@@ -13,6 +13,8 @@
 #include <cstring>
 #include <thread>
 
+#include "route.hpp"
+
 namespace bench {
 namespace {
 
@@ -36,15 +38,61 @@ void set_no_delay(int fd) {
   ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 }
 
-void echo(int listener, std::size_t bytes) {
+[[noreturn]] void respond(int listener, std::string& buffer, std::size_t response_bytes) {
   const int fd = ::accept(listener, nullptr, nullptr);
   if (fd < 0) ::_exit(1);
   set_no_delay(fd);
-  std::string buffer(bytes, '\0');
-  while (transfer_all(fd, buffer.data(), bytes, false) && transfer_all(fd, buffer.data(), bytes, true)) {
+  while (transfer_all(fd, buffer.data(), buffer.size(), false) &&
+         transfer_all(fd, buffer.data(), response_bytes, true)) {
   }
   ::_exit(0);
 }
+
+// A connection to another process, which answers each request with at most as many bytes.
+class raw_connection {
+ public:
+  raw_connection(std::size_t request_bytes, std::size_t response_bytes)
+      : buffer_(request_bytes, 'x'), response_bytes_(response_bytes) {
+    const int listener = ::socket(AF_INET, SOCK_STREAM, 0);
+    if (listener < 0) die("socket");
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    address.sin_addr.s_addr = ::inet_addr(listen_host().c_str());
+    auto* const generic = reinterpret_cast<sockaddr*>(&address);
+    socklen_t length = sizeof address;
+    if (::bind(listener, generic, length) != 0 || ::listen(listener, 1) != 0) die("listen");
+    ::getsockname(listener, generic, &length);
+    responder_ = ::fork();
+    if (responder_ < 0) die("fork");
+    if (responder_ == 0) respond(listener, buffer_, response_bytes);
+    ::close(listener);
+    address.sin_addr.s_addr = ::inet_addr(dial_host().c_str());
+    dialed_ = clock::now();
+    fd_ = ::socket(AF_INET, SOCK_STREAM, 0);
+    if (fd_ < 0 || ::connect(fd_, generic, length) != 0) die("connect");
+    set_no_delay(fd_);
+  }
+  raw_connection(const raw_connection&) = delete;
+  raw_connection& operator=(const raw_connection&) = delete;
+  ~raw_connection() {
+    ::close(fd_);
+    ::waitpid(responder_, nullptr, 0);
+  }
+
+  [[nodiscard]] clock::time_point dialed() const { return dialed_; }
+  void exchange() {
+    if (!transfer_all(fd_, buffer_.data(), buffer_.size(), true) ||
+        !transfer_all(fd_, buffer_.data(), response_bytes_, false))
+      die("exchange");
+  }
+
+ private:
+  std::string buffer_;
+  std::size_t response_bytes_;
+  pid_t responder_ = 0;
+  int fd_ = -1;
+  clock::time_point dialed_;
+};
 
 // A file that is removed with this.
 class raw_file {
@@ -132,31 +180,26 @@ double synced_bytes_per_second(const std::string& directory, std::size_t bytes, 
 }
 
 samples tcp_round_trips(std::size_t bytes, double seconds) {
-  const int listener = ::socket(AF_INET, SOCK_STREAM, 0);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t length = sizeof address;
-  if (::bind(listener, reinterpret_cast<sockaddr*>(&address), length) != 0 || ::listen(listener, 1) != 0)
-    die("listen");
-  ::getsockname(listener, reinterpret_cast<sockaddr*>(&address), &length);
-  const pid_t child = ::fork();
-  if (child == 0) echo(listener, bytes);
-  const int fd = ::socket(AF_INET, SOCK_STREAM, 0);
-  if (::connect(fd, reinterpret_cast<sockaddr*>(&address), length) != 0) die("connect");
-  set_no_delay(fd);
-  std::string buffer(bytes, 'x');
+  raw_connection connection(bytes, bytes);
   samples result;
   for (const auto begin = clock::now(); microseconds_since(begin) < seconds * 1e6;) {
     const auto start = clock::now();
-    if (!transfer_all(fd, buffer.data(), bytes, true) || !transfer_all(fd, buffer.data(), bytes, false))
-      die("echo");
+    connection.exchange();
     result.values.push_back(microseconds_since(start));
   }
-  ::close(fd);
-  ::close(listener);
-  ::waitpid(child, nullptr, 0);
   return result;
+}
+
+std::vector<double> tcp_transfers(std::size_t bytes, int count) {
+  raw_connection connection(bytes, 1);
+  std::vector<double> times(static_cast<std::size_t>(count));
+  auto start = connection.dialed();
+  for (double& took : times) {
+    connection.exchange();
+    took = microseconds_since(start);
+    start = clock::now();
+  }
+  return times;
 }
 
 }  // namespace bench

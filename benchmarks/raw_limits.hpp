@@ -4,6 +4,7 @@
 #include <chrono>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "samples.hpp"
 
@@ -24,7 +25,11 @@ void sync_appends_each(const std::string& directory, std::size_t bytes, std::chr
 // What the disk takes in large writes of `bytes` bytes into allocated blocks, each followed by fdatasync.
 double synced_bytes_per_second(const std::string& directory, std::size_t bytes, double seconds);
 
-// Round trips of `bytes` bytes over TCP on loopback to another process that echoes them.
+// Round trips of `bytes` bytes over TCP to another process that echoes them, by the route of route.hpp.
 samples tcp_round_trips(std::size_t bytes, double seconds);
+
+// Sends `bytes` bytes `count` times over one connection by that route. Returns the microseconds until each
+// transfer was acknowledged. The first includes the handshake and TCP's slow start.
+std::vector<double> tcp_transfers(std::size_t bytes, int count);
 
 }  // namespace bench

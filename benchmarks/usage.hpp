@@ -31,12 +31,16 @@ inline usage own_usage() {
           static_cast<double>(all.ru_nvcsw + all.ru_nivcsw)};
 }
 
-// A line of /proc/PROCESS/status that counts memory.
-inline double mebibytes_of(const std::string& process, std::string_view field) {
+// Returns the number in a line of /proc/PROCESS/status.
+inline double status_field(const std::string& process, std::string_view field) {
   std::ifstream status("/proc/" + process + "/status");
   for (std::string line; std::getline(status, line);)
-    if (line.starts_with(field)) return std::stod(line.substr(field.size())) / 1024;
+    if (line.starts_with(field)) return std::stod(line.substr(field.size()));
   return 0;
+}
+
+inline double mebibytes_of(const std::string& process, std::string_view field) {
+  return status_field(process, field) / 1024;
 }
 
 inline double resident_mebibytes(const std::string& process = "self") {

@@ -1,0 +1,42 @@
+// This member uses only the map and a setting, and has its own event loop. Its footprint is therefore what
+// confman adds to a server. It obeys only `leads` and `first_write`.
+//
+//   confman_small_member member ID FIRST_PORT DIRECTORY SIZE STORAGE
+#include <asio/io_context.hpp>
+#include <iostream>
+#include <string>
+#include <vector>
+
+#include "confman/config_map.hpp"
+#include "confman/setting.hpp"
+#include "loads.hpp"
+#include "members.hpp"
+
+namespace {
+
+confman::setting<int> first_written{"/first", 0};  // first_write puts this key.
+
+}  // namespace
+
+int main(int count, char** arguments) try {
+  const std::vector<std::string> words(arguments, arguments + count);
+  if (count != 7) throw std::invalid_argument("this program is started by benchmarks/deployments.sh");
+  asio::io_context io;
+  confman::config_map map(io, bench::member_options("bench", std::stoull(words[2]), std::stoi(words[3]),
+                                                    words[4], std::stoull(words[5])));
+  if (const confman::failure failed = map.attach(confman::settings::of_process()))
+    throw confman::failure_exception(failed);
+  if (!bench::start(map)) return 1;
+  bench::writer<confman::config_map> loads(map);
+  for (std::string line; std::getline(std::cin, line); io.restart(), io.poll()) {
+    if (line == "leads")
+      std::cout << bench::leads(map);
+    else
+      std::cout << (line == "first_write" ? loads.first_write() : "unknown command " + line);
+    std::cout << '\n' << std::flush;
+  }
+  return 0;
+} catch (const std::exception& error) {
+  std::cerr << "confman_small_member: " << error.what() << '\n';
+  return 2;
+}
