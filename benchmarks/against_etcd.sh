@@ -3,8 +3,8 @@
 #
 #   benchmarks/against_etcd.sh [--quick] [--clients] [--rounds N] [--seconds S] [--directory DIR]
 #
-# 11 rounds of 1 s for each load; --quick: 5 of 0.4 s, about 2 min. The data lies in build/bench by default.
-# --clients runs only the loads with one client process at each member, in about a minute.
+# 11 rounds of 1 s for each load; --quick: 5 of 0.4 s, about 3 min. The data lies in build/bench by default.
+# --clients runs only the loads in which both systems have network clients.
 # Installs etcd-server, Go and etcd's Go sources if they are missing. Where Debian starts etcd as a service
 # then, that one isn't used. Exit code 1: an operation failed. A short goal changes no exit code.
 set -euo pipefail

@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
 # Measures this build against the limits of this machine and against etcd, in one run. Each goal has a line:
 #
-#   goal NAME MEDIAN LIMIT ok|short  [LOWEST..HIGHEST]
+#   goal NAME MEDIAN LIMIT ok|short|unmeasured  [LOWEST..HIGHEST]
 #
-#   benchmarks/run.sh [--quick] [--goals] [--no-etcd] [--state] [--soak] [--directory DIR]
+#   benchmarks/run.sh [--quick] [--goals] [--no-etcd] [--state] [--soak] [--peer NAME=PROGRAM]...
+#                     [--directory DIR]
 #
-# --quick takes about a quarter of an hour; without it there are more and longer rounds.
-# --goals keeps to the goals of speed of one map, without history, sessions, TLS, clients and the like.
+# --quick runs fewer and shorter rounds.
+# --goals keeps to speed and footprint, without history, leases, TLS, crowds, readers and safe changes.
+# --peer measures another system beside confman: see deployments.sh.
 # --no-etcd leaves out against_etcd.sh, which installs etcd and Go.
 # --state adds 1 GiB of state in each of three processes: 8 GiB of memory, 10 GiB of disk, two minutes.
 # --soak adds ten minutes each of full load, mixed load and large values; with --quick a minute each.
@@ -20,8 +22,10 @@ rounds=(1 --rounds 11)
 in_turn=(2 5)
 live_seconds=10
 compile_rounds=3
+partition_rounds=(2 3)
 soak_seconds=600
 quick=()
+peers=()
 others=1
 etcd=1
 state=
@@ -33,6 +37,7 @@ while [ $# -gt 0 ]; do
       in_turn=(0.5 3)
       live_seconds=3
       compile_rounds=1
+      partition_rounds=(0.5 3)
       soak_seconds=60
       quick=(--quick)
       ;;
@@ -40,6 +45,7 @@ while [ $# -gt 0 ]; do
     --no-etcd) etcd= ;;
     --state) state=1 ;;
     --soak) soak=1 ;;
+    --peer) peers+=(--peer "${2:?--peer takes NAME=PROGRAM}") && shift ;;
     --directory)
       directory=${2:?--directory takes a path}
       shift
@@ -49,15 +55,18 @@ while [ $# -gt 0 ]; do
   shift
 done
 
-targets=(confman_{cluster,read,setting,parts}_bench)
+targets=(confman_{cluster,read,setting,parts,partitions}_bench)
 if [ -n "$others" ]; then
-  targets+=(confman_{history,live,tls,clients,holders,readers,changes,partitions}_bench)
+  targets+=(confman_{history,live,tls,clients,holders,readers,changes}_bench)
 fi
 build "${targets[@]}" ${state:+confman_state_bench} ${soak:+confman_soak_bench}
 begin
 status=0
 bench cluster "$data" "${rounds[@]}" || status=$?
 if [ -n "$etcd" ]; then benchmarks/against_etcd.sh "${quick[@]}" --directory "$data" || status=$?; fi
+benchmarks/deployments.sh "${quick[@]}" "${peers[@]}" --directory "$data" || status=$?
+bench partitions "$data/partitions" "${partition_rounds[@]}" || status=$?
+benchmarks/code_size.sh || status=$?
 bench read "${quick[@]}" || status=$?
 bench setting || status=$?
 bench parts "$data" "${quick[@]}" || status=$?
@@ -71,7 +80,6 @@ if [ -n "$others" ]; then
   bench readers || status=$?
   bench changes "$data" writes ${quick:+4} || status=$?
   bench changes "$data" wait || status=$?
-  bench partitions "$data/partitions" || status=$?
   benchmarks/compile_times.sh "$compile_rounds" || status=$?
 fi
 if [ -n "$state" ]; then bench state "$data/state" || status=$?; fi
