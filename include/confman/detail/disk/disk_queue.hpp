@@ -201,6 +201,11 @@ class disk_queue {
     return jobs_.load(std::memory_order_relaxed) == 0 && slow_.load(std::memory_order_relaxed) == 0;
   }
 
+  // Returns how long the latest write and its sync took, or zero before the first. Any thread may call it.
+  [[nodiscard]] std::chrono::steady_clock::duration last_sync_time() const noexcept {
+    return std::chrono::steady_clock::duration(last_sync_time_.load(std::memory_order_relaxed));
+  }
+
   // Copies the disk's metrics into `m`. Any thread may call it.
   void read_into(metrics& m) const noexcept {
     m.disk_sync_duration = syncs_.read();
@@ -316,6 +321,7 @@ class disk_queue {
     if (!error) error = storage_->sync();
     const auto took = std::chrono::steady_clock::now() - begin;
     syncs_.add(took);
+    last_sync_time_.store(took.count(), std::memory_order_relaxed);
     note_size();
     if (took > long_wait)
       slow_.store(remembered, std::memory_order_relaxed);
@@ -378,6 +384,7 @@ class disk_queue {
   std::atomic<int> jobs_{0};
   std::atomic<int> slow_{0};
   shared_histogram syncs_;
+  std::atomic<std::chrono::steady_clock::rep> last_sync_time_{0};
   std::atomic<std::uint64_t> stored_bytes_{0};
   std::mutex mutex_;  // It is needed because any thread may call close().
   bool closed_ = false;

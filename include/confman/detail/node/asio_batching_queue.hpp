@@ -10,11 +10,12 @@
 #include <utility>
 
 #include "confman/detail/node/batching_queue.hpp"
+#include "confman/detail/node/disk_pacing.hpp"
 
 namespace confman::detail {
 
 // `Owner` provides queue(), the executor; running(), which is false if no request should wait; drain(), which
-// calls waits() and take(); and waiting_writes(), the number of writes that are taken but unanswered.
+// calls waits() and take(); waiting_writes(), the number of writes that are taken but unanswered; and disk().
 // Thread safety: any thread may call send(), send_always() and size(). The rest runs on the Raft thread.
 template <class Request, class Owner, class Policy = group_commit>
 class asio_batching_queue {
@@ -50,15 +51,17 @@ class asio_batching_queue {
     requests_.take(visit);
   }
 
-  // Tells the policy how many writes are unanswered. It returns true if the round continues and expects more.
+  // Tells the policy how many writes are unanswered. It returns true if a short round continues and expects
+  // more writes.
   bool follow_answers() {
-    Policy& policy = requests_.policy();
+    disk_pacing<Policy>& policy = requests_.policy();
     if (!policy.in_round() || !owner_.running()) return false;
     const clock::time_point now = clock::now();
+    policy.set_sync_time(owner_.disk().last_sync_time());
     policy.observe(now, owner_.waiting_writes(), requests_.size());
     if (policy.wanted(now) == 0) return false;
     if (!policy.in_round()) drain_soon();  // The round has ended, so the deadline has changed.
-    return policy.in_round();
+    return policy.in_round() && !policy.gathers();
   }
   void drain_soon() {
     if (std::exchange(drain_posted_, true)) return;
@@ -70,7 +73,8 @@ class asio_batching_queue {
 
  private:
   using clock = std::chrono::steady_clock;
-  using pushed = typename basic_batching_queue<Request, Policy>::pushed;
+  using paced_queue = basic_batching_queue<Request, disk_pacing<Policy>>;
+  using pushed = typename paced_queue::pushed;
 
   bool wake(pushed outcome) {
     if (outcome == pushed::wake_queue) asio::post(owner_.queue(), [this] { owner_.drain(); });
@@ -86,7 +90,7 @@ class asio_batching_queue {
   }
 
   Owner& owner_;
-  basic_batching_queue<Request, Policy> requests_;
+  paced_queue requests_;
   std::optional<asio::steady_timer> timer_;
   bool drain_posted_ = false;
 };
