@@ -50,7 +50,7 @@ class disk_pacing {
   [[nodiscard]] std::size_t wanted(time_point now) const noexcept {
     if (!gathers_) return usual_.wanted(now);
     if (now >= deadline_) return 0;
-    return open_ != 0 ? callers_ : next_batch();
+    return open_ != 0 ? std::max(callers_, smallest_burst) : next_batch();
   }
   [[nodiscard]] time_point deadline() const noexcept { return gathers_ ? deadline_ : usual_.deadline(); }
   [[nodiscard]] bool in_round() const noexcept { return gathers_ ? open_ != 0 : usual_.in_round(); }
@@ -76,6 +76,8 @@ class disk_pacing {
   // A good round earns one point and a bad one costs three, which tolerates an occasional late caller.
   static constexpr int bad_round_cost = 3, full_credit = 8;
   static constexpr int most_crowded_rounds = 8;
+  // A burst of as many writes as there are callers, and at least this many, does not wait for the round.
+  static constexpr std::size_t smallest_burst = 8;
   // One leader answers two sets, of which the network may split one. More sets come from several leaders,
   // whose appends would not share a sync even if their callers were gathered.
   static constexpr int most_sets = 3;
