@@ -45,7 +45,7 @@ if(CONFMAN_BUILD_TESTS)
     target_compile_definitions(confman_client_tests PRIVATE CLIENT_EXAMPLE="$<TARGET_FILE:client>")
   endif()
 
-  # The directories are also removed afterwards, because their preallocated logs take 2 GB.
+  # The directories are also removed afterwards, because each has a preallocated log.
   foreach(phase IN ITEMS SETUP CLEANUP)
     string(TOLOWER "examples_${phase}" name)
     add_test(NAME ${name} COMMAND "${CMAKE_COMMAND}" -E rm -rf data settings jobs follow_keys.revision)

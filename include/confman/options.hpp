@@ -68,7 +68,11 @@ struct options {
   std::size_t max_pending_requests = 1 << 16;
   // Uncommitted writes may have at most this total size. Further writes fail with busy.
   std::size_t max_uncommitted_bytes = 256 << 20;
-  std::size_t segment_bytes = 64 << 20;  // Each log file is preallocated with this size.
+  // Log files are preallocated with this size. If it has its default value, the first files are smaller.
+  std::size_t segment_bytes = 64 << 20;
+  // The first log file has this size, and each further one is twice as large, up to segment_bytes. The value
+  // 0 means 2 MiB if segment_bytes has its default value, and otherwise segment_bytes.
+  std::size_t first_segment_bytes = 0;
   // The member takes a snapshot after applying this many bytes of log, or up to four times as many if the
   // state is large. It then compacts the log, except for a tail. Followers that lag further get the snapshot.
   std::size_t snapshot_log_bytes = 256 << 20;

@@ -211,6 +211,14 @@ std::vector<bad_case> bad_sizes() {
        [](options& o) { o.segment_bytes = (1 << 20) + 4; },
        errc::bad_option,
        {"options.segment_bytes", "1048580", "multiple of 8"}},
+      {"a first segment larger than the others",
+       [](options& o) { o.first_segment_bytes = o.segment_bytes + 8; },
+       errc::bad_option,
+       {"options.first_segment_bytes", "segment_bytes (67108864)"}},
+      {"a first segment too small",
+       [](options& o) { o.first_segment_bytes = 1000; },
+       errc::bad_option,
+       {"options.first_segment_bytes is 1000", "65536"}},
       {"too much history",
        [](options& o) { o.watch_history_changes = (1 << 26) + 1; },
        errc::bad_option,
@@ -269,7 +277,7 @@ TEST_CASE("the edges of what is allowed are allowed") {
   o.request_timeout = milliseconds(1);
   o.max_value_bytes = 0;
   o.max_pending_requests = 1;
-  o.segment_bytes = 1 << 16;
+  o.segment_bytes = o.first_segment_bytes = 1 << 16;
   o.watch_history_changes = 0;
   o.watch_history_bytes = 0;
   o.history_bytes = 0;

@@ -409,8 +409,9 @@ class log {
     header.group = who.group;
     header.incarnation = who.incarnation;
     // A seal follows the last frame of every segment, so room for one is always kept.
-    header.capacity = std::max(options_.segment_bytes, detail::log_format::segment_header_bytes + frame +
-                                                           detail::log_format::frame_header_bytes);
+    header.capacity =
+        std::max(directory_.spares().next_bytes(),
+                 detail::log_format::segment_header_bytes + frame + detail::log_format::frame_header_bytes);
     header.state = state_;
     header.base = last_place();
     header.start = start_;

@@ -33,6 +33,10 @@ struct log_options {
   std::size_t committed_bytes = ~std::size_t{0};
   // If set, log::prepare() and maintain() create the next segment in advance, so that switching is cheap.
   bool prepare_ahead = true;
+  // If this is at least 1 KiB and less than segment_bytes, the log grows: the first segment has this size,
+  // and each further one is twice as large, up to segment_bytes. An append to such a log does not wait for
+  // the next segment to be preallocated. With 0, all segments have segment_bytes.
+  std::uint64_t first_segment_bytes = 0;
 };
 
 }  // namespace confman

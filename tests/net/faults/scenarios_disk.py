@@ -11,7 +11,7 @@ from nodes import Failed
 from room import BUSY_LOG, scenario
 from scenarios import PARTITIONS
 
-SEGMENT = 64 << 20  # bytes of one file of the log
+SEGMENT = 64 << 20  # bytes of one file of a log that has grown to its full size
 MAP_STOPPED = 1  # exit status of confmand whose disk failed
 
 
@@ -81,8 +81,9 @@ def power(room):
 class Filler:
     """Large values, so that logs grow; nobody's history."""
 
-    def __init__(self, cluster):
-        self.cluster, self.count = cluster, 0
+    def __init__(self, cluster, pause=0):
+        """With a pause between writes, the nodes have the time to preallocate each file."""
+        self.cluster, self.pause, self.count = cluster, pause, 0
 
     def put(self):
         """True if it was acknowledged."""
@@ -99,6 +100,7 @@ class Filler:
         deadline = time.monotonic() + seconds
         while not done():
             self.put()
+            time.sleep(self.pause)
             if time.monotonic() > deadline:
                 raise Failed(f"not within {seconds} s: {what}")
 
@@ -168,10 +170,17 @@ def wait_for(done, what, seconds=60):
         time.sleep(0.05)
 
 
-def prepared(cluster, node):
-    """The log has two preallocated files: it needs no space until one is full."""
+def sizes_of(cluster, node, prefix):
     data = os.path.join(cluster.home[node], "data")
-    return sum(os.stat(os.path.join(data, name)).st_blocks for name in os.listdir(data)) * 512 >= 2 * SEGMENT
+    try:
+        return [file.stat().st_size for file in list(os.scandir(data)) if file.name.startswith(prefix)]
+    except FileNotFoundError:  # The node has just renamed or removed one.
+        return []
+
+
+def prepared(cluster, node):
+    """The log has two preallocated files and none to free: it needs no space until one is full."""
+    return sizes_of(cluster, node, "log-") == [SEGMENT] and SEGMENT in sizes_of(cluster, node, "spare-")
 
 
 def cannot_snapshot(cluster, images, node):
@@ -190,6 +199,8 @@ def full_snapshot(room):
     cluster.leader()
     load = room.load(cluster).start()
     load.wait_progress()
+    filler = Filler(cluster, pause=0.02)
+    filler.until(lambda: all(SEGMENT in sizes_of(cluster, i, "log-") for i in cluster.nodes), "the logs grow")
     for n in range(room.rounds):
         node = cluster.leader() if n % 2 == 0 else dice.choice(cluster.nodes)
         wait_for(lambda node=node: snapshot_of(cluster, node) > 0, f"node {node} takes a snapshot")

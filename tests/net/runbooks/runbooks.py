@@ -93,7 +93,7 @@ def full_disk(drill, signs, make_room):
     drill.keep(Tmpfs(node.path(HOME), 400))
     os.mkdir(node.path(HOME + "/data.old"))
     with open(node.path(HOME + "/data.old/most"), "wb") as file:
-        os.posix_fallocate(file.fileno(), 0, 320 << 20)  # leaves room for one file of the log
+        os.posix_fallocate(file.fileno(), 0, 320 << 20)  # The runbook frees this space.
     drill.begin(leader=1)
     fill(node.path(HOME + "/data.old"))
 

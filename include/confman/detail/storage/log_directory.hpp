@@ -153,6 +153,9 @@ class log_directory {
     if (options_.segment_bytes < 1024 || options_.segment_bytes > std::uint64_t{1} << 30 ||
         options_.segment_bytes % log_format::alignment != 0)
       return bad("segment_bytes must be a multiple of 8 from 1 KiB to 1 GiB");
+    if (options_.first_segment_bytes != 0 &&
+        (options_.first_segment_bytes < 1024 || options_.first_segment_bytes % log_format::alignment != 0))
+      return bad("first_segment_bytes must be 0, or a multiple of 8 that is at least 1 KiB");
     if (options_.max_entry_bytes > (std::uint64_t{4} << 30) - 1024)
       return bad("max_entry_bytes must be at most 4 GiB - 1 KiB");
     if (options_.begin_at && options_.begin_at->at.index > highest_index)

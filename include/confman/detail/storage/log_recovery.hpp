@@ -188,6 +188,7 @@ failure log<FileSystem>::adopt(const std::vector<detail::log_format::segment_hea
     segments_.push_back({h.sequence, h.capacity, h.base, true});
     note_truncation(replayed.lowest_truncations()[segments_.size() - 1], segments_.size());
   }
+  directory_.spares().continue_after(active().capacity);
   offset_ = replayed.end().offset;
   next_frame_ = replayed.last_frame() + 1;
   synced_ = replayed.last_frame();

@@ -30,35 +30,55 @@ enum class preparation {
 // of the file system's journal with each sync. They are filled and synced in small steps: whoever syncs tens
 // of megabytes at once holds up every other sync of that disk for as long. No rule of durability hangs on it:
 // log_directory::create_segment() syncs the file again.
+//
+// In a growing log (log_options::first_segment_bytes) a burst can easily overtake the preparation of a
+// segment that is twice as large as the active one. The rest of that file then stays unfilled, because slower
+// syncs in one segment do less harm than one long stall.
 template <file_system FileSystem>
 class spare_segments {
  public:
   static constexpr std::string_view prefix = "spare-";
 
   spare_segments(FileSystem& fs, std::string directory, const log_options& options)
-      : fs_(&fs), directory_(std::move(directory)), options_(options), wanted_(options.prepare_ahead) {}
+      : fs_(&fs),
+        directory_(std::move(directory)),
+        options_(options),
+        next_bytes_(grows() ? options.first_segment_bytes : options.segment_bytes),
+        wanted_(options.prepare_ahead) {}
 
   [[nodiscard]] std::string path(std::uint64_t number) const {
     return directory_ + '/' + log_format::numbered_name(prefix, number);
   }
 
+  // Returns the size of the next segment, unless a batch needs a larger one. All spare files have this size.
+  [[nodiscard]] std::uint64_t next_bytes() const noexcept { return next_bytes_.load(); }
+
+  // Declares that the active segment has `capacity` bytes. Precondition: the log does not grow any more, or
+  // no spare file exists or is being made.
+  void continue_after(std::uint64_t capacity) noexcept {
+    active_bytes_ = capacity;
+    if (grows()) next_bytes_ = std::clamp(2 * capacity, options_.first_segment_bytes, options_.segment_bytes);
+  }
+
   // The path of a file of `capacity` bytes that is free for use; makes what is missing.
   [[nodiscard]] result<std::string> take(std::uint64_t capacity) {
-    written(0);
-    if (capacity != options_.segment_bytes) return make_large(capacity);
+    written(0);  // The preparing thread then pauses, and leaves filling_mutex_ to this one.
+    if (capacity != next_bytes()) return make_large(capacity);
+    // No batch waits for the first segment.
+    const bool skips_filling = grows() && active_bytes_ != 0;
     for (;;) {
       if (const auto number = take_ready()) return path(*number);
       const std::lock_guard lock(filling_mutex_);
-      if (!any_ready())
-        if (failure f = step(hurried_steps * step_bytes())) return f;
+      if (any_ready()) continue;
+      if (failure f = abandon_after(skips_filling ? extend() : fill(hurried_steps * step_bytes()))) return f;
     }
   }
 
   // Takes a file that is no segment any more, or removes it. Its old frames never pass for new ones, see
   // docs/format/log.md, so that nothing is filled again.
   [[nodiscard]] failure keep_or_remove(const std::string& segment, std::uint64_t capacity) {
-    if (capacity != options_.segment_bytes || count_ready() >= options_.recycled_segments)
-      return fs_->remove(segment);
+    const bool fits = capacity == options_.segment_bytes && capacity == next_bytes();
+    if (!fits || count_ready() >= options_.recycled_segments) return fs_->remove(segment);
     const std::uint64_t number = next_++;
     if (failure f = fs_->rename(segment, path(number))) return f;
     add_ready(number);
@@ -82,18 +102,23 @@ class spare_segments {
   preparation prepare() {
     const std::lock_guard lock(filling_mutex_);
     if (!wanted()) return preparation::nothing_to_do;
-    if (failure f = step(step_bytes())) {
+    if (failure f = abandon_after(fill(step_bytes()))) {
       trouble_ = std::move(f);
       return preparation::nothing_to_do;
     }
     if (!wanted()) return preparation::nothing_to_do;
-    // A quarter faster than the log grows, so that it is ready in time.
-    const std::uint64_t log = written_.load(std::memory_order_relaxed);
-    return filled_ < log + log / 4 ? preparation::behind : preparation::ahead;
+    // It fills up a quarter faster than the active segment does, so that it is ready in time.
+    const std::uint64_t due =
+        written_.load(std::memory_order_relaxed) * next_bytes() / std::max<std::uint64_t>(active_bytes_, 1);
+    return filled_ < due + due / 4 ? preparation::behind : preparation::ahead;
   }
 
  private:
   using file = typename FileSystem::file;
+
+  [[nodiscard]] bool grows() const noexcept {
+    return options_.first_segment_bytes != 0 && options_.first_segment_bytes < options_.segment_bytes;
+  }
 
   // Of one fill, each followed by a sync: measured, appends beside it hardly notice.
   [[nodiscard]] std::uint64_t step_bytes() const noexcept {
@@ -120,6 +145,7 @@ class spare_segments {
     if (ready_.empty()) return std::nullopt;
     const std::uint64_t number = ready_.back();
     ready_.pop_back();
+    continue_after(next_bytes());  // This precedes wanted_, which lets the other thread begin the next file.
     wanted_ = options_.prepare_ahead && ready_.empty();
     return number;
   }
@@ -135,28 +161,42 @@ class spare_segments {
     return made;
   }
 
-  [[nodiscard]] failure step(std::uint64_t bytes) {
-    failure f = fill(std::min(bytes, options_.segment_bytes - filled_));
+  [[nodiscard]] failure abandon_after(failure f) {
     if (f && filling_) abandon();
     return f;
   }
 
-  [[nodiscard]] failure fill(std::uint64_t bytes) {
-    if (!filling_) {
-      if (filling_number_ == 0)
-        filling_number_ = next_++;  // the same one after a failure, which is told once
-      result<file> f = fs_->open_file(path(filling_number_), open_mode::create);
-      if (!f) return f.error();
-      filling_ = std::move(*f);
-    }
+  [[nodiscard]] failure open_filling() {
+    if (filling_) return {};
+    if (filling_number_ == 0) filling_number_ = next_++;  // the same one after a failure, which is told once
+    result<file> f = fs_->open_file(path(filling_number_), open_mode::create);
+    if (!f) return f.error();
+    filling_ = std::move(*f);
+    return {};
+  }
+
+  [[nodiscard]] failure fill(std::uint64_t most) {
+    if (failure f = open_filling()) return f;
+    const std::uint64_t bytes = std::min(most, next_bytes() - filled_);
     if (failure f = fs_->zero_fill(*filling_, filled_, bytes)) return f;
     if (failure f = fs_->sync(*filling_)) return f;
     filled_ += bytes;
-    if (filled_ < options_.segment_bytes) return {};
+    if (filled_ == next_bytes()) finish();
+    return {};
+  }
+
+  // Gives the file its size without filling the rest.
+  [[nodiscard]] failure extend() {
+    if (failure f = open_filling()) return f;
+    if (failure f = fs_->resize(*filling_, next_bytes())) return f;
+    finish();
+    return {};
+  }
+
+  void finish() {
     filling_.reset();
     filled_ = 0;
     add_ready(std::exchange(filling_number_, 0));
-    return {};
   }
 
   // Gives the space back; a failure here is of no consequence, the next open removes the file.
@@ -171,8 +211,10 @@ class spare_segments {
   FileSystem* fs_;
   std::string directory_;
   log_options options_;
-  std::atomic<std::uint64_t> next_{1};     // number of the next file
-  std::atomic<std::uint64_t> written_{0};  // bytes of the active segment
+  std::atomic<std::uint64_t> next_{1};          // number of the next file
+  std::atomic<std::uint64_t> written_{0};       // bytes of the active segment
+  std::atomic<std::uint64_t> active_bytes_{0};  // size of the last segment of a regular size; 0: none yet
+  std::atomic<std::uint64_t> next_bytes_;
   std::atomic<bool> wanted_;
 
   std::mutex ready_mutex_;

@@ -212,6 +212,11 @@ inline failure validate_sizes(const options& o) {
                     o.history_bytes, least));
   if (o.segment_bytes % 8 != 0)
     return bad_option(fmt::format("options.segment_bytes is {}: choose a multiple of 8", o.segment_bytes));
+  if (const std::size_t first = o.first_segment_bytes;
+      first != 0 && (first < 1 << 16 || first > o.segment_bytes || first % 8 != 0))
+    return bad_option(fmt::format(
+        "options.first_segment_bytes is {}: choose 0, or a multiple of 8 from 65536 to segment_bytes ({})",
+        first, o.segment_bytes));
   return {};
 }
 
