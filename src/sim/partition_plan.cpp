@@ -127,6 +127,7 @@ plan draw_plan(std::uint64_t seed) {
   draw_users(p, d);
   draw_operations(p, d);
   draw_rounds(p, d);
+  if (d.chance(300)) p.host.group.first_candidate = confman::detail::early_candidate::by_priority;
   return p;
 }
 

@@ -193,6 +193,7 @@ scenario scenario::draw(std::uint64_t seed) {
   detail::draw_looking_back(s, d);
   detail::draw_locks(s, d);
   if (d.coin()) s.disk_wait = s.tick;
+  s.campaigns_early = d.chance(300);
   return s;
 }
 

@@ -196,6 +196,7 @@ TEST_CASE("with snapshot_on_stop the next start has nothing to replay") {
   temporary_directory directory;
   options o = single(directory / "1");
   o.snapshot_on_stop = true;
+  o.priorities = {{1, 0}};  // Otherwise the only voter would elect itself at once.
   log_index last;
   {
     config_map map(o);

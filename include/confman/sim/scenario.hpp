@@ -105,8 +105,9 @@ struct scenario {
 
   // the members
   bool founded_by_majority = false;  // If set, a majority of the initial members can bootstrap.
-  unsigned spares = 0;               // This many nodes can join later.
-  micros churn_interval = 0;         // Administrative actions are this far apart on average; 0 disables them.
+  bool campaigns_early = false;  // If set, the first election does not wait for a timeout, as in a real map.
+  unsigned spares = 0;           // This many nodes can join later.
+  micros churn_interval = 0;     // Administrative actions are this far apart on average; 0 disables them.
   std::uint64_t promotion_lag = 256;
   std::uint32_t priority_check_ticks = 0;
 
@@ -241,6 +242,7 @@ void for_each_field(Scenario&& s, Visit&& visit) {
   visit("faults", s.faults);
   visit("ruin", s.ruin);
   visit("founded_by_majority", s.founded_by_majority);
+  visit("campaigns_early", s.campaigns_early);
   visit("fault_interval", s.fault_interval);
   visit("down_time", s.down_time);
   visit("safety", s.safety);

@@ -39,6 +39,8 @@ CONFMAN_DECL hosted_replica& host_groups::start(recovered_replica&& found, confi
   // A partition frees the entries that all followers have while their memory is still in the processor's
   // cache.
   if (id.group != meta_group) own.raft.max_spare_bytes = 1024;
+  if (id.group != meta_group && own.first_candidate != early_candidate::none)
+    own.first_candidate = eager ? early_candidate::self : early_candidate::none;
   owner_.on_replica(id, found.map);
   if (replicas_.size() <= id.group.value()) replicas_.resize(id.group.value() + 1);
   std::unique_ptr<hosted_replica>& r = replicas_[id.group.value()];
