@@ -7,6 +7,7 @@
 #include <asio/io_context.hpp>
 #include <chrono>
 #include <filesystem>
+#include <future>
 #include <new>
 #include <string>
 
@@ -100,4 +101,30 @@ TEST_CASE("a start without enough memory ends in an error") {
         opened = true;
       });
   f.run_until(opened);
+}
+
+TEST_CASE("only the latest of the waiting jobs runs, and close() does not drop it") {
+  fixture f;
+  f.open();
+  std::promise<void> begun, gate;
+  const std::future<void> opened = gate.get_future();
+  std::string ran;
+  const auto run = [&](char name) {
+    const auto job = [&, name] {
+      ran += name;
+      if (name != 'a') return failure();
+      begun.set_value();
+      opened.wait();
+      return failure();
+    };
+    f.disk.run_latest(f.io.get_executor(), job, [](const failure&) {});
+  };
+  const std::future<void> running = begun.get_future();
+  run('a');
+  running.wait();
+  run('b');
+  run('c');
+  gate.set_value();
+  f.disk.close();
+  CHECK(ran == "ac");
 }

@@ -435,7 +435,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   background_thread watch_thread_{"confman watches"};  // It delivers a change that matches many watches.
   recovered_state recovered_;
   std::unique_ptr<worker> snapshots_;                    // After the start only the snapshot thread uses it.
-  std::shared_ptr<typename traits::file_system> files_;  // The same holds for its file system.
+  std::shared_ptr<typename traits::file_system> files_;  // The snapshots and the metadata are in it.
   last_snapshot last_snapshot_;  // It precedes the group, whose destructor may abandon it.
   std::optional<group> group_;
   std::vector<message> commit_notices_;
