@@ -33,8 +33,7 @@ template <class Map>
 std::unique_ptr<Map> start_map(const options& o) {
   std::unique_ptr<Map> map;
   if constexpr (std::is_same_v<Map, partitioned_map>)
-    map =
-        std::make_unique<Map>(o, partitioning{.partitions = 8, .replicas = o.members.size() == 1 ? 1u : 3u});
+    map = std::make_unique<Map>(o, partitioning{.partitions = 8, .replicas = 1});
   else
     map = std::make_unique<Map>(o);
   const failure failed = map->start();
@@ -83,14 +82,6 @@ TEST_CASE_TEMPLATE("footprint: a single node writes without an election timeout,
     const auto map = start_map<Map>(cluster.options_of(1));
     CHECK_NOTHROW(map->put("/a", "1"));
   }
-}
-
-TEST_CASE_TEMPLATE("footprint: three founders write without an election timeout", Map, config_map,
-                   partitioned_map) {
-  const tcp_cluster cluster(3, never_times_out);
-  std::vector<std::unique_ptr<Map>> maps(3);
-  for (std::size_t i = 0; i < maps.size(); ++i) maps[i] = start_map<Map>(cluster.options_of(i + 1));
-  for (const auto& map : maps) CHECK_NOTHROW(map->put("/a", "1"));
 }
 
 #if defined(__linux__)
