@@ -145,8 +145,9 @@ class reader : private any_config_map {
   // --- reads ---
 
   // Reads use the local replica, in which keys outside reader_options.prefix do not exist. A `linearizable`
-  // read waits until the age proves that the replica has every write that completed before the call. That
-  // takes about as long as age() and puts no load on the cluster; reading through client() is faster.
+  // read waits until the replica has every write that completed before the call. That takes a round trip for
+  // each hop to a member, plus one linearizable read on that member, which concurrent reads share. Below a
+  // source of release 0.2.0 it takes about as long as age().
   using any_config_map::async_get;
   using any_config_map::async_list;
   using any_config_map::async_read_barrier;

@@ -95,6 +95,18 @@ class reader_watch final : public watch_source {
   mutable asio::io_context posted_;
 };
 
+// A fresh_read owns itself until it has called `done`.
+struct fresh_read final : read_operation {
+  explicit fresh_read(std::function<void(std::error_code)> then) : done(std::move(then)) {}
+  void complete(std::error_code code) override {
+    const std::unique_ptr<fresh_read> self(this);
+    done(code);
+  }
+  void abandon() noexcept override { delete this; }
+
+  std::function<void(std::error_code)> done;
+};
+
 class reader_process final : public process, private reader_runtime::owner, private service::served_source {
  public:
   explicit reader_process(reader_site& at)
@@ -126,6 +138,7 @@ class reader_process final : public process, private reader_runtime::owner, priv
     if (saved && !saved->matches(o.cluster)) saved.reset();
     runtime_.start(thread_, std::move(saved));
     if (w_.random.coin()) write_later();
+    if (w_.random.coin()) read_later();
   }
   ~reader_process() override {
     running_ = false;
@@ -213,6 +226,28 @@ class reader_process final : public process, private reader_runtime::owner, priv
     command.value = tag;
     job->command = encode(command);
     runtime_.accept(*job, {});
+  }
+
+  // Each read must see the latest revision that any member has applied.
+  void read_later() {
+    thread_.later(w_.random.skewed(ms, 5 * second), [this] {
+      if (w_.healing || !running_) return;
+      if (!w_.current->versions.empty()) read(w_.current->versions.rbegin()->first);
+      runtime_.settle();
+      read_later();
+    });
+  }
+  void read(std::uint64_t committed) {
+    auto* const job = new fresh_read([this, committed](std::error_code code) {
+      // After a disaster, the reader may still follow another history than the current one.
+      if (code || thread_.ended() || w_.has_disaster) return;
+      w_.judge.count("fresh reads of readers");
+      if (state().revision() < committed)
+        w_.judge.fail(invariant::reader_state, "a read at " + home_.host.address + " has missed a write");
+    });
+    job->mode = w_.random.coin() ? read_mode::read_index : read_mode::applied_version;
+    job->token.index = log_index(committed);
+    runtime_.accept(*job);
   }
 
   // --- reader_runtime::owner

@@ -58,6 +58,7 @@ constexpr std::string_view important_events[] = {
     "watches that ended with an error",
     "batches for watch_holder()",
     "writes of readers",
+    "fresh reads of readers",
     "states of 0.2.0 readers",
     "readers fed by a relay",
     "sources refused for their role",

@@ -58,6 +58,10 @@ class member_loop final : public event_loop, private readers::member_owner {
     map_->publish();
     feed_->on_change(time_);
   }
+  void erase_nothing(std::uint64_t revision) {
+    map_->apply(map_test::make_entry(revision, map_test::command(command_kind::erase, "/absent")));
+    map_->publish();
+  }
 
   std::string trace;  // It has each byte that the reader has sent, with its time.
 
@@ -293,6 +297,43 @@ TEST_CASE("runtime: a reader lives through a restore and a restart on a virtual 
   const std::string first = live_through_restore();
   CHECK(first.size() > 1000);
   CHECK((first == live_through_restore()));
+}
+
+struct pending_read final : read_operation {
+  void complete(std::error_code code) override { outcome = code; }
+  std::optional<std::error_code> outcome;
+};
+
+TEST_CASE("runtime: no request of a reader waits for a heartbeat") {
+  member_loop loop;
+  loop.start_member({"shop", cluster_id(1), timeline_id(1)}, 1, "1");
+  looped_reader r(loop);
+  loop.run(1100ms);
+  pending_read read;
+  std::optional<pending_put> write;
+  SUBCASE("a linearizable read") {
+    r.runtime.accept(read);
+  }
+  SUBCASE("a read of a revision, as a lock needs it") {
+    loop.erase_nothing(2);
+    read.mode = read_mode::applied_version;
+    read.token.index = log_index(2);
+    r.runtime.accept(read);
+  }
+  SUBCASE("a wait for a low age") {
+    r.runtime.accept(read, 20ms);
+  }
+  SUBCASE("a write that changes no key") {
+    write.emplace(r);
+    loop.erase_nothing(2);
+    r.sent.at(0)({}, committed_at(2));
+  }
+  r.runtime.settle();
+  const std::optional<std::error_code>& outcome = write ? write->outcome : read.outcome;
+  CHECK(!outcome);
+  loop.run(4ms);  // Each way takes 1 ms, and so does the proof.
+  CHECK((outcome == std::error_code()));
+  r.runtime.close();
 }
 
 }  // namespace

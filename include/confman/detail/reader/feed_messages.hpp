@@ -72,6 +72,14 @@ enum class urgency : std::uint8_t {
   last_resort,  // also if it is the leader
 };
 
+// A reader waits for these, so its source answers as soon as it can satisfy either. 0 stands for none.
+struct feed_demand {
+  std::uint64_t ticket = 0;    // The reader needs every write that completed before this demand arrived.
+  std::uint64_t revision = 0;  // The reader needs this revision, even if none of its keys has changed.
+
+  [[nodiscard]] bool empty() const noexcept { return ticket == 0 && revision == 0; }
+};
+
 struct feed_request {
   std::uint64_t number = 0;  // the answer repeats it
   cluster_identity cluster;
@@ -89,6 +97,9 @@ struct feed_request {
   bool closing = false;  // The reader stops. It only delivers rows, and is answered at once.
   // This is not sent. The source's server sets it if the reader's role has the permission `declare`.
   bool declares = false;
+  // These two fields are appended last.
+  feed_demand demand{};
+  bool amends = false;  // The message only replaces the demand of the pending request, and gets no answer.
 
   template <class Archive>
   void serialize(Archive& archive) {
@@ -139,6 +150,8 @@ struct feed_page {
   // The last page of a state has its encoded erasure_bounds. An answer appends this field at its end.
   std::string erasures{};
   std::optional<system_page> system{};  // An answer appends this field too.
+  // The state at `through` satisfies the demand with this ticket. An answer appends this field last.
+  std::uint64_t proved = 0;
 
   template <class Archive>
   void serialize(Archive& archive) {

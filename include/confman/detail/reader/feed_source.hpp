@@ -18,6 +18,7 @@
 #include "confman/api/core/shared_bytes.hpp"
 #include "confman/detail/core/random.hpp"
 #include "confman/detail/map/map_reader.hpp"
+#include "confman/detail/reader/demand_table.hpp"
 #include "confman/detail/reader/feed_items.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
 #include "confman/detail/reader/system_feed.hpp"
@@ -81,7 +82,12 @@ class feed_source {
   // Puts the readers' rows into `rows`, which must outlive this object. Call it before the first request.
   void collect_rows(fleet::table& rows) noexcept { rows_ = &rows; }
 
-  // Takes the place of the link's request before, if that is still unanswered.
+  // The owner proves the tickets, and then calls serve_demands().
+  [[nodiscard]] demand_table& demands() noexcept { return demands_; }
+  // Answers the readers whose demands the map satisfies, without waiting for the next round.
+  CONFMAN_DECL void serve_demands(instant now);
+
+  // Replaces or amends the link's previous request, if that is still unanswered.
   CONFMAN_DECL void on_request(link_id link, feed_request request, instant now);
   CONFMAN_DECL void on_gone(link_id link);
   // The map has changed.
@@ -154,6 +160,7 @@ class feed_source {
   // Returns the hashes of the plain keys and of the system keys.
   [[nodiscard]] CONFMAN_DECL std::pair<std::uint64_t, std::uint64_t> hashes_of(const std::string& prefix,
                                                                                const map_snapshot& state);
+  CONFMAN_DECL void amend(link_id link, const feed_demand& demand, instant now);
   CONFMAN_DECL void take_rows(link_id link, feed_request& request, instant now);
   CONFMAN_DECL void take_farewell(link_id link, feed_request& request, instant now);
   [[nodiscard]] CONFMAN_DECL std::optional<fleet::receipt> receipt_for(link_id link) const;
@@ -178,6 +185,7 @@ class feed_source {
   source_standing standing_;
   fleet::table* rows_ = nullptr;
   reader_map readers_;
+  demand_table demands_;  // Its links are among readers_, and have had their first answer.
   std::map<link_id, fleet::receiver> uplinks_;
   std::size_t relays_ = 0;        // among them
   std::size_t kept_changes_ = 0;  // of the deliveries that have a ticket

@@ -17,7 +17,7 @@ namespace confman::detail::readers {
 class member_owner : public source_owner {
  public:
   // Begin a linearizable read, and call on_proof() when it has ended, however it ends. There is one at a
-  // time, at most one in a heartbeat, and none without readers.
+  // time, one in each heartbeat unless readers demand more, and none without readers.
   virtual void prove() = 0;
 
  protected:
@@ -81,6 +81,8 @@ class member_feed {
   system_change_log::subscription system_watch_;  // It is set while watch_ is.
   bool rung_ = false;  // the watch has told of a change, and tells of no other until it is made anew
   std::optional<instant> proof_began_;  // of the one under way
+  std::uint64_t proof_ticket_ = 0;      // That proof covers the tickets up to this one.
+  bool proof_failed_ = false;           // Demands then wait for the next regular proof, to avoid a busy loop.
   instant next_proof_ = instant::min();
 };
 

@@ -128,6 +128,14 @@ class reader_core {
   // Returns the name that a source's cluster must have or replace. It is empty if other names are acceptable.
   [[nodiscard]] CONFMAN_DECL std::string required_name() const;
 
+  // --- for reads that must not wait for a heartbeat
+  // Returns a ticket. Once proved_ticket() has reached it, the map has every write that completed before this
+  // call. Call send_demand() after one or several calls. A source of release 0.2.0 proves no ticket.
+  std::uint64_t issue_ticket() noexcept { return demands().issue(); }
+  [[nodiscard]] std::uint64_t proved_ticket() noexcept { return demands().proved(); }
+  // Tells the source of new tickets, and of the lowest revision that a local request waits for (0: none).
+  CONFMAN_DECL void send_demand(std::uint64_t revision);
+
   // --- to a relay: as those of member_feed
   CONFMAN_DECL void on_request(link_id reader, feed_request request, instant now);
   CONFMAN_DECL void on_gone(link_id reader);
@@ -160,6 +168,8 @@ class reader_core {
     int timeout_factor = 1;  // see timeout_factor_
     bool first = true;       // that request is the first of the link
     bool overdue = false;    // of a candidate: another was asked in its place
+    feed_demand demand{};    // It includes the amendments of the pending request.
+    unsigned amendments = 0;
   };
   // Why this reader looks for a source, from the least pressing to the most.
   enum class reason : std::uint8_t { none, deep, old, crowded, stale, lost };
@@ -205,6 +215,10 @@ class reader_core {
   [[nodiscard]] CONFMAN_DECL failure check_answer(const link& from, const feed_answer& answer,
                                                   instant now) const;
   CONFMAN_DECL void note(const failure& why);
+  // The demands. Local reads share a relay's tickets with those of its readers.
+  [[nodiscard]] demand_table& demands() noexcept { return relay_ ? relay_->source.demands() : own_demands_; }
+  [[nodiscard]] CONFMAN_DECL feed_demand demand() noexcept;
+  CONFMAN_DECL void amend_request();
   // The rows.
   CONFMAN_DECL void expect_rows(const feed_page& page, instant now) noexcept;
   CONFMAN_DECL void add_rows(feed_request& request, instant now);
@@ -269,6 +283,8 @@ class reader_core {
   gossip::phi_accrual silence_;
   fleet::table rows_;  // The relay refers to it.
   std::unique_ptr<relay_part> relay_;
+  demand_table own_demands_;  // A relay does not use it.
+  std::uint64_t awaited_revision_ = 0;
   std::optional<fleet::sender> uplink_;  // It is set if the current source takes rows.
   bool has_reported_ = false, told_old_format_ = false, told_old_source_ = false;
   instant old_source_since_ = instant::max();

@@ -30,6 +30,16 @@ void appended_for_fleet(Archive& archive, Message& m) {
     archive(m.system_hash, m.rows, m.closing);
 }
 
+// These fields come last, after a byte with this value.
+inline constexpr std::uint8_t demand_tag = 2;
+template <class Archive, class Message>
+void appended_for_demand(Archive& archive, Message& m) {
+  if constexpr (std::is_same_v<std::remove_const_t<Message>, feed_answer>)
+    archive(m.page.proved);
+  else
+    archive(m.demand.ticket, m.demand.revision, m.amends);
+}
+
 template <class Message>
 [[nodiscard]] std::string write(const Message& m) {
   std::string bytes;
@@ -37,17 +47,21 @@ template <class Message>
   out(feed_version, m);
   bool appends = static_cast<bool>(m.cluster.timeline);
   bool for_fleet = m.rows.has_value();
+  bool for_demand = false;
   if constexpr (std::is_same_v<Message, feed_answer>) {
     appends = appends || !m.cluster.replaces.empty() || !m.page.erasures.empty();
-    for_fleet = for_fleet || m.has_system_keys || m.page.system || m.awaits_upgrade;
+    for_demand = m.page.proved != 0;
+    for_fleet = for_fleet || for_demand || m.has_system_keys || m.page.system || m.awaits_upgrade;
   } else {
-    for_fleet = for_fleet || m.system_hash || m.closing;
+    for_demand = !m.demand.empty() || m.amends;
+    for_fleet = for_fleet || for_demand || m.system_hash || m.closing;
   }
   if (appends || for_fleet) appended(out, m);
   if (for_fleet) appended_for_fleet(out(fleet_tag), m);
   if constexpr (std::is_same_v<Message, feed_answer>) {
-    if (m.awaits_upgrade) out(m.awaits_upgrade);
+    if (m.awaits_upgrade || for_demand) out(m.awaits_upgrade);
   }
+  if (for_demand) appended_for_demand(out(demand_tag), m);
   return bytes;
 }
 
@@ -72,6 +86,10 @@ template <class Message, class Check>
   if (tag == fleet_tag) appended_for_fleet(in, m);
   if constexpr (std::is_same_v<Message, feed_answer>) {
     if (tag == fleet_tag && in.remaining() != 0) in(m.awaits_upgrade);
+  }
+  if (tag == fleet_tag && in.remaining() != 0) {
+    in(tag);
+    if (tag == demand_tag) appended_for_demand(in, m);
   }
   if (std::max(m.cluster.name.size(), m.cluster.replaces.size()) > max_cluster_name)
     in.fail("the cluster's name is too long");

@@ -70,6 +70,7 @@ CONFMAN_DECL void feed_source::announce_members() noexcept {
 }
 
 CONFMAN_DECL void feed_source::on_request(link_id link, feed_request request, instant now) {
+  if (request.amends) return amend(link, request.demand, now);
   if (request.closing) return take_farewell(link, request, now);
   auto at = readers_.find(link);
   if (at != readers_.end() &&
@@ -90,7 +91,10 @@ CONFMAN_DECL void feed_source::on_request(link_id link, feed_request request, in
   }
   fed& r = at->second;
   // A first request may come from a reader that only compares sources.
-  if (r.welcomed) take_rows(link, request, now);
+  if (r.welcomed) {
+    take_rows(link, request, now);
+    demands_.take(link, request.demand);
+  }
   if (r.under_way && (request.page != r.under_way->next.number || request.revision != r.revision))
     end_delivery(r);
   if (request.revision != r.revision) r.known.reset();
@@ -98,7 +102,7 @@ CONFMAN_DECL void feed_source::on_request(link_id link, feed_request request, in
   r.request = std::move(request);
   r.asked = now;
   r.waiting = true;
-  const bool at_once = !r.welcomed || r.under_way;
+  const bool at_once = !r.welcomed || r.under_way || demands_.is_due(link, map_.revision());
   if (at_once || map_.revision() != r.revision) {
     if (!at_once && now < next_round_) {
       due_ = std::min(due_, next_round_);
@@ -108,6 +112,23 @@ CONFMAN_DECL void feed_source::on_request(link_id link, feed_request request, in
     }
   }
   due_ = std::min(due_, deadline(r));
+}
+
+// An amendment may cross the answer to its request. The demand then counts for the next request.
+CONFMAN_DECL void feed_source::amend(link_id link, const feed_demand& demand, instant now) {
+  const auto at = readers_.find(link);
+  if (at == readers_.end() || !at->second.welcomed) return;
+  demands_.take(link, demand);
+  if (demands_.is_due(link, map_.revision())) serve_demands(now);
+}
+
+CONFMAN_DECL void feed_source::serve_demands(instant now) {
+  for (const link_id link : demands_.all_due(map_.revision())) {
+    fed& r = readers_.at(link);
+    // Only a first answer can be a refusal.
+    if (r.waiting) (void)serve(link, r, map_.snapshot(), false, now);
+    due_ = std::min(due_, deadline(r));
+  }
 }
 
 CONFMAN_DECL void feed_source::take_rows(link_id link, feed_request& request, instant now) {
@@ -152,6 +173,7 @@ CONFMAN_DECL feed_source::reader_map::iterator feed_source::forget(reader_map::i
   const feed_request& request = reader->second.request;
   if (request.relay != 0) --relays_;
   uplinks_.erase(reader->first);
+  demands_.forget(reader->first);
   end_delivery(reader->second);
   if (const auto t = topics_.find(request.prefix); --t->second.readers == 0) topics_.erase(t);
   return readers_.erase(reader);
@@ -209,7 +231,15 @@ CONFMAN_DECL bool feed_source::serve(link_id link, fed& r, const map_snapshot& s
   const bool behind = state.revision() < std::max<std::uint64_t>(r.revision, 1) ||
                       (standing_.outlived && newcomer && r.revision == 0);
   feed_page page;
-  if (!r.under_way && !behind) begin_delivery(r, state, heartbeat, page, now);
+  if (!r.under_way && !behind) {
+    const bool demanded = demands_.is_due(link, state.revision());
+    begin_delivery(r, state, heartbeat || demanded, page, now);
+    feed_page& head = r.under_way ? r.under_way->next : page;
+    if (head.kind != delivery_kind::none)
+      head.proved = demands_.satisfy(link, state.revision());
+    else if (demanded && !r.blocked)  // The map's writer is about to record changes, which may ring no watch.
+      due_ = std::min(due_, now + std::chrono::milliseconds(1));
+  }
   if (r.under_way) write_page(r, page, now);
   if (page.kind == delivery_kind::none && !heartbeat) return true;
 

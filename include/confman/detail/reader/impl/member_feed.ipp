@@ -50,6 +50,8 @@ CONFMAN_DECL void member_feed::on_request(link_id link, feed_request request, in
   source_standing& standing = source_.standing();
   const bool outdated = !standing.fresh_as_of || now - *standing.fresh_as_of > 3 * interval_;
   standing.proving = outdated && (proof_began_ || now >= next_proof_);
+  // The revision may be committed already, and an entry that changes no key rings no watch.
+  if (request.demand.revision > map_.revision()) source_.demands().issue();
   source_.on_request(link, std::move(request), now);
   const bool watched = watch_.has_value();
   watch_while_needed();
@@ -88,8 +90,11 @@ CONFMAN_DECL void member_feed::on_change(instant now) {
 }
 
 CONFMAN_DECL void member_feed::prove_if_due(instant now) {
-  if (source_.readers() == 0 || proof_began_ || now < next_proof_) return;
+  const std::uint64_t ticket = source_.demands().unproved();
+  const bool due = now >= next_proof_ || (ticket != 0 && !proof_failed_);
+  if (source_.readers() == 0 || proof_began_ || !due) return;
   proof_began_ = now;
+  proof_ticket_ = ticket;
   next_proof_ = now + interval_;
   owner_.prove();
 }
@@ -98,13 +103,16 @@ CONFMAN_DECL void member_feed::on_proof(bool succeeded, instant now) {
   now_ = now;
   const std::optional<instant> began = std::exchange(proof_began_, std::nullopt);
   source_standing& standing = source_.standing();
+  proof_failed_ = !succeeded;
   if (succeeded && began) {
     standing.fresh_as_of = began;
+    source_.demands().prove(proof_ticket_);
     // Before a proof, the member may still be replaying entries from before the upgrade.
     const read_guard state = map_.read();
     standing.awaits_upgrade = written_format(state) < system_keys_format && has_had_writes(state);
   }
   if (std::exchange(standing.proving, false)) source_.notify_all_readers(now);
+  source_.serve_demands(now);
   watch_while_needed();
   prove_if_due(now);
 }

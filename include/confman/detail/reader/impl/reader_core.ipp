@@ -108,6 +108,8 @@ CONFMAN_DECL void reader_core::ask(link& to, bool first, instant now) {
   if (relay_) request.offer = offer();
   request.system_hash = to.system_hash = mirror_.system_hash();
   if (!first) add_rows(request, now);
+  request.demand = to.demand = first ? feed_demand() : demand();
+  to.amendments = 0;
   if (!first && now >= next_sample_) {
     // A reader must know of other sources before it needs one.
     const bool soon = news_.crowded || known_sources_.relays() < source_list::max_relays / 3;
@@ -117,6 +119,33 @@ CONFMAN_DECL void reader_core::ask(link& to, bool first, instant now) {
   to.asked = now;
   to.first = first;
   owner_.ask(to.id, std::move(request));
+}
+
+CONFMAN_DECL feed_demand reader_core::demand() noexcept {
+  return {demands().unproved(), demands().next_revision(mirror_.revision(), awaited_revision_)};
+}
+
+CONFMAN_DECL void reader_core::send_demand(std::uint64_t revision) {
+  awaited_revision_ = revision;
+  amend_request();
+}
+
+// A demand does not wait for the proof of an earlier one, because each relay would double that delay. The
+// limit bounds the messages, and further demands go with the next request.
+CONFMAN_DECL void reader_core::amend_request() {
+  constexpr unsigned max_amendments = 4;
+  // A source of release 0.2.0 would take an amendment for a second request, and refuse it.
+  if (!source_ || source_->first || news_.old || source_->amendments == max_amendments) return;
+  const feed_demand next = demand(), sent = source_->demand;
+  const bool is_sooner = next.revision != 0 && (sent.revision == 0 || next.revision < sent.revision);
+  if (next.ticket <= sent.ticket && !is_sooner) return;
+  feed_request amendment;
+  amendment.number = source_->number;
+  amendment.prefix = options_.prefix;
+  amendment.demand = source_->demand = next;
+  amendment.amends = true;
+  ++source_->amendments;
+  owner_.ask(source_->id, std::move(amendment));
 }
 
 CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant now) {
@@ -187,6 +216,7 @@ CONFMAN_DECL failure reader_core::take_page(const feed_answer& answer, instant n
     return failed;
   }
   if (!page.last) return {};
+  demands().prove(page.proved);
   if (page.age_us) {
     const instant fresh = readers::fresh_as_of(source_->asked, now, answer.held_us, *page.age_us);
     fresh_as_of_ = std::max(fresh_as_of_.value_or(fresh), fresh);
@@ -435,10 +465,9 @@ CONFMAN_DECL const gossip::swim* reader_core::relays() const noexcept {
 }
 
 CONFMAN_DECL void reader_core::on_request(link_id reader, feed_request request, instant now) {
-  if (running_ && relay_)
-    relay_->source.on_request(reader, std::move(request), now);
-  else
-    owner_.hang_up(reader);
+  if (!running_ || !relay_) return owner_.hang_up(reader);
+  relay_->source.on_request(reader, std::move(request), now);
+  amend_request();
 }
 
 CONFMAN_DECL void reader_core::on_gone(link_id reader) {
@@ -491,6 +520,7 @@ CONFMAN_DECL void reader_core::run_relay(instant now) {
     relay_->source.notify_all_readers(now);
   else if (changed)
     relay_->source.on_change(now);
+  relay_->source.serve_demands(now);
   if (mirror_.revision() != 0) run_gossip(now);
 }
 

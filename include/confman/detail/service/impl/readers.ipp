@@ -42,6 +42,7 @@ class feed_server::fed_reader final : public task {
 
 CONFMAN_DECL void feed_server::ask(const request_context& o, readers::feed_request&& request) {
   auto fed = std::static_pointer_cast<fed_reader>(o.client.find(fed_reader::task_id));
+  if (request.amends) return fed ? on_request(fed->link, std::move(request)) : void();
   if (!fed) o.client.add(fed = std::make_shared<fed_reader>(o.client, *this));
   if (fed->request != 0)
     return o.refuse(

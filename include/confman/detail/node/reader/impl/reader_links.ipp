@@ -86,7 +86,10 @@ CONFMAN_DECL void reader_links::ask(readers::link_id source, const readers::feed
   const auto found = find(source);
   if (found == peers_.end()) return;
   member_link& link = *found->link;
-  (void)link.ask(protocol::feed{encode(what)}, {});
+  if (!what.amends)
+    (void)link.ask(protocol::feed{encode(what)}, {});
+  else if (!link.unanswered().empty())
+    link.tell(link.unanswered().begin()->first, protocol::feed{encode(what)});
   link.flush();
 }
 

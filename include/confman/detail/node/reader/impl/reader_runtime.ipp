@@ -80,7 +80,8 @@ CONFMAN_DECL void reader_runtime::settle() {
   ready_ = ready_ || fresh_as_of >= started_at_ || (time >= anything_from && core_.revision() != 0);
   owner_.publish(core_.status(), ready_);
   if (!ready_ && time < anything_from) wake_by(anything_from);
-  wake_by(waiting_->complete_due(ready_ ? fresh_as_of : std::nullopt, time));
+  wake_by(waiting_->complete_due(ready_ ? fresh_as_of : std::nullopt, core_.proved_ticket(), time));
+  core_.send_demand(waiting_->awaited_revision());
   wake_by(core_.next_time());
 }
 
@@ -116,6 +117,17 @@ CONFMAN_DECL void reader_runtime::on_time() {
 
 CONFMAN_DECL void reader_runtime::accept(write_operation& write, std::error_code cancelled) {
   waiting_->accept(write, cancelled, core_.status().problem);
+}
+
+CONFMAN_DECL void reader_runtime::accept(read_operation& read) {
+  waiting_->accept(read, read.mode == read_mode::read_index ? core_.issue_ticket() : 0);
+}
+
+// The answer that proves the ticket also brings the lowest age that the reader can get.
+CONFMAN_DECL void reader_runtime::accept(read_operation& read, readers::duration max_age) {
+  if (const auto fresh_as_of = core_.fresh_as_of(); fresh_as_of && now() - *fresh_as_of > max_age)
+    core_.issue_ticket();
+  waiting_->accept(read, max_age);
 }
 
 CONFMAN_DECL void reader_runtime::cancel(std::uint64_t operation, std::error_code why) {
