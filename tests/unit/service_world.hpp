@@ -32,7 +32,7 @@ class manual_loop final : public event_loop {
   bool post(std::function<void()> work) noexcept override { return at(now_, std::move(work)), true; }
   std::chrono::nanoseconds cpu_time() const noexcept override { return ++cpu_readings, used; }
   std::uint64_t random() override { return 4; }
-  std::unique_ptr<byte_stream> make_stream() override { return nullptr; }
+  std::unique_ptr<byte_stream> make_stream() override { return streams ? streams() : nullptr; }
   std::unique_ptr<loop_timer> make_timer(std::function<void()> due) override {
     return std::make_unique<timer>(*this, std::move(due));
   }
@@ -50,6 +50,7 @@ class manual_loop final : public event_loop {
   }
   void clear() { (void)std::exchange(queue_, {}); }
 
+  std::function<std::unique_ptr<byte_stream>()> streams;  // A test with a real client sets this.
   std::chrono::nanoseconds used{};
   mutable std::size_t cpu_readings = 0;
 
@@ -260,7 +261,7 @@ class fake_member final : public service::served_map {
              std::uint64_t after, write_done done) override {
     loop_.compute(write_cost);
     written.emplace_back(key, after);
-    later([done] { done({}, {}); });
+    commit_later([done] { done({}, {}); });
   }
   void commit(const transaction& t, const once&, std::uint64_t after, commit_done done) override {
     written.emplace_back("commit", after);
@@ -315,7 +316,14 @@ class fake_member final : public service::served_map {
     later([this, token, done] { done(!map.sessions().awaits(token.session, token.sequence)); });
   }
 
-  void session(command_kind, std::uint64_t, std::chrono::milliseconds, write_done) override {}
+  void session(command_kind kind, std::uint64_t id, std::chrono::milliseconds time_to_live,
+               write_done done) override {
+    command_view command = map_test::command(kind, {}, {});
+    command.session = id;
+    command.time_to_live_ms = static_cast<std::uint64_t>(time_to_live.count());
+    commit_later(
+        [this, command, done] { lacks_majority ? done(errc::no_leader, {}) : done({}, apply(command)); });
+  }
   void change_members(std::vector<member_change>, bool, cluster_done) override {}
   void transfer_leadership(node_id, cluster_done) override {}
   void take_snapshot(std::string, cluster_done) override {}
@@ -327,6 +335,7 @@ class fake_member final : public service::served_map {
   std::vector<event> events;
   std::vector<std::pair<std::string, std::uint64_t>> written;  // Each write has its key and its `after`.
   std::chrono::nanoseconds write_cost = 5us;
+  std::chrono::milliseconds raft_round{};  // A plain write or a change of a session takes this much longer.
   std::error_code renewal_error;
   std::size_t renewal_batches = 0;
   bool busy = false;
@@ -345,6 +354,10 @@ class fake_member final : public service::served_map {
 
   void later(std::function<void()> work) {
     loop_.at(std::chrono::floor<std::chrono::milliseconds>(loop_.now()) + 1ms, std::move(work));
+  }
+
+  void commit_later(std::function<void()> work) {
+    loop_.at(std::chrono::floor<std::chrono::milliseconds>(loop_.now()) + 1ms + raft_round, std::move(work));
   }
 
   manual_loop& loop_;

@@ -34,9 +34,14 @@ namespace detail {
   return h ^ (h >> 31);
 }
 
+// Returns the partition of the keys that have this key_hash(). Precondition: count > 0.
+[[nodiscard]] constexpr partition_id partition_of_hash(std::uint64_t hash, std::uint32_t count) noexcept {
+  return static_cast<partition_id>((hash >> 32) * count >> 32);
+}
+
 // Returns the key's partition among `count` partitions. Precondition: count > 0.
 [[nodiscard]] constexpr partition_id partition_of(std::string_view key, std::uint32_t count) noexcept {
-  return static_cast<partition_id>((key_hash(key) >> 32) * count >> 32);
+  return partition_of_hash(key_hash(key), count);
 }
 
 }  // namespace detail

@@ -222,6 +222,7 @@ class client_core final : public client_dispatcher,
                                                   client_time now);
   CONFMAN_DECL void wake_followers(client_call& call);
   [[nodiscard]] CONFMAN_DECL bool join_session(client_call& call, client_time now);
+  [[nodiscard]] CONFMAN_DECL protocol::session_hint announce_session() const;
   CONFMAN_DECL void session_opened(session_slot& slot, const protocol::answer& answer);
   CONFMAN_DECL void close_session(session_slot& slot);
 

@@ -290,6 +290,15 @@ struct answer {
 
 // --- requests; `answer_type` is what they get without an error
 
+// The client is about to send open_session, so the member may open that session while its welcome travels.
+struct session_hint {
+  std::uint64_t time_to_live_ms = 0;  // 0: the client needs no session
+  timeline_id timeline{};             // Unless it is 0, a member of another timeline opens nothing.
+  // A host opens the session in its config space, or else in the partition of this key_hash(), if any.
+  bool config_space = false;
+  std::optional<std::uint64_t> key_hash{};
+};
+
 // With id 0. Errors: protocol_mismatch, wrong_cluster, not_allowed, tls_mismatch, bad_certificate, busy.
 struct hello {
   using answer_type = welcome;
@@ -302,6 +311,7 @@ struct hello {
   bool follows = false;       // The client also accepts the declared successor of `cluster`.
   control::skipped_checks skipped =
       control::skipped_checks::none;  // The member validates writes without these.
+  session_hint session{};
 };
 struct ping {
   using answer_type = pong;
@@ -451,7 +461,8 @@ struct backup {
 };
 
 // A long poll for changes, which is answered at the next change or heartbeat. `bytes` is a
-// readers::feed_request. A connection has one at a time. A relay serves only feed, gossip and ping.
+// readers::feed_request. A connection has one at a time, and an amendment of it gets no answer of its own. A
+// relay serves only feed, gossip and ping.
 struct feed {
   using answer_type = carried_answer;
   std::string bytes{};

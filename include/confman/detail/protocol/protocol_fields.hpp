@@ -216,6 +216,7 @@ void fields(auto& a, hello& x) {
   if (x.newest < 2 || ends_here(a)) return;
   a(x.bulk, x.holds_leases, x.follows);
   a.within(x.skipped, control::skipped_checks::none, control::skipped_checks::all);
+  a(x.session.time_to_live_ms, x.session.timeline, x.session.config_space, x.session.key_hash);
 }
 void fields(auto& a, more& x) {
   a(x.answers);

@@ -97,6 +97,9 @@ class connection : public std::enable_shared_from_this<connection> {
   // Queues an answer, unless the connection is closing.
   CONFMAN_DECL void send(protocol::answer what);
   CONFMAN_DECL void refuse(std::uint64_t id, failure why);
+  // Answers the request, now or later, with the session that the hello has announced. Returns false if there
+  // is no such session.
+  [[nodiscard]] CONFMAN_DECL bool claim_early_session(std::uint64_t id, const protocol::open_session& asked);
   // Tells the client why, and closes.
   CONFMAN_DECL void dismiss(const failure& why);
 
@@ -134,6 +137,13 @@ class connection : public std::enable_shared_from_this<connection> {
     protocol::answer what;
     std::size_t bytes;
   };
+  // The connection requests this session itself, with the id 0. If the client never claims it, it expires.
+  struct early_session {
+    protocol::open_session request;
+    loop_time began;
+    std::optional<protocol::session_answer> opened{};
+    std::uint64_t claimed_by = 0;  // The client's request with this id waits for it.
+  };
 
   // A paused connection may read this often in search of an urgent request. Further reads are deferred.
   static constexpr std::uint8_t free_reads_ahead = 2;
@@ -141,6 +151,8 @@ class connection : public std::enable_shared_from_this<connection> {
   // impl/connection.ipp
   CONFMAN_DECL void opened(const failure& error);
   CONFMAN_DECL void greet(const protocol::request& asked);
+  CONFMAN_DECL void open_early_session(const protocol::session_hint& hint);
+  [[nodiscard]] CONFMAN_DECL bool settle_early_session(protocol::answer& outcome);
   CONFMAN_DECL void check_deadlines(loop_time now, bool running);
   [[nodiscard]] CONFMAN_DECL bool holds_up_requests(loop_time now);
   [[nodiscard]] CONFMAN_DECL failure overdue(loop_time now) const;
@@ -190,6 +202,7 @@ class connection : public std::enable_shared_from_this<connection> {
   control::rights rights_;
   control::skipped_checks skipped_ = control::skipped_checks::none;
   usage used_;
+  std::optional<early_session> early_session_;
 
   request_reader reader_;
   request_reader backlog_;  // It has only complete requests, which precede those of reader_.

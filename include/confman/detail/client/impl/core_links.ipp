@@ -94,12 +94,14 @@ CONFMAN_DECL client_link& client_core::add_link(known_member& whom, client_time 
 }
 
 CONFMAN_DECL void client_core::dial(known_member& whom, client_time now) {
+  const protocol::hello greeting{
+      .cluster = cluster_,
+      .holds_leases = wants_standby_,
+      .follows = whom.from == known_member::origin::given && !cluster_.empty(),
+      .skipped = skipped,
+      .session = whom.from == known_member::origin::named ? protocol::session_hint() : announce_session()};
   client_link& link = add_link(whom, now);
   roster_.dialing(whom, now);
-  const protocol::hello greeting{.cluster = cluster_,
-                                 .holds_leases = wants_standby_,
-                                 .follows = whom.from == known_member::origin::given && !cluster_.empty(),
-                                 .skipped = skipped};
   link.dial(options_.tls, greeting, whom.turn ? *whom.turn : whom.why ? ++dials_ : 0);
 }
 

@@ -1,6 +1,7 @@
 // The client's core keeps writes of a key in order, and numbers them in sessions.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <utility>
@@ -70,6 +71,23 @@ CONFMAN_DECL bool client_core::join_session(client_call& call, client_time now) 
   }
   slot.open->used_at = now;
   return true;
+}
+
+// Returns what the next hello says about the session that the oldest waiting write needs. The write and the
+// request for the session still wait for the welcome, and for all checks of the cluster.
+CONFMAN_DECL protocol::session_hint client_core::announce_session() const {
+  const timeline_id timeline = pinned_.timeline ? pinned_.timeline : timeline_;
+  // Without a timeline, a member cannot tell whether it belongs to the cluster that the client insists on.
+  if (!timeline && (pinned_.is_set() || roster_.knows_cluster())) return {};
+  const auto is_open = [](const auto& each) { return each.second.open != nullptr; };
+  if (!links_.empty() || std::any_of(sessions_.begin(), sessions_.end(), is_open)) return {};
+  for (const auto& [number, call] : calls_) {
+    if (call->record.kind != call_kind::write || call->record.in_doubt) continue;
+    const auto* const write = std::get_if<protocol::write>(&call->request);
+    return {static_cast<std::uint64_t>(options_.session_time_to_live.count()), timeline,
+            options_.config_space, write ? std::optional(key_hash(write->key)) : std::nullopt};
+  }
+  return {};
 }
 
 CONFMAN_DECL void client_core::session_opened(session_slot& slot, const protocol::answer& answer) {

@@ -6,6 +6,7 @@
 
 #include "confman/detail/service/connection.hpp"
 #include "confman/detail/service/requests.hpp"
+#include "confman/detail/service/served_partitions.hpp"
 
 namespace confman::detail::service {
 
@@ -95,7 +96,48 @@ CONFMAN_DECL void connection::greet(const protocol::request& asked) {
       home.map().client_leases() != 0)
     home.share.favor_handshakes();
   state_ = state::open;
+  const bool can_write = version_ >= 2 && !home.is_relay() && welcome->ready && welcome->leader;
+  const bool same_timeline = !hello->session.timeline || hello->session.timeline == welcome->timeline;
   send({0, true, {}, *std::move(welcome)});
+  if (hello->session.time_to_live_ms != 0 && can_write && same_timeline) open_early_session(hello->session);
+}
+
+// --- the session that a hello announces. Raft commits it during the round trip of the welcome.
+
+CONFMAN_DECL void connection::open_early_session(const protocol::session_hint& hint) {
+  protocol::open_session request{hint.time_to_live_ms};
+  if (home.partitions && !hint.config_space) {
+    if (!hint.key_hash) return;
+    request.partition = partition_of_hash(*hint.key_hash, home.partitions->count());
+  }
+  // The client's own request gets the refusal, or waits for its share of CPU time.
+  if (authorize(who_, request) || !may_do(class_)) return;
+  home.share.enter(class_);
+  early_session_ = early_session{request, home.loop.now()};
+  handle(request_context{*this, 0, 0}, protocol::open_session(request));
+}
+
+// Returns true if the outcome has become the answer to the client's request.
+CONFMAN_DECL bool connection::settle_early_session(protocol::answer& outcome) {
+  outcome.id = early_session_->claimed_by;
+  if (outcome.id == 0 && !outcome.error)
+    early_session_->opened = std::get<protocol::session_answer>(outcome.body);
+  else
+    early_session_.reset();
+  return outcome.id != 0;
+}
+
+CONFMAN_DECL bool connection::claim_early_session(std::uint64_t id, const protocol::open_session& asked) {
+  if (id == 0 || !early_session_ || early_session_->claimed_by != 0) return false;
+  early_session& early = *early_session_;
+  // The client counts on most of the time to live.
+  const bool is_recent = home.loop.now() - early.began <= to_time(asked.time_to_live_ms) / 8;
+  if (!is_recent || asked.time_to_live_ms != early.request.time_to_live_ms ||
+      asked.partition != early.request.partition)
+    return false;
+  early.claimed_by = id;
+  if (early.opened) send({0, true, {}, *early.opened});
+  return true;
 }
 
 // --- for requests and tasks

@@ -313,6 +313,7 @@ template <class... Kinds>
 
 CONFMAN_DECL void connection::send(protocol::answer what) {
   if (state_ != state::open) return;
+  if (what.id == 0 && early_session_ && !settle_early_session(what)) return;
   std::size_t bytes = protocol::answer_bytes(what);
   // Streams make this decision themselves, because they must know where the client can continue.
   if (bytes > protocol::bulk_bytes && redirects() &&

@@ -372,6 +372,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::open_session&& r) {
     return o.refuse({errc::bad_option, "a session's time to live is " + std::to_string(r.time_to_live_ms) +
                                            " ms, which is out of range: choose 1 to " +
                                            std::to_string(max_session_ttl_ms) + " ms (7 days)"});
+  if (o.client.claim_early_session(o.id, r)) return;
   if (r.partition) return open_session_in(o, *r.partition, r.time_to_live_ms);
   const result<call_pointer> waits = begin_write(o, {});
   if (!waits) return o.refuse(waits.error());
