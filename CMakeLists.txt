@@ -25,7 +25,7 @@ set(CONFMAN_RAPIDJSON "AUTO" CACHE STRING "Histories in files, by RapidJSON: AUT
 set_property(CACHE CONFMAN_RAPIDJSON PROPERTY STRINGS AUTO ON OFF)
 set(CONFMAN_ZSTD "AUTO" CACHE STRING "Snapshots compressed with zstd: AUTO (if it is found), ON or OFF")
 set_property(CACHE CONFMAN_ZSTD PROPERTY STRINGS AUTO ON OFF)
-option(CONFMAN_REDUCE_SIZE "Optimise cold code for size, and link programs with --gc-sections" ON)
+option(CONFMAN_REDUCE_SIZE "Optimise cold code for size, and give each function its own section" ON)
 option(CONFMAN_CCACHE "Compile through ccache where it is installed" OFF)
 option(CONFMAN_LIBRARY_BATCHES "Compile the library in two pieces: less in all, more after a change" OFF)
 option(CONFMAN_PCH "Compile tests, examples and tools with one precompiled header" OFF)

@@ -1,16 +1,14 @@
 # CONFMAN_REDUCE_SIZE: keeps the code that the library adds to a program small.
 
-set(confman_gc_sections "")  # The pkg-config file has this flag too.
 if(NOT CONFMAN_REDUCE_SIZE OR CONFMAN_SANITIZE OR NOT CMAKE_CXX_COMPILER_ID MATCHES "GNU|Clang" OR MSVC)
   return()
 endif()
 
-# With one section per function, the linker can drop the functions that a program never calls.
+# With one section per function, --gc-sections drops the functions that a program never calls. The program
+# must choose that flag itself, because it also applies to the program's own sections.
 get_target_property(confman_type confman TYPE)
 if(LINUX AND confman_type STREQUAL "STATIC_LIBRARY")
   target_compile_options(confman PRIVATE -ffunction-sections -fdata-sections)
-  target_link_options(confman INTERFACE LINKER:--gc-sections)
-  set(confman_gc_sections " -Wl,--gc-sections")
 endif()
 
 # A source with options of its own would leave its batch.

@@ -125,9 +125,6 @@ class ConfmanConan(ConanFile):
         if self.settings.os != 'Windows':
             library.defines.append('ASIO_HAS_STD_ALIGNED_ALLOC=1')
             library.system_libs = ['pthread']
-            if self.settings.os == 'Linux' and not self.options.shared:  # as in cmake/confman-size.cmake
-                library.exelinkflags = ['-Wl,--gc-sections']
-                library.sharedlinkflags = ['-Wl,--gc-sections']
             return
         library.system_libs = ['ws2_32', 'mswsock', 'synchronization', 'advapi32']
         library.defines.append('_WIN32_WINNT=0x0A00')

@@ -1,5 +1,5 @@
-# A consumer's own warnings must not fire inside confman's headers, and confman must not impose compile
-# options on a consumer.
+# A consumer's own warnings must not fire inside confman's headers, and confman must not impose flags on a
+# consumer.
 function(confman_strict_consumer target library)
   target_link_libraries(${target} PRIVATE ${library})
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror)
