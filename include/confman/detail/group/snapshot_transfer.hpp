@@ -98,6 +98,13 @@ class outgoing_snapshots {
     std::size_t reading = 0;      // pieces that the storage was asked for
     tick_count heard = 0;         // the last answer
     tick_count sent = 0;          // the last piece
+    // Pieces before this offset were sent again. If they had not been lost, each copy is answered with it.
+    std::optional<std::uint64_t> resent_until;
+
+    void go_back() noexcept {
+      resent_until = std::max(resent_until.value_or(0), next);
+      next = confirmed;
+    }
   };
   static constexpr std::size_t burst_ticks = 10;
 

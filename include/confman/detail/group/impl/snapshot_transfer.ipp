@@ -62,7 +62,7 @@ CONFMAN_DECL std::vector<node_id> outgoing_snapshots::tick(tick_count now) {
     if (now - t.heard >= options_.give_up) failed.push_back(to);
     // A follower that confirmed the whole file and then fell silent is asked once more.
     if (t.confirmed == t.file.bytes) t.confirmed = 0;
-    t.next = t.confirmed;
+    t.go_back();
     t.known = false;
   }
   for (const node_id to : failed) transfers_.erase(to);
@@ -125,12 +125,14 @@ CONFMAN_DECL bool outgoing_snapshots::answered(node_id from, const snapshot_piec
   const bool first = !std::exchange(t.known, true);
   if (!first && answer.next < t.confirmed) return false;
   // The follower names the same place again: it got a piece that doesn't continue the file, so one is lost.
-  // The leader resends it only once, since the other pieces on their way bring the same answer.
+  // The leader resends it only once, since the other pieces on their way bring the same answer. The answers
+  // to needless copies show no loss: otherwise each resent window would cause the next one.
   const bool news = answer.next != t.confirmed;
-  const bool lost = !news && !std::exchange(t.repeated, true);
+  const bool lost = !news && answer.next != t.resent_until && !std::exchange(t.repeated, true);
   if (news) t.repeated = false;
   t.confirmed = answer.next;
-  if (first || lost || t.next < t.confirmed) t.next = t.confirmed;
+  if (lost) t.go_back();
+  if (first || t.next < t.confirmed) t.next = t.confirmed;
   return false;
 }
 
