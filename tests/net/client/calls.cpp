@@ -279,7 +279,7 @@ TEST_CASE("client: a backup is complete under its name, or absent") {
   faulty_relay relay(cluster.address(1));
   client c(behind(relay));
   temporary_directory files;
-  for (int i = 0; i < 20; ++i) c.put("/b/" + std::to_string(i), std::string(100'000, 'v'));
+  for (int i = 0; i < 20; ++i) c.put("/b/" + std::to_string(i), std::string(250'000, 'v'));
   CHECK(c.take_snapshot()->index >= c.get("/b/19")->at().index);
 
   // The connection breaks in the middle, and the copy begins anew.

@@ -1,14 +1,17 @@
 // A paged call either collects its answers into one result, or hands them to a blocked thread one by one.
 #pragma once
 
+#include <algorithm>
 #include <condition_variable>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <utility>
 
+#include "confman/detail/client/page_requests.hpp"
 #include "confman/detail/client/replies.hpp"
 #include "confman/detail/client/watch_position.hpp"
 
@@ -28,7 +31,8 @@ class collecting_call final : public client_call {
     if (asked.of_config) space = key_space::config;
   }
 
-  void prepare(client_core&, const client_link&, client_time) override {
+  void prepare(client_core&, const client_link&, client_time now) override {
+    requests_.emplace(now);
     if (std::exchange(collected_, 0) != 0) repeatable = ++restarts_ < max_restarts;
     result_ = {};
   }
@@ -43,7 +47,8 @@ class collecting_call final : public client_call {
       return reply_(answer.error, answer.error ? Result() : std::move(result_));
     }
     deadline = now + core.options().request_timeout;
-    link->tell(id, protocol::more{});
+    requests_->arrived(now);
+    if (const std::uint32_t pages = requests_->ask(now)) link->tell(id, protocol::more{pages});
   }
   void fail(client_core&, failure why) override { reply_(std::move(why)); }
 
@@ -51,6 +56,7 @@ class collecting_call final : public client_call {
   const add_function add_;
   owned_reply<Result> reply_;
   Result result_{};
+  std::optional<page_requests> requests_;
   std::size_t collected_ = 0;
   unsigned restarts_ = 0;
 };
@@ -83,11 +89,12 @@ class page_reader {
   // The core limits the wait. Precondition: the one before was neither the last nor an error.
   [[nodiscard]] protocol::answer next() {
     std::unique_lock lock(box_->mutex);
-    box_->filled.wait(lock, [this] { return box_->page.has_value(); });
-    protocol::answer page = *std::exchange(box_->page, std::nullopt);
+    box_->filled.wait(lock, [this] { return !box_->pages.empty(); });
+    protocol::answer page = std::move(box_->pages.front());
+    box_->pages.pop_front();
     lock.unlock();
     engine_->with(number_, [](client_core& core, client_call& of) {
-      static_cast<call&>(of).page_taken(core.loop().now() + core.options().request_timeout);
+      static_cast<call&>(of).page_taken(core.loop().now(), core.options().request_timeout);
     });
     return page;
   }
@@ -96,7 +103,7 @@ class page_reader {
   struct box {
     std::mutex mutex;
     std::condition_variable filled;
-    std::optional<protocol::answer> page;  // an error, or the first of a new beginning, replaces it
+    std::deque<protocol::answer> pages;  // An error, or the first page of a new attempt, replaces them.
   };
 
   class call final : public client_call {
@@ -104,43 +111,53 @@ class page_reader {
     call(single_request&& asked, std::shared_ptr<box> into, bool may_restart)
         : client_call(asked.kind, std::move(asked.body), asked.name),
           box_(std::move(into)),
+          // A page of a list may have a value of any size, so a list holds only one page ahead.
+          max_ahead_(asked.kind == call_kind::snapshot ? page_requests::max_ahead : 1),
           restarts_(may_restart ? 0 : max_restarts) {
       paged = true;
       prefers_leader = asked.kind == call_kind::snapshot;  // a member that is cut off has an old state
     }
 
-    void prepare(client_core&, const client_link&, client_time) override {
+    void prepare(client_core&, const client_link&, client_time now) override {
       if (std::exchange(has_begun_, false)) ++restarts_;
-      owes_more_ = false;
+      requests_.emplace(now);
     }
-    void take(client_core& core, protocol::answer&& answer, client_time) override {
-      has_begun_ = owes_more_ = true;
+    void take(client_core& core, protocol::answer&& answer, client_time now) override {
+      const bool replaces = !std::exchange(has_begun_, true) || answer.error;
       repeatable = restarts_ < max_restarts;
       deadline = client_time::max();  // it is the reader's turn
-      if (answer.last || answer.error) core.finish(*this);
-      put(std::move(answer));
+      if (answer.last || answer.error)
+        core.finish(*this);
+      else
+        requests_->arrived(now);
+      put(std::move(answer), replaces);
     }
-    void fail(client_core&, failure why) override { put({.error = std::move(why)}); }
+    void fail(client_core&, failure why) override { put({.error = std::move(why)}, true); }
 
     // If that page was of a stream that has broken since, the next one keeps the time that it was given.
-    void page_taken(client_time next_by) {
-      if (deadline == client_time::max()) deadline = next_by;
+    void page_taken(client_time now, client_time::duration timeout) {
       const std::lock_guard lock(box_->mutex);
-      if (!link || box_->page || !std::exchange(owes_more_, false)) return;
-      link->tell(id, protocol::more{});
+      const std::size_t unread = box_->pages.size();
+      if (unread == 0 && deadline == client_time::max()) deadline = now + timeout;
+      if (!link) return;
+      if (const std::uint32_t pages = requests_->ask(now, max_ahead_ - std::min(max_ahead_, unread)))
+        link->tell(id, protocol::more{pages});
     }
 
    private:
-    void put(protocol::answer&& answer) {
+    void put(protocol::answer&& answer, bool replaces) {
       const std::lock_guard lock(box_->mutex);
-      box_->page = std::move(answer);
+      // A faulty member must not fill the memory. The gap that this leaves in a backup is detected.
+      if (replaces || box_->pages.size() >= max_ahead_) box_->pages.clear();
+      box_->pages.push_back(std::move(answer));
       box_->filled.notify_one();
     }
 
     const std::shared_ptr<box> box_;
+    const std::size_t max_ahead_;
+    std::optional<page_requests> requests_;
     unsigned restarts_;
     bool has_begun_ = false;
-    bool owes_more_ = false;
   };
 
   const std::shared_ptr<client_engine> engine_;
