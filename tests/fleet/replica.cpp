@@ -232,7 +232,7 @@ void replica::propose(result<prepared_write> what, write_job::handler done,
   // The library has stamped the command with the real time.
   what->last.timestamp = wall_time();
   if (!what->value.empty())
-    return send_always(*new large_write<replica>(weak_from_this(), *job, *std::move(what), next_upload()));
+    return send_always(*new large_write(uploads_, *job, *std::move(what), thread.random() | 1));
   if (!lease) {
     command_view command = *decode(what->command);
     command.timestamp = wall_time();

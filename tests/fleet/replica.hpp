@@ -58,6 +58,7 @@ class member_site final : public site {
 // Any thread of the process may call the public functions. The handlers run on `thread`, and must post.
 class replica final : private group_owner,
                       private request_receiver,
+                      private upload_port,
                       public std::enable_shared_from_this<replica> {
  public:
   explicit replica(member_site& at);
@@ -84,10 +85,6 @@ class replica final : private group_owner,
   void leave(std::function<void()> done);
   void stop();
 
-  // large_write uses these two.
-  void send_always(node_request& request);
-  [[nodiscard]] std::uint64_t next_upload() { return thread.random() | 1; }
-
   loop& thread;
 
  private:
@@ -107,6 +104,15 @@ class replica final : private group_owner,
   void accept(read_operation& operation) override;
   void accept(cluster_operation& operation) override;
   void accept_cancel(std::uint64_t) override {}
+
+  // --- upload_port
+  void send_always(node_request& request) override;
+  [[nodiscard]] bool accepts_entries() const override { return running(); }
+  void submit_entry(write_operation& entry) override { group_->submit(entry); }
+  [[nodiscard]] tick_count group_ticks() override { return group_->now(); }
+  [[nodiscard]] std::chrono::microseconds steady_time() const override {
+    return std::chrono::microseconds(w_.net.now());
+  }
 
   // --- group_owner
   void send(message&& m) override;
@@ -137,6 +143,8 @@ class replica final : private group_owner,
   map_state map_;
   readiness ready_;
   control_bridge bridge_{options_.reports_process, options_.tick};
+  upload_queue uploads_{*this, options_.group,
+                        static_cast<tick_count>(options_.request_timeout / options_.tick) + 1};
   cluster_metadata stored_;
   lease_view leases_;
   tick_clock clock_;

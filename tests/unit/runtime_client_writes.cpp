@@ -8,7 +8,6 @@
 #include <string>
 #include <vector>
 
-#include "confman/detail/node/large_write.hpp"
 #include "confman/transaction.hpp"
 #include "unit/runtime_mixed_cluster.hpp"
 
@@ -222,28 +221,6 @@ TEST_CASE("ordered writes: a custom transport still sends them after it has lost
   CHECK(formats.sending(write));
   write.term = term_t(5);
   CHECK_FALSE(formats.sending(write));
-}
-
-TEST_CASE(
-    "ordered writes: all pieces of a large value are the client's, and only the last one has an order") {
-  struct queueing_node {
-    void send_always(node_request&) {}
-    std::uint64_t next_upload() { return 2; }
-  };
-  const auto node = std::make_shared<queueing_node>();
-  prepared_write what;
-  what.key = "/large";
-  what.value = shared_bytes::copy(std::string(max_piece_bytes + 1, 'x'));
-  what.client = true;
-  what.after = 7;
-  test_write user;
-  write_operation* const pieces = new large_write<queueing_node>(node, user, std::move(what), 1);
-  for (const std::uint64_t after : {0u, 0u, 7u}) {
-    CHECK(pieces->client);
-    CHECK(pieces->after == after);
-    pieces->complete({}, {});
-  }
-  CHECK(user.ended_with({}));
 }
 
 TEST_CASE("host activity: a host's steady writes reach every member, and count for one second") {

@@ -29,6 +29,7 @@ namespace confman::detail {
 
 class control_bridge;
 class map_state;
+class upload_queue;
 namespace service {
 class served_partitions;
 }  // namespace service
@@ -78,6 +79,8 @@ class any_node : public node_base {
   [[nodiscard]] virtual bool hosts_write() const noexcept { return false; }
   // Returns null for a reader.
   [[nodiscard]] virtual control_bridge* bridge() noexcept { return nullptr; }
+  // Returns null for a reader. Only the node's thread may call the queue.
+  [[nodiscard]] virtual upload_queue* uploads() noexcept { return nullptr; }
   // Returns whether the session's write can still take effect. Only the node's thread may call it.
   [[nodiscard]] CONFMAN_DECL bool awaits_write(std::uint64_t session, std::uint64_t sequence) const noexcept;
   // Queues a control_message to a peer. It may be lost, but also goes out while the member is leaving.

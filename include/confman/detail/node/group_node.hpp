@@ -20,6 +20,7 @@
 #include "confman/detail/monitor/node_monitor.hpp"
 #include "confman/detail/node/any_node.hpp"
 #include "confman/detail/node/control_bridge.hpp"
+#include "confman/detail/node/large_write.hpp"
 #include "confman/detail/node/metadata_file.hpp"
 #include "confman/detail/node/node_options.hpp"
 #include "confman/detail/node/raft_runtime.hpp"
@@ -38,7 +39,7 @@ namespace confman::detail {
 //
 // Thread safety: any thread may call the public functions. The others run on the Raft thread.
 template <class Node, class Base = any_node>
-class group_node : public Base, protected request_receiver {
+class group_node : public Base, protected request_receiver, private upload_port {
  public:
   [[nodiscard]] std::error_code send(node_request& request) final {
     if (const std::error_code refused = this->refusal()) return refused;
@@ -86,6 +87,7 @@ class group_node : public Base, protected request_receiver {
   }
   [[nodiscard]] bool hosts_write() const noexcept final { return hosts_write_; }
   [[nodiscard]] control_bridge* bridge() noexcept final { return &bridge_; }
+  [[nodiscard]] upload_queue* uploads() noexcept final { return &uploads_; }
 
  protected:
   // A snapshot has no deadline, because its duration depends on the state's size and on the disk.
@@ -125,8 +127,6 @@ class group_node : public Base, protected request_receiver {
   }
   void accept(write_operation& operation) final {
     if (!this->running()) return operation.complete(errc::stopped, {});
-    if (this->numbers_.was_cancelled(operation.id))
-      return operation.complete(asio::error::operation_aborted, {});
     operation.deadline = request_deadline();
     node().submit_write(operation);
   }
@@ -146,6 +146,7 @@ class group_node : public Base, protected request_receiver {
     if (!this->running()) return done({failure(errc::stopped)});
     node().group_for_work().submit(std::move(call), request_deadline(), std::move(done));
   }
+  void cancel_upload(std::uint64_t id) final { uploads_.cancel(id, asio::error::operation_aborted); }
   [[nodiscard]] tick_count deadline_after(std::chrono::milliseconds time) {
     return node().raft()->now() + static_cast<tick_count>(time / options_.tick) + 1;
   }
@@ -255,6 +256,16 @@ class group_node : public Base, protected request_receiver {
   [[nodiscard]] Node& node() noexcept { return static_cast<Node&>(*this); }
   [[nodiscard]] const Node& node() const noexcept { return static_cast<const Node&>(*this); }
 
+  [[nodiscard]] bool accepts_entries() const final { return this->running(); }
+  void submit_entry(write_operation& entry) final { node().submit_write(entry); }
+  [[nodiscard]] tick_count group_ticks() final { return node().raft()->now(); }
+  [[nodiscard]] std::chrono::microseconds steady_time() const final {
+    return std::chrono::duration_cast<std::chrono::microseconds>(
+        std::chrono::steady_clock::now().time_since_epoch());
+  }
+
+  upload_queue uploads_{*this, options_.group,
+                        static_cast<tick_count>(options_.request_timeout / options_.tick) + 1};
   incarnation_id incarnation_;
   std::atomic<bool> offers_leases_{false};
   std::atomic<bool> hosts_write_{false};

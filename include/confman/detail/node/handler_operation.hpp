@@ -107,6 +107,7 @@ class cancel_request final : public node_request {
   void deliver(request_receiver& to) override {
     const std::unique_ptr<cancel_request> self(this);
     to.accept_cancel(operation_);
+    to.cancel_upload(operation_);
   }
   void discard() noexcept override { delete this; }
 

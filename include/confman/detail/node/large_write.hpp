@@ -1,17 +1,25 @@
-// These classes write a value that is too large for one log entry in pieces.
+// These classes write values that are too large for one log entry in pieces (ADR 7).
 #pragma once
 
-#include <algorithm>
+#include <chrono>
+#include <cstddef>
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include "confman/api/map/command.hpp"
 #include "confman/api/map/limits.hpp"
+#include "confman/config.hpp"
+#include "confman/detail/base/send_window.hpp"
+#include "confman/detail/map/upload_progress.hpp"
 #include "confman/detail/node/node_request.hpp"
 
 namespace confman::detail {
+
+struct group_options;
 
 // This struct holds a caller's write after it has been validated and encoded.
 struct prepared_write {
@@ -26,103 +34,121 @@ struct prepared_write {
   std::uint64_t after = 0;
 };
 
-// This operation sends each piece after the previous one is applied, and then the write that refers to them.
-// Pieces and small writes thus alternate in the log, on the network and on disk, and a heartbeat waits for at
-// most one piece. Applying a piece twice is harmless, so it is resent after a failover.
-//
-// `Node` provides send_always() and next_upload(). The operation owns itself until it has completed `user`.
-template <class Node>
-class large_write final : public write_operation, public node_request {
+// An upload_queue uses its node through this interface.
+class upload_port {
+ public:
+  virtual void send_always(node_request& request) = 0;
+  [[nodiscard]] virtual bool accepts_entries() const = 0;
+  // The queue calls the following functions only after accepts_entries() has returned true.
+  virtual void submit_entry(write_operation& entry) = 0;
+  [[nodiscard]] virtual tick_count group_ticks() = 0;
+  [[nodiscard]] virtual std::chrono::microseconds steady_time() const = 0;
+
+ protected:
+  ~upload_port() = default;
+};
+
+class upload_queue;
+
+// This request carries a large write to its queue, which then owns it and completes `user`.
+class large_write final : public node_request {
  public:
   // `upload` is a number that this node never uses twice.
-  large_write(std::weak_ptr<Node> node, write_operation& user, prepared_write&& what, std::uint64_t upload)
-      : node_(std::move(node)), user_(&user), what_(std::move(what)), upload_(upload) {
-    id = user.id;
-    client = what_.client;
-    prepare();
+  large_write(upload_queue& queue, write_operation& user, prepared_write&& what, std::uint64_t upload)
+      : queue_(queue), user_(user), what_(std::move(what)), progress_(what_.value.size()) {
+    what_.last.key = what_.key;
+    what_.last.upload = upload;
   }
+  large_write(large_write&&) = delete;
 
-  void deliver(request_receiver& to) override { to.accept(static_cast<write_operation&>(*this)); }
-  void discard() noexcept override { end(); }
-  void abandon() noexcept override { end(); }
-
-  void complete(std::error_code code, const apply_result& outcome) override {
-    if (code == errc::upload_expired && may_restart()) return restart();
-    if (last_) return finish(code, outcome);
-    // Pieces change no key, so the write was not applied, whatever became of this piece.
-    if (code) return finish(code == errc::outcome_unknown ? make_error_code(errc::no_leader) : code, {});
-    sent_ += piece_bytes();
-    send_next();
-  }
+  CONFMAN_DECL void deliver(request_receiver&) override;
+  CONFMAN_DECL void discard() noexcept override;
 
  private:
-  static constexpr int max_uploads_begun = 3;
+  friend upload_queue;
 
-  // An upload expires if its pieces were evicted or one arrived out of order. It may restart, unless its last
-  // entry was sent in a session, which would only repeat the stored result.
-  [[nodiscard]] bool may_restart() const noexcept {
-    return begun_ < max_uploads_begun && !(last_ && repeatable);
-  }
-  void restart() {
-    if (const std::shared_ptr<Node> node = node_.lock()) upload_ = node->next_upload();
-    ++begun_;
-    sent_ = 0;
-    last_ = false;
-    send_next();
-  }
-  void send_next() {
-    const std::shared_ptr<Node> node = node_.lock();
-    if (!node) return abandon();
-    prepare();
-    node->send_always(*this);  // The piece is queued, because the group is in the middle of its work.
-  }
+  struct outcome {
+    std::error_code code;
+    apply_result applied;
+    std::string why;
+  };
 
-  [[nodiscard]] std::size_t piece_bytes() const noexcept {
-    return std::min(max_piece_bytes, what_.value.size() - sent_);
-  }
-
-  void prepare() {
-    command_view next = what_.last;
-    if (sent_ < what_.value.size()) {
-      next = {};
-      next.kind = command_kind::upload_piece;
-      next.author = what_.last.author;
-      next.timestamp = what_.last.timestamp;
-      next.total_bytes = what_.value.size();
-      next.offset = sent_;
-      next.value = what_.value.view().substr(sent_, piece_bytes());
-      repeatable = true;
-    } else {
-      last_ = true;
-      repeatable = what_.repeatable;
-    }
-    after = last_ ? what_.after : 0;
-    next.key = what_.key;
-    next.upload = upload_;
-    in_doubt = false;
-    command = encode(next);
-  }
-
-  void finish(std::error_code code, const apply_result& outcome) {
-    write_operation* const user = user_;
-    const apply_result copy = outcome;
-    user->why = std::move(why);
-    delete this;
-    user->complete(code, copy);
-  }
-  void end() noexcept {
-    write_operation* const user = user_;
-    delete this;
-    user->abandon();
-  }
-
-  std::weak_ptr<Node> node_;
-  write_operation* user_;
+  upload_queue& queue_;
+  write_operation& user_;
   prepared_write what_;
-  std::uint64_t upload_;
-  std::size_t sent_ = 0;  // The number of bytes that have been applied.
-  bool last_ = false;
-  int begun_ = 1;  // The number of uploads begun.
+  upload_progress progress_;
+  tick_count queued_at_ = 0;
+  std::uint64_t turn_ = 0;  // The write with the lowest turn sends next.
+  std::size_t in_flight_ = 0;
+  bool last_in_flight_ = false;
+  int evictions_ = 0;
+  outcome failed_;  // While this has a code, the write sends nothing.
+};
+
+// The queue sends the entries of all large writes of a node through one window. The window outlasts the
+// writes, so each begins with what the earlier ones have learned about the link. A write fails if the queue
+// makes no progress for the request timeout.
+//
+// The class does no I/O. Thread safety: it runs on the node's thread.
+// Lifetime: it must outlive the group, and the requests that it has sent to the node.
+class upload_queue final : private node_request {
+ public:
+  // A cluster has room for max_uploads, and more would evict each other. Each member therefore takes only a
+  // share, and its further writes wait in order.
+  static constexpr std::size_t max_active = max_uploads / 8;
+  static constexpr std::uint64_t max_active_bytes = max_upload_bytes / 5;
+
+  // `timeout` is the request timeout.
+  CONFMAN_DECL upload_queue(upload_port& node, const group_options& options, tick_count timeout);
+  upload_queue(upload_queue&&) = delete;
+  CONFMAN_DECL ~upload_queue();
+
+  [[nodiscard]] const send_window& window() const noexcept { return window_; }
+
+  // Fails the write with busy if too many writes or bytes are waiting.
+  CONFMAN_DECL void add(std::unique_ptr<large_write> write);
+  // Ends the write of this id, if it still waits. Cancel the id in the group first.
+  CONFMAN_DECL void cancel(std::uint64_t id, std::error_code code);
+
+ private:
+  struct sent_entry final : write_operation {
+    void complete(std::error_code code, const apply_result& result) override {
+      queue->completed(*this, code, result);
+    }
+
+    upload_queue* queue = nullptr;
+    large_write* of = nullptr;  // It is null if the write has ended.
+    std::size_t number = 0;
+    send_window::ticket ticket;
+  };
+
+  // The queue submits one entry per request to itself. The node thus handles its other inputs in between,
+  // and the group is never called from one of its own completions.
+  CONFMAN_DECL void deliver(request_receiver&) override;
+  void discard() noexcept override {}
+  CONFMAN_DECL void wake();
+
+  [[nodiscard]] CONFMAN_DECL large_write* next_sender() const;
+  CONFMAN_DECL void submit_next(large_write& write, tick_count deadline);
+  CONFMAN_DECL void completed(sent_entry& sent, std::error_code code, const apply_result& result);
+  CONFMAN_DECL void retry_or_fail(large_write& write);
+  CONFMAN_DECL void finish(large_write& write, large_write::outcome with);
+  [[nodiscard]] std::uint64_t now() const { return static_cast<std::uint64_t>(node_.steady_time().count()); }
+
+  upload_port& node_;
+  const tick_count timeout_;
+  const std::size_t max_writes_;
+  send_window window_;
+  std::list<std::unique_ptr<large_write>> writes_;  // They are in the order of their arrival.
+  std::list<sent_entry> entries_;                   // They are in the order of their submission.
+  std::uint64_t bytes_ = 0;                         // The values of writes_ have this total size.
+  std::uint64_t turns_ = 0;
+  tick_count progress_at_ = 0;
+  bool woken_ = false;
 };
 
 }  // namespace confman::detail
+
+#if !defined(CONFMAN_COMPILED)
+#include "confman/detail/node/impl/large_write.ipp"
+#endif

@@ -70,6 +70,8 @@ class request_receiver {
   virtual void accept(read_operation& operation) = 0;
   virtual void accept(cluster_operation& operation) = 0;
   virtual void accept_cancel(std::uint64_t operation) = 0;
+  // This call follows accept_cancel(), because a large write may wait outside the group.
+  virtual void cancel_upload(std::uint64_t /*operation*/) {}
   // Another thread has changed a lease.
   virtual void accept_wake() {}
   // Only a partition host gets these calls.

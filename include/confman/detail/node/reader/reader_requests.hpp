@@ -102,7 +102,6 @@ class reader_requests {
   const std::function<void()> answered_;
   const std::function<void(const failure&)> refused_;
 
-  std::map<std::uint64_t, std::string> uploads_;  // the large values that are being reassembled
   std::int64_t last_number_ = 0;
   waiters sent_;          // the writes in flight, by number; the client enforces their deadlines
   waiters for_time_;      // the linearizable reads, by arrival time in microseconds

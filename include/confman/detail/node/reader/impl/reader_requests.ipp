@@ -56,12 +56,6 @@ CONFMAN_DECL void reader_requests::accept(write_operation& write, std::error_cod
     write.why = command.error().what;
     return write.complete(command.error().code, {});
   }
-  if (command->kind == command_kind::upload_piece && !cancelled) {
-    uploads_[command->upload].append(command->value);
-    return write.complete({}, {});
-  }
-  const auto large = uploads_.extract(command->upload);
-  if (large) command->value = large.mapped();
   if (cancelled) return write.complete(cancelled, {});
   // Another cluster would accept the write, and evaluate its conditions against unrelated revisions.
   if (problem.code == errc::wrong_cluster || problem.code == errc::history_lost) {
@@ -201,7 +195,6 @@ CONFMAN_DECL void reader_requests::on_cluster_replaced() {
 }
 
 CONFMAN_DECL void reader_requests::end() {
-  uploads_.clear();
   for (waiters* const all : {&sent_, &for_time_, &for_revision_, &for_age_})
     for (const auto& [order, one] : std::exchange(*all, {}))
       one.complete(one.read ? errc::stopped : errc::outcome_unknown);
