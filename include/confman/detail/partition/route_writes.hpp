@@ -4,10 +4,13 @@
 #include <bitset>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <string_view>
 #include <vector>
 
 #include "confman/config.hpp"
+#include "confman/detail/base/send_window.hpp"
+#include "confman/detail/map/upload_progress.hpp"
 #include "confman/detail/partition/route_operation.hpp"
 #include "confman/detail/partition/route_reads.hpp"
 
@@ -37,7 +40,7 @@ class route_writes {
   route_writes(route_links& links, route_reads& reads)
       : links_(links), reads_(reads), calls_(links.random.next()) {}
 
-  [[nodiscard]] std::size_t size() const noexcept { return calls_.size(); }
+  [[nodiscard]] std::size_t size() const noexcept { return calls_.size() - window_.in_flight(); }
 
   CONFMAN_DECL void write(const partition_write& what, handler done);
 
@@ -52,11 +55,23 @@ class route_writes {
 
   enum class stage : std::uint8_t {
     opening,     // it opens the session
-    uploading,   // the pieces of a large value go first, one after the other
+    uploading,   // the pieces of a large value go first
+    piece,       // it is one try of a piece of another call
     unnumbered,  // it waits for a session, or for room in it
     writing,
     blocked,  // it waits for a lock to go
     unseen,   // it is done, and waits for the replica here
+  };
+  struct call;
+  struct sent_piece {
+    call* request;
+    std::size_t number;
+    send_window::ticket ticket;
+  };
+  struct upload {
+    shared_bytes value;
+    upload_progress progress;
+    std::vector<sent_piece> in_flight;
   };
   struct call : route_attempt {
     stage now = stage::unnumbered;
@@ -70,8 +85,8 @@ class route_writes {
     std::uint64_t session = 0;
     std::uint64_t sequence = 0;  // 0: it has none
     std::size_t bytes_away = 0;
-    shared_bytes large;  // a value that goes in pieces
-    std::size_t uploaded = 0;
+    std::unique_ptr<upload> large;  // a value that goes in pieces
+    call* whole = nullptr;          // the write to which a piece belongs
     stamped_result result;
     handler done;
   };
@@ -96,13 +111,18 @@ class route_writes {
   void release(call& c);
 
   [[nodiscard]] bool may_upload(call& c);
+  void send_pieces(call& c);
+  void piece_applied(call& piece);
+  void piece_failed(call& piece, std::error_code why, bool timed_out);
+  void drop_pieces(call& c);
+
   void send(call& c);
-  [[nodiscard]] shared_bytes next_piece(const call& c) const;
+  [[nodiscard]] bool has_room(node_id to);
+  void transmit(call& c, node_id to, shared_bytes command);
   void returned(call& c);
   void lost(call& c, bool timed_out);
 
   void refused(call& c, std::error_code why);
-  void piece_applied(call& c, std::error_code code);
   void applied(call& c, const stamped_result& result);
   void take_result(call& c, const stamped_result& result);
   void wait_for_locks(call& c, std::uint64_t refused_at);
@@ -114,6 +134,7 @@ class route_writes {
   route_reads& reads_;
   route_table<call> calls_;
   std::vector<partition_session> sessions_;
+  send_window window_{initial_upload_window, max_upload_window};  // All uploads of this host share it.
 };
 
 }  // namespace confman::detail

@@ -78,6 +78,7 @@ inline void route_writes::drain(partition_id partition) {
 // The cluster may forget the answer. A try that is still on its way is refused from then on.
 inline void route_writes::release(call& c) {
   partition_session& s = session_of(c.partition);
+  if (c.large) drop_pieces(c);
   if (std::exchange(c.has_upload, false)) --s.uploads;
   const std::uint64_t sequence = std::exchange(c.sequence, 0);
   if (sequence == 0 || c.session != s.id) return;
@@ -87,21 +88,7 @@ inline void route_writes::release(call& c) {
   if (!s.unnumbered.empty()) drain(c.partition);
 }
 
-// --- tries ---
-
-inline shared_bytes route_writes::next_piece(const call& c) const {
-  const command_view last = *decode(c.command);
-  command_view piece;
-  piece.kind = command_kind::upload_piece;
-  piece.author = last.author;
-  piece.timestamp = links_.clock.now().micros();
-  piece.key = last.key;
-  piece.upload = last.upload;
-  piece.total_bytes = c.large.size();
-  piece.offset = c.uploaded;
-  piece.value = c.large.view().substr(c.uploaded, max_piece_bytes);
-  return encode(piece);
-}
+// --- uploads ---
 
 // A partition has room for max_uploads, and more would push each other out again and again. A write that has
 // its number doesn't wait: those that upload may be waiting for room in the session.
@@ -116,13 +103,84 @@ inline bool route_writes::may_upload(call& c) {
   return c.has_upload = true;
 }
 
+// The write itself follows the last piece at once.
+inline void route_writes::send_pieces(call& c) {
+  if (!may_upload(c)) return void(c.refusal = errc::busy);
+  upload& u = *c.large;
+  const node_id to = links_.choose(c, false);
+  for (; u.progress.may_send(); u.progress.advance()) {
+    if (u.progress.is_last(u.progress.next())) {
+      u.progress.advance();
+      if (c.sequence == 0) return queue(c);
+      c.now = stage::writing;
+      return send(c);
+    }
+    // One piece may exceed the window, so that a partition without a leader cannot block the others.
+    if ((!u.in_flight.empty() && !window_.has_room()) || !has_room(to)) return;
+    command_view command = u.progress.next_piece(*decode(c.command), u.value.view());
+    command.timestamp = links_.clock.now().micros();
+    call& piece = calls_.add();
+    piece.now = stage::piece;
+    piece.whole = &c;
+    piece.partition = c.partition;
+    piece.deadline = c.deadline;
+    piece.timeouts = c.timeouts;
+    u.in_flight.push_back({&piece, u.progress.next(), window_.send(links_.below.now())});
+    transmit(piece, to, encode(command));
+  }
+}
+
+inline void route_writes::piece_applied(call& piece) {
+  call& c = *piece.whole;
+  upload& u = *c.large;
+  const auto sent = std::find_if(u.in_flight.begin(), u.in_flight.end(),
+                                 [&](const sent_piece& each) { return each.request == &piece; });
+  if (u.progress.is_full_piece(sent->number))
+    window_.acknowledged(sent->ticket, links_.below.now());
+  else
+    window_.release();
+  u.progress.applied(sent->number);
+  u.in_flight.erase(sent);
+  calls_.remove(piece);
+  if (c.now != stage::uploading) return;
+  c.failures = 0;
+  send(c);
+}
+
+// A piece changes no key, so its failure never puts the write in doubt.
+inline void route_writes::piece_failed(call& piece, std::error_code why, bool timed_out) {
+  call& c = *piece.whole;
+  const node_id to = piece.to;
+  drop_pieces(c);
+  if (c.now != stage::uploading) return;  // The write's own result will show whether a piece is missing.
+  c.to = to;
+  c.large->progress.rewind(why == errc::upload_expired);
+  if (why == errc::upload_expired) return send(c);
+  why ? refused(c, why) : links_.pause(c, timed_out);
+}
+
+inline void route_writes::drop_pieces(call& c) {
+  for (const sent_piece& sent : std::exchange(c.large->in_flight, {})) {
+    returned(*sent.request);
+    calls_.remove(*sent.request);
+    window_.release();
+  }
+}
+
+// --- tries ---
+
 inline void route_writes::send(call& c) {
   c.due = links_.below.now();
   if (c.due >= c.deadline) return;  // the next tick ends it
-  if (c.now == stage::uploading && !may_upload(c)) return void(c.refusal = errc::busy);
-  const node_id to = links_.choose(c, false);
-  if (to != links_.self && links_.bytes_away(to) >= links_.options.max_bytes_away) return;
-  shared_bytes command = c.now == stage::uploading ? next_piece(c) : c.command;
+  if (c.now == stage::uploading) return send_pieces(c);
+  if (const node_id to = links_.choose(c, false); has_room(to)) transmit(c, to, c.command);
+}
+
+inline bool route_writes::has_room(node_id to) {
+  return to == links_.self || links_.bytes_away(to) < links_.options.max_bytes_away;
+}
+
+inline void route_writes::transmit(call& c, node_id to, shared_bytes command) {
   if (to != links_.self) links_.bytes_away(to) += c.bytes_away = command.size();
   calls_.rename(c);
   links_.send(to, routed_write{links_.begin(c, to), std::move(command)});
@@ -133,8 +191,9 @@ inline void route_writes::returned(call& c) {
   if (c.bytes_away != 0) links_.bytes_away(c.to) -= std::exchange(c.bytes_away, 0);
 }
 
-// No reply will come. A piece changes no key, whatever became of it.
+// No reply will come. If the call is a piece, this removes it.
 inline void route_writes::lost(call& c, bool timed_out) {
+  if (c.now == stage::piece) return piece_failed(c, {}, timed_out);
   returned(c);
   if (c.now == stage::writing) c.in_doubt = true;
   links_.pause(c, timed_out);
@@ -177,15 +236,6 @@ inline void route_writes::refused(call& c, std::error_code why) {
   links_.pause(c, false);
 }
 
-inline void route_writes::piece_applied(call& c, std::error_code code) {
-  // Other uploads may have taken the place of this one.
-  c.uploaded = code ? 0 : c.uploaded + max_piece_bytes;
-  if (c.uploaded < c.large.size()) return send(c);
-  if (c.sequence == 0) return queue(c);
-  c.now = stage::writing;
-  send(c);
-}
-
 inline void route_writes::wait_for_locks(call& c, std::uint64_t refused_at) {
   c.now = stage::blocked;
   c.refusal = errc::lock_taken;
@@ -196,7 +246,7 @@ inline void route_writes::wait_for_locks(call& c, std::uint64_t refused_at) {
   const command_view command = *decode(c.command);
   if (command.kind == command_kind::transaction) {
     transaction_item item;
-    for (transaction_reader reader(c.large.empty() ? command.value : c.large.view()); reader.next(item);)
+    for (transaction_reader reader(c.large ? c.large->value.view() : command.value); reader.next(item);)
       append_item(query.text, {item.kind, item.key, {}, item.revision});
   } else {
     append_item(query.text, {item_kind::erase, command.key, {}, 0});
@@ -227,9 +277,11 @@ inline void route_writes::applied(call& c, const stamped_result& result) {
   }
   // The session keeps neither of these answers: the same number goes again.
   if (result.code == errc::busy) return refused(c, result.code);
-  if (result.code == errc::upload_expired && !c.large.empty()) {
+  if (result.code == errc::upload_expired && c.large) {
+    drop_pieces(c);
+    c.large->progress.rewind(true);
     c.now = stage::uploading;
-    return piece_applied(c, result.code);
+    return send(c);
   }
   c.in_doubt = false;
   if (result.code == errc::lock_taken) {
@@ -264,7 +316,8 @@ CONFMAN_DECL void route_writes::write(const partition_write& what, handler done)
   const bool large = what.value.size() > max_piece_bytes;
   if (!large && !c.of_caller && s.has_room() && s.unnumbered.empty()) return number(c, command);
   if (large) {
-    c.large = shared_bytes::copy(std::exchange(command.value, {}));
+    c.large = std::make_unique<upload>(
+        upload{shared_bytes::copy(std::exchange(command.value, {})), upload_progress(what.value.size()), {}});
     command.upload = links_.random.next() | 1;
     if (what.kind == command_kind::transaction)
       command.key = needs_no_room(what.value) ? roomless_upload_key : transaction_upload_key;
@@ -283,10 +336,13 @@ CONFMAN_DECL void route_writes::receive(node_id from, const write_reply& reply) 
   if (!c || !c->away || c->to != from) return;
   returned(*c);
   links_.heard(c->partition, reply.leader, reply.result.stamp);
+  if (c->now == stage::piece) {
+    const bool is_applied = reply.result.revision != 0 && !reply.result.code;
+    return is_applied ? piece_applied(*c) : piece_failed(*c, reply.result.code, false);
+  }
   if (reply.in_doubt && c->now == stage::writing) c->in_doubt = true;
   if (reply.result.revision == 0) return refused(*c, reply.result.code);
   c->failures = 0;
-  if (c->now == stage::uploading) return piece_applied(*c, reply.result.code);
   applied(*c, reply.result);
 }
 
@@ -312,7 +368,9 @@ CONFMAN_DECL void route_writes::tick() {
   const tick_count now = links_.below.now();
   calls_.trim();
   calls_.for_each([&](call& c) {
+    const bool is_piece = c.now == stage::piece;
     if (c.away && now >= c.due) lost(c, true);
+    if (is_piece) return;
     if (now >= c.deadline && c.now == stage::unseen) {
       std::erase(session_of(c.partition).unseen, c.id);
       return finish(c);
