@@ -124,6 +124,8 @@ class watched_hosts {
   std::size_t remote_messages = 0;
   bool takes = true, begun = false;
   std::size_t largest_message = 0;
+  bool ends_stream_after_page =
+      false;  // The next host that sends a part of a batch then forgets its streams.
 
  private:
   void send(std::uint64_t from, std::uint64_t to, const watch_message& m) {
@@ -133,6 +135,8 @@ class watched_hosts {
       largest_message = std::max(largest_message, bytes.size());
       watch_message got = *decode_watch_message(bytes.view());
       if (got.index() == 0) return feeds(to).ask(node_id(from), std::get<0>(got), now_);
+      if (std::get<1>(got).fate == stream_fate::in_part && std::exchange(ends_stream_after_page, false))
+        feeds(from).clear();
       merger_.answered(node_id(from), std::get<1>(std::move(got)), now_);
     });
   }
@@ -290,6 +294,15 @@ TEST_CASE("a large batch travels in pages, and is delivered whole") {
   CHECK(hosts.batches[0].changes.size() == 10);
   CHECK(hosts.batches[0].changes[9].entry.value().front() == '9');
   CHECK(hosts.largest_message < 512 << 10);
+}
+
+TEST_CASE("a batch whose stream ends between its pages is delivered once") {
+  watched_hosts hosts;
+  for (const char* key : {"/a", "/b", "/c", "/d", "/e"}) hosts.put(key, std::string(100 << 10, 'v'));
+  hosts.ends_stream_after_page = true;
+  hosts.watch(0);
+  CHECK_FALSE(hosts.ends_stream_after_page);
+  CHECK(hosts.keys == "/a/b/c/d/e");
 }
 
 TEST_CASE("a message about a watch that is cut short, or of another version, is refused") {

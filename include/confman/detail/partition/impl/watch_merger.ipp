@@ -231,6 +231,8 @@ CONFMAN_DECL void watch_merger::take_answer(stream_name name, watch_answer&& ans
     give_up_stream(s, true);
     return resume(name, now);
   }
+  // If the stream has ended in the middle of a batch, the next stream repeats the whole batch.
+  if (!answer.taken) s.pages = {};
   std::move(page.changes.begin(), page.changes.end(), std::back_inserter(s.pages.changes));
   std::move(page.before.begin(), page.before.end(), std::back_inserter(s.pages.before));
   if (answer.fate == stream_fate::in_part) return ask(name, w, s, now);
