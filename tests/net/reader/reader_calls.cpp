@@ -109,6 +109,9 @@ TEST_CASE("reader: a write ends when the reader has it, and says what a member's
   map.put("/large", large);
   CHECK((value_of(map.get("/large")) == large));
   CHECK(map.erase("/large").existed);
+  transaction of_large;
+  map.commit(of_large.put("/large", large));
+  CHECK((value_of(map.get("/large")) == large));
 
   map.put("/n", "1", once{1, 1, 0}, code);
   CHECK(code == errc::not_a_member);
