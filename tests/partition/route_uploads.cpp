@@ -1,8 +1,10 @@
 // Tests how a router sends the pieces of large values.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <string>
 
+#include "confman/detail/map/upload_progress.hpp"
 #include "route_world.hpp"
 
 namespace route_test {

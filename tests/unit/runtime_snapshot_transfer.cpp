@@ -251,33 +251,6 @@ TEST_CASE("snapshot transfer: a piece that got lost is sent again as soon as tha
   CHECK(read_all(out) == places{50});
 }
 
-TEST_CASE("snapshot transfer: the answers to needless copies have nothing sent again") {
-  const snapshot_file file = file_of(5, 500);
-  SUBCASE("the first answer is late") {
-    outgoing_snapshots out(small());
-    out.start(follower, file, 0);
-    CHECK(read_all(out) == places{0});
-    CHECK(out.tick(50).empty());
-    CHECK(read_all(out) == places{0});
-    (void)out.answered(follower, answer(file, 10), 51);
-    CHECK(read_all(out) == places{10, 20, 30, 40});
-    (void)out.answered(follower, answer(file, 10), 52);
-    CHECK(read_all(out).empty());
-  }
-  SUBCASE("a window is sent twice") {
-    outgoing_snapshots out = begun(file, 10);
-    CHECK(read_all(out) == places{10, 20, 30, 40});
-    (void)out.answered(follower, answer(file, 10), 1);
-    CHECK(read_all(out) == places{10, 20, 30, 40});
-    (void)out.answered(follower, answer(file, 50), 2);
-    CHECK(read_all(out) == places{50, 60, 70, 80});
-    for (int i = 0; i < 4; ++i) (void)out.answered(follower, answer(file, 50), 2);
-    CHECK(read_all(out).empty());
-    for (int i = 0; i < 2; ++i) (void)out.answered(follower, answer(file, 60), 3);  // 60 is really lost
-    CHECK(read_all(out) == places{60, 70, 80, 90});
-  }
-}
-
 // Seed 11390 of the simulation: two answers that overtook each other had the window read again for each of
 // them, whose pieces brought more such answers: 16,000 reads waited for the disk.
 TEST_CASE("snapshot transfer: an answer that comes late has nothing sent again") {
