@@ -82,6 +82,7 @@ group_options node::options_of_group(const recovered_log& found) const {
   o.raft.promotion_lag = plan.promotion_lag;
   o.raft.priority_check_ticks = plan.priority_check_ticks;
   o.raft.first_election_by_majority = plan.founded_by_majority;
+  if (plan.campaigns_early) o.first_candidate = confman::detail::early_candidate::by_priority;
   o.snapshots.log_entries = plan.snapshot_entries == 0 ? ~std::uint64_t{0} : plan.snapshot_entries;
   o.snapshots.log_bytes = ~std::uint64_t{0};
   o.snapshots.tail_entries = plan.tail_entries;

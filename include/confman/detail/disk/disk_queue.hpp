@@ -248,6 +248,19 @@ class disk_queue {
     });
   }
 
+  // Runs job() on the disk thread before any later write, then done(failure) on `executor`. It replaces an
+  // earlier job that has not begun, and then uses that job's `done`. close() runs a job that still waits.
+  template <class Done>
+  void run_latest(const asio::any_io_executor& executor, std::function<failure()> job, Done done) {
+    {
+      const std::lock_guard lock(latest_mutex_);
+      if (std::exchange(latest_, std::move(job))) return;
+    }
+    on_thread([this, executor, done = std::move(done)]() mutable {
+      asio::post(executor, [done = std::move(done), error = finish_latest()]() mutable { done(error); });
+    });
+  }
+
   // Writes on the calling thread, for a storage that does not block. After close() it returns nothing.
   [[nodiscard]] std::optional<failure> write_now(const Batch& batch) {
     const std::lock_guard lock(mutex_);
@@ -278,6 +291,7 @@ class disk_queue {
     thread_.reset();  // This destroys queued jobs, whose callbacks may own the node that owns this object.
     const std::lock_guard storage_lock(storage_mutex_);
     preallocator_.reset();
+    if (storage_ && !gone_) (void)finish_latest();
     if (storage_ && !last.empty() && !gone_)
       (void)caught("to write to the log", [&] { return append_and_sync(last); });
     // This records that the last batch was synced, so later damage to it is not mistaken for a torn write.
@@ -328,6 +342,15 @@ class disk_queue {
     else if (const int left = slow_.load(std::memory_order_relaxed); left != 0)
       slow_.store(left - 1, std::memory_order_relaxed);
     return error;
+  }
+
+  [[nodiscard]] failure finish_latest() {
+    std::function<failure()> job;
+    {
+      const std::lock_guard lock(latest_mutex_);
+      job.swap(latest_);
+    }
+    return job ? job() : failure();
   }
 
   void note_size() {
@@ -388,6 +411,8 @@ class disk_queue {
   std::atomic<std::uint64_t> stored_bytes_{0};
   std::mutex mutex_;  // It is needed because any thread may call close().
   bool closed_ = false;
+  std::mutex latest_mutex_;
+  std::function<failure()> latest_;  // This job of run_latest() has not begun.
   std::mutex notice_mutex_;
   notice notice_;
   failure early_;                  // The last notice before on_notice().

@@ -11,6 +11,7 @@
 #include "confman/detail/group/cluster_clock.hpp"
 #include "confman/detail/group/cluster_format.hpp"
 #include "confman/detail/group/disk_monitor.hpp"
+#include "confman/detail/group/early_campaign.hpp"
 #include "confman/detail/group/founding_guard.hpp"
 #include "confman/detail/group/group_owner.hpp"
 #include "confman/detail/group/group_snapshots.hpp"
@@ -49,6 +50,7 @@ struct group_options {
   // Before a majority founds the cluster, it waits up to this many ticks for each other voter to answer or to
   // be unreachable. With 0 a founder neither waits nor abstains, which suits a unanimous first election.
   tick_count founding_wait = 0;
+  early_candidate first_candidate = early_candidate::none;
   // What group_owner::on_metadata() reported last in the previous run. Without a value the group exchanges no
   // metadata, and so has no timeline and offers clients no leases.
   std::optional<cluster_metadata> metadata = cluster_metadata{};
@@ -292,6 +294,7 @@ class group {
   member_changes changes_;
   missed_members missed_;
   detail::founding_guard founding_;
+  early_campaign early_{options_.first_candidate, core_};
   std::vector<cluster_operation*> transfers_;
   tick_count now_ = 0;
   bool write_in_flight_ = false;

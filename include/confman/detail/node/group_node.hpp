@@ -12,6 +12,7 @@
 #include <mutex>
 #include <string>
 #include <system_error>
+#include <type_traits>
 #include <utility>
 
 #include "confman/detail/async/caught.hpp"
@@ -111,6 +112,7 @@ class group_node : public Base, protected request_receiver, private upload_port 
     this->cluster_ = g.raft.cluster.value();
     detail::set_identity(g.raft, incarnation, boot);
     g.live.relied_on_until = &detail::relied_on_until(incarnation);
+    g.first_candidate = early_candidate::by_priority;
     incarnation_ = incarnation;
     (void)publish_metadata(stored, false);
     g.metadata = std::move(stored);
@@ -230,22 +232,25 @@ class group_node : public Base, protected request_receiver, private upload_port 
     bridge_.on_metadata(known);
     return true;
   }
-  // Stores the published metadata on the snapshot thread, which must be the only user of `files`.
+  // Stores the published metadata. The disk thread does that, so an idle node needs no snapshot thread, and a
+  // founder is on record before its first vote. A custom file system allows only the snapshot thread.
   template <class FileSystem>
   void store_metadata(FileSystem& files) {
-    (void)node().runtime_.snapshot_thread().run(
-        this->queue(),
-        [this, &files, bytes = encode_metadata(metadata_, incarnation_)] {
-          return caught("to store the cluster's metadata",
-                        [&] { return detail::store_metadata(files, options_.directory, bytes); });
-        },
-        [this](const failure& error) {
-          if (!error) return;
-          if (error.code != errc::sync_failed) return this->report_failure(event_source::disk, error);
-          node().runtime_.count_time();
-          node().raft()->storage_failed(error);
-          node().runtime_.pump();
-        });
+    auto store = [this, &files, bytes = encode_metadata(metadata_, incarnation_)] {
+      return caught("to store the cluster's metadata",
+                    [&] { return detail::store_metadata(files, options_.directory, bytes); });
+    };
+    const auto done = [this](const failure& error) {
+      if (!error) return;
+      if (error.code != errc::sync_failed) return this->report_failure(event_source::disk, error);
+      node().runtime_.count_time();
+      node().raft()->storage_failed(error);
+      node().runtime_.pump();
+    };
+    if constexpr (std::is_same_v<FileSystem, native_file_system>)
+      node().runtime_.disk().run_latest(this->queue(), std::move(store), done);
+    else
+      (void)node().runtime_.snapshot_thread().run(this->queue(), std::move(store), done);
   }
 
   node_options options_;  // The disk thread may set the cluster id while the node opens.

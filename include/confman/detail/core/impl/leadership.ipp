@@ -17,6 +17,12 @@ CONFMAN_DECL bool raft_core::may_campaign() const noexcept {
                 (missed_leaders_ > 0 && (refused_behind_ || members_at() > state_.commit)));
 }
 
+CONFMAN_DECL void raft_core::campaign() {
+  if (leader_ || std::holds_alternative<candidate_role>(role_) || !may_campaign()) return;
+  become_pre_candidate();
+  check_invariants();
+}
+
 // The leader is out of reach, and this node doesn't stand: it may vote for others, and its readers wait for
 // the next leader.
 CONFMAN_DECL void raft_core::miss_leader() {

@@ -22,6 +22,12 @@ inline std::uint32_t ticks(std::chrono::milliseconds time, std::chrono::millisec
   return static_cast<std::uint32_t>((time + tick - std::chrono::milliseconds(1)) / tick);
 }
 
+// A program that has chosen another segment size gets that size from the first segment on.
+inline std::size_t first_segment_of(const options& o) {
+  const bool is_default = o.first_segment_bytes == 0 && o.segment_bytes == options().segment_bytes;
+  return is_default ? std::size_t{2} << 20 : o.first_segment_bytes;
+}
+
 CONFMAN_DECL node_options translate(const options& o) {
   node_options n;
   n.on_event = o.on_event;  // This comes first, because invalid options are an event too.
@@ -82,6 +88,7 @@ CONFMAN_DECL node_options translate(const options& o) {
   n.log.group = r.group;
   n.log.fresh_incarnation = incarnation_id((std::uint64_t{device()} << 32 | device()) | 1);
   n.log.segment_bytes = o.segment_bytes;
+  n.log.first_segment_bytes = first_segment_of(o);
   n.history = {o.watch_history_changes, o.watch_history_bytes, o.history_bytes};
   n.watch = {o.watch_buffer_changes, o.watch_buffer_bytes};
   return n;

@@ -59,7 +59,7 @@ CONFMAN_DECL tick_count group::quiet_ticks() const {
       (write_in_flight_ || snapshots_.sending() || moved_.due(core_) || formats_.waits(map_.format())))
     return 1;
   if (founding_.holds_votes()) return 1;
-  tick_count quiet = core_.quiet_ticks();
+  tick_count quiet = std::min<tick_count>(core_.quiet_ticks(), early_.next_in(now_));
   if (writes_.waiting() + reads_.size() + cluster_operations() != 0)
     quiet = std::min(quiet, expiry_interval - now_ % expiry_interval);
   quiet = std::min(quiet, live_.next_in(now_));
@@ -288,6 +288,7 @@ CONFMAN_DECL void group::cancel(std::uint64_t id, std::error_code code) {
 }
 
 CONFMAN_DECL bool group::pump() {
+  if (running()) early_.proceed(core_, now_);
   for (int rounds = 0; running() && core_.has_ready(may_write()); ++rounds) {
     if (rounds == max_pump_rounds) break;
     pump_once();
