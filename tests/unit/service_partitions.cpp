@@ -107,6 +107,24 @@ TEST_CASE_FIXTURE(host_world,
   CHECK_FALSE(old.ask(p::status{}).error);
 }
 
+TEST_CASE_FIXTURE(host_world,
+                  "service: a host opens the session that a hello announces in the key's partition") {
+  world.backend.shown.leader = node_id(1);
+  (void)world.connect({.session = {.time_to_live_ms = 60'000}});
+  CHECK(host->requests == 0);
+  test_peer& peer = world.connect({.session = {.time_to_live_ms = 60'000, .key_hash = key_hash("/a")}});
+  const partition_id own = partition_of("/a", 4);
+  CHECK((host->requests == 1 && host->last.partition == own));
+  (void)peer.must(p::open_session{60'000, (own + 1) % 4});
+  const p::once_token token{peer.must(p::open_session{60'000, own}).session, 1, 1};
+  CHECK(host->requests == 2);
+  CHECK_FALSE(peer.ask(p::write{.key = "/a", .once = token, .partitioned = true}).error);
+
+  (void)world.connect({.session = {.time_to_live_ms = 60'000, .config_space = true}});
+  world.loop.run_for(5ms);
+  CHECK(world.backend.map.sessions().size() == 1);
+}
+
 TEST_CASE_FIXTURE(host_world, "service: a host without the shard map is not ready") {
   host->partitions = 0;
   test_peer& peer = world.connect();

@@ -63,7 +63,8 @@ class reader_requests {
   // `cancelled` is the error of a write that was cancelled while queued. `problem` comes from the core's
   // status.
   CONFMAN_DECL void accept(write_operation& write, std::error_code cancelled, const failure& problem);
-  CONFMAN_DECL void accept(read_operation& read);
+  // A linearizable read also completes when its `ticket` is proved; see reader_core::issue_ticket().
+  CONFMAN_DECL void accept(read_operation& read, std::uint64_t ticket);
   // Completes `read` when the age is at most `max_age`. It has no deadline.
   CONFMAN_DECL void accept(read_operation& read, readers::duration max_age);
   CONFMAN_DECL void cancel(std::uint64_t operation, std::error_code why);
@@ -71,7 +72,12 @@ class reader_requests {
   CONFMAN_DECL void on_cluster_replaced();
 
   // Completes the requests that are satisfied or overdue. Returns the latest time for the next call.
-  [[nodiscard]] CONFMAN_DECL instant complete_due(std::optional<instant> fresh_as_of, instant now);
+  [[nodiscard]] CONFMAN_DECL instant complete_due(std::optional<instant> fresh_as_of,
+                                                  std::uint64_t proved_ticket, instant now);
+  // Returns the lowest revision that a request waits for, or 0.
+  [[nodiscard]] std::uint64_t awaited_revision() const noexcept {
+    return for_revision_.empty() ? 0 : static_cast<std::uint64_t>(for_revision_.begin()->first);
+  }
   // Fails all pending requests. The client's answers are ignored from now on.
   CONFMAN_DECL void end();
 
@@ -83,6 +89,7 @@ class reader_requests {
     std::error_code code{};  // the cluster's answer to the write
     apply_result outcome{};
     bool held_here = true;  // The write may change a key within the prefix.
+    std::uint64_t ticket = 0;
 
     // Completes the operation with `instead` if that is an error, and otherwise with the stored outcome.
     CONFMAN_DECL void complete(std::error_code instead) const;

@@ -123,10 +123,10 @@ CONFMAN_DECL std::string reader_requests::message_for(std::error_code code) {
 
 // --- reads
 
-CONFMAN_DECL void reader_requests::accept(read_operation& read) {
+CONFMAN_DECL void reader_requests::accept(read_operation& read, std::uint64_t ticket) {
   if (full()) return read.complete(errc::busy);
   const instant now = reader_time(loop_);
-  const waiter one{.read = &read, .deadline = now + options_.request_timeout};
+  const waiter one{.read = &read, .deadline = now + options_.request_timeout, .ticket = ticket};
   if (read.mode == read_mode::read_index)
     for_time_.emplace(now.count(), one);
   else
@@ -140,13 +140,16 @@ CONFMAN_DECL void reader_requests::accept(read_operation& read, readers::duratio
 
 // --- deadlines, cancellation and shutdown
 
-CONFMAN_DECL readers::instant reader_requests::complete_due(std::optional<instant> fresh_as_of, instant now) {
+CONFMAN_DECL readers::instant reader_requests::complete_due(std::optional<instant> fresh_as_of,
+                                                            std::uint64_t proved_ticket, instant now) {
   const auto complete = [](waiters& all, waiters::iterator from, waiters::iterator to) {
     while (from != to) all.extract(from++).mapped().complete({});
   };
   if (fresh_as_of) {
     complete(for_age_, for_age_.lower_bound((now - *fresh_as_of).count()), for_age_.end());
     complete(for_time_, for_time_.begin(), for_time_.lower_bound(fresh_as_of->count()));
+    while (!for_time_.empty() && for_time_.begin()->second.ticket <= proved_ticket)
+      for_time_.extract(for_time_.begin()).mapped().complete({});
   }
   if (for_time_.empty() && for_revision_.empty()) return instant::max();
   complete(for_revision_, for_revision_.begin(), for_revision_.upper_bound(order_of(map_.revision())));
