@@ -114,6 +114,22 @@ TEST_CASE("large writes: a value within the window takes as many round trips as 
   }
 }
 
+TEST_CASE("large writes: no append has two pieces, so a heartbeat never waits for more") {
+  driven_cluster c(3);
+  c.elect(1);
+  std::size_t largest = 0;
+  c.lost = [&](const message& m) {
+    if (const auto* const append = std::get_if<append_request>(&m.body))
+      largest = std::max(largest, append->entries.size());
+    return false;
+  };
+  uploading_node node(c[1]);
+  const test_write& put = node.put(value_in_pieces(6));
+  node.run(c, put);
+  CHECK(put.ended_with({}));
+  CHECK(largest == 2);  // The short last piece travels with the write.
+}
+
 TEST_CASE("large writes: all writes share one window, and take turns in it") {
   const auto d = lone_leader();
   uploading_node node(*d);

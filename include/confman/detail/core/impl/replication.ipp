@@ -235,6 +235,7 @@ CONFMAN_DECL void raft_core::send_appends(progress& peer) {
 
 // The entries in memory from peer.next on, as many as fit one message.
 CONFMAN_DECL std::vector<entry> raft_core::entries_for(const progress& peer) const {
+  constexpr std::size_t large_entry_bytes = std::size_t{192} << 10;
   std::vector<entry> entries;
   const log_index last = last_for(peer);
   if (peer.next > last) return entries;
@@ -246,6 +247,8 @@ CONFMAN_DECL std::vector<entry> raft_core::entries_for(const progress& peer) con
     if (!entries.empty() && bytes + cost(e) > options_.max_append_bytes) break;
     bytes += cost(e);
     entries.push_back(e);
+    // A heartbeat waits for the message ahead of it, so the pieces of a large value travel one by one.
+    if (cost(e) >= large_entry_bytes) break;
   }
   return entries;
 }
