@@ -225,7 +225,7 @@ class reader_process final : public process, private reader_runtime::owner, priv
     command.key = key;
     command.value = tag;
     job->command = encode(command);
-    runtime_.accept(*job, {});
+    runtime_.accept(*job);
   }
 
   // Each read must see the latest revision that any member has applied.

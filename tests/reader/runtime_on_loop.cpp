@@ -239,7 +239,7 @@ struct looped_reader final : reader_runtime::owner {
 struct pending_put final : write_operation {
   explicit pending_put(looped_reader& at) {
     command = encode(map_test::command(command_kind::put, "/rate", "x"));
-    at.runtime.accept(*this, {});
+    at.runtime.accept(*this);
     at.runtime.settle();
   }
   void complete(std::error_code code, const apply_result&) override { outcome = code; }

@@ -23,8 +23,7 @@
 
 namespace confman::detail {
 
-// This class numbers operations, and remembers the latest ones that were cancelled.
-// Thread safety: any thread may call next() and next_upload(). The rest runs on the node's thread.
+// This class numbers operations. Thread safety: any thread may call it.
 class operation_numbers {
  public:
   [[nodiscard]] std::uint64_t next() noexcept { return last_.fetch_add(1, std::memory_order_relaxed) + 1; }
@@ -33,22 +32,11 @@ class operation_numbers {
     return (upload_salt_ ^ next()) | std::uint64_t{1} << 63;
   }
 
-  // Between two pieces, a large write is not in the group. Its cancellation takes effect at its next piece.
-  void cancelled(std::uint64_t operation) noexcept {
-    cancelled_lately_[next_cancelled_++ % cancelled_lately_.size()] = operation;
-  }
-  [[nodiscard]] bool was_cancelled(std::uint64_t operation) const noexcept {
-    return std::find(cancelled_lately_.begin(), cancelled_lately_.end(), operation) !=
-           cancelled_lately_.end();
-  }
-
  private:
   [[nodiscard]] CONFMAN_DECL static std::uint64_t random_salt();
 
   std::atomic<std::uint64_t> last_{0};
   const std::uint64_t upload_salt_ = random_salt();
-  std::array<std::uint64_t, 16> cancelled_lately_{};  // A slot that holds 0 is empty.
-  std::size_t next_cancelled_ = 0;
 };
 
 class event_dispatcher;

@@ -175,7 +175,6 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     if (active()) group_->send_control(peer, bytes);
   }
   void accept_cancel(std::uint64_t operation) override {
-    this->numbers_.cancelled(operation);
     if (group_) group_->cancel(operation, asio::error::operation_aborted);
   }
 

@@ -60,9 +60,9 @@ class reader_requests {
                                const reader_options& o, std::function<void()> answered,
                                std::function<void(const failure&)> refused);
 
-  // `cancelled` is the error of a write that was cancelled while queued. `problem` comes from the core's
+  // `problem` comes from the core's
   // status.
-  CONFMAN_DECL void accept(write_operation& write, std::error_code cancelled, const failure& problem);
+  CONFMAN_DECL void accept(write_operation& write, const failure& problem);
   // A linearizable read also completes when its `ticket` is proved; see reader_core::issue_ticket().
   CONFMAN_DECL void accept(read_operation& read, std::uint64_t ticket);
   // Completes `read` when the age is at most `max_age`. It has no deadline.

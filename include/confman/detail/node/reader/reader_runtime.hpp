@@ -67,7 +67,7 @@ class reader_runtime final : private readers::reader_owner, private reader_links
 
   // These functions take users' requests between start() and leave(); reader_requests describes them. Call
   // settle() after one or several of them.
-  CONFMAN_DECL void accept(write_operation& write, std::error_code cancelled);
+  CONFMAN_DECL void accept(write_operation& write);
   CONFMAN_DECL void accept(read_operation& read);
   CONFMAN_DECL void accept(read_operation& read, readers::duration max_age);
   CONFMAN_DECL void cancel(std::uint64_t operation, std::error_code why);

@@ -259,7 +259,6 @@ CONFMAN_DECL void host_node::accept_call(partitioned_call& call) {
 }
 
 CONFMAN_DECL void host_node::accept_cancel(std::uint64_t id) {
-  numbers_.cancelled(id);
   if (!held_) return;
   const std::error_code aborted = asio::error::operation_aborted;
   held_->cancel(id, aborted);

@@ -301,8 +301,7 @@ CONFMAN_DECL void reader_node::copy(version, std::string, std::function<void(res
 
 CONFMAN_DECL void reader_node::accept(write_operation& operation) {
   if (!running()) return operation.complete(errc::stopped, {});
-  const std::error_code aborted = asio::error::operation_aborted;
-  runtime_.accept(operation, numbers_.was_cancelled(operation.id) ? aborted : std::error_code());
+  runtime_.accept(operation);
 }
 
 CONFMAN_DECL void reader_node::accept(read_operation& operation) {
@@ -314,7 +313,6 @@ CONFMAN_DECL void reader_node::accept(cluster_operation& operation) {
 }
 
 CONFMAN_DECL void reader_node::accept_cancel(std::uint64_t operation) {
-  numbers_.cancelled(operation);
   runtime_.cancel(operation, asio::error::operation_aborted);
 }
 

@@ -48,15 +48,13 @@ CONFMAN_DECL bool reader_requests::full() const noexcept {
 
 // --- writes
 
-CONFMAN_DECL void reader_requests::accept(write_operation& write, std::error_code cancelled,
-                                          const failure& problem) {
+CONFMAN_DECL void reader_requests::accept(write_operation& write, const failure& problem) {
   result<command_view> command = only_for_members("leases, locks or ephemeral keys");
   if (!write.live) command = decode(write.command);
   if (!command) {
     write.why = command.error().what;
     return write.complete(command.error().code, {});
   }
-  if (cancelled) return write.complete(cancelled, {});
   // Another cluster would accept the write, and evaluate its conditions against unrelated revisions.
   if (problem.code == errc::wrong_cluster || problem.code == errc::history_lost) {
     write.why = "nothing was written, because " + problem.what;

@@ -115,8 +115,8 @@ CONFMAN_DECL void reader_runtime::on_time() {
   settle();
 }
 
-CONFMAN_DECL void reader_runtime::accept(write_operation& write, std::error_code cancelled) {
-  waiting_->accept(write, cancelled, core_.status().problem);
+CONFMAN_DECL void reader_runtime::accept(write_operation& write) {
+  waiting_->accept(write, core_.status().problem);
 }
 
 CONFMAN_DECL void reader_runtime::accept(read_operation& read) {
