@@ -183,13 +183,6 @@ CONFMAN_DECL void handle(const request_context& o, protocol::list_leases&& r);
 // impl/requests.ipp
 // Passes a request about partitioned keys or hosts to the host. Precondition: this server belongs to a host.
 CONFMAN_DECL void handle_partitioned(const request_context& o, protocol::request_body&& asked);
-inline void open_session_in(const request_context& o, partition_id partition, std::uint64_t time_to_live_ms) {
-  handle_partitioned(o, protocol::open_session{time_to_live_ms, partition});
-}
-inline void close_session_in(const request_context& o, partition_id partition,
-                             const protocol::session_name& session) {
-  handle_partitioned(o, protocol::close_session{session, partition});
-}
 // impl/watches.ipp
 CONFMAN_DECL void handle(const request_context& o, protocol::watch&& r);
 // impl/readers.ipp

@@ -373,7 +373,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::open_session&& r) {
                                            " ms, which is out of range: choose 1 to " +
                                            std::to_string(max_session_ttl_ms) + " ms (7 days)"});
   if (o.client.claim_early_session(o.id, r)) return;
-  if (r.partition) return open_session_in(o, *r.partition, r.time_to_live_ms);
+  if (r.partition) return handle_partitioned(o, r);
   const result<call_pointer> waits = begin_write(o, {});
   if (!waits) return o.refuse(waits.error());
   o.client.home.map().session(
@@ -407,7 +407,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::keep_session&& r) {
 }
 
 CONFMAN_DECL void handle(const request_context& o, protocol::close_session&& r) {
-  if (r.partition && r.session.id != 0) return close_session_in(o, *r.partition, r.session);
+  if (r.partition && r.session.id != 0) return handle_partitioned(o, r);
   change_session(o, command_kind::session_close, r.session);
 }
 
