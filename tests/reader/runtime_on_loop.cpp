@@ -64,6 +64,9 @@ class member_loop final : public event_loop, private readers::member_owner {
   }
 
   std::string trace;  // It has each byte that the reader has sent, with its time.
+  instant way_back = 1ms;
+  bool clock_is_fast = false;  // The member overstates by a fifth how long it has held a request.
+  bool old_release = false;    // Like release 0.2.0, the member proves no tickets.
 
  private:
   class timer final : public loop_timer {
@@ -131,7 +134,7 @@ class member_loop final : public event_loop, private readers::member_owner {
       if (!reading_ || (answers_.empty() && !ended_)) return;
       const std::size_t size = answers_.copy(into_.data(), into_.size());
       answers_.erase(0, size);
-      loop_.after(1ms, [size, done = std::exchange(reading_, nullptr)] {
+      loop_.after(loop_.way_back, [size, done = std::exchange(reading_, nullptr)] {
         done(size == 0 ? make_error_code(errc::unreachable) : std::error_code(), size);
       });
     }
@@ -170,6 +173,11 @@ class member_loop final : public event_loop, private readers::member_owner {
     feed_->on_request(id, *readers::decode_request(std::get<protocol::feed>(asked.body).bytes), time_);
   }
   void answer(link_id reader, readers::feed_answer&& what) override {
+    if (clock_is_fast) what.held_us += what.held_us / 5;
+    if (old_release) {
+      what.has_system_keys = false;
+      what.page.proved = 0;
+    }
     stream& to = *connections_.at(reader);
     to.send({to.feed_request, true, {}, protocol::carried_answer{encode(what)}});
   }
@@ -334,6 +342,43 @@ TEST_CASE("runtime: no request of a reader waits for a heartbeat") {
   loop.run(4ms);  // Each way takes 1 ms, and so does the proof.
   CHECK((outcome == std::error_code()));
   r.runtime.close();
+}
+
+TEST_CASE("runtime: a linearizable read does not trust the age from a source that proves tickets") {
+  member_loop loop;
+  loop.clock_is_fast = true;
+  loop.start_member({"shop", cluster_id(1), timeline_id(1)}, 1, "1");
+  pending_read first, second, after_write;
+  looped_reader r(loop);
+  const auto begin_read = [&](pending_read& read, instant then) {
+    r.runtime.accept(read);
+    r.runtime.settle();
+    loop.run(then);
+  };
+  loop.run(1100ms);
+  begin_read(first, 150ms);  // The member then holds the next request for this long.
+  loop.way_back = 20ms;
+  begin_read(second, 4ms);
+  loop.put_rate(2, "2");  // The answer to the second read is under way, and lacks this write.
+  begin_read(after_write, 25ms);
+  CHECK((second.outcome && r.rate() == "1"));
+  CHECK(!after_write.outcome);
+  loop.run(100ms);
+  CHECK((after_write.outcome == std::error_code() && r.rate() == "2"));
+}
+
+TEST_CASE("runtime: below a source of release 0.2.0, the age completes a linearizable read") {
+  member_loop loop;
+  loop.old_release = true;
+  loop.start_member({"shop", cluster_id(1), timeline_id(1)}, 1, "1");
+  pending_read read;
+  looped_reader r(loop);
+  loop.run(1100ms);
+  r.runtime.accept(read);
+  r.runtime.settle();
+  CHECK(!read.outcome);
+  loop.run(1s);
+  CHECK((read.outcome == std::error_code()));
 }
 
 }  // namespace

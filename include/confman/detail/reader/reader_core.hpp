@@ -133,6 +133,8 @@ class reader_core {
   // call. Call send_demand() after one or several calls. A source of release 0.2.0 proves no ticket.
   std::uint64_t issue_ticket() noexcept { return demands().issue(); }
   [[nodiscard]] std::uint64_t proved_ticket() noexcept { return demands().proved(); }
+  // Returns whether the source, or one above it, runs release 0.2.0.
+  [[nodiscard]] bool has_old_source() const noexcept { return news_.old; }
   // Tells the source of new tickets, and of the lowest revision that a local request waits for (0: none).
   CONFMAN_DECL void send_demand(std::uint64_t revision);
 

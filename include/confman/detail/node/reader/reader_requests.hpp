@@ -60,10 +60,9 @@ class reader_requests {
                                const reader_options& o, std::function<void()> answered,
                                std::function<void(const failure&)> refused);
 
-  // `problem` comes from the core's
-  // status.
+  // `problem` comes from the core's status.
   CONFMAN_DECL void accept(write_operation& write, const failure& problem);
-  // A linearizable read also completes when its `ticket` is proved; see reader_core::issue_ticket().
+  // A linearizable read completes when its `ticket` is proved; see reader_core::issue_ticket().
   CONFMAN_DECL void accept(read_operation& read, std::uint64_t ticket);
   // Completes `read` when the age is at most `max_age`. It has no deadline.
   CONFMAN_DECL void accept(read_operation& read, readers::duration max_age);
@@ -72,8 +71,9 @@ class reader_requests {
   CONFMAN_DECL void on_cluster_replaced();
 
   // Completes the requests that are satisfied or overdue. Returns the latest time for the next call.
+  // `proved_ticket` is empty if the source proves no tickets. Linearizable reads then rely on `fresh_as_of`.
   [[nodiscard]] CONFMAN_DECL instant complete_due(std::optional<instant> fresh_as_of,
-                                                  std::uint64_t proved_ticket, instant now);
+                                                  std::optional<std::uint64_t> proved_ticket, instant now);
   // Returns the lowest revision that a request waits for, or 0.
   [[nodiscard]] std::uint64_t awaited_revision() const noexcept {
     return for_revision_.empty() ? 0 : static_cast<std::uint64_t>(for_revision_.begin()->first);

@@ -139,15 +139,18 @@ CONFMAN_DECL void reader_requests::accept(read_operation& read, readers::duratio
 // --- deadlines, cancellation and shutdown
 
 CONFMAN_DECL readers::instant reader_requests::complete_due(std::optional<instant> fresh_as_of,
-                                                            std::uint64_t proved_ticket, instant now) {
+                                                            std::optional<std::uint64_t> proved_ticket,
+                                                            instant now) {
   const auto complete = [](waiters& all, waiters::iterator from, waiters::iterator to) {
     while (from != to) all.extract(from++).mapped().complete({});
   };
   if (fresh_as_of) {
     complete(for_age_, for_age_.lower_bound((now - *fresh_as_of).count()), for_age_.end());
-    complete(for_time_, for_time_.begin(), for_time_.lower_bound(fresh_as_of->count()));
-    while (!for_time_.empty() && for_time_.begin()->second.ticket <= proved_ticket)
-      for_time_.extract(for_time_.begin()).mapped().complete({});
+    // The age is only a fallback, because it is too low if the clocks run at different rates.
+    const auto is_unproved = [&](const auto& each) {
+      return proved_ticket ? each.second.ticket > *proved_ticket : each.first >= fresh_as_of->count();
+    };
+    complete(for_time_, for_time_.begin(), std::find_if(for_time_.begin(), for_time_.end(), is_unproved));
   }
   if (for_time_.empty() && for_revision_.empty()) return instant::max();
   complete(for_revision_, for_revision_.begin(), for_revision_.upper_bound(order_of(map_.revision())));

@@ -80,7 +80,8 @@ CONFMAN_DECL void reader_runtime::settle() {
   ready_ = ready_ || fresh_as_of >= started_at_ || (time >= anything_from && core_.revision() != 0);
   owner_.publish(core_.status(), ready_);
   if (!ready_ && time < anything_from) wake_by(anything_from);
-  wake_by(waiting_->complete_due(ready_ ? fresh_as_of : std::nullopt, core_.proved_ticket(), time));
+  const auto proved = core_.has_old_source() ? std::nullopt : std::optional(core_.proved_ticket());
+  wake_by(waiting_->complete_due(ready_ ? fresh_as_of : std::nullopt, proved, time));
   core_.send_demand(waiting_->awaited_revision());
   wake_by(core_.next_time());
 }
