@@ -56,10 +56,7 @@ class member_site final : public site {
 };
 
 // Any thread of the process may call the public functions. The handlers run on `thread`, and must post.
-class replica final : private group_owner,
-                      private request_receiver,
-                      private upload_port,
-                      public std::enable_shared_from_this<replica> {
+class replica final : private group_owner, private request_receiver, private upload_port {
  public:
   explicit replica(member_site& at);
   ~replica() { home_.raft = nullptr; }

@@ -11,6 +11,7 @@
 #include <thread>
 #include <vector>
 
+#include "confman/detail/map/upload_progress.hpp"
 #include "net_harness.hpp"
 
 using namespace confman;
@@ -182,22 +183,29 @@ TEST_CASE("values above the limit are refused, by this node's options and by the
 }
 
 TEST_CASE("a large put can be cancelled, and the node goes on") {
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start_all());
-  c[1].put("/a", "1");
   asio::cancellation_signal signal;
   std::promise<std::error_code> ended;
-  c[1].async_put("/large", large_value(60'000'000, 5),
-                 asio::bind_cancellation_slot(
-                     signal.slot(), [&](std::error_code code, write_result) { ended.set_value(code); }));
-  std::this_thread::sleep_for(5ms);
+  tcp_cluster c(2, slow_elections);
+  REQUIRE_FALSE(c.start_all());
+  c[1].put("/a", "1");
+  const std::string value = large_value((max_upload_window + 1) * max_piece_bytes, 5);
+  const std::uint64_t absent = c.leader() == 1 ? 2 : 1;
+  config_map& map = c[3 - absent];
+  // Without a majority the window stays full, so the upload cannot reach its last entry.
+  c.destroy(absent);
+  const log_index before = map.status().last;
+  map.async_put("/large", value,
+                asio::bind_cancellation_slot(
+                    signal.slot(), [&](std::error_code code, write_result) { ended.set_value(code); }));
+  CHECK(eventually([&] { return map.status().last > before || map.status().role != role::leader; }));
   signal.emit(asio::cancellation_type::terminal);
   auto outcome = ended.get_future();
   REQUIRE(outcome.wait_for(20s) == std::future_status::ready);
   const std::error_code code = outcome.get();
   CHECK(code == asio::error::operation_aborted);
-  CHECK_FALSE(c[1].get("/large"));
-  CHECK(c[1].put("/after", "1").revision > 0);
+  REQUIRE_FALSE(c.start(absent));
+  CHECK(map.put("/after", "1").revision > 0);
+  CHECK_FALSE(map.get("/large"));
 }
 
 TEST_CASE(
