@@ -70,9 +70,6 @@ struct options {
   std::size_t max_uncommitted_bytes = 256 << 20;
   // Log files are preallocated with this size. If it has its default value, the first files are smaller.
   std::size_t segment_bytes = 64 << 20;
-  // The first log file has this size, and each further one is twice as large, up to segment_bytes. The value
-  // 0 means 2 MiB if segment_bytes has its default value, and otherwise segment_bytes.
-  std::size_t first_segment_bytes = 0;
   // The member takes a snapshot after applying this many bytes of log, or up to four times as many if the
   // state is large. It then compacts the log, except for a tail. Followers that lag further get the snapshot.
   std::size_t snapshot_log_bytes = 256 << 20;
@@ -118,6 +115,10 @@ struct options {
   // Name your program here to get validated writes, fleet status, rollouts and durable history. A new cluster
   // then writes a format that release 0.2.0 cannot read. An existing one waits for `confman upgrade`.
   process_options process{};
+
+  // The first log file has this size, and each further one is twice as large, up to segment_bytes. The value
+  // 0 means 2 MiB if segment_bytes has its default value, and otherwise segment_bytes.
+  std::size_t first_segment_bytes = 0;
 };
 
 // Checks the options without side effects. A failure names the invalid option, its value and its valid range.
