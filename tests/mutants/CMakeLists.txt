@@ -26,6 +26,7 @@ set_target_properties(confman_simulator PROPERTIES UNITY_BUILD ON UNITY_BUILD_BA
 add_executable(confman_sim "${copy}/src/clock.cpp" "${copy}/src/core.cpp" "${copy}/src/group.cpp"
                            "${copy}/src/map.cpp" "${copy}/src/settings.cpp" "${copy}/src/storage.cpp"
                            "${copy}/src/platform.cpp" "${copy}/src/transport.cpp" "${copy}/src/wire.cpp"
+                           "${copy}/src/setting_values.cpp"
                            "${root}/tests/sim/main.cpp" "${root}/tests/sim/marks.cpp"
                            "${root}/tests/sim/report.cpp" "${root}/tests/sim/workers.cpp")
 target_compile_definitions(confman_sim PRIVATE CONFMAN_SIM_WITHOUT_PARTITIONS)

@@ -10,7 +10,7 @@
 
 namespace mutants {
 
-enum class id : unsigned char {
+enum class id : unsigned short {
   none,
 #define MUTANT(name) name,
 #include "mutant_names.inc"
