@@ -241,12 +241,13 @@ class host_world {
     return std::nullopt;
   }
 
-  // A few times what the groups may keep, at 400 bytes an entry, and a few segments.
+  // A few times what the groups may keep, at 400 bytes an entry, and a few segments. A snapshot transfer to a
+  // lost host keeps further entries until the group's next snapshot, which an idle group never takes.
   [[nodiscard]] std::uint64_t max_log_bytes() const {
     const snapshot_policy& policy = p_.host.group.snapshots;
     const std::uint64_t kept =
         (p_.host.partitions + 1) * (policy.log_entries + policy.tail_entries + 2) * 400;
-    return p_.large_values != 0 ? ~std::uint64_t{0} : 4 * kept + 8 * p_.segment_bytes;
+    return p_.large_values != 0 ? ~std::uint64_t{0} : (p_.recovers ? 8 : 4) * kept + 8 * p_.segment_bytes;
   }
 
   // No client is at work meanwhile, so that nothing wakes a group that has fallen asleep too early.

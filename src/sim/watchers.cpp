@@ -277,6 +277,8 @@ bool watchers::interrupt(std::uint32_t who, const change_batch& batch) {
 void watchers::take(std::uint32_t who, std::size_t history) {
   watcher& w = all_[who];
   w.notified = false;
+  // A watch that has missed nothing in a snapshot continues from the history, which its limit does not cover.
+  if (w.account->through() < w.at->watches().floor()) history = w.at->settings().watch_history_changes;
   std::size_t taken = 0;
   for (bool more = true; more;) {
     const change_batch batch = w.at->watches().take(w.id, w.own.pick<std::size_t>(1, 3, 1000));
