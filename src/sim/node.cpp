@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "confman/sim/detail/node.hpp"
+#include "confman/wire/message_codec.hpp"
 #include "node_names.hpp"
 
 namespace confman::sim::detail {
@@ -44,6 +45,17 @@ void node::choose_settings() {
   if (slow_) settings_ = slowed(settings_);
 }
 
+// Where members differ, some run as release 0.2.0, and a restart may upgrade or downgrade them.
+// Transactions rule that out, because some of them raise the cluster's format to 3.
+void node::choose_release() {
+  environment::release& own = world_.releases[id_.value()];
+  dice choice = dice(world_.plan.seed).fork(700 + id_.value() * 1000 + run_);
+  if (world_.plan.mixed && world_.plan.transactions == 0 && (own.ever == 0 || choice.chance(250)))
+    own.now = choice.chance(300) ? format_number{2} : newest_format;
+  own.ever = std::max(own.ever, own.now);
+  if (own.now < newest_format) world_.counts.add(counted::old_releases);
+}
+
 log_options node::options_of_log() const {
   log_options o;
   o.cluster = detail::simulated_cluster;
@@ -76,6 +88,7 @@ group_options node::options_of_group(const recovered_log& found) const {
   o.raft.max_uncommitted_bytes = plan.max_uncommitted_bytes;
   o.raft.max_window_bytes = plan.max_window_bytes;
   o.max_waiting = memory_check::max_waiting;
+  if (!plan.mixed || id_.value() % 2 == 0) o.early_commit_round_trip = {};
   o.live.tick = std::chrono::microseconds(plan.tick);
   o.live.drift = plan.drift;
   o.raft.max_cached_bytes = plan.cached_bytes;
@@ -126,6 +139,7 @@ bool node::start() {
   if (world_.addresses.used()) world_.addresses.configure(id_, dice_.chance(700));
   // Now and then it comes back with other settings.
   if (settings_.mixed && settings_dice_.chance(250)) choose_settings();
+  choose_release();
   recovered_log found;
   result<log<disk>> opened = log<disk>::open(disk_, detail::data_directory, options_of_log(), found);
   if (fuse_.blown()) return false;
@@ -144,7 +158,7 @@ bool node::start() {
   const std::uint64_t indexed_from = id_.value() % 2 == 1 ? 2 : confman::detail::index_writer::fewest_keys;
   map_.emplace(history_limits{settings_.watch_history_changes, settings_.watch_history_bytes,
                               settings_.replaced_bytes},
-               settings_.max_sessions, newest_format, indexed_from);
+               settings_.max_sessions, reads(), indexed_from);
   std::optional<snapshot_file> newest;
   if (!open_snapshots(found, newest)) return false;
   world_.judge.on_recovered(id_, found, false, disk_.rotten());
@@ -316,6 +330,8 @@ void node::unreachable(node_id peer) {
 void node::receive(message&& m) {
   if (group_->stopped()) return;
   const node_id from = m.from;
+  m.reads = world_.releases[from.value()].now;
+  if (format_of(m) > std::min(m.reads, reads())) return;  // A transport drops it.
   const std::size_t type = m.body.index();
   hear(from);
   world_.log.note(step::delivered, id_, from.value(), m.term.value() << 8 | type, digest(m));

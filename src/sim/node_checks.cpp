@@ -117,6 +117,10 @@ void node::check_refusals(const message& m) {
 void node::check_sent(const message& m) {
   world_.judge.on_send(id_, m, core());
   memory_.on_send(m);
+  if (std::holds_alternative<durable_notice>(m.body) && world_.releases[m.to.value()].ever < 3)
+    world_.log.fail(invariant::harness, "node " + std::to_string(id_.value()) +
+                                            " sends a durable_notice to " + std::to_string(m.to.value()) +
+                                            ", which could never read one");
   if (std::holds_alternative<join_request>(m.body) && was_member_ && !core().members().contains(id_))
     world_.log.fail(
         invariant::configuration_safety,

@@ -257,6 +257,8 @@ void oracle::on_send(node_id node, const message& m, const raft_core& core) {
   const std::size_t type = m.body.index();
   trace_.note(step::sent, node, m.to.value(), m.term.value() << 8 | type, digest(m));
   check_promise(node, m, core);
+  check_notice(node, m, core);
+  check_read_index(node, m);
 }
 
 // Paper, figure 2: persistent state is updated on stable storage before responding.
@@ -494,12 +496,12 @@ void oracle::check_committed(node_id node, log_index from, const raft_core& core
   using detail::text;
   const log_index commit = core.commit();
   if (commit > committed()) {
-    if (!leads)
-      trace_.fail(invariant::commit_soundness,
-                  text(node) + " has commit index " + text(commit) + ", no leader has");
     // By the configuration that was effective when this input came: what follows from the commit may have
     // changed it already.
-    check_quorum(node, commit, core, nodes_[node.value()].members);
+    if (leads)
+      check_quorum(node, commit, core, nodes_[node.value()].members);
+    else
+      check_early_commit(node, core);
   }
   const log_index base = core.log().base().index;
   if (from <= base) {

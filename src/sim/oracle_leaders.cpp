@@ -256,4 +256,55 @@ void oracle::check_transfer(node_id node, const message& m, const raft_core& cor
                                                   text(core.log().last_index()));
 }
 
+// A follower may commit before its leader only under the conditions of docs/internals/early-commit.md.
+void oracle::check_early_commit(node_id node, const raft_core& core) {
+  using detail::text;
+  const auto fail = [&](const char* why) {
+    trace_.fail(invariant::commit_soundness,
+                text(node) + " has commit index " + text(core.commit()) + ", no leader has, and " + why);
+  };
+  const configuration* const members = committed_members();
+  if (!members || members->joint() || members->incoming.size() != 3) return fail("the voters are not three");
+  const member* const self = configuration::find(members->incoming, node);
+  if (!self || self->incarnation != core.options().incarnation) return fail("its directory is no voter");
+  if (committed_term(committed()) != core.term()) return fail("nothing of its term is committed");
+  if (core.log().base().index > committed()) return fail("its log begins later");
+  for (log_index i = committed() + 1; i <= core.commit(); ++i)
+    if (core.log().at(i).type == entry_type::configuration) return fail("the members are changing");
+  check_quorum(node, core.commit(), core, *members);
+  counts_.add(counted::early_commits, core.commit() - committed());
+}
+
+// A durable_notice counts like an acknowledgement.
+void oracle::check_notice(node_id node, const message& m, const raft_core& core) {
+  using detail::text;
+  const auto* const notice = std::get_if<durable_notice>(&m.body);
+  if (!notice || m.term < core.term()) return;
+  const std::optional<chain_hash> hash = hash_at(core, notice->index);
+  if (hash && on_platter(node, notice->index, *hash)) return;
+  trace_.fail(invariant::durable_first, text(node) + " announces its log as durable up to " +
+                                            text(notice->index) + ", but its platter ends at " +
+                                            text(durable_last(node)) + " or holds other entries");
+}
+
+// A read index covers what any member had committed when the follower asked, even if no client notices.
+void oracle::check_read_index(node_id node, const message& m) {
+  using detail::text;
+  if (const auto* request = std::get_if<read_index_request>(&m.body))
+    nodes_[node.value()].reads.emplace(request->context, committed());
+  const auto check = [&](std::uint64_t context, log_index index, log_index highest) {
+    if (m.to.value() >= nodes_.size()) return;
+    const std::map<std::uint64_t, log_index>& asked = nodes_[m.to.value()].reads;
+    const auto then = asked.find(context);
+    if (then == asked.end() || (then->second <= index && index <= highest)) return;
+    trace_.fail(invariant::linearizable, text(node) + " gives " + text(m.to) + " the read index " +
+                                             text(index) + "; the commit index was " + text(then->second) +
+                                             " when it asked, and is " + text(committed()));
+  };
+  if (const auto* answer = std::get_if<read_index_response>(&m.body))
+    check(answer->context, answer->index, committed());
+  if (const auto* notice = std::get_if<durable_notice>(&m.body))
+    check(notice->context, notice->index, highest_index);
+}
+
 }  // namespace confman::sim::detail

@@ -69,7 +69,7 @@ inline constexpr const char* names_of_messages[] = {
     "timeout_now",        "snapshot_piece",    "snapshot_response",  "join_request",
     "join_response",      "live_request",      "live_response",      "host_message",
     "extended_forward",   "renewal_request",   "renewal_response",   "metadata_notice",
-    "snapshot_erasures",  "control_message"};
+    "snapshot_erasures",  "control_message",   "durable_notice"};
 
 inline constexpr const char* reasons[] = {"cut", "lost", "connection broke", "damaged", "nobody there"};
 
@@ -112,6 +112,7 @@ struct message_digest {
   std::uint64_t operator()(const metadata_notice& b) const noexcept { return b.timeline.value(); }
   std::uint64_t operator()(const snapshot_erasures& b) const noexcept { return b.summary.size(); }
   std::uint64_t operator()(const control_message& b) const noexcept { return b.bytes.size(); }
+  std::uint64_t operator()(const durable_notice& b) const noexcept { return b.index.value(); }
   std::uint64_t operator()(const join_request& b) const noexcept { return b.as_learner ? 1 : 0; }
   std::uint64_t operator()(const join_response& b) const noexcept {
     return static_cast<std::uint64_t>(b.status) << 24 | b.code;

@@ -21,7 +21,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 MARKS = os.path.join(ROOT, 'tests/sim/marks.toml')
 TABLES = ['elections', 'replication', 'membership', 'snapshots', 'reads', 'writes', 'files', 'map',
-          'transactions', 'default_sessions', 'looking_back', 'notes', 'settings', 'live']
+          'transactions', 'default_sessions', 'looking_back', 'notes', 'settings', 'live', 'early_commit']
 FLEET_TABLES = ['fleet']  # Their program is the simulation of tests/fleet.
 ROLLOUT_TABLES = ['rollouts']  # Their program is the simulation of readers in tests/scale.
 PARTITION_TABLES = ['partitions']  # Their program is the simulation of partitions in tests/scale.

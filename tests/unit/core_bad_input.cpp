@@ -265,7 +265,9 @@ class fuzzer {
       case 11:
         return heartbeat_response{number(1)};
       case 12:
-        return commit_notice{log_index(number(last))};
+        if (flip()) return commit_notice{log_index(number(last))};
+        return durable_notice{log_index(number(last)), node.options.incarnation,
+                              number((node.disk.boot << 32) + 1)};
       case 13:
         return read_index_request{number(5)};
       case 14:

@@ -47,9 +47,10 @@ TEST_CASE("read rounds: a batch is answered once its round, or a later one, is c
   CHECK(rounds.begin(log_index(8), {read_id(3)}, {}) == 3);
   std::vector<std::uint64_t> seen;
   const auto visit = [&](const read_rounds::batch& b) { seen.push_back(b.index.value()); };
-  rounds.confirmed(0, visit);
+  rounds.confirmed(0, log_index(100), visit);
+  rounds.confirmed(2, log_index(4), visit);  // Their indices are not committed yet.
   CHECK(seen.empty());
-  rounds.confirmed(2, visit);
+  rounds.confirmed(2, log_index(100), visit);
   CHECK(seen == std::vector<std::uint64_t>{5, 7});
   CHECK(rounds.waiting());
   CHECK(rounds.release() == std::vector<read_id>{read_id(3)});
@@ -63,7 +64,7 @@ TEST_CASE("read rounds count what waits in them") {
   rounds.begin(log_index(5), {read_id(1), read_id(2)}, {{node_id(2), 44}});
   rounds.begin(log_index(6), {read_id(3)}, {});
   CHECK(rounds.size() == 4);
-  rounds.confirmed(1, [](const read_rounds::batch&) {});
+  rounds.confirmed(1, log_index(100), [](const read_rounds::batch&) {});
   CHECK(rounds.size() == 1);
   (void)rounds.release();
   CHECK(rounds.size() == 0);

@@ -10,8 +10,8 @@ using namespace confman::testing;
 namespace {
 
 // A leader of three that has committed in its own term.
-test_node sure_leader(const test_node::tweak& change = {}) {
-  test_node node(1, bound_voters(3), change);
+test_node sure_leader(const test_node::tweak& change = {}, const configuration& members = bound_voters(3)) {
+  test_node node(1, members, change);
   lead(node);
   (void)node.receive(2, 1, append_ok{log_index(1)});
   node.work();
@@ -227,13 +227,15 @@ TEST_CASE("reads without a leader wait for one") {
 }
 
 TEST_CASE("busy: reads are bounded, in every role, and accepted again when answered") {
-  test_node leader = sure_leader([](raft_options& o) { o.max_pending_reads = 3; });
+  configuration members = bound_voters(3);
+  members.learners.push_back({node_id(4), incarnation_of(4)});  // Its reads wait for a round.
+  test_node leader = sure_leader([](raft_options& o) { o.max_pending_reads = 3; }, members);
   for (std::uint64_t i = 1; i <= 3; ++i) {
     CHECK_FALSE(leader->read(read_id(i)));
     leader.work();  // each begins a round of its own, none is answered
   }
   CHECK(leader->read(read_id(4)) == errc::busy);
-  CHECK(leader.receive(2, 1, read_index_request{5}) == errc::busy);
+  CHECK(leader.receive(4, 1, read_index_request{5}) == errc::busy);
   CHECK_FALSE(leader.receive(2, 1, heartbeat_response{leader.take<heartbeat>(2).back().round}));
   CHECK_FALSE(leader->read(read_id(4)));
 

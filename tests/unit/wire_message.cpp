@@ -72,12 +72,13 @@ std::vector<message> one_of_each() {
   all.push_back(wrap(live_request{18, {19, 20}}));
   all.push_back(wrap(live_response{18, {21}}));
   all.push_back(wrap(host_message{1, shared_bytes::copy("between hosts")}));
-  all.push_back(wrap(extended_forward_request{7, shared_bytes::copy("command"), true, 22, 23}));
+  all.push_back(wrap(extended_forward_request{7, shared_bytes::copy("command"), true, 22, 23, true}));
   all.push_back(wrap(lease_renewal_request{24, {{25, 26}, {27, 28}}}));
   all.push_back(wrap(lease_renewal_response{24, {1, 0}}));
   all.push_back(wrap(metadata_notice{timeline_id(29), "billing", {{node_id(2), 3, 30}}, true, false, true}));
   all.push_back(wrap(snapshot_erasures{shared_bytes::copy("summary")}));
   all.push_back(wrap(control_message{shared_bytes::copy("rows")}));
+  all.push_back(wrap(durable_notice{log_index(8), incarnation_id(31), 32}));
   return all;
 }
 
@@ -117,7 +118,7 @@ TEST_CASE("a connection of format 2 accepts no message of format 3") {
     CHECK(static_cast<bool>(decode_message(encode(m), 2)) == (format_of(m) <= 2));
     if (format_of(m) == 3) ++newer;
   }
-  CHECK(newer == 6);
+  CHECK(newer == 7);
   metadata_notice notice;
   notice.replaces.assign(max_replaces_bytes + 1, 'n');
   CHECK_FALSE(decode_message(encode(wrap(notice))));

@@ -168,8 +168,10 @@ enum class counted : std::uint8_t {
   live_sessions_revoked,
   locks_granted,
   locks_released,
-  locks_lost,  // These locks were lost with their holder's lease.
-  fenced_off,  // A resource rejected these writes of former lock holders.
+  locks_lost,     // These locks were lost with their holder's lease.
+  fenced_off,     // A resource rejected these writes of former lock holders.
+  early_commits,  // A follower committed these entries before its leader did.
+  old_releases,   // These processes read only the format of release 0.2.0.
   count_,
 };
 
@@ -336,6 +338,8 @@ inline constexpr const char* names_of_counted[] = {
     "locks_released",
     "locks_lost",
     "fenced_off",
+    "early_commits",
+    "old_releases",
 };
 
 static_assert(std::size(names_of_counted) == static_cast<std::size_t>(counted::count_));

@@ -173,8 +173,8 @@ struct host_message {
   shared_bytes bytes;
 };
 
-// A follower sends this instead of a forward_request if the write is a client's or has a condition. Both
-// types share their request numbers and their response, whose status is `busy` if a condition is not met.
+// A follower sends this instead of a forward_request if one of the further fields is set. Both types share
+// their request numbers and their response, whose status is `busy` if a condition is not met.
 struct extended_forward_request {
   std::uint64_t request = 0;
   shared_bytes command;
@@ -183,6 +183,7 @@ struct extended_forward_request {
   std::uint64_t after = 0;
   // Unless this is 0, the command opens a client's lease, and the clients must have fewer leases than this.
   std::uint64_t max_client_leases = 0;
+  bool early = false;  // The sender asks for a durable_notice of the write's entry.
 };
 
 // A member asks the leader to renew leases of clients.
@@ -241,13 +242,22 @@ struct control_message {
   shared_bytes bytes;
 };
 
+// A leader of three voters tells another voter that its own log is durable up to `index`. The entries that
+// the receiver has synced too are on a majority, so it commits them (docs/internals/early-commit.md).
+struct durable_notice {
+  log_index index;
+  incarnation_id voter;  // Only this data directory may use the notice.
+  // Unless this is 0, the notice answers that read_index_request. The reads wait until `index` is committed.
+  std::uint64_t context = 0;
+};
+
 using message_body =
     std::variant<pre_vote_request, pre_vote_response, vote_request, vote_response, append_request, append_ok,
                  append_reject, heartbeat, heartbeat_response, commit_notice, read_index_request,
                  read_index_response, stale_term, refused, forward_request, forward_response, timeout_now,
                  snapshot_piece, snapshot_piece_response, join_request, join_response, live_request,
                  live_response, host_message, extended_forward_request, lease_renewal_request,
-                 lease_renewal_response, metadata_notice, snapshot_erasures, control_message>;
+                 lease_renewal_response, metadata_notice, snapshot_erasures, control_message, durable_notice>;
 
 // A message wraps a body in its envelope, and is the unit that a transport carries.
 struct message {

@@ -48,12 +48,13 @@ namespace confman::conformance::detail {
       join_response{join_status::not_leader, 3, node_id(2), "127.0.0.1:7402"},
       live_request{11, {12, 13}},
       live_response{11, {14}},
-      extended_forward_request{15, bytes, true, 16, 17},
+      extended_forward_request{15, bytes, true, 16, 17, true},
       lease_renewal_request{18, {{19, 20}, {21, 22}}},
       lease_renewal_response{18, {1, 0}},
       metadata_notice{timeline_id(23), "predecessor", {{node_id(2), 3, 24}}, true, true, true},
       snapshot_erasures{bytes},
       control_message{bytes},
+      durable_notice{log_index(5), incarnation_id(8), 7},
   };
   return all;
 }

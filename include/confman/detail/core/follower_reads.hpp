@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "confman/api/core/ids.hpp"
+#include "confman/detail/core/ready.hpp"
 #include "confman/detail/core/request_numbers.hpp"
 
 namespace confman::detail {
@@ -21,7 +22,7 @@ class follower_reads {
   [[nodiscard]] bool waiting() const noexcept { return !waiting_.empty(); }
 
   // The reads that wait, and the last question asked for them.
-  [[nodiscard]] std::size_t size() const noexcept { return size_; }
+  [[nodiscard]] std::size_t size() const noexcept { return size_ + uncommitted_.size(); }
   [[nodiscard]] std::uint64_t latest() const noexcept { return context_; }
 
   std::uint64_t ask(std::vector<read_id> ids) {
@@ -35,7 +36,23 @@ class follower_reads {
     const auto it = waiting_.find(context);
     return it == waiting_.end() ? std::vector<read_id>{} : take_until(std::next(it));
   }
-  [[nodiscard]] std::vector<read_id> release() { return take_until(waiting_.end()); }
+  // The answer's index may never be committed, so its reads stay here, where release() finds them.
+  void answered_uncommitted(std::uint64_t context, log_index index) {
+    for (const read_id id : answered(context)) uncommitted_.emplace(index, id);
+  }
+  [[nodiscard]] bool any_committed(log_index commit) const noexcept {
+    return !uncommitted_.empty() && uncommitted_.begin()->first <= commit;
+  }
+  void take_committed(log_index commit, std::vector<read_answer>& answers) {
+    for (; any_committed(commit); uncommitted_.erase(uncommitted_.begin()))
+      answers.push_back({uncommitted_.begin()->second, uncommitted_.begin()->first});
+  }
+  [[nodiscard]] std::vector<read_id> release() {
+    std::vector<read_id> all = take_until(waiting_.end());
+    for (const auto& read : uncommitted_) all.push_back(read.second);
+    uncommitted_.clear();
+    return all;
+  }
   // Drops the reads that `gone(id)` names, since nobody waits for them any more. A question that has none
   // left is not asked again.
   template <class Gone>
@@ -44,12 +61,13 @@ class follower_reads {
       size_ -= std::erase_if(it->second, gone);
       it = it->second.empty() ? waiting_.erase(it) : std::next(it);
     }
+    std::erase_if(uncommitted_, [&](const auto& read) { return gone(read.second); });
   }
 
   // See state_visitor.hpp.
   template <class Visitor>
   void visit_state(Visitor& visit) const {
-    visit(context_, size_, waiting_);
+    visit(context_, size_, waiting_, uncommitted_);
   }
 
  private:
@@ -67,6 +85,7 @@ class follower_reads {
   std::uint64_t context_;
   std::size_t size_ = 0;
   questions waiting_;
+  std::multimap<log_index, read_id> uncommitted_;
 };
 
 }  // namespace confman::detail

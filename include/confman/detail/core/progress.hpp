@@ -5,6 +5,7 @@
 #include <deque>
 #include <optional>
 
+#include "confman/api/core/format.hpp"
 #include "confman/detail/core/log_view.hpp"
 
 namespace confman::detail {
@@ -82,6 +83,13 @@ struct progress {
   std::optional<log_place> before;
   std::uint32_t probe_ticks = 0;  // since it was last asked, without news
   bool is_voter = false;          // in the configuration in force
+  bool reads_notices = false;     // Its release knows durable_notice.
+
+  // `reads` comes from a message of this follower, and is 0 if the transport doesn't know it.
+  void note_format(format_number reads) noexcept {
+    constexpr format_number first_with_notices = 3;
+    if (reads != 0) reads_notices = reads >= first_with_notices;
+  }
 
   void hear() noexcept {
     heard = true;
@@ -109,7 +117,7 @@ struct progress {
   void visit_state(Visitor& visit) const {
     visit(id, incarnation, match, next, state, window, probe_sent, verify, match_at_heartbeat, told_commit,
           round, heard, unheard_ticks, asked, unanswered_ticks, answered_by, fetching, before, probe_ticks,
-          is_voter);
+          is_voter, reads_notices);
   }
 
  private:

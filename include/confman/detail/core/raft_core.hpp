@@ -2,6 +2,7 @@
 // Consensus Algorithm", the paper; Ongaro, "Consensus: Bridging Theory and Practice", the thesis).
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <optional>
 #include <span>
@@ -56,6 +57,7 @@ inline constexpr std::size_t max_trimmed_entries = 2000;
 //   heartbeat_response      o             o             o          x
 //   read_index_request      o             o             o          x
 //   read_index_response     x             o             o          o
+//   durable_notice          x             o             o          o   from the leader of the term only
 //   timeout_now             x             o             o          o   from the leader of the term only
 //   stale_term              only its term counts, and that is compared before dispatch
 //   refused                 x             x             x          x   remembered, see refused_by()
@@ -110,6 +112,9 @@ class raft_core {
   };
   // Appends a command to the leader's log. It is committed when applied at `at` with the same term.
   CONFMAN_DECL proposed propose(shared_bytes command);
+  // Leader of three voters: tells the followers when the log, as it is now, is durable here. They can then
+  // commit it before this member does (docs/internals/early-commit.md).
+  CONFMAN_DECL void announce_when_durable() noexcept;
   // Asks for a read index; the answer comes in ready.reads. The read is kept across changes of leader until
   // it is answered: the caller watches its deadline. errc::busy when too many wait.
   CONFMAN_DECL std::error_code read(read_id id);
@@ -234,6 +239,11 @@ class raft_core {
   [[nodiscard]] bool committed_in_term() const noexcept {
     return is_leader() && log_.term_at(state_.commit) == state_.term;
   }
+  // Returns how far this leader has allowed followers to commit without it, or 0 on another member.
+  [[nodiscard]] log_index announced() const noexcept {
+    const auto* const self = std::get_if<leader_role>(&role_);
+    return self ? self->announced : log_index{};
+  }
   // Two entries at one place, of which ours is committed: the reason for errc::history_lost.
   struct contradiction {
     node_id leader;
@@ -270,6 +280,8 @@ class raft_core {
     std::uint32_t priority_elapsed = 0;  // since the election, or since priorities were last looked at
     node_id transfer_to;                 // gone with the role: a step-down leaves nothing in progress
     std::uint32_t transfer_elapsed = 0;
+    log_index awaited;    // A follower waits for a durable_notice of this index.
+    log_index announced;  // the highest index in a durable_notice of this term
     [[nodiscard]] progress* find(node_id id) noexcept {
       for (progress& p : peers)
         if (p.id == id) return &p;
@@ -293,6 +305,7 @@ class raft_core {
   std::error_code on_commit_notice(const message& m, const commit_notice& body);
   std::error_code on_read_index_request(const message& m, const read_index_request& body);
   std::error_code on_read_index_response(const message& m, const read_index_response& body);
+  std::error_code on_durable_notice(const message& m, const durable_notice& body);
   std::error_code on_timeout_now(const message& m);
   std::error_code on_refused(const message& m, const refused& body);
 
@@ -326,6 +339,7 @@ class raft_core {
   [[nodiscard]] std::vector<entry> entries_for(const progress& peer) const;
   [[nodiscard]] bool window_open(const progress& peer) const noexcept;
   void send_heartbeats(leader_role& self);
+  void send_heartbeat(const leader_role& self, progress& p);
   [[nodiscard]] bool answer_due(const leader_role& self, const progress& peer) const noexcept;
   [[nodiscard]] bool is_silent(const progress& peer) const noexcept {
     return peer.unheard_ticks >= 2 * options_.election_ticks &&
@@ -339,6 +353,12 @@ class raft_core {
   }
   [[nodiscard]] log_index last_for(const progress& peer) const noexcept;
   [[nodiscard]] bool replication_due(const progress& peer) const noexcept;
+
+  // early commit
+  [[nodiscard]] bool forms_majority_with(node_id peer) const noexcept;
+  void announce(leader_role& self);
+  [[nodiscard]] bool answer_without_round(leader_role& self, const message& m, std::uint64_t context);
+  void commit_early();
 
   // membership
   void append_configuration(configuration next);
@@ -387,6 +407,10 @@ class raft_core {
   void ask_silent_peers();
 
   // reads
+  // No member has committed beyond this index in our term.
+  [[nodiscard]] log_index read_index(const leader_role& self) const noexcept {
+    return std::max(state_.commit, self.announced);
+  }
   void begin_reads();
   void confirm_reads(leader_role& self);
   void retry_reads();
@@ -417,6 +441,7 @@ class raft_core {
   incarnation_id voted_incarnation_;  // the data directory that has our vote; 0: not known, since a restart
   node_id refused_by_;
   std::optional<contradiction> contradicted_;
+  version leader_durable_;  // the term and index of the highest durable_notice received
   log_index applied_;       // executed by the state machine
   log_index apply_handed_;  // given out to be executed
   std::size_t uncommitted_bytes_ = 0;
@@ -446,6 +471,7 @@ class raft_core {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
+#include "confman/detail/core/impl/early_commit.ipp"
 #include "confman/detail/core/impl/election.ipp"
 #include "confman/detail/core/impl/incarnations.ipp"
 #include "confman/detail/core/impl/leadership.ipp"

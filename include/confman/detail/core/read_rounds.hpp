@@ -27,7 +27,7 @@ class read_rounds {
  public:
   struct batch {
     std::uint64_t round = 0;
-    log_index index;  // the commit index when the round began
+    log_index index;  // No member had committed more when the round began.
     std::vector<read_id> local;
     std::vector<remote_read> remote;
   };
@@ -37,16 +37,16 @@ class read_rounds {
   // The reads that wait for a round, local and remote.
   [[nodiscard]] std::size_t size() const noexcept { return size_; }
 
-  std::uint64_t begin(log_index commit, std::vector<read_id> own, std::vector<remote_read> others) {
+  std::uint64_t begin(log_index index, std::vector<read_id> own, std::vector<remote_read> others) {
     size_ += own.size() + others.size();
-    batches_.push_back({++latest_, commit, std::move(own), std::move(others)});
+    batches_.push_back({++latest_, index, std::move(own), std::move(others)});
     return latest_;
   }
 
-  // Takes the batches whose round a quorum has answered.
+  // Takes the batches whose round a quorum has answered, and whose index is committed.
   template <class Visitor>
-  void confirmed(std::uint64_t round, Visitor&& visit) {
-    while (!batches_.empty() && batches_.front().round <= round) {
+  void confirmed(std::uint64_t round, log_index commit, Visitor&& visit) {
+    while (!batches_.empty() && batches_.front().round <= round && batches_.front().index <= commit) {
       size_ -= batches_.front().local.size() + batches_.front().remote.size();
       visit(batches_.front());
       batches_.pop_front();

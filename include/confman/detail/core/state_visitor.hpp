@@ -79,17 +79,19 @@ class state_visitor {
   Message& show_;
 };
 
-// Not shown: clocks that the role doesn't look at, the dice when every throw gives the same, and the number
-// of a write, apart from its distance to those that are durable.
+// Not shown: clocks that the role doesn't look at, the dice when every throw gives the same, the number
+// of a write, apart from its distance to those that are durable, and notices of entries that are committed.
 template <class Visitor>
 void raft_core::visit_state(Visitor& visit) const {
   visit(state_, log_, configurations_, writes_, role_.index(), leader_, voted_incarnation_, refused_by_,
         applied_, apply_handed_, uncommitted_bytes_, heartbeat_elapsed_, refused_behind_);
+  visit(std::max(leader_durable_, version{state_.term, state_.commit}));
   // Two missed leaders and more are the same, see may_campaign().
   visit(std::min<std::uint32_t>(missed_leaders_, 2));
   if (options_.election_ticks > 1) visit(random_);
   if (const auto* self = std::get_if<leader_role>(&role_)) {
     visit(self->peers, self->rounds, self->period_elapsed, self->transfer_to);
+    visit(std::max(self->awaited, state_.commit), read_index(*self));
     if (options_.priority_check_ticks != 0) visit(self->priority_elapsed);
     if (self->transfer_to) visit(self->transfer_elapsed);
   } else {

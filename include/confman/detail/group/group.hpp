@@ -1,6 +1,7 @@
 // Drives one Raft group: hands what the core wants done to the group's owner and to the map.
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <utility>
@@ -36,6 +37,9 @@ struct group_options {
   // below what a transport queues for one peer, since what it drops has to be sent again.
   std::size_t max_forwarded = 4096;
   std::size_t max_forwarded_bytes = std::size_t{16} << 20;  // of commands; a single larger one still goes
+  // A follower asks for early commit of its writes while its round trip to the leader takes at least this
+  // long; 0: always. On shorter links the extra messages gain little (docs/internals/early-commit.md).
+  std::chrono::microseconds early_commit_round_trip{1000};
   // Of the map: puts that would exceed it are refused with errc::state_full. 0: no bound.
   std::size_t max_state_bytes = 0;
   state_limit_terms state_limit;
@@ -165,6 +169,8 @@ class group {
   void hold_writes(bool hold) noexcept { writes_held_ = hold; }
   // While this is set, the host's own writes wait in order. Their deadlines still apply.
   void hold_own_writes(bool hold) noexcept { writes_.hold_own(hold); }
+  // An owner that measures the round trip to the current leader itself says here whether it is long.
+  void set_leader_distant(bool distant) noexcept { writes_.set_leader_distant(distant); }
 
   // Refuses new work and fails what waits. A write in flight still ends with persisted().
   CONFMAN_DECL void stop();

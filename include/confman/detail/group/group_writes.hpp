@@ -1,6 +1,8 @@
 // A member's pending writes, which are in its log, forwarded to the leader, or waiting for a leader.
 #pragma once
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -21,6 +23,7 @@
 #include "confman/detail/group/group_owner.hpp"
 #include "confman/detail/group/host_activity.hpp"
 #include "confman/detail/group/operation.hpp"
+#include "confman/detail/group/round_trip_meter.hpp"
 #include "confman/detail/group/unapplied_writes.hpp"
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/map/system_state.hpp"
@@ -210,6 +213,7 @@ struct write_limits {
   // The limits for forwarded writes in flight. Further writes wait in order.
   std::size_t max_forwarded;
   std::size_t max_forwarded_bytes;
+  std::chrono::microseconds early_commit_round_trip;  // See group_options.
 };
 
 // Proposes or forwards a group's writes, on the group's thread and without I/O. Each submitted or received
@@ -225,7 +229,8 @@ class group_writes {
         formats_(formats),
         clock_(clock),
         hosts_(hosts),
-        forwarded_(core.options().boot, core.options().incarnation) {}
+        forwarded_(core.options().boot, core.options().incarnation),
+        round_trip_(limits.early_commit_round_trip) {}
 
   [[nodiscard]] CONFMAN_DECL std::size_t waiting() const noexcept;
 
@@ -247,6 +252,11 @@ class group_writes {
 
   // --- the leader ---
 
+  // Call it with each append that arrives.
+  void measure(const append_request& append) {
+    if (round_trip_.is_ended_by(append, term_)) round_trip_.end_sample(owner_.boot_time());
+  }
+  void set_leader_distant(bool distant) noexcept { leader_is_distant_ = distant; }
   CONFMAN_DECL void leader_heard();
   CONFMAN_DECL void leader_unreachable();
   // Forwards the waiting writes to the new leader, if there is one. The log will show whether the writes that
@@ -330,6 +340,10 @@ class group_writes {
                                             bool queued) const {
     if (write.after == 0 && write.max_client_leases == 0) return conditions::met;
     if (!gate_.is_current(core_.term())) return conditions::undecided;
+    // A follower may have opened the session early. Its id is the index of that entry, which is not applied
+    // here yet, so the session would look expired.
+    if (const log_index opened(command.session); opened > core_.applied() && opened <= core_.announced())
+      return conditions::undecided;
     if (write.max_client_leases != 0 && gate_.client_leases() >= write.max_client_leases)
       return conditions::unmet;
     if (gate_.is_in_order(command, write.after)) return conditions::met;
@@ -380,6 +394,14 @@ class group_writes {
   // ones, and while the connection to the leader is down.
   [[nodiscard]] bool knows_leader() const noexcept;
 
+  // Returns whether this follower should ask the leader for a durable_notice of the write's entry.
+  [[nodiscard]] bool wants_early_commit(const write_operation& operation) const noexcept;
+  // Returns whether a follower may have applied committed entries that this leader has yet to apply. Its next
+  // write can depend on them, for example on the room that an erase has made.
+  [[nodiscard]] bool is_behind_followers() const noexcept {
+    return core_.applied() < std::min(core_.commit(), core_.announced());
+  }
+
   void offer_unsent();
   // Handles the possibility that the forwarded writes will never be answered.
   void doubt_forwarded();
@@ -412,6 +434,7 @@ class group_writes {
   shared_bytes::packer packer_{16 * largest_packed};
   proposals proposals_;
   forwarded_writes forwarded_;
+  round_trip_meter round_trip_;
   forward_filter filter_;
   // The outcomes of the entries that are being applied.
   std::vector<outcome> outcomes_;
@@ -420,7 +443,7 @@ class group_writes {
   std::vector<write_operation*> again_;   // the writes to retry: not applied, or repeatable
   std::vector<write_operation*> unsent_;  // the writes that wait for a leader or for room
   // The writes that arrived during a leadership transfer, before all members' formats were known, or before
-  // their conditions could be checked.
+  // they could be checked.
   std::vector<held_write> held_;
   std::multimap<log_index, answered_write> unseen_;  // committed, but not yet applied here
   // The leader as it was last noticed, and whether the transport has reported no trouble with it since.
@@ -428,6 +451,8 @@ class group_writes {
   term_t term_;
   bool reachable_ = true;
   bool asks_again_ = false;
+  bool leader_is_distant_ = false;     // See group::set_leader_distant().
+  bool expects_early_commit_ = false;  // pass_on() has yet to let the log complete the latest writes.
   bool holds_own_ = false;
   format_number first_format_ = 0;  // See upgrade_if_new(). It is 0 once the cluster is not new.
   bool holds_first_ = false;        // held_ has writes that wait for raise_first().

@@ -1,6 +1,7 @@
 // One simulated member: the real group, log and map over a simulated disk and network.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <deque>
@@ -50,6 +51,12 @@ struct environment {
   oracle judge;
   history clients;
   address_table addresses;
+  // By node id, the newest format that its latest process reads, and that any of its processes has read.
+  struct release {
+    format_number now = newest_format;
+    format_number ever = 0;
+  };
+  std::array<release, most_nodes + 1> releases{};
 };
 
 // A process with its disk. The disk lives as long as the world; group, log and map live from start() to
@@ -242,6 +249,8 @@ class node final : private group_owner {
   void check_told(node_id leader, log_index commit) const;
   void choose_settings();
   void choose_clocks();
+  void choose_release();
+  [[nodiscard]] format_number reads() const noexcept { return world_.releases[id_.value()].now; }
   void note_arrived(version snapshot);
   void schedule(event_kind kind, micros delay);
   void note_tail();

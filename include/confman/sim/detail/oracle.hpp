@@ -176,6 +176,7 @@ class oracle {
     std::pair<term_t, node_id> handed_over;  // the last hand-over that was seen under way: its term, to whom
     std::uint64_t hand_over_ticks = 0;       // so long it is under way
     std::map<node_id, matched> followers;
+    std::map<std::uint64_t, log_index> reads;  // by context: what was committed when it first asked
   };
 
   // A configuration that was in a log.
@@ -218,6 +219,9 @@ class oracle {
   void check_progress(node_id node, node_account& account, const progress& peer, const raft_core& core);
   void check_window(node_id node, const message& m, const raft_core& core);
   void check_committed(node_id node, log_index from, const raft_core& core, bool leads);
+  void check_early_commit(node_id node, const raft_core& core);
+  void check_notice(node_id node, const message& m, const raft_core& core);
+  void check_read_index(node_id node, const message& m);
   void check_quorum(node_id node, log_index index, const raft_core& core, const configuration& members);
 
   trace& trace_;

@@ -29,7 +29,8 @@ namespace confman::detail {
   return std::holds_alternative<append_request>(body) || std::holds_alternative<heartbeat>(body) ||
          std::holds_alternative<commit_notice>(body) || std::holds_alternative<snapshot_piece>(body) ||
          std::holds_alternative<timeout_now>(body) || std::holds_alternative<pre_vote_request>(body) ||
-         std::holds_alternative<vote_request>(body) || std::holds_alternative<refused>(body);
+         std::holds_alternative<vote_request>(body) || std::holds_alternative<refused>(body) ||
+         std::holds_alternative<durable_notice>(body);
 }
 
 // Binds each unbound member for which `incarnation_of(id)` has a value. Returns whether it bound any.

@@ -194,6 +194,7 @@ CONFMAN_DECL std::error_code raft_core::dispatch(message& m) {
       [&](const commit_notice& body) { return on_commit_notice(m, body); },
       [&](const read_index_request& body) { return on_read_index_request(m, body); },
       [&](const read_index_response& body) { return on_read_index_response(m, body); },
+      [&](const durable_notice& body) { return on_durable_notice(m, body); },
       [&](const timeout_now&) { return on_timeout_now(m); },
       [&](const refused& body) { return on_refused(m, body); },
       [](const detail::one_of<stale_term, forward_request, forward_response, snapshot_piece,
@@ -267,6 +268,10 @@ CONFMAN_DECL void raft_core::persisted(write_seq seq) {
     self->find(options_.self)->match = writes_.stable();
     advance_commit();
   }
+  if (leader_role* self = as_leader())
+    announce(*self);
+  else
+    commit_early();
   trim(news);
   check_invariants();
 }
@@ -294,7 +299,7 @@ CONFMAN_DECL void raft_core::unreachable(node_id peer) {
 CONFMAN_DECL bool raft_core::has_ready(bool storage_idle) const {
   if (!outbox_.empty() || !answered_reads_.empty() || apply_handed_ < state_.commit || reads_due())
     return true;
-  if (!snapshots_wanted_.empty()) return true;
+  if (!snapshots_wanted_.empty() || follower_reads_.any_committed(state_.commit)) return true;
   if (storage_idle && writes_.dirty(log_, state_)) return true;
   if (const auto* self = std::get_if<leader_role>(&role_))
     for (const progress& p : self->peers)
@@ -304,6 +309,7 @@ CONFMAN_DECL bool raft_core::has_ready(bool storage_idle) const {
 
 CONFMAN_DECL ready raft_core::take_ready(bool storage_idle) {
   begin_reads();
+  follower_reads_.take_committed(state_.commit, answered_reads_);
   if (leader_role* self = as_leader()) replicate(*self);
   ready work;
   work.messages = std::move(outbox_);

@@ -35,7 +35,7 @@ CONFMAN_DECL void raft_core::begin_reads() {
     return;
   }
   // Before its own term's first commit a leader doesn't know the commit index (thesis, 6.4, step 1).
-  self->rounds.begin(state_.commit, std::exchange(new_reads_, {}), std::exchange(new_remote_reads_, {}));
+  self->rounds.begin(read_index(*self), std::exchange(new_reads_, {}), std::exchange(new_remote_reads_, {}));
   send_heartbeats(*self);
   confirm_reads(*self);
 }
@@ -49,7 +49,7 @@ CONFMAN_DECL void raft_core::confirm_reads(leader_role& self) {
     return p ? p->round : 0;
   };
   const std::uint64_t round = quorum_reached<std::uint64_t>(members(), answered);
-  self.rounds.confirmed(round, [this](const read_rounds::batch& b) {
+  self.rounds.confirmed(round, state_.commit, [this](const read_rounds::batch& b) {
     for (const read_id id : b.local) answered_reads_.push_back({id, b.index});
     for (const remote_read& r : b.remote) send(r.from, read_index_response{r.context, b.index});
   });
@@ -59,8 +59,8 @@ CONFMAN_DECL std::error_code raft_core::on_read_index_request(const message& m,
                                                               const read_index_request& body) {
   // A node that doesn't lead gives no answer. The follower that asked finds out by the silence, or by a new
   // leader's heartbeat.
-  const leader_role* self = as_leader();
-  if (!self) return {};
+  leader_role* self = as_leader();
+  if (!self || answer_without_round(*self, m, body.context)) return {};
   if (new_remote_reads_.size() + self->rounds.size() >= options_.max_pending_reads) return errc::busy;
   new_remote_reads_.push_back({m.from, body.context});
   return {};

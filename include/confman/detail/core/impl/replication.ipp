@@ -133,6 +133,7 @@ CONFMAN_DECL std::error_code raft_core::on_append_ok(const message& m, const app
   if (!peer || body.match > log_.last_index()) return peer ? errc::bad_command : std::error_code{};
   peer->hear();
   note_incarnation(*peer, m.incarnation, true);
+  peer->note_format(m.reads);
   peer->verify = false;
   const bool news = body.match > peer->match;
   if (news) peer->match = body.match;
@@ -183,6 +184,7 @@ CONFMAN_DECL void raft_core::advance_commit() {
   const log_index index = quorum_reached<log_index>(members(), held);
   if (index > state_.commit && log_.term_at(index) == state_.term) {
     commit_to(index);
+    confirm_reads(*as_leader());
     follow_commit();  // may end this role
   }
 }
@@ -271,13 +273,15 @@ CONFMAN_DECL void raft_core::send_entries(progress& peer, const log_place& previ
 }
 
 CONFMAN_DECL void raft_core::send_heartbeats(leader_role& self) {
-  for (progress& p : self.peers) {
-    if (p.id == options_.self) continue;
-    p.asked = p.asked || answer_due(self, p);
-    if (!p.asked) p.match_at_heartbeat = p.match;  // as its answer would have said
-    send(p.id, heartbeat{std::min(state_.commit, p.match),
-                         self.rounds.latest() | (p.asked ? 0 : no_answer_needed)});
-  }
+  for (progress& p : self.peers)
+    if (p.id != options_.self) send_heartbeat(self, p);
+}
+
+CONFMAN_DECL void raft_core::send_heartbeat(const leader_role& self, progress& p) {
+  p.asked = p.asked || answer_due(self, p);
+  if (!p.asked) p.match_at_heartbeat = p.match;  // as its answer would have said
+  send(p.id,
+       heartbeat{std::min(state_.commit, p.match), self.rounds.latest() | (p.asked ? 0 : no_answer_needed)});
 }
 
 // A follower that holds everything has nothing to tell. The leader asks it now and then whether it is there,
@@ -315,6 +319,7 @@ CONFMAN_DECL std::error_code raft_core::on_heartbeat_response(const message& m,
   if (round > self->rounds.latest()) return errc::bad_command;
   peer->hear();
   peer->probe_sent = false;
+  peer->note_format(m.reads);
   // Sent but not acknowledged since the last heartbeat: slow, or lost. Asking costs one empty message.
   if (peer->state == progress_state::replicate && peer->match + 1 < peer->next)
     peer->verify = peer->match == peer->match_at_heartbeat;

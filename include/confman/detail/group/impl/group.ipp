@@ -19,8 +19,9 @@ CONFMAN_DECL group::group(const group_options& options, configuration bootstrap,
       formats_(map.reads(), 2 * options.raft.election_ticks, options.assured_format, &metadata_.known()),
       gate_(map, options.max_state_bytes, options.state_limit),
       clock_(core_, owner, options.live.tick),
-      writes_({options.max_waiting, options.max_forwarded, options.max_forwarded_bytes}, core_, owner, gate_,
-              formats_, clock_, hosts_),
+      writes_({options.max_waiting, options.max_forwarded, options.max_forwarded_bytes,
+               options.early_commit_round_trip},
+              core_, owner, gate_, formats_, clock_, hosts_),
       live_(core_, owner, map, reads_, writes_, formats_, options.live),
       lease_writes_(core_, owner, map, reads_, writes_, metadata_),
       snapshots_(options.snapshots, core_, owner, map, std::move(newest_snapshot), since),
@@ -119,6 +120,7 @@ CONFMAN_DECL std::error_code group::step(message&& m) {
     missed_.heard(from, now_);
     return {};
   }
+  if (const auto* append = std::get_if<append_request>(&m.body)) writes_.measure(*append);
   const std::error_code error = core_.step(std::move(m));
   if (!error) missed_.heard(from, now_);
   if (!error && from == core_.leader()) {

@@ -114,13 +114,16 @@ CONFMAN_DECL void group_writes::leader_changed() {
   leader_ = core_.leader();
   term_ = core_.term();
   reachable_ = true;
+  round_trip_.restart();
+  leader_is_distant_ = false;
   doubt_forwarded();
   ask_again();
   offer_unsent();
 }
 
 CONFMAN_DECL void group_writes::pass_on() {
-  if (!held_.empty() && !core_.transferring_to()) release_held();
+  if (std::exchange(expects_early_commit_, false)) ask_log();
+  if (!held_.empty() && !core_.transferring_to() && !is_behind_followers()) release_held();
   put_back();
   if (unsent_.empty() || undecided()) return;
   const bool now = core_.role() == role::leader
@@ -179,17 +182,26 @@ CONFMAN_DECL bool group_writes::offer(write_operation& operation) {
   }
   if (!knows_leader() || forwarded_.full(limits_.max_forwarded, limits_.max_forwarded_bytes)) return false;
   if (is_load) hosts_.wrote();
+  if (round_trip_.wants(operation.command)) round_trip_.forwarded(operation.command, owner_.boot_time());
   forward(forwarded_.add(operation, {core_.term(), core_.applied()}), operation);
   return true;
 }
 
+// The leader decides whether early commit is safe. These conditions only avoid useless requests.
+CONFMAN_DECL bool group_writes::wants_early_commit(const write_operation& operation) const noexcept {
+  return (leader_is_distant_ || round_trip_.is_long()) && core_.members().incoming.size() == 3 &&
+         core_.members().is_voter(core_.options().self) && ours(operation.command);
+}
+
 // offer() has checked that the leader of this term can check the write's conditions.
 CONFMAN_DECL void group_writes::forward(std::uint64_t request, const write_operation& operation) {
-  const bool extended = operation.client || operation.after != 0 || operation.max_client_leases != 0;
+  const bool early = wants_early_commit(operation);
+  const bool extended = early || operation.client || operation.after != 0 || operation.max_client_leases != 0;
   if (!extended || formats_.leader_reads(core_) < extended_messages_format)
     return send(core_.leader(), forward_request{request, operation.command});
+  expects_early_commit_ = expects_early_commit_ || early;
   send(core_.leader(), extended_forward_request{request, operation.command, operation.client, operation.after,
-                                                operation.max_client_leases});
+                                                operation.max_client_leases, early});
 }
 
 CONFMAN_DECL void group_writes::refuse(write_operation& operation, std::error_code why) {
@@ -259,7 +271,7 @@ CONFMAN_DECL void group_writes::accept(node_id from, term_t term, extended_forwa
   if (!filter_.accept(term, from, request.request)) return;
   if (waiting() >= limits_.max_waiting) return respond(from, {request.request, forward_status::busy, {}, {}});
   end_unused_roll_call();
-  if (holds_first_) return held_.push_back({from, term, std::move(request)});
+  if (holds_first_ || is_behind_followers()) return held_.push_back({from, term, std::move(request)});
   if (core_.transferring_to()) return held_.push_back({from, term, std::move(request)});
   propose(from, std::move(request));
 }
@@ -290,6 +302,7 @@ CONFMAN_DECL void group_writes::propose(node_id from, extended_forward_request&&
     return respond(from,
                    {request.request, full ? forward_status::busy : forward_status::not_applied, {}, {}});
   }
+  if (request.early) core_.announce_when_durable();
   gate_.proposed(proposed.at.index, may, request.max_client_leases != 0);
   if (!request.client && is_application_write(may.command)) hosts_.wrote();
   proposals_.add({proposed.at, nullptr, from, request.request});

@@ -81,7 +81,7 @@ CONFMAN_DECL std::error_code metadata_exchange::admit(const message& m, tick_cou
   const bool leads =
       std::holds_alternative<append_request>(m.body) || std::holds_alternative<heartbeat>(m.body) ||
       std::holds_alternative<commit_notice>(m.body) || std::holds_alternative<snapshot_piece>(m.body) ||
-      std::holds_alternative<timeout_now>(m.body);
+      std::holds_alternative<timeout_now>(m.body) || std::holds_alternative<durable_notice>(m.body);
   if (leads && !bound && known_.timeline)
     if (const std::error_code unknown = admit_unbound_leader(m, now)) return unknown;
   const member* const listed = core_.members().find_member(m.from);

@@ -87,6 +87,8 @@ template <>
 inline constexpr std::uint8_t wire_tag<snapshot_erasures> = 29;
 template <>
 inline constexpr std::uint8_t wire_tag<control_message> = 30;
+template <>
+inline constexpr std::uint8_t wire_tag<durable_notice> = 31;
 
 // The format that brought a type of message; of its fields, those of a later one are named in a.since().
 template <class Body>
@@ -109,6 +111,8 @@ template <>
 inline constexpr format_number wire_format<snapshot_erasures> = 3;
 template <>
 inline constexpr format_number wire_format<control_message> = 3;
+template <>
+inline constexpr format_number wire_format<durable_notice> = 3;
 
 // The fields of each message, in wire order; `M` is const when writing.
 template <class A>
@@ -219,7 +223,7 @@ void wire_fields(A& a, forward_response& m) {
 }
 template <class A>
 void wire_fields(A& a, extended_forward_request& m) {
-  a(m.request, m.command, m.client, m.after, m.max_client_leases);
+  a(m.request, m.command, m.client, m.after, m.max_client_leases, m.early);
 }
 template <class A>
 void wire_fields(A& a, lease_renewal_request& m) {
@@ -242,6 +246,10 @@ void wire_fields(A& a, snapshot_erasures& m) {
 template <class A>
 void wire_fields(A& a, control_message& m) {
   a(m.bytes);
+}
+template <class A>
+void wire_fields(A& a, durable_notice& m) {
+  a(m.index, m.voter, m.context);
 }
 
 // A table of (term, type, payload length), then all payloads: so the small bytes stay together and n large
