@@ -22,7 +22,8 @@ std::uint8_t dead_from(const message& m, const scope& s) {
       wrongly || std::holds_alternative<vote_response>(m.body) || std::holds_alternative<append_ok>(m.body) ||
       std::holds_alternative<append_reject>(m.body) || std::holds_alternative<heartbeat_response>(m.body) ||
       std::holds_alternative<read_index_request>(m.body) ||
-      std::holds_alternative<read_index_response>(m.body) || std::holds_alternative<timeout_now>(m.body);
+      std::holds_alternative<read_index_response>(m.body) || std::holds_alternative<timeout_now>(m.body) ||
+      std::holds_alternative<durable_notice>(m.body);
   return ignored ? static_cast<std::uint8_t>(term + 1) : 0;
 }
 
@@ -77,6 +78,12 @@ void cluster::forge(const message& m, effect& e) {
     e0.hash =
         extend_chain(append->previous_hash, e0.term, static_cast<std::uint8_t>(e0.type), e0.payload.view());
     if (tampers || jumps) e.forged.push_back(number_of(extra));
+  }
+  if (const auto* append = std::get_if<append_request>(&m.body);
+      scope_.rule == broken::forged_notice && append) {
+    extra.body =
+        durable_notice{append->previous.index + append->entries.size(), incarnation_id(1000 + m.to.value())};
+    e.forged.push_back(number_of(extra));
   }
   if (const auto* beat = std::get_if<heartbeat>(&m.body); scope_.rule == broken::echoed_beat && beat) {
     std::swap(extra.from, extra.to);

@@ -52,6 +52,9 @@ struct body_text {
   std::string operator()(const read_index_response& b) const {
     return "read_index_response " + number(b.index.value());
   }
+  std::string operator()(const durable_notice& b) const {
+    return "durable_notice " + number(b.index.value()) + (b.context != 0 ? ", answers a read" : "");
+  }
   std::string operator()(const stale_term&) const { return "stale_term"; }
   std::string operator()(const refused&) const { return "refused"; }
   std::string operator()(const timeout_now&) const { return "timeout_now"; }

@@ -95,7 +95,7 @@ unsigned history::holders(const happening& h, unsigned index) {
 }
 
 // What is committed never changes; it is committed by a leader, by an entry of its own term on the disks of a
-// majority (paper, 5.4.2).
+// majority (paper, 5.4.2). With early commit, a follower in that term may be the first to commit it.
 std::string history::check_commit(const happening& h) {
   const facts& before = *h.nodes[h.at];
   const bool crashed = h.what.what == step::crash;
@@ -105,12 +105,13 @@ std::string history::check_commit(const happening& h) {
       return "committed is immutable: " + node_name(h.at) + " commits another entry " + std::to_string(i);
   if (h.after.commit <= committed_) return {};
   const unsigned top = h.after.commit;
-  if (before.as != role::leader || crashed)
+  const bool leads = before.as == role::leader;
+  if ((!leads && !h.within.early) || crashed)
     return "commit: " + node_name(h.at) + " commits " + std::to_string(top) + " and no leader has";
   if (h.after.log.terms[top] != before.term)
-    return "commit: the leader of term " + std::to_string(before.term) + " commits " +
+    return "commit: " + node_name(h.at) + " in term " + std::to_string(before.term) + " commits " +
            place(h.after.log.terms[top], top) + " by counting";
-  if (!before.voters.decided_by(holders(h, top)))
+  if (!(leads ? before.voters : h.after.voters_at_commit).decided_by(holders(h, top)))
     return "commit: " + place(before.term, top) + " isn't on the disks of a majority";
   while (committed_ < top) {
     ++committed_;

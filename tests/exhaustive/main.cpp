@@ -240,6 +240,7 @@ bool all_happened(const total& all) {
                            "commit_notice",
                            "read_index_request",
                            "read_index_response",
+                           "durable_notice",
                            "stale_term",
                            "snapshot"})
     if (!all.taken.contains(name)) {

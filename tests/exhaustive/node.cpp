@@ -123,6 +123,7 @@ void node::input(const scope& s, const action& a, const message* m, output& out)
       return core_.tick();
     case step::propose:
       (void)core_.propose(shared_bytes::copy(std::string(1, static_cast<char>('a' + a.detail))));
+      if (s.early) core_.announce_when_durable();
       return;
     case step::store:
       return store(s);
@@ -249,6 +250,7 @@ facts node::describe() const {
   }
   f.leader = core_.leader();
   f.voters = voters_of(core_.members());
+  f.voters_at_commit = voters_in_log(core_.commit());
   f.writing = small(writing_.size());
   for (std::size_t k = 0; k < writing_.size(); ++k)
     if (!writing_[k].entries.empty() && writing_[k].state) f.partial |= static_cast<std::uint8_t>(1u << k);

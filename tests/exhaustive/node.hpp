@@ -44,6 +44,7 @@ struct facts {
   std::uint64_t snapshot_hash = 0;
   node_id leader;
   voter_sets voters;
+  voter_sets voters_at_commit;
   std::uint8_t open_changes = 0;  // configurations with other voters that aren't known to be committed
   bool members_differ = false;    // from what the log says
   bool members_apart = false;     // a majority of a configuration in the log misses one of the next

@@ -27,6 +27,7 @@ enum class broken : std::uint8_t {
   members_jump,    // a change of members arrives as another one, too, that leaves one voter alone
   hidden_state,    // a node behaves according to something that its hash doesn't show
   alive_is_dead,   // appends of an earlier term are taken for messages that are ignored
+  forged_notice,   // a durable_notice is made up as soon as an append leaves
 };
 
 struct scope {
@@ -55,6 +56,8 @@ struct scope {
   bool stored_at_once = false;
   // Messages that their receivers certainly ignore stay in flight: for rules broken inside of the core.
   bool keep_ignored = false;
+  // Followers wait for each command, so its leader announces when the command is durable.
+  bool early = false;
   unsigned writes = 1;                               // handed out and not durable yet, per node
   std::vector<std::vector<member_change>> change{};  // the first, the second and so on
   std::string start{};  // what happens before the search begins, see search::prepare()

@@ -139,10 +139,49 @@ void add_reads_snapshots_and_writes(std::vector<scope>& all) {
       });
 }
 
+void add_early_commits(std::vector<scope>& all) {
+  const auto add = [&all](const char* name, const char* what, const auto& budgets) {
+    scope s = narrow(name, what);
+    s.early = true;
+    s.lost = beats;
+    s.proposals = 1;
+    budgets(s);
+    all.push_back(std::move(s));
+  };
+  add("early-crash", "early commit while leaders change, 1 entry, 1 crash",
+      [](scope& s) { s.timeouts = 2, s.crashes = 1; });
+  add("early-terms", "early commit under two leaders, 2 entries",
+      [](scope& s) { s.terms = 2, s.timeouts = 2, s.proposals = 2; });
+  add("early-suffix", "early commit at a node with entries that were never committed", [](scope& s) {
+    s.start = "t3 *123 p3 p3 w3 w3 ! t2 t1 *12 !";
+    s.lost = kind<commit_notice>();
+    s.timeouts = 1, s.beats = 1, s.crashes = 1;
+  });
+  add("early-reads", "early commit and 1 read at any node while leaders change, 1 entry", [](scope& s) {
+    s.lost = kind<commit_notice>();
+    s.terms = 2, s.timeouts = 2, s.reads = 1;
+  });
+  add("early-add", "early commit while a fourth voter is added, 1 entry", [](scope& s) {
+    s.nodes = 4;
+    s.terms = 2, s.timeouts = 2, s.changes = 1, s.change = {{add_voter(4)}};
+  });
+  add("early-replace", "early commit while a voter is replaced jointly, 1 entry, 1 read", [](scope& s) {
+    s.nodes = 4;
+    s.terms = 2, s.timeouts = 1, s.reads = 1, s.changes = 1, s.change = {{add_voter(4), remove_voter(3)}};
+  });
+  add("early-remove", "the leader of four voters removes itself, 1 entry, 1 read", [](scope& s) {
+    s.nodes = s.voters = 4;
+    s.start = "t1 *1234";
+    s.stored_at_once = true;
+    s.terms = 2, s.timeouts = 1, s.reads = 1, s.changes = 1, s.change = {{remove_voter(1)}};
+  });
+}
+
 std::vector<scope> make_scopes() {
   std::vector<scope> all;
   add_elections_and_changes(all);
   add_reads_snapshots_and_writes(all);
+  add_early_commits(all);
   return all;
 }
 
@@ -205,6 +244,13 @@ void add_broken_messages_and_searches(std::vector<scope>& all) {
     s.name = "an entry is tampered with, and committed";
     s.expected = "committed is immutable";
     s.beats = 1;
+    all.push_back(s);
+  }
+  {
+    scope s = broken_rule("a durable notice is made up", broken::forged_notice, "disks of a majority");
+    s.start = one_leads;
+    s.early = true;
+    s.proposals = 1;
     all.push_back(s);
   }
   {
