@@ -112,6 +112,25 @@ TEST_CASE("routed hosts: no write or transaction fails while a host is drained, 
   }
 }
 
+TEST_CASE("routed hosts: over a long link, writes and reads on a follower's host take one round trip") {
+  routed_cluster c(3, 3);
+  constexpr tick_count one_way = 3;
+  c.hosts.delay = [](const message&) { return one_way; };
+  const std::string key = key_in(0, c.partitions);
+  const std::uint64_t follower = c.hosts.leader(group_of(0)).value() % 3 + 1;
+  const auto round_trips_of = [&](route_kind kind) {
+    const tick_count began = c.hosts.at(follower).now();
+    CHECK(c.wait(c.begin(follower, kind, key, "v", route_freshness::read_index)).succeeded());
+    return (c.hosts.at(follower).now() - began) / (2 * one_way);
+  };
+  (void)round_trips_of(route_kind::put);  // It opens the session.
+  CHECK(round_trips_of(route_kind::put) == 2);
+  for (unsigned i = 0; i < detail::round_trip_meter::samples_needed; ++i)
+    (void)round_trips_of(route_kind::put);
+  CHECK(round_trips_of(route_kind::put) == 1);
+  CHECK(round_trips_of(route_kind::get) == 1);
+}
+
 TEST_CASE("routed hosts: what a dead host has left is found, and then all groups rest") {
   std::set<bool> outcomes;
   for (tick_count lives = 6; lives < 26; lives += 3) {

@@ -76,6 +76,10 @@ class host {
   // dropped, what waits ends as by group::stop().
   CONFMAN_DECL void submit(partition_id partition, write_operation& operation);
   CONFMAN_DECL void submit(partition_id partition, read_operation& operation);
+  // Returns whether this write completes sooner if it is submitted here than if it is sent to the leader's
+  // host (docs/internals/early-commit.md). The caller must do one of the two at once, because the write
+  // measures the round trip to that host.
+  [[nodiscard]] CONFMAN_DECL bool commits_early(partition_id partition, const shared_bytes& command);
   CONFMAN_DECL void cancel(partition_id partition, std::uint64_t id, std::error_code code);
   CONFMAN_DECL void submit(shard_operation& operation);
   // Cancels a shard_operation or an operation of the directory group. Its change may still happen.

@@ -13,6 +13,7 @@
 #include "confman/clock/hybrid_clock.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/group/group.hpp"
+#include "confman/detail/group/round_trip_meter.hpp"
 #include "confman/detail/partition/coalesced_heartbeat.hpp"
 #include "confman/detail/partition/host_options.hpp"
 #include "confman/detail/partition/host_owner.hpp"
@@ -153,6 +154,10 @@ struct host_peer {
   std::vector<group_heartbeat> group_beats;  // The next beat carries them.
   round_writer round;                        // end_round() sends it.
   tick_count backlog_until = 0;              // Until then, large messages may fill the ordinary lane.
+
+  // All partitions that the peer leads share these samples, which are of its process `measured_boot`.
+  std::optional<round_trip_meter> round_trip;
+  std::uint64_t measured_boot = 0;
 };
 
 // This class does all work of class host except for the shard map, and follows the same rules.
@@ -194,6 +199,10 @@ class host_groups {
   CONFMAN_DECL void drop(replica_id id);
   // Makes the replica's commit index durable before any later step.
   CONFMAN_DECL void note_commit(const hosted_replica& r);
+  // See host::commits_early().
+  [[nodiscard]] CONFMAN_DECL bool commits_early(hosted_replica& r, const shared_bytes& command);
+  // Ends a sample of commits_early() if this message brings its entry.
+  CONFMAN_DECL void measure(const message& m);
   // Wakes the group, schedules it, and postpones its quiescing.
   group& busy(hosted_replica& r) {
     r.worked_at = now_;

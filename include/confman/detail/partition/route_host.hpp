@@ -20,6 +20,7 @@ class route_host {
 
   virtual void submit(partition_id partition, write_operation& operation) = 0;
   virtual void submit(partition_id partition, read_operation& operation) = 0;
+  [[nodiscard]] virtual bool commits_early(partition_id, const shared_bytes& /*command*/) { return false; }
   virtual void send(node_id to, std::uint8_t service, shared_bytes bytes) = 0;
 
   [[nodiscard]] virtual node_id self() const noexcept = 0;

@@ -66,6 +66,10 @@ class route_links {
   // Whom to ask next: the leader, as far as that is known; for a read the replica here, if it is fresh
   // enough.
   [[nodiscard]] CONFMAN_DECL node_id choose(const route_attempt& attempt, bool reads);
+  // Like choose(), for a write that is one entry. It prefers the replica here if that saves a round trip.
+  // `in_flight` counts this router's writes.
+  [[nodiscard]] CONFMAN_DECL node_id choose_for_entry(const route_attempt& attempt,
+                                                      const shared_bytes& command, std::size_t in_flight);
   // The attempt goes to that host now. Precondition: its deadline hasn't passed.
   [[nodiscard]] CONFMAN_DECL request_head begin(route_attempt& attempt, node_id to) const;
   // The try has failed: sets when the next one is due.

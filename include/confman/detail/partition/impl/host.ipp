@@ -32,6 +32,7 @@ CONFMAN_DECL tick_count host::quiet_ticks() const {
 }
 
 CONFMAN_DECL std::error_code host::receive(message&& m) {
+  groups_->measure(m);
   return controller_->receive(m) ? std::error_code() : groups_->receive(std::move(m));
 }
 
@@ -88,6 +89,11 @@ CONFMAN_DECL void host::submit(partition_id partition, read_operation& operation
   if (operation.mode == read_mode::applied_version && operation.token.index <= r->core().applied())
     return operation.complete({});  // no reason to wake
   groups_->busy(*r).submit(operation);
+}
+
+CONFMAN_DECL bool host::commits_early(partition_id partition, const shared_bytes& command) {
+  hosted_replica* const r = groups_->find(group_of(partition));
+  return r && groups_->commits_early(*r, command);
 }
 
 CONFMAN_DECL void host::cancel(partition_id partition, std::uint64_t id, std::error_code code) {

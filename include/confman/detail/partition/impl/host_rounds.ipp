@@ -48,6 +48,27 @@ CONFMAN_DECL void host_groups::send_rounds() {
   open_rounds_.clear();
 }
 
+CONFMAN_DECL bool host_groups::commits_early(hosted_replica& r, const shared_bytes& command) {
+  const raft_core& core = r.core();
+  const auto leader = peers_.find(core.leader());
+  if (leader == peers_.end() || core.members().incoming.size() != 3 || core.change_under_way()) return false;
+  host_peer& p = leader->second;
+  if (std::min(p.reads, options_.format) < round_format) return false;
+  if (std::exchange(p.measured_boot, p.boot) != p.boot || !p.round_trip)
+    p.round_trip.emplace(options_.group.early_commit_round_trip);
+  if (p.round_trip->wants(command)) p.round_trip->forwarded(command, owner_.boot_time());
+  r.raft.set_leader_distant(p.round_trip->is_long());
+  return p.round_trip->is_long();
+}
+
+CONFMAN_DECL void host_groups::measure(const message& m) {
+  const auto* const append = std::get_if<append_request>(&m.body);
+  const auto sender = append ? peers_.find(m.from) : peers_.end();
+  if (sender == peers_.end()) return;
+  std::optional<round_trip_meter>& meter = sender->second.round_trip;
+  if (meter && meter->is_ended_by(*append, m.term)) meter->end_sample(owner_.boot_time());
+}
+
 // A group that refuses its message does not affect the others. The owner reports only two_leaders.
 CONFMAN_DECL std::error_code host_groups::receive_round(const message& m, std::string_view bytes) {
   round_reader round(bytes);
@@ -60,6 +81,7 @@ CONFMAN_DECL std::error_code host_groups::receive_round(const message& m, std::s
     if (!round.read(one, r ? &r->received : nullptr)) break;
     one.incarnation = m.incarnation;
     const bool appends = std::holds_alternative<append_request>(one.body);
+    measure(one);
     const std::error_code error = deliver(std::move(one), true);
     // NOLINTEND(bugprone-use-after-move)
     appended = appended || (appends && !error);

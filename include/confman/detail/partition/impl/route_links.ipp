@@ -48,6 +48,16 @@ CONFMAN_DECL node_id route_links::choose(const route_attempt& attempt, bool read
   return below.serves(partition) ? self : replicas[first].host;
 }
 
+// A replica forwards each write in a message of its own, so many writes are cheaper in the router's batches.
+CONFMAN_DECL node_id route_links::choose_for_entry(const route_attempt& attempt, const shared_bytes& command,
+                                                   std::size_t in_flight) {
+  constexpr std::size_t few = 16;
+  const node_id to = choose(attempt, false);
+  if (in_flight > few || to == self || attempt.failures != 0) return to;
+  const bool follows = below.serves(attempt.partition) && to == below.leader_of(attempt.partition);
+  return follows && below.commits_early(attempt.partition, command) ? self : to;
+}
+
 CONFMAN_DECL request_head route_links::begin(route_attempt& attempt, node_id to) const {
   const tick_count now = below.now(), left = attempt.deadline - now;
   // The other host answers before the deadline, so that "no leader" doesn't turn into "unknown".

@@ -22,6 +22,9 @@ class routed_host final : public route_host {
 
   void submit(partition_id partition, write_operation& o) override { host_.submit(partition, o); }
   void submit(partition_id partition, read_operation& o) override { host_.submit(partition, o); }
+  [[nodiscard]] bool commits_early(partition_id partition, const shared_bytes& command) override {
+    return host_.commits_early(partition, command);
+  }
   void send(node_id to, std::uint8_t service, shared_bytes bytes) override {
     host_.send(to, service, std::move(bytes));
   }
