@@ -135,6 +135,8 @@ void replica::recover() {
   if (!home_.host.old) stored_ = load_metadata(home_.disk, options_.directory, found.incarnation);
   map_.set_timeline(stored_.timeline);
   g.metadata = stored_;
+  // The links are too short for early commit, so most members are told to use it anyway.
+  if (g.raft.self.value() % 3 != 0) g.early_commit_round_trip = {};
   group_.emplace(g, options_.members, std::move(found), static_cast<group_owner&>(*this), map_, newest,
                  replayed);
 }

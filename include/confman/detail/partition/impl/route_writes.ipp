@@ -173,7 +173,9 @@ inline void route_writes::send(call& c) {
   c.due = links_.below.now();
   if (c.due >= c.deadline) return;  // the next tick ends it
   if (c.now == stage::uploading) return send_pieces(c);
-  if (const node_id to = links_.choose(c, false); has_room(to)) transmit(c, to, c.command);
+  // The last entry of a large write must follow its pieces on their route.
+  const node_id to = c.large ? links_.choose(c, false) : links_.choose_for_entry(c, c.command, calls_.size());
+  if (has_room(to)) transmit(c, to, c.command);
 }
 
 inline bool route_writes::has_room(node_id to) {
