@@ -105,9 +105,8 @@ struct scenario {
 
   // the members
   bool founded_by_majority = false;  // If set, a majority of the initial members can bootstrap.
-  bool campaigns_early = false;  // If set, the first election does not wait for a timeout, as in a real map.
-  unsigned spares = 0;           // This many nodes can join later.
-  micros churn_interval = 0;     // Administrative actions are this far apart on average; 0 disables them.
+  unsigned spares = 0;               // This many nodes can join later.
+  micros churn_interval = 0;         // Administrative actions are this far apart on average; 0 disables them.
   std::uint64_t promotion_lag = 256;
   std::uint32_t priority_check_ticks = 0;
 
@@ -151,6 +150,8 @@ struct scenario {
   // Downtime after a crash is usually at most this, sometimes up to 6 times this.
   micros down_time = 300'000;
   micros safety = 15'000'000;  // The fault phase lasts this long, and then the cluster is healed.
+
+  bool campaigns_early = false;  // If set, the first election does not wait for a timeout, as in a real map.
 
   // Draws a scenario from `seed`. Equal seeds give equal scenarios.
   [[nodiscard]] static scenario draw(std::uint64_t seed);
