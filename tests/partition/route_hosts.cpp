@@ -129,6 +129,13 @@ TEST_CASE("routed hosts: over a long link, writes and reads on a follower's host
     (void)round_trips_of(route_kind::put);
   CHECK(round_trips_of(route_kind::put) == 1);
   CHECK(round_trips_of(route_kind::get) == 1);
+
+  // Writes that are applied together keep the times of their own entries.
+  const asked& first = c.begin(follower, route_kind::put, key, "first");
+  const asked& second = c.begin(follower, route_kind::put, key, "second");
+  REQUIRE(c.wait(first).succeeded());
+  REQUIRE(c.wait(second).succeeded());
+  CHECK(first.answer->time.micros() != second.answer->time.micros());
 }
 
 TEST_CASE("routed hosts: what a dead host has left is found, and then all groups rest") {

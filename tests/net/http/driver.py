@@ -192,8 +192,8 @@ def conditions_that_are_not_understood_are_refused(c):
 def followers_forward_or_redirect(c):
     lead = c.leader()
     for i in NODES:
-        c.ask(i, "PUT", f"/v1/kv/forward/{i}", b"x").expect(201)
-        c.ask(lead, "GET", f"/v1/kv/forward/{i}").expect(200, Confman_Author=str(i))
+        at = c.ask(i, "PUT", f"/v1/kv/forward/{i}", b"x").expect(201).version
+        c.ask(lead, "GET", f"/v1/kv/forward/{i}?at_least={at}").expect(200, Confman_Author=str(i))
         target = f"/v1/kv/forward/to%20{i}?redirect=1"
         answer = c.ask(i, "PUT", target, b"x")
         if i != lead:

@@ -43,7 +43,7 @@ class write_operation {
   bool in_doubt = false;
   // The group's: its place among the writes that were submitted, which keep their order.
   std::uint64_t turn = 0;
-  // The group's: the stamp of the write's entry, if this member has proposed and applied it.
+  // The group's: the stamp of the write's entry, if applying that entry here has completed the write.
   std::int64_t stamp = 0;
   // With an error: a sentence for a person, where there is more to say than the code does.
   std::string why;

@@ -54,8 +54,10 @@ CONFMAN_DECL void group_writes::applied(const entry& e, const apply_result& resu
   if (forwarded_.size() == 0) return;
   if (e.term > forwarded_.term()) return end_forwarded();
   if (e.type != entry_type::command || !ours(e.payload)) return;
-  if (write_operation* const w = forwarded_.applied(e, result, unseen_.contains(e.index)))
-    told_by_log_.push_back({w, result});
+  write_operation* const w = forwarded_.applied(e, result, unseen_.contains(e.index));
+  if (!w) return;
+  if (stamps.started()) w->stamp = stamps.at(e.index.value());
+  told_by_log_.push_back({w, result});
 }
 
 CONFMAN_DECL void group_writes::end_forwarded() {
