@@ -133,8 +133,11 @@ groups:
         annotations:
           summary: "the leaders of {{ $value }} partitions of {{ $labels.job }} send no health reports"
 
+      # One broken link can hide a move, or its progress, from a host, so the majority of the hosts decides.
       - alert: ConfmanMoveStalled
-        expr: min by (job) (confman_moves{kind="stalled"}) > 0
+        expr: |
+          max by (job) (confman_moves{kind="stalled"})
+            and avg by (job) (confman_moves{kind="stalled"} > bool 0) > 0.5
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -228,6 +228,19 @@ tests:
       - {eval_time: 10m, alertname: ConfmanPartitionsUnavailable}
       - {eval_time: 10m, alertname: ConfmanMoveStalled}
 
+  # Host c does not hear the directory's leader, and so does not know of the move.
+  - interval: 1m
+    input_series:
+      - {series: 'confman_moves{job="bad",instance="a",kind="stalled"}', values: 1x10}
+      - {series: 'confman_moves{job="bad",instance="b",kind="stalled"}', values: 1x10}
+      - {series: 'confman_moves{job="bad",instance="c",kind="stalled"}', values: 0x10}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ConfmanMoveStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations: {summary: 1 partition moves of bad make no progress}
+
   # The hosts of `good` and the members of `small` restart one after the other, without a pause. Host 3 of
   # `good` runs release 0.2.0 until its turn. In `bad`, host 2 returns but stays behind.
   - interval: 1m
