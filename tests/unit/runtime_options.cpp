@@ -199,26 +199,6 @@ std::vector<bad_case> bad_sizes() {
        [](options& o) { o.log_tail_bytes = (std::size_t{1} << 40) + 1; },
        errc::bad_option,
        {"options.log_tail_bytes", "1099511627777"}},
-      {"segments too small",
-       [](options& o) { o.segment_bytes = 1000; },
-       errc::bad_option,
-       {"options.segment_bytes", "1000", "65536"}},
-      {"segments larger than the log's format",
-       [](options& o) { o.segment_bytes = (1 << 30) + 8; },
-       errc::bad_option,
-       {"options.segment_bytes", "1073741832", "1073741824"}},
-      {"segments not of whole words",
-       [](options& o) { o.segment_bytes = (1 << 20) + 4; },
-       errc::bad_option,
-       {"options.segment_bytes", "1048580", "multiple of 8"}},
-      {"a first segment larger than the others",
-       [](options& o) { o.first_segment_bytes = o.segment_bytes + 8; },
-       errc::bad_option,
-       {"options.first_segment_bytes", "segment_bytes (67108864)"}},
-      {"a first segment too small",
-       [](options& o) { o.first_segment_bytes = 1000; },
-       errc::bad_option,
-       {"options.first_segment_bytes is 1000", "65536"}},
       {"too much history",
        [](options& o) { o.watch_history_changes = (1 << 26) + 1; },
        errc::bad_option,
@@ -242,9 +222,34 @@ std::vector<bad_case> bad_sizes() {
   };
 }
 
+std::vector<bad_case> bad_segments() {
+  return {
+      {"segments too small",
+       [](options& o) { o.segment_bytes = 1000; },
+       errc::bad_option,
+       {"options.segment_bytes", "1000", "65536"}},
+      {"segments larger than the log's format",
+       [](options& o) { o.segment_bytes = (1 << 30) + 8; },
+       errc::bad_option,
+       {"options.segment_bytes", "1073741832", "1073741824"}},
+      {"segments not of whole words",
+       [](options& o) { o.segment_bytes = (1 << 20) + 4; },
+       errc::bad_option,
+       {"options.segment_bytes", "1048580", "multiple of 8"}},
+      {"a first segment larger than the others",
+       [](options& o) { o.first_segment_bytes = o.segment_bytes + 8; },
+       errc::bad_option,
+       {"options.first_segment_bytes", "segment_bytes (67108864)"}},
+      {"a first segment too small",
+       [](options& o) { o.first_segment_bytes = 1000; },
+       errc::bad_option,
+       {"options.first_segment_bytes is 1000", "65536"}},
+  };
+}
+
 std::vector<bad_case> bad_cases() {
   std::vector<bad_case> all = bad_members();
-  for (const auto& some : {bad_membership(), bad_times(), bad_sizes()})
+  for (const auto& some : {bad_membership(), bad_times(), bad_sizes(), bad_segments()})
     all.insert(all.end(), some.begin(), some.end());
   return all;
 }

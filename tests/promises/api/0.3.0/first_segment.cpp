@@ -9,7 +9,8 @@
 int main() {
   job::within(240);
   job::expect(confman::options().first_segment_bytes == 0, "the default leaves the choice to the library");
-  const confman::options positional{1, {}, "", "", "", false, false, {}, false, {}, {}, {}, 0, 0, 0, 1 << 20, 2 << 20};
+  const confman::options positional{1,  {}, "", "", "", false, false,   {},     false,
+                                    {}, {}, {}, 0,  0,  0,     1 << 20, 2 << 20};
   job::expect(positional.snapshot_log_bytes == 2 << 20, "the options of 0.2.0 keep their positions");
   alone member([](confman::options& o) { o.first_segment_bytes = 1 << 16; });
   job::expect(std::filesystem::file_size(member.options.directory + "/log-0000000000000001") == 1 << 16,
