@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "confman/detail/async/latch.hpp"
 #include "confman/detail/client/member_link.hpp"
 #include "confman/detail/client/retry_rules.hpp"
 #include "confman/transport/address.hpp"
@@ -85,7 +86,10 @@ CONFMAN_DECL void member_link::on_read(std::size_t size) {
   alive_at_ = loop_.now();
   arriving_ += size;
   reader_.commit(size);
-  for (frame f; listener_ && reader_.next(f);) on_frame(f);
+  {
+    const wake_batch blocked_callers;  // This guard wakes the callers of all these answers together.
+    for (frame f; listener_ && reader_.next(f);) on_frame(f);
+  }
   if (!listener_) return;
   if (reader_.error()) return broken(reader_.error());
   read();
