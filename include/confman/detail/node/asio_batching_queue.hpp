@@ -51,24 +51,17 @@ class asio_batching_queue {
     requests_.take(visit);
   }
 
-  // Tells the policy how many writes are unanswered. It returns true if a short round continues and expects
-  // more writes.
-  bool follow_answers() {
+  // Tells the policy how many writes are unanswered.
+  void follow_answers() {
     disk_pacing<Policy>& policy = requests_.policy();
-    if (!policy.in_round() || !owner_.running()) return false;
+    if (!policy.in_round() || !owner_.running()) return;
     const clock::time_point now = clock::now();
     policy.set_sync_time(owner_.disk().last_sync_time());
     policy.observe(now, owner_.waiting_writes(), requests_.size());
-    if (policy.wanted(now) == 0) return false;
-    if (!policy.in_round()) drain_soon();  // The round has ended, so the deadline has changed.
-    return policy.in_round() && !policy.gathers();
-  }
-  void drain_soon() {
-    if (std::exchange(drain_posted_, true)) return;
-    asio::post(owner_.queue(), [this] {
-      drain_posted_ = false;
-      owner_.drain();
-    });
+    if (policy.in_round()) return;
+    // The round has ended, so the deadline has changed. A lone caller needs no timer: its write wakes us.
+    const std::size_t wanted = policy.wanted(now);
+    if (wanted > 1 || (wanted == 1 && requests_.holds())) drain_soon();
   }
 
  private:
@@ -79,6 +72,13 @@ class asio_batching_queue {
   bool wake(pushed outcome) {
     if (outcome == pushed::wake_queue) asio::post(owner_.queue(), [this] { owner_.drain(); });
     return outcome != pushed::full;
+  }
+  void drain_soon() {
+    if (std::exchange(drain_posted_, true)) return;
+    asio::post(owner_.queue(), [this] {
+      drain_posted_ = false;
+      owner_.drain();
+    });
   }
   void drain_at(clock::time_point when) {
     if (!timer_) timer_.emplace(owner_.queue());

@@ -4,6 +4,7 @@
 #include <asio/any_io_executor.hpp>
 #include <asio/defer.hpp>
 #include <asio/error.hpp>
+#include <asio/steady_timer.hpp>
 #include <atomic>
 #include <chrono>
 #include <concepts>
@@ -28,6 +29,7 @@
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/node/boot_clock.hpp"
 #include "confman/detail/node/group_node.hpp"
+#include "confman/detail/node/member/notice_pacing.hpp"
 #include "confman/detail/node/member/standby_thread.hpp"
 #include "confman/detail/node/metadata_file.hpp"
 #include "confman/detail/node/node_options.hpp"
@@ -67,8 +69,6 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
 
   static constexpr bool maintains_disk = traits::blocks && requires(Storage & s) { s.maintain(); };
   static constexpr std::size_t collect_per_tick = 4096;
-  // Commit notices are delayed only in batches up to this size. In larger ones two packets cost little.
-  static constexpr std::size_t few_writes = 16;
 
   // The disk thread fills this in for create_group().
   struct recovered_state {
@@ -159,7 +159,11 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   std::size_t take_requests() override {
     runtime_.count_time();
     send_commit_notices();
-    return base::deliver_requests();
+    if (!running()) return base::deliver_requests();
+    const std::size_t before = waiting_writes();
+    const std::size_t taken = base::deliver_requests();
+    if (waiting_writes() > before) notices_.took(std::chrono::steady_clock::now(), waiting_writes());
+    return taken;
   }
   [[nodiscard]] group& group_for_work() noexcept { return *group_; }
   void submit_write(write_operation& operation) { group_->submit(operation); }
@@ -196,7 +200,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     base::ask_for_readiness(may_ask);
     if (running()) base::work_for_control();
     monitor_.look_at_queues(*group_);
-    follow_answers();
+    runtime_.batching_queue().follow_answers();
     bool more = group_->pump();
     if constexpr (!traits::blocks) {
       while (written_) {
@@ -204,14 +208,11 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
         more = group_->pump() || more;
       }
     }
-    follow_answers();
+    runtime_.batching_queue().follow_answers();
     return more || (!may_ask && may_become_ready());
   }
   [[nodiscard]] bool may_become_ready() const noexcept {
     return !ready_.ready() && group_->core().leader() && group_->knows_timeline();
-  }
-  void follow_answers() {
-    delays_notices_ = runtime_.batching_queue().follow_answers() && group_->waiting_writes() <= few_writes;
   }
 
   void publish() {
@@ -277,9 +278,10 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   // follower a packet and a wake-up. Any other message sends the waiting notices first.
   void send(message&& m) override {
     monitor_.sent(m);
-    if (delays_notices_ && std::holds_alternative<commit_notice>(m.body)) {
+    if (std::holds_alternative<commit_notice>(m.body) && running() &&
+        notices_.delays(std::chrono::steady_clock::now())) {
       commit_notices_.push_back(std::move(m));
-      return runtime_.batching_queue().drain_soon();
+      return schedule_commit_notices();
     }
     send_commit_notices();
     runtime_.send(std::move(m));
@@ -288,6 +290,20 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     if (active())
       for (message& m : commit_notices_) runtime_.send(std::move(m));
     commit_notices_.clear();
+  }
+  // A timer that is too early stays as it is, because moving it would cost a system call for each batch.
+  void schedule_commit_notices() {
+    if (std::exchange(notice_timer_set_, true)) return;
+    if (!notice_timer_) notice_timer_.emplace(queue());
+    notice_timer_->expires_at(notices_.deadline());
+    notice_timer_->async_wait([this](std::error_code error) {
+      if (error) return;
+      notice_timer_set_ = false;
+      if (commit_notices_.empty()) return;
+      if (std::chrono::steady_clock::now() < notices_.deadline()) return schedule_commit_notices();
+      send_commit_notices();
+      runtime_.pump();
+    });
   }
   void require_format(format_number format) override { detail::require_format(runtime_.transport(), format); }
 
@@ -438,7 +454,9 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   last_snapshot last_snapshot_;  // It precedes the group, whose destructor may abandon it.
   std::optional<group> group_;
   std::vector<message> commit_notices_;
-  bool delays_notices_ = false;
+  notice_pacing notices_;
+  std::optional<asio::steady_timer> notice_timer_;
+  bool notice_timer_set_ = false;
   bool collecting_ = false;  // The map is still freeing old versions.
   bool members_compared_ = false;
   bool transfer_started_ = false;
