@@ -1,5 +1,5 @@
-// This member uses only the map and a setting, and has its own event loop. Its footprint is therefore what
-// confman adds to a server. It obeys only `leads` and `first_write`.
+// This member uses only the map, and has its own event loop. Its footprint is therefore what confman adds to
+// a server. It obeys only `leads` and `first_write`.
 //
 //   confman_small_member member ID FIRST_PORT DIRECTORY SIZE STORAGE
 #include <asio/io_context.hpp>
@@ -8,15 +8,8 @@
 #include <vector>
 
 #include "confman/config_map.hpp"
-#include "confman/setting.hpp"
 #include "loads.hpp"
 #include "members.hpp"
-
-namespace {
-
-confman::setting<int> first_written{"/first", 0};  // first_write puts this key.
-
-}  // namespace
 
 int main(int count, char** arguments) try {
   const std::vector<std::string> words(arguments, arguments + count);
@@ -24,8 +17,6 @@ int main(int count, char** arguments) try {
   asio::io_context io;
   confman::config_map map(io, bench::member_options("bench", std::stoull(words[2]), std::stoi(words[3]),
                                                     words[4], std::stoull(words[5])));
-  if (const confman::failure failed = map.attach(confman::settings::of_process()))
-    throw confman::failure_exception(failed);
   if (!bench::start(map)) return 1;
   bench::writer<confman::config_map> loads(map);
   for (std::string line; std::getline(std::cin, line); io.restart(), io.poll()) {

@@ -52,7 +52,7 @@ double catch_up_rate(cluster& c, bool by_snapshot) {
 
 }  // namespace
 
-// Connections last through all rounds, so that only the first round includes TCP's slow start.
+// TCP repeats its slow start on a connection that was idle, so an unmeasured put precedes each measured one.
 void measure_transfers(const plan& p) {
   const job large{"write", 1, 0, 10'000'000, 1};
   const deployment site(p.directory, wan);
@@ -72,8 +72,10 @@ void measure_transfers(const plan& p) {
     for (std::size_t from = 0; from < all.size(); ++from)
       for (const std::size_t s : turns(clusters.size(), round)) {
         cluster& c = clusters[s];
-        if (child* const sender = std::array{&c.leader(), &c.follower(), clients[s].get()}[from])
-          all[from].add(s, latency_or_infinity(*sender, large) / 1000);
+        child* const sender = std::array{&c.leader(), &c.follower(), clients[s].get()}[from];
+        if (!sender) continue;
+        (void)latency_or_infinity(*sender, large);
+        all[from].add(s, latency_or_infinity(*sender, large) / 1000);
         c.settle();  // The slower follower must not use the link during another system's turn.
       }
   }
