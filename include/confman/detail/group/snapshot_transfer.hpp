@@ -93,7 +93,7 @@ class outgoing_snapshots {
     std::uint64_t confirmed = 0;  // the follower has everything before
     std::uint64_t next = 0;       // not read yet
     bool begun = false;           // something was read for it
-    bool known = false;           // it has said where it stands: until then one piece is sent, to ask
+    bool known = false;           // The follower has said where it stands; see window_of().
     bool repeated = false;        // the last answer named the same place as the one before it
     std::size_t reading = 0;      // pieces that the storage was asked for
     tick_count heard = 0;         // the last answer
@@ -107,6 +107,9 @@ class outgoing_snapshots {
     }
   };
   static constexpr std::size_t burst_ticks = 10;
+
+  // Returns how many pieces may be in flight.
+  [[nodiscard]] CONFMAN_DECL std::size_t window_of(const transfer& t) const noexcept;
 
   snapshot_transfer_options options_;
   std::map<node_id, transfer> transfers_;

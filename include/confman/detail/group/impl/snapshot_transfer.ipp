@@ -69,13 +69,21 @@ CONFMAN_DECL std::vector<node_id> outgoing_snapshots::tick(tick_count now) {
   return failed;
 }
 
+// One piece asks where the follower stands. A large file begins with a quarter of the window instead, which
+// continues TCP's slow start meanwhile. If the follower drops those pieces, its next answers show the loss.
+CONFMAN_DECL std::size_t outgoing_snapshots::window_of(const transfer& t) const noexcept {
+  if (t.known) return options_.window;
+  const bool large = t.file.bytes > options_.window * options_.piece_bytes;
+  return large && !t.resent_until ? std::max<std::size_t>(options_.window / 4, 1) : 1;
+}
+
 CONFMAN_DECL std::vector<piece_read> outgoing_snapshots::reads() {
   std::vector<piece_read> wanted;
   for (std::size_t idle = 0; idle < transfers_.size();) {
     auto it = transfers_.upper_bound(turn_);
     if (it == transfers_.end()) it = transfers_.begin();
     auto& [to, t] = *it;
-    const std::uint64_t window = (t.known ? options_.window : 1) * options_.piece_bytes;
+    const std::uint64_t window = window_of(t) * options_.piece_bytes;
     const std::uint64_t limit = std::min(t.confirmed + window, t.file.bytes);
     if (t.next < limit && t.reading < options_.window) {
       const auto bytes =
@@ -132,7 +140,11 @@ CONFMAN_DECL bool outgoing_snapshots::answered(node_id from, const snapshot_piec
   if (news) t.repeated = false;
   t.confirmed = answer.next;
   if (lost) t.go_back();
-  if (first || t.next < t.confirmed) t.next = t.confirmed;
+  // A follower that has only the first piece needs the others that were sent with it. One that resumes
+  // elsewhere answers each of them with its place, which shows no loss.
+  const bool continues = !t.resent_until && answer.next == options_.piece_bytes;
+  if (first && !continues && t.next > options_.piece_bytes) t.resent_until = answer.next;
+  if ((first && !continues) || t.next < t.confirmed) t.next = t.confirmed;
   return false;
 }
 
@@ -158,7 +170,7 @@ CONFMAN_DECL incoming_snapshot::step incoming_snapshot::accept(node_id from, sna
   if (next_ && waiting_.empty() && expected_ == file_.bytes)
     return {std::nullopt, answer_for(file_, file_.bytes, false)};
   // The write's answer will say what to send next, if this isn't it.
-  if (next_ && piece.offset == expected_ && waiting_.size() < max_waiting_) {
+  if (piece.offset == expected_ && waiting_.size() < max_waiting_) {
     expected_ += piece.bytes.size();
     waiting_.push_back({from, file_, piece.offset, std::move(piece.bytes)});
   }
