@@ -52,6 +52,21 @@ TEST_CASE_FIXTURE(resending_leader, "snapshot transfer: a needlessly resent wind
   CHECK(send_after_answer(60) == offsets{60, 70, 80, 90});
 }
 
+TEST_CASE_FIXTURE(resending_leader, "snapshot transfer: a slow follower gets its window again only once") {
+  CHECK(send() == offsets{0});
+  CHECK(send_after_answer(10) == offsets{10, 20, 30, 40});
+  CHECK(out.tick(101).empty());
+  CHECK(send() == offsets{10});
+  CHECK(send_after_answer(20) == offsets{20, 30, 40, 50});
+  SUBCASE("the copies were needless") {
+    CHECK(send_after_answer(50) == offsets{60, 70, 80});
+    CHECK(send_after_answer(50).empty());
+  }
+  SUBCASE("a loss after the timeout is noticed") {
+    CHECK(send_after_answer(20) == offsets{20, 30, 40, 50});
+  }
+}
+
 TEST_CASE_FIXTURE(resending_leader, "snapshot transfer: a large file begins with a quarter of the window") {
   out = outgoing_snapshots({.piece_bytes = 10, .window = 8});
   out.start(to, file, 0);

@@ -143,7 +143,7 @@ CONFMAN_DECL bool outgoing_snapshots::answered(node_id from, const snapshot_piec
   // A follower that has only the first piece needs the others that were sent with it. One that resumes
   // elsewhere answers each of them with its place, which shows no loss.
   const bool continues = !t.resent_until && answer.next == options_.piece_bytes;
-  if (first && !continues && t.next > options_.piece_bytes) t.resent_until = answer.next;
+  if (first && !continues && !t.resent_until && t.next > options_.piece_bytes) t.resent_until = answer.next;
   if ((first && !continues) || t.next < t.confirmed) t.next = t.confirmed;
   return false;
 }
