@@ -6,12 +6,16 @@
 #include <asio/cancellation_signal.hpp>
 #include <asio/use_future.hpp>
 #include <atomic>
+#include <chrono>
+#include <filesystem>
 #include <future>
+#include <memory>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "confman/detail/map/upload_progress.hpp"
+#include "confman/detail/node/large_write.hpp"
 #include "net_harness.hpp"
 
 using namespace confman;
@@ -39,6 +43,22 @@ void slow_elections(options& o) {
   o.request_timeout = 60s;
   o.segment_bytes = 8 << 20;
 }
+
+// Syncs are slow until this time.
+std::atomic<std::chrono::steady_clock::time_point> upload_disk_recovers{};
+struct upload_disk : memory_storage {
+  static result<std::unique_ptr<upload_disk>> open(const std::string& directory, const log_options& o,
+                                                   recovered_log& found) {
+    std::filesystem::create_directories(directory);
+    auto opened = std::make_unique<upload_disk>();
+    found = opened->recover(o.cluster, o.fresh_incarnation);
+    return opened;
+  }
+  [[nodiscard]] failure sync() {
+    if (std::chrono::steady_clock::now() < upload_disk_recovers.load()) std::this_thread::sleep_for(250ms);
+    return memory_storage::sync();
+  }
+};
 
 }  // namespace
 
@@ -167,6 +187,24 @@ TEST_CASE("a large put across a change of leader happens, or is certainly not ap
   } else if (code != errc::outcome_unknown) {
     CHECK_FALSE(found);
   }
+}
+
+TEST_CASE("a blocking large put waits for the uploads before it") {
+  temporary_directory directory{place_without_stalls()};
+  options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "1");
+  o.election_timeout = 2s;
+  o.request_timeout = 3s;                                 // Two pieces alone may take 6.5 s.
+  o.max_pending_requests = upload_queue::max_active + 3;  // At most five pieces share a sync.
+  basic_config_map<tcp_transport, upload_disk> map(o);
+  REQUIRE_FALSE(map.start());
+  REQUIRE(eventually([&] { return map.ready(); }));
+  const std::string value = large_value(20 * max_piece_bytes, 8);
+  upload_disk_recovers = std::chrono::steady_clock::now() + 8s;
+  for (std::size_t i = 0; i < upload_queue::max_active; ++i)
+    map.async_put("/before", value, [](std::error_code, write_result) {});
+  std::error_code error;
+  (void)map.put("/large", large_value(max_piece_bytes + 1, 9), error);
+  CHECK_FALSE(error);
 }
 
 TEST_CASE("values above the limit are refused, by this node's options and by the hard limit") {

@@ -73,6 +73,24 @@ CONFMAN_DECL std::vector<map_entry> list_entries(const map_view& view, std::stri
   return {code, std::string(noun) + " " + detail::quoted(key) + ": " + code.message()};
 }
 
+// An upload may wait for others, and a node that still applies entries ends it at its own deadline. So
+// `limit` counts only while the node applies nothing. Another thread may destroy the node meanwhile.
+[[nodiscard]] inline call_outcome<apply_result> wait_for_upload(blocking_write& operation,
+                                                                const std::weak_ptr<any_node>& node,
+                                                                std::chrono::milliseconds limit) {
+  const auto applied = [&node] {
+    const std::shared_ptr<any_node> alive = node.lock();
+    return alive ? alive->status().applied : log_index();
+  };
+  for (;;) {
+    const log_index before = applied();
+    // The node never ends a write with timed_out.
+    call_outcome<apply_result> done = operation.wait_for(limit, errc::timed_out);
+    if (done.error.code != errc::timed_out) return done;
+    if (applied() == before) return {{errc::outcome_unknown, {}}};
+  }
+}
+
 }  // namespace detail
 
 CONFMAN_DECL any_config_map::any_config_map(options o, bool own_callbacks)
@@ -286,10 +304,12 @@ CONFMAN_DECL detail::call_outcome<write_result> any_config_map::run_blocking(
     return {std::move(why)};
   }
   const std::chrono::milliseconds limit = timeout(write->value.size() / max_piece_bytes);
+  const bool is_upload = !write->value.empty() && node_->uploads() != nullptr;
   const auto operation = detail::make_blocking<detail::blocking_write>();
   operation->id = node_->next_operation();
   if (const std::error_code refused = detail::send_write(node_, *operation, *std::move(write)))
     operation->finish({refused, std::move(operation->why)}, {});
+  if (is_upload) return detail::wait_for_upload(*operation, node_, limit);
   return operation->wait_for(limit, errc::outcome_unknown);
 }
 
