@@ -17,7 +17,7 @@ struct peer_contest {
   double times_nuraft = 0;
   std::vector<outcomes> of_system{};
 
-  // The goal counts the fastest of the peers whose name begins with "nuraft", which may differ in settings.
+  // The goal uses the fastest of the peers whose name begins with "nuraft", which may differ in settings.
   void print(const plan& p) const {
     std::vector<double> over_nuraft;
     for (std::size_t s = 0; s < of_system.size(); ++s) {

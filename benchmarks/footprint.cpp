@@ -57,7 +57,7 @@ struct footprint {
 
 }  // namespace
 
-// The goals count the small member, because this program's own code and threads would distort them.
+// The goals apply to the small member, because this program's own code and threads would distort them.
 void measure_footprint(const plan& p) {
   std::vector<contender> systems = p.systems;
   if (!p.small_member.empty()) systems[0].program = p.small_member;

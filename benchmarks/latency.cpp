@@ -17,13 +17,13 @@ namespace {
 
 constexpr std::size_t latency_keys = 100;
 
-// These are the levels of release 0.2.0, as multiples of the limit. The goal is to keep them.
+// These are the latencies of release 0.2.0, as multiples of the limit. The goal is to keep them.
 struct released_levels {
   double one_writer, poisson_p50, poisson_p99;
 };
 constexpr double tolerance_for_noise = 1.03;
 
-// Every system has the first two, and only confman has the others.
+// Every system is measured from the first two origins, and only confman from the others.
 enum class origin { leader, follower, lock_waiter, reader, new_client, client_at_leader, client_at_follower };
 
 struct probe {
@@ -134,7 +134,7 @@ void print_probe(const plan& p, const std::string& site, const probe& what, cons
   const std::string unit = what.syncs == 0 ? "round_trip" : "limit";
   if (what.p50_goal != 0) goal(name + " p50/" + unit, multiples(0, &outcome::p50), at_most(what.p50_goal));
   if (what.p99_goal != 0) goal(name + " p99/" + unit, multiples(0, &outcome::p99), at_most(what.p99_goal));
-  // Only where round trips dwarf syncs and CPU time does a latency tell how many of them there were.
+  // A latency gives the number of round trips only if they take much longer than syncs and CPU work.
   if (what.from == origin::new_client && median(raw.round_trip) > 10 * median(raw.sync)) {
     std::vector<double> counts = ratios(column(what.of_system[0], &outcome::p50), raw.round_trip);
     for (double& each : counts) each = std::round(each);

@@ -24,7 +24,7 @@
 
 namespace bench {
 
-// Tells the measured time of a load from the work before and after it.
+// Separates the measured time of a load from the work before and after it.
 class stopwatch {
  public:
   void start() {
@@ -130,9 +130,9 @@ class writer {
       ++*failures_;
   }
 
-  // Calls `body(number)` on each client's thread at least once, and until the time is over. It returns
-  // whether it succeeded. Thousands of threads take long to begin and to end, so they do neither while any is
-  // measured.
+  // Calls `body(number)` on each client's thread at least once, and until the time is over. `body` returns
+  // whether it succeeded. Starting and joining thousands of threads is slow, so both happen outside the
+  // measured time.
   template <class Body>
   std::string run_clients(const job& j, std::size_t each, Body body) {
     stopwatch time;

@@ -55,7 +55,7 @@ outcome run_divided_load(std::span<const std::unique_ptr<child>> processes, cons
 
 enum class side { leader, follower };
 
-// Members of member.hpp in a directory of their own, which is removed with them. If `program` is
+// A cluster runs members (member.hpp) in a temporary directory, which it removes at the end. If `program` is
 // not empty, the members are processes of that program.
 class cluster : public members {
  public:

@@ -19,7 +19,7 @@ double longest_election_timeout() {
 // Returns the time of the leader's death, as shared_microseconds().
 double kill_leader(cluster& c) {
   c.run({"write", 4, 0.1});
-  // The followers' timeouts begin with this write, so all of them is still to come.
+  // This write restarts the followers' election timeouts, so the failover includes a whole timeout.
   c.leader().ask("first_write");
   const auto killed = static_cast<double>(shared_microseconds());
   c.leader().kill_now();

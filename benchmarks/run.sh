@@ -7,7 +7,7 @@
 #                     [--directory DIR]
 #
 # --quick runs fewer and shorter rounds.
-# --goals keeps to speed and footprint, without history, leases, TLS, crowds, readers and safe changes.
+# --goals measures only speed and footprint. It omits history, leases, TLS, floods, readers and safe changes.
 # --peer measures another system beside confman: see deployments.sh.
 # --no-etcd leaves out against_etcd.sh, which installs etcd and Go.
 # --state adds 1 GiB of state in each of three processes: 8 GiB of memory, 10 GiB of disk, two minutes.

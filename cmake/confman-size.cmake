@@ -11,7 +11,7 @@ if(LINUX AND confman_type STREQUAL "STATIC_LIBRARY")
   target_compile_options(confman PRIVATE -ffunction-sections -fdata-sections)
 endif()
 
-# A source with options of its own would leave its batch.
+# CMake would exclude a source with its own compile options from the unity batches.
 if(CONFMAN_LIBRARY_BATCHES)
   return()
 endif()

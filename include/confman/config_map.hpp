@@ -84,11 +84,11 @@ class host_map;
 // asio::error::operation_aborted. Reads support every cancellation type. Operations with side effects support
 // `terminal` and `partial`, and may still take effect. They ignore `total`.
 //
-// A blocking read or write waits for up to options.request_timeout, or that long for each piece of a large
-// value. It does not need the application's executor to run. On the map's Raft thread or callback thread it
-// fails with would_deadlock. On a thread of your executor it delays other handlers, so prefer the
-// asynchronous form there. The last parameter selects how the call reports an error, and some functions offer
-// only the first form:
+// A blocking read or write waits for up to options.request_timeout. For a large value, that time restarts
+// whenever one of this member's pieces is applied. The call does not need the application's executor to run.
+// On the map's Raft thread or callback thread it fails with would_deadlock. On a thread of your executor it
+// delays other handlers, so prefer the asynchronous form there. The last parameter selects how the call
+// reports an error, and some functions offer only the first form:
 //
 //   std::error_code& error   receives the code, and is cleared on success
 //   failure& error           receives the code and a message, and is cleared on success
@@ -438,10 +438,10 @@ class any_config_map : public past_reads<any_config_map>,
   // --- reads with a consistency level ---
 
   // Reads `key` with the consistency `freshness`, on any member. `local` reads the local state.
-  // `linearizable` reflects every write that was acknowledged anywhere before the call, and costs a round
-  // trip to a quorum through the leader. at_least(version) waits until this member has applied that version,
-  // which must come from a write or read of this cluster. The version's term is ignored. A missing key yields
-  // std::nullopt without an error. A read is always safe to retry.
+  // `linearizable` reflects every write that was acknowledged anywhere before the call, and costs one round
+  // trip. A follower needs two, unless it is one of exactly three voters. at_least(version) waits until this
+  // member has applied that version, which must come from a write or read of this cluster. The version's term
+  // is ignored. A missing key yields std::nullopt without an error. A read is always safe to retry.
   // Signature: void(std::error_code, std::optional<map_entry>).
   // Errors: key_* (the key is invalid), timed_out (no majority answered, or the version was not reached in
   // time), busy, stopped, operation_aborted, and the errors of async_run() if this member fails meanwhile.

@@ -56,7 +56,8 @@ struct options {
   // The leader lets at most this much time pass between two messages.
   std::chrono::milliseconds heartbeat_interval{50};
   // A follower starts an election after hearing from no leader for one to two times this timeout. It must be
-  // at least three heartbeat intervals, and should be well above a round trip plus a disk sync.
+  // at least three heartbeat intervals, and should be well above a round trip plus a disk sync. A sole voter
+  // does not wait for it, and a new cluster's first election normally does not either.
   std::chrono::milliseconds election_timeout{300};
   // Writes and linearizable reads fail after this time, with outcome_unknown, no_leader or timed_out.
   std::chrono::milliseconds request_timeout{5000};

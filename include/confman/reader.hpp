@@ -146,8 +146,8 @@ class reader : private any_config_map {
 
   // Reads use the local replica, in which keys outside reader_options.prefix do not exist. A `linearizable`
   // read waits until the replica has every write that completed before the call. That takes a round trip for
-  // each hop to a member, plus one linearizable read on that member, which concurrent reads share. Below a
-  // source of release 0.2.0 it takes about as long as age().
+  // each hop to a member, plus one linearizable read on that member, which concurrent reads share. If a
+  // member or relay on the path runs release 0.2.0, the read takes about as long as age().
   using any_config_map::async_get;
   using any_config_map::async_list;
   using any_config_map::async_read_barrier;

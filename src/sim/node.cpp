@@ -45,7 +45,7 @@ void node::choose_settings() {
   if (slow_) settings_ = slowed(settings_);
 }
 
-// Where members differ, some run as release 0.2.0, and a restart may upgrade or downgrade them.
+// In a mixed scenario, some members run as release 0.2.0, and a restart may upgrade or downgrade them.
 // Transactions rule that out, because some of them raise the cluster's format to 3.
 void node::choose_release() {
   environment::release& own = world_.releases[id_.value()];

@@ -277,7 +277,7 @@ bool watchers::interrupt(std::uint32_t who, const change_batch& batch) {
 void watchers::take(std::uint32_t who, std::size_t history) {
   watcher& w = all_[who];
   w.notified = false;
-  // A watch that has missed nothing in a snapshot continues from the history, which its limit does not cover.
+  // A watch that continues across a snapshot replays the history, and its buffer limit does not apply there.
   if (w.account->through() < w.at->watches().floor()) history = w.at->settings().watch_history_changes;
   std::size_t taken = 0;
   for (bool more = true; more;) {

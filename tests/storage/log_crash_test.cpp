@@ -44,7 +44,7 @@ class crash_run {
   void one_life() {
     recovered_log found;
     options_.segment_bytes = chance(4) ? 2048 : 4096;
-    // Some lives of every third log grow, so it also changes between both kinds, as in a downgrade.
+    // For every third seed, restarts switch between a growing and a fixed segment size, as a downgrade does.
     options_.first_segment_bytes = seed_ % 3 == 0 && !chance(4) ? 1024 : 0;
     if (options_.first_segment_bytes != 0) options_.segment_bytes *= 4;
     result<test_log> log = test_log::open(fs_, "data", options_, found);

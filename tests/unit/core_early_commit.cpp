@@ -109,7 +109,7 @@ TEST_CASE("early commit: a leader announces only awaited entries, to both follow
   REQUIRE_FALSE(node->propose(text("own")).code);
   node.work();
   CHECK(node.count<durable_notice>() == 0);
-  // Its own announcement is one copy, even after it has stepped down in the same term.
+  // A leader's own announcement commits nothing, even after it has stepped down in the same term.
   REQUIRE_FALSE(node->propose(text("own")).code);
   node->resign();
   node.work();

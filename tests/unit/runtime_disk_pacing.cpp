@@ -33,7 +33,7 @@ struct deployment {
   span round_trip = 700us;
   span sync_jitter = 100us;           // Each sync takes up to this much longer.
   span return_time = 50us;            // A caller writes again after one to two times this long.
-  std::uint64_t delayed_percent = 0;  // So many callers lose up to another 6 ms on a busy machine.
+  std::uint64_t delayed_percent = 0;  // This share of the callers is up to 6 ms late, as on a busy machine.
   span timer_lateness = 0us;
   std::uint64_t seed = 1;
 };

@@ -1,4 +1,4 @@
-// Whole members complete writes and reads on a follower in one round trip (docs/internals/early-commit.md).
+// Members complete writes and reads on a follower in one round trip (docs/internals/early-commit.md).
 #include <doctest/doctest.h>
 
 #include <chrono>
@@ -19,7 +19,7 @@ struct distant_cluster {
     c.elect(1);
   }
 
-  // Returns how many messages in a row have travelled when the operation completes.
+  // Returns the number of one-way trips until the operation completes.
   template <class Operation>
   int hops_of(std::uint64_t at, Operation& operation) {
     c[at]->submit(operation);

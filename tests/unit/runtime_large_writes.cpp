@@ -70,7 +70,7 @@ class uploading_node final : private request_receiver, private upload_port {
   std::optional<upload_queue> queue;
   bool running = true;
   std::size_t submitted = 0;
-  // If it returns true, it has taken over the entry.
+  // If this function returns true, the entry is not submitted to the group.
   std::function<bool(write_operation&, const command_view&)> intercept;
 
  private:

@@ -173,7 +173,7 @@ struct host_message {
   shared_bytes bytes;
 };
 
-// A follower sends this instead of a forward_request if one of the further fields is set. Both types share
+// A follower sends this instead of a forward_request if it sets a field after `command`. Both types share
 // their request numbers and their response, whose status is `busy` if a condition is not met.
 struct extended_forward_request {
   std::uint64_t request = 0;
@@ -243,7 +243,7 @@ struct control_message {
 };
 
 // A leader of three voters tells another voter that its own log is durable up to `index`. The entries that
-// the receiver has synced too are on a majority, so it commits them (docs/internals/early-commit.md).
+// the receiver has also synced are stored on a majority, so it commits them (docs/internals/early-commit.md).
 struct durable_notice {
   log_index index;
   incarnation_id voter;  // Only this data directory may use the notice.

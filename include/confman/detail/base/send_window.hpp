@@ -8,9 +8,9 @@
 namespace confman::detail {
 
 // The window grows while a piece takes less than three times as long as it would alone, and shrinks while it
-// takes longer. That fills a long link, but keeps the queue on a slow one short, which matters because small
-// requests wait in the same queue. Each acknowledgement changes the size by at most one piece, so the size
-// can double in a round trip.
+// takes longer. That saturates a high-latency link, but keeps the queue short on a low-bandwidth link, where
+// small requests wait in the same queue. Each acknowledgement changes the size by at most one piece, so the
+// size can double in a round trip.
 //
 // The class has no clock. Times may have any unit, and must not decrease.
 class send_window {

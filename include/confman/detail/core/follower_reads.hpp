@@ -36,7 +36,7 @@ class follower_reads {
     const auto it = waiting_.find(context);
     return it == waiting_.end() ? std::vector<read_id>{} : take_until(std::next(it));
   }
-  // The answer's index may never be committed, so its reads stay here, where release() finds them.
+  // Holds the answered reads until `index` is committed. If the leader changes first, release() returns them.
   void answered_uncommitted(std::uint64_t context, log_index index) {
     for (const read_id id : answered(context)) uncommitted_.emplace(index, id);
   }

@@ -112,8 +112,8 @@ class raft_core {
   };
   // Appends a command to the leader's log. It is committed when applied at `at` with the same term.
   CONFMAN_DECL proposed propose(shared_bytes command);
-  // Leader of three voters: tells the followers when the log, as it is now, is durable here. They can then
-  // commit it before this member does (docs/internals/early-commit.md).
+  // Makes a leader of three voters notify its followers once its current last entry is durable. They can then
+  // commit that entry before this member does (docs/internals/early-commit.md).
   CONFMAN_DECL void announce_when_durable() noexcept;
   // Asks for a read index; the answer comes in ready.reads. The read is kept across changes of leader until
   // it is answered: the caller watches its deadline. errc::busy when too many wait.

@@ -248,8 +248,8 @@ class disk_queue {
     });
   }
 
-  // Runs job() on the disk thread before any later write, then done(failure) on `executor`. It replaces an
-  // earlier job that has not begun, and then uses that job's `done`. close() runs a job that still waits.
+  // Runs job() on the disk thread before any later write, then done(failure) on `executor`. If an earlier
+  // job has not begun, `job` replaces it, and only the earlier `done` is called. close() runs a waiting job.
   template <class Done>
   void run_latest(const asio::any_io_executor& executor, std::function<failure()> job, Done done) {
     {

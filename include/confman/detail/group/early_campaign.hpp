@@ -19,10 +19,10 @@ enum class early_candidate : std::uint8_t {
 
 // A node campaigns at its start if it is the only voter, or if it is the chosen founder and has neither an
 // entry nor a term. One founder suffices, and avoids split votes. It repeats its pre-vote at each heartbeat
-// interval, because the others may start later. The first change of term ends this for good.
+// interval, because the others may start later. It stops permanently when its term changes.
 //
-// No election timeout changes, so a group whose chosen founder is absent or too old elects as usual. A wiped
-// founder cannot disturb a running group, which denies its pre-votes.
+// All election timeouts still apply, so a group elects as usual if its chosen founder is absent or runs an
+// older release. A wiped founder cannot disturb a running group, which denies its pre-votes.
 class early_campaign {
  public:
   early_campaign(early_candidate who, const raft_core& core)
@@ -34,7 +34,7 @@ class early_campaign {
     if (core.term() == term_) core.campaign();
     next_ = core.term() == term_ && !core.leader() ? now + core.options().heartbeat_ticks : never;
   }
-  // Returns the ticks until proceed() has work, which are at least 1.
+  // Returns the number of ticks, at least 1, until proceed() has work.
   [[nodiscard]] tick_count next_in(tick_count now) const noexcept { return next_ > now ? next_ - now : 1; }
 
  private:

@@ -29,7 +29,7 @@ struct answered_write {
 // answer that the leader had. Or one of a later term is: terms never fall along a log (paper, 5.3), so the
 // write didn't happen, and never will.
 //
-// With early commit the entry is applied here before the answer is even sent, so the log tells that, too.
+// With early commit, the entry is applied here before the leader answers, so the log gives the result too.
 //
 // An entry is known by all of its bytes, time stamp and author included. Two writes that are equal to the
 // microsecond can change places: the oldest gets the oldest entry.

@@ -38,7 +38,7 @@ struct group_options {
   std::size_t max_forwarded = 4096;
   std::size_t max_forwarded_bytes = std::size_t{16} << 20;  // of commands; a single larger one still goes
   // A follower asks for early commit of its writes while its round trip to the leader takes at least this
-  // long; 0: always. On shorter links the extra messages gain little (docs/internals/early-commit.md).
+  // long. With 0 it always asks. On faster links the notices gain little (docs/internals/early-commit.md).
   std::chrono::microseconds early_commit_round_trip{1000};
   // Of the map: puts that would exceed it are refused with errc::state_full. 0: no bound.
   std::size_t max_state_bytes = 0;
@@ -169,7 +169,7 @@ class group {
   void hold_writes(bool hold) noexcept { writes_held_ = hold; }
   // While this is set, the host's own writes wait in order. Their deadlines still apply.
   void hold_own_writes(bool hold) noexcept { writes_.hold_own(hold); }
-  // An owner that measures the round trip to the current leader itself says here whether it is long.
+  // An owner that measures round trips itself reports whether the one to this leader warrants early commit.
   void set_leader_distant(bool distant) noexcept { writes_.set_leader_distant(distant); }
 
   // Refuses new work and fails what waits. A write in flight still ends with persisted().

@@ -340,8 +340,8 @@ class group_writes {
                                             bool queued) const {
     if (write.after == 0 && write.max_client_leases == 0) return conditions::met;
     if (!gate_.is_current(core_.term())) return conditions::undecided;
-    // A follower may have opened the session early. Its id is the index of that entry, which is not applied
-    // here yet, so the session would look expired.
+    // A session's id is the index of the entry that opened it. If only a follower has applied that entry, the
+    // session would look expired here.
     if (const log_index opened(command.session); opened > core_.applied() && opened <= core_.announced())
       return conditions::undecided;
     if (write.max_client_leases != 0 && gate_.client_leases() >= write.max_client_leases)
@@ -396,8 +396,8 @@ class group_writes {
 
   // Returns whether this follower should ask the leader for a durable_notice of the write's entry.
   [[nodiscard]] bool wants_early_commit(const write_operation& operation) const noexcept;
-  // Returns whether a follower may have applied committed entries that this leader has yet to apply. Its next
-  // write can depend on them, for example on the room that an erase has made.
+  // Returns whether a follower may have applied committed entries that this leader has yet to apply. The
+  // follower's next write can depend on them, for example on the quota that an erase has freed.
   [[nodiscard]] bool is_behind_followers() const noexcept {
     return core_.applied() < std::min(core_.commit(), core_.announced());
   }
@@ -452,7 +452,7 @@ class group_writes {
   bool reachable_ = true;
   bool asks_again_ = false;
   bool leader_is_distant_ = false;     // See group::set_leader_distant().
-  bool expects_early_commit_ = false;  // pass_on() has yet to let the log complete the latest writes.
+  bool expects_early_commit_ = false;  // The next pass_on() must call ask_log() for the latest writes.
   bool holds_own_ = false;
   format_number first_format_ = 0;  // See upgrade_if_new(). It is 0 once the cluster is not new.
   bool holds_first_ = false;        // held_ has writes that wait for raise_first().

@@ -31,7 +31,7 @@ class round_trip_meter {
     constexpr std::size_t largest = 16 << 10;
     return threshold_.count() != 0 && !was_short_ && command.size() <= largest;
   }
-  // Begins a sample, unless one is under way. The entry of a refused write never arrives.
+  // Begins a sample, unless one is under way. A sample times out, because a refused write gets no entry.
   void forwarded(const shared_bytes& command, boot_time now) {
     constexpr std::chrono::seconds patience(2);
     if (!command_.empty() && now - forwarded_at_ < patience) return;
@@ -39,7 +39,7 @@ class round_trip_meter {
     forwarded_at_ = now;
   }
 
-  // Returns whether the leader of `term` returns the sampled write with this append.
+  // Returns whether this append contains the sampled write as an entry of `term`.
   [[nodiscard]] bool is_ended_by(const append_request& append, term_t term) const noexcept {
     if (command_.empty()) return false;
     for (const entry& e : append.entries)

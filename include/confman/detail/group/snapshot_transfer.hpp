@@ -93,12 +93,12 @@ class outgoing_snapshots {
     std::uint64_t confirmed = 0;  // the follower has everything before
     std::uint64_t next = 0;       // not read yet
     bool begun = false;           // something was read for it
-    bool known = false;           // The follower has said where it stands; see window_of().
+    bool known = false;           // The follower has reported its offset; see window_of().
     bool repeated = false;        // the last answer named the same place as the one before it
     std::size_t reading = 0;      // pieces that the storage was asked for
     tick_count heard = 0;         // the last answer
     tick_count sent = 0;          // the last piece
-    // Pieces before this offset were sent again. If they had not been lost, each copy is answered with it.
+    // Pieces before this offset were resent. The follower answers each duplicate with this offset.
     std::optional<std::uint64_t> resent_until;
 
     void go_back() noexcept {

@@ -60,7 +60,7 @@ class upload_progress {
   // of the entries that it has sent so far. `expired` says that the error was upload_expired.
   void rewind(bool expired) noexcept {
     if (probing_ && expired) applied_ = 0;  // The cluster has dropped the upload.
-    // A transport that keeps reordering entries ends up with one at a time.
+    // If the transport keeps reordering entries, this limit falls to one entry in flight.
     if (!probing_) max_ahead_ = std::max<std::size_t>(max_ahead_ / 4, 1);
     next_ = applied_;
     probing_ = true;

@@ -10,11 +10,12 @@
 
 namespace confman::detail {
 
-// Such callers tend to split into two sets, each of which returns just after the other's sync has begun, so
-// every write waits for two syncs. To merge the sets, writes must wait for the end of the round, and then for
-// the round's callers. On a slow disk that wait is too long to try at random, so the class first only checks
-// that each answer is soon followed by one write, and that no other writes arrive. It gathers the callers
-// once that has held for several syncs, and stops if they do not return or if rounds take more than one sync.
+// Blocking callers tend to split into two sets, each of which writes again just after the other's sync has
+// begun, so every write waits for two syncs. To *gather* the callers in one set, writes must wait for the end
+// of the round, and then for the round's callers. On a slow disk a needless wait is expensive, so the class
+// first only checks that each answer is soon followed by one write, and that no other writes arrive. It
+// gathers the callers once that has held for several syncs. It stops if they do not write again, or if rounds
+// take more than 1.5 syncs.
 //
 // At all other times `Policy` decides. The class has the interface of group_commit, and no clock (ADR 20).
 template <class Policy>
@@ -71,15 +72,15 @@ class disk_pacing {
   }
 
  private:
-  // Each attempt to gather doubles the cycles that the next one needs, unless it reaches the full credit.
+  // Each attempt to gather doubles the cycles that must precede the next. Reaching full_credit resets that.
   static constexpr int fewest_cycles = 2, most_cycles = 128;
   // A good round earns one point and a bad one costs three, which tolerates an occasional late caller.
   static constexpr int bad_round_cost = 3, full_credit = 8;
   static constexpr int most_crowded_rounds = 8;
   // A burst of as many writes as there are callers, and at least this many, does not wait for the round.
   static constexpr std::size_t smallest_burst = 8;
-  // One leader answers two sets, of which the network may split one. More sets come from several leaders,
-  // whose appends would not share a sync even if their callers were gathered.
+  // With one leader the callers form two sets, or three if the network splits one. More sets indicate several
+  // leaders, whose appends would not share a sync even if their callers were gathered.
   static constexpr int most_sets = 3;
 
   // Writes beyond those of the regular callers are occasional, so their callers are not expected to return.
@@ -88,7 +89,7 @@ class disk_pacing {
   }
 
   // Counts new writes before gathering begins. It returns false if they do not follow the answers, or if a
-  // cycle takes longer than two syncs explain, because gathering does not shorten the network's delay.
+  // cycle takes longer than 2.5 syncs, because gathering does not shorten the network's delay.
   [[nodiscard]] bool count_returns(time_point now, std::size_t open) noexcept {
     const std::size_t taken = open - std::min(open, open_);
     if (taken > absent_ || now >= deadline_ || now - cycle_began_ > sync_ * 5 / 2) return false;

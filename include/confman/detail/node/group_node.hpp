@@ -232,8 +232,9 @@ class group_node : public Base, protected request_receiver, private upload_port 
     bridge_.on_metadata(known);
     return true;
   }
-  // Stores the published metadata. The disk thread does that, so an idle node needs no snapshot thread, and a
-  // founder is on record before its first vote. A custom file system allows only the snapshot thread.
+  // Stores the published metadata on the disk thread. An idle node thus needs no snapshot thread, and a
+  // founder's metadata is durable before its first vote. Only the snapshot thread may use a custom file
+  // system, so it stores the metadata in that case.
   template <class FileSystem>
   void store_metadata(FileSystem& files) {
     auto store = [this, &files, bytes = encode_metadata(metadata_, incarnation_)] {

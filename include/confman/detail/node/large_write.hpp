@@ -122,8 +122,8 @@ class upload_queue final : private node_request {
     send_window::ticket ticket;
   };
 
-  // The queue submits one entry per request to itself. The node thus handles its other inputs in between,
-  // and the group is never called from one of its own completions.
+  // The queue posts itself to the node as a request, and submits one entry each time. The node thus handles
+  // its other inputs in between, and the group is never called from one of its own completions.
   CONFMAN_DECL void deliver(request_receiver&) override;
   void discard() noexcept override {}
   CONFMAN_DECL void wake();

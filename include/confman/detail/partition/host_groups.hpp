@@ -155,7 +155,7 @@ struct host_peer {
   round_writer round;                        // end_round() sends it.
   tick_count backlog_until = 0;              // Until then, large messages may fill the ordinary lane.
 
-  // All partitions that the peer leads share these samples, which are of its process `measured_boot`.
+  // All partitions that the peer leads share these samples. They are reset when its boot number changes.
   std::optional<round_trip_meter> round_trip;
   std::uint64_t measured_boot = 0;
 };

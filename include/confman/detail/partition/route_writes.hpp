@@ -56,7 +56,7 @@ class route_writes {
   enum class stage : std::uint8_t {
     opening,     // it opens the session
     uploading,   // the pieces of a large value go first
-    piece,       // it is one try of a piece of another call
+    piece,       // it sends one piece, once, for the call `whole`
     unnumbered,  // it waits for a session, or for room in it
     writing,
     blocked,  // it waits for a lock to go

@@ -58,8 +58,8 @@ class demand_table {
       if (of.is_due(revision)) due.push_back(link);
     return due;
   }
-  // Records that such a delivery begins. Returns the reader's ticket that it proves, or 0. If the delivery
-  // fails, the reader repeats its demand.
+  // Records that a delivery of the present state begins. Returns the reader's ticket that it proves, or 0. If
+  // the delivery fails, the reader repeats its demand.
   [[nodiscard]] std::uint64_t satisfy(link_id link, std::uint64_t revision) {
     const auto found = links_.find(link);
     if (found == links_.end()) return 0;

@@ -133,7 +133,7 @@ class reader_core {
   // call. Call send_demand() after one or several calls. A source of release 0.2.0 proves no ticket.
   std::uint64_t issue_ticket() noexcept { return demands().issue(); }
   [[nodiscard]] std::uint64_t proved_ticket() noexcept { return demands().proved(); }
-  // Returns whether the source, or one above it, runs release 0.2.0.
+  // Returns whether a source on the path to the member runs release 0.2.0.
   [[nodiscard]] bool has_old_source() const noexcept { return news_.old; }
   // Tells the source of new tickets, and of the lowest revision that a local request waits for (0: none).
   CONFMAN_DECL void send_demand(std::uint64_t revision);
@@ -217,7 +217,7 @@ class reader_core {
   [[nodiscard]] CONFMAN_DECL failure check_answer(const link& from, const feed_answer& answer,
                                                   instant now) const;
   CONFMAN_DECL void note(const failure& why);
-  // The demands. Local reads share a relay's tickets with those of its readers.
+  // These functions handle demands. On a relay, local reads and the relay's readers use the same table.
   [[nodiscard]] demand_table& demands() noexcept { return relay_ ? relay_->source.demands() : own_demands_; }
   [[nodiscard]] CONFMAN_DECL feed_demand demand() noexcept;
   CONFMAN_DECL void amend_request();

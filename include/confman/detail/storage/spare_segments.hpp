@@ -31,9 +31,9 @@ enum class preparation {
 // of megabytes at once holds up every other sync of that disk for as long. No rule of durability hangs on it:
 // log_directory::create_segment() syncs the file again.
 //
-// In a growing log (log_options::first_segment_bytes) a burst can easily overtake the preparation of a
-// segment that is twice as large as the active one. The rest of that file then stays unfilled, because slower
-// syncs in one segment do less harm than one long stall.
+// In a growing log (log_options::first_segment_bytes), a burst of writes can use up the active segment before
+// the next, larger file is filled. The rest of that file then stays unfilled, because slower syncs in one
+// segment do less harm than one long stall.
 template <file_system FileSystem>
 class spare_segments {
  public:
@@ -107,7 +107,7 @@ class spare_segments {
       return preparation::nothing_to_do;
     }
     if (!wanted()) return preparation::nothing_to_do;
-    // It fills up a quarter faster than the active segment does, so that it is ready in time.
+    // Relative to its size, the file is filled a quarter faster than the active segment, to be ready in time.
     const std::uint64_t due =
         written_.load(std::memory_order_relaxed) * next_bytes() / std::max<std::uint64_t>(active_bytes_, 1);
     return filled_ < due + due / 4 ? preparation::behind : preparation::ahead;
@@ -145,7 +145,7 @@ class spare_segments {
     if (ready_.empty()) return std::nullopt;
     const std::uint64_t number = ready_.back();
     ready_.pop_back();
-    continue_after(next_bytes());  // This precedes wanted_, which lets the other thread begin the next file.
+    continue_after(next_bytes());  // This comes first, because wanted_ lets another thread begin a file.
     wanted_ = options_.prepare_ahead && ready_.empty();
     return number;
   }

@@ -51,7 +51,7 @@ struct environment {
   oracle judge;
   history clients;
   address_table addresses;
-  // By node id, the newest format that its latest process reads, and that any of its processes has read.
+  // For each node id, `now` is the newest format that its latest process reads, and `ever` is the maximum.
   struct release {
     format_number now = newest_format;
     format_number ever = 0;

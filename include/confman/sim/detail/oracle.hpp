@@ -176,7 +176,7 @@ class oracle {
     std::pair<term_t, node_id> handed_over;  // the last hand-over that was seen under way: its term, to whom
     std::uint64_t hand_over_ticks = 0;       // so long it is under way
     std::map<node_id, matched> followers;
-    std::map<std::uint64_t, log_index> reads;  // by context: what was committed when it first asked
+    std::map<std::uint64_t, log_index> reads;  // It maps a read's context to the commit index at its start.
   };
 
   // A configuration that was in a log.

@@ -73,11 +73,11 @@ CONFMAN_DECL bool client_core::join_session(client_call& call, client_time now) 
   return true;
 }
 
-// Returns what the next hello says about the session that the oldest waiting write needs. The write and the
-// request for the session still wait for the welcome, and for all checks of the cluster.
+// Returns the next hello's hint for the session that the oldest waiting write needs. The write and the
+// request for the session still wait for the welcome, and for all checks of the cluster's identity.
 CONFMAN_DECL protocol::session_hint client_core::announce_session() const {
   const timeline_id timeline = pinned_.timeline ? pinned_.timeline : timeline_;
-  // Without a timeline, a member cannot tell whether it belongs to the cluster that the client insists on.
+  // Without a timeline, a member cannot tell whether it belongs to the cluster that the client requires.
   if (!timeline && (pinned_.is_set() || roster_.knows_cluster())) return {};
   const auto is_open = [](const auto& each) { return each.second.open != nullptr; };
   if (!links_.empty() || std::any_of(sessions_.begin(), sessions_.end(), is_open)) return {};

@@ -147,7 +147,7 @@ class page_reader {
    private:
     void put(protocol::answer&& answer, bool replaces) {
       const std::lock_guard lock(box_->mutex);
-      // A faulty member must not fill the memory. The gap that this leaves in a backup is detected.
+      // Excess pages of a faulty member must not exhaust memory. A backup detects the resulting gap.
       if (replaces || box_->pages.size() >= max_ahead_) box_->pages.clear();
       box_->pages.push_back(std::move(answer));
       box_->filled.notify_one();

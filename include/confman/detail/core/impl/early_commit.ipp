@@ -10,7 +10,7 @@ namespace confman::detail {
 
 // --- the leader ---
 
-// Returns whether no later leader can be elected without our vote or that of `peer`'s data directory.
+// Returns true if the next leader needs our vote, or the vote of `peer`'s data directory.
 CONFMAN_DECL bool raft_core::forms_majority_with(node_id peer) const noexcept {
   if (members().incoming.size() != 3 || change_under_way() || !committed_in_term()) return false;
   const member* const me = configuration::find(members().incoming, options_.self);
@@ -43,7 +43,7 @@ CONFMAN_DECL bool raft_core::answer_without_round(leader_role& self, const messa
   peer.note_format(m.reads);
   const bool uncommitted = self.announced > state_.commit;
   if (uncommitted && !peer.reads_notices) return false;
-  // A round would also bring the follower the commit index, the cluster's time and its metadata.
+  // As in a round, the heartbeat keeps the follower's commit index, cluster time and metadata current.
   send_heartbeat(self, peer);
   if (uncommitted)
     send(peer.id, durable_notice{self.announced, peer.incarnation, context});

@@ -69,8 +69,9 @@ CONFMAN_DECL std::vector<node_id> outgoing_snapshots::tick(tick_count now) {
   return failed;
 }
 
-// One piece asks where the follower stands. A large file begins with a quarter of the window instead, which
-// continues TCP's slow start meanwhile. If the follower drops those pieces, its next answers show the loss.
+// Until the follower has reported its offset, one piece is sent as a probe. A large file begins with a
+// quarter of the window instead, so that TCP's slow start continues during that round trip. If the follower
+// drops those pieces, its next answers show the loss.
 CONFMAN_DECL std::size_t outgoing_snapshots::window_of(const transfer& t) const noexcept {
   if (t.known) return options_.window;
   const bool large = t.file.bytes > options_.window * options_.piece_bytes;
@@ -134,14 +135,14 @@ CONFMAN_DECL bool outgoing_snapshots::answered(node_id from, const snapshot_piec
   if (!first && answer.next < t.confirmed) return false;
   // The follower names the same place again: it got a piece that doesn't continue the file, so one is lost.
   // The leader resends it only once, since the other pieces on their way bring the same answer. The answers
-  // to needless copies show no loss: otherwise each resent window would cause the next one.
+  // to duplicates must not count as a loss, or each resent window would cause another.
   const bool news = answer.next != t.confirmed;
   const bool lost = !news && answer.next != t.resent_until && !std::exchange(t.repeated, true);
   if (news) t.repeated = false;
   t.confirmed = answer.next;
   if (lost) t.go_back();
-  // A follower that has only the first piece needs the others that were sent with it. One that resumes
-  // elsewhere answers each of them with its place, which shows no loss.
+  // If the follower has only the first piece, the others in flight continue its file. If it resumes at
+  // another offset, it answers each of them with that offset, which must not count as a loss.
   const bool continues = !t.resent_until && answer.next == options_.piece_bytes;
   if (first && !continues && !t.resent_until && t.next > options_.piece_bytes) t.resent_until = answer.next;
   if ((first && !continues) || t.next < t.confirmed) t.next = t.confirmed;

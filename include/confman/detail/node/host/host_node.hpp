@@ -185,7 +185,7 @@ class host_node final : public group_node<host_node, any_host_node>, private hos
   std::vector<leadership> leaderships_;  // The index is the partition.
   recovered_host recovered_;
   cluster_metadata recovered_metadata_;
-  std::shared_ptr<native_file_system> files_;  // The log, the snapshots and the metadata are in it.
+  std::shared_ptr<native_file_system> files_;  // It stores the log, the snapshots and the metadata.
   disk* opened_disk_ = nullptr;                // The disk queue owns it, and the snapshot thread uses it too.
   std::optional<asio::steady_timer> round_timer_;  // See pump_within().
   std::optional<host> host_;

@@ -24,8 +24,8 @@ CONFMAN_DECL void large_write::discard() noexcept {
   const std::size_t quota =
       std::min(options.raft.max_uncommitted_bytes / max_piece_bytes, options.max_waiting);
   const std::size_t limit = std::clamp<std::size_t>(quota / 2, 1, max_upload_window);
-  // A link on which the leader is stable carries a piece per election timeout. Even on such a link, a write
-  // behind the first window must not time out.
+  // The slowest link that keeps a leader stable carries one piece per election timeout. Even on that link, a
+  // write that waits for the whole first window must not time out.
   const tick_count in_time = timeout / std::max<tick_count>(options.raft.election_ticks, 1);
   const auto initial = static_cast<std::size_t>(std::clamp<tick_count>(in_time, 1, initial_upload_window));
   return {std::min(initial, limit), limit};

@@ -291,7 +291,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
       for (message& m : commit_notices_) runtime_.send(std::move(m));
     commit_notices_.clear();
   }
-  // A timer that is too early stays as it is, because moving it would cost a system call for each batch.
+  // A pending timer is not postponed, because that would cost a system call per batch. It restarts itself.
   void schedule_commit_notices() {
     if (std::exchange(notice_timer_set_, true)) return;
     if (!notice_timer_) notice_timer_.emplace(queue());
@@ -450,7 +450,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   background_thread watch_thread_{"confman watches"};  // It delivers a change that matches many watches.
   recovered_state recovered_;
   std::unique_ptr<worker> snapshots_;                    // After the start only the snapshot thread uses it.
-  std::shared_ptr<typename traits::file_system> files_;  // The snapshots and the metadata are in it.
+  std::shared_ptr<typename traits::file_system> files_;  // It stores the snapshots and the metadata.
   last_snapshot last_snapshot_;  // It precedes the group, whose destructor may abandon it.
   std::optional<group> group_;
   std::vector<message> commit_notices_;

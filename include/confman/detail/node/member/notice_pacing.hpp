@@ -10,8 +10,8 @@
 
 namespace confman::detail {
 
-// A notice that shares the next append's packet saves the follower a wake-up. Notices wait only while the
-// leader's callers have a long record of writing again at once, so an occasional write is never delayed.
+// A notice that shares the next append's packet saves the follower a wake-up. Notices wait only after the
+// leader's callers have written again at once for many batches, so an occasional write is never delayed.
 // The class has no clock and no thread.
 class notice_pacing {
  public:

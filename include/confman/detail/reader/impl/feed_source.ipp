@@ -114,7 +114,7 @@ CONFMAN_DECL void feed_source::on_request(link_id link, feed_request request, in
   due_ = std::min(due_, deadline(r));
 }
 
-// An amendment may cross the answer to its request. The demand then counts for the next request.
+// An amendment may arrive after its request was answered. The demand then counts for the next request.
 CONFMAN_DECL void feed_source::amend(link_id link, const feed_demand& demand, instant now) {
   const auto at = readers_.find(link);
   if (at == readers_.end() || !at->second.welcomed) return;
@@ -237,7 +237,7 @@ CONFMAN_DECL bool feed_source::serve(link_id link, fed& r, const map_snapshot& s
     feed_page& head = r.under_way ? r.under_way->next : page;
     if (head.kind != delivery_kind::none)
       head.proved = demands_.satisfy(link, state.revision());
-    else if (demanded && !r.blocked)  // The map's writer is about to record changes, which may ring no watch.
+    else if (demanded && !r.blocked)  // The writer is about to record changes, which may trigger no watch.
       due_ = std::min(due_, now + std::chrono::milliseconds(1));
   }
   if (r.under_way) write_page(r, page, now);

@@ -50,7 +50,7 @@ CONFMAN_DECL void member_feed::on_request(link_id link, feed_request request, in
   source_standing& standing = source_.standing();
   const bool outdated = !standing.fresh_as_of || now - *standing.fresh_as_of > 3 * interval_;
   standing.proving = outdated && (proof_began_ || now >= next_proof_);
-  // The revision may be committed already, and an entry that changes no key rings no watch.
+  // The revision may be committed already, and an entry that changes no key triggers no watch.
   if (request.demand.revision > map_.revision()) source_.demands().issue();
   source_.on_request(link, std::move(request), now);
   const bool watched = watch_.has_value();

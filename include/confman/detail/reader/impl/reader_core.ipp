@@ -130,8 +130,8 @@ CONFMAN_DECL void reader_core::send_demand(std::uint64_t revision) {
   amend_request();
 }
 
-// A demand does not wait for the proof of an earlier one, because each relay would double that delay. The
-// limit bounds the messages, and further demands go with the next request.
+// A demand does not wait for the proof of an earlier one, because each relay would double that delay. After
+// max_amendments, further demands go with the next request.
 CONFMAN_DECL void reader_core::amend_request() {
   constexpr unsigned max_amendments = 4;
   // A source of release 0.2.0 would take an amendment for a second request, and refuse it.

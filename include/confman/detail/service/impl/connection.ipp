@@ -110,7 +110,7 @@ CONFMAN_DECL void connection::open_early_session(const protocol::session_hint& h
     if (!hint.key_hash) return;
     request.partition = partition_of_hash(*hint.key_hash, home.partitions->count());
   }
-  // The client's own request gets the refusal, or waits for its share of CPU time.
+  // The hint is only an optimization. The client's own request will be refused, or will wait for CPU time.
   if (authorize(who_, request) || !may_do(class_)) return;
   home.share.enter(class_);
   early_session_ = early_session{request, home.loop.now()};
@@ -130,7 +130,7 @@ CONFMAN_DECL bool connection::settle_early_session(protocol::answer& outcome) {
 CONFMAN_DECL bool connection::claim_early_session(std::uint64_t id, const protocol::open_session& asked) {
   if (id == 0 || !early_session_ || early_session_->claimed_by != 0) return false;
   early_session& early = *early_session_;
-  // The client counts on most of the time to live.
+  // The client assumes that most of the session's time to live remains.
   const bool is_recent = home.loop.now() - early.began <= to_time(asked.time_to_live_ms) / 8;
   if (!is_recent || asked.time_to_live_ms != early.request.time_to_live_ms ||
       asked.partition != early.request.partition)

@@ -146,7 +146,7 @@ CONFMAN_DECL readers::instant reader_requests::complete_due(std::optional<instan
   };
   if (fresh_as_of) {
     complete(for_age_, for_age_.lower_bound((now - *fresh_as_of).count()), for_age_.end());
-    // The age is only a fallback, because it is too low if the clocks run at different rates.
+    // The age is only a fallback, because it can be too low if the clocks run at different rates.
     const auto is_unproved = [&](const auto& each) {
       return proved_ticket ? each.second.ticket > *proved_ticket : each.first >= fresh_as_of->count();
     };

@@ -124,7 +124,7 @@ CONFMAN_DECL void reader_runtime::accept(read_operation& read) {
   waiting_->accept(read, read.mode == read_mode::read_index ? core_.issue_ticket() : 0);
 }
 
-// The answer that proves the ticket also brings the lowest age that the reader can get.
+// If the state is too old, a ticket makes the source send a fresh one without waiting for a heartbeat.
 CONFMAN_DECL void reader_runtime::accept(read_operation& read, readers::duration max_age) {
   if (const auto fresh_as_of = core_.fresh_as_of(); fresh_as_of && now() - *fresh_as_of > max_age)
     core_.issue_ticket();
