@@ -194,6 +194,7 @@ scenario scenario::draw(std::uint64_t seed) {
   detail::draw_locks(s, d);
   if (d.coin()) s.disk_wait = s.tick;
   s.campaigns_early = d.chance(300);
+  if (d.chance(150)) s.piece_window = 8;  // A transfer then begins with several pieces.
   return s;
 }
 
