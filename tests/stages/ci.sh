@@ -125,7 +125,8 @@ stage_pkg_config() {
   local -a flags
   read -ra flags <<<"$(PKG_CONFIG_PATH=$pc pkg-config --cflags --libs confman)"
   mkdir -p "$build/consumer"
-  g++ -std=c++20 tests/consumer/main.cpp -o "$build/consumer/pkg_config" "${flags[@]}"
+  # This build's objects are batches of sources, so only --gc-sections can separate the handlers.
+  g++ -std=c++20 tests/consumer/main.cpp -o "$build/consumer/pkg_config" "${flags[@]}" -Wl,--gc-sections
   "$build/consumer/pkg_config"
   if nm -C "$build/consumer/pkg_config" | grep -F serve_on_host; then
     echo "error: a program without a partitioned_map contains the request handlers of a partition host"
