@@ -40,6 +40,7 @@ NOT_CHECKED = {
     '*_macos.?pp': 'it needs the headers of macOS',
     'examples/metrics/with_opentelemetry.cpp': 'Debian 12 has no package of OpenTelemetry',
     'tests/consumer/packaged/fmt_library.cpp': 'it needs a newer fmt than that of Debian 12',
+    'tests/mutants/mutant_switch.hpp': 'it includes a file that only tests/mutants.sh generates',
 }
 
 # The analyzer skips headers, unless a file named UnifiedSource* includes them directly and their names end

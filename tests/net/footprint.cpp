@@ -16,9 +16,6 @@
 using namespace confman;
 using namespace confman::testing;
 
-TYPE_TO_STRING_AS("member", config_map);
-TYPE_TO_STRING_AS("host", partitioned_map);
-
 namespace {
 
 using file_sizes = std::vector<std::uintmax_t>;

@@ -63,7 +63,8 @@ CONFMAN_DECL bool host_groups::commits_early(hosted_replica& r, const shared_byt
 
 CONFMAN_DECL void host_groups::measure(const message& m) {
   const auto* const append = std::get_if<append_request>(&m.body);
-  const auto sender = append ? peers_.find(m.from) : peers_.end();
+  if (!append) return;
+  const auto sender = peers_.find(m.from);
   if (sender == peers_.end()) return;
   std::optional<round_trip_meter>& meter = sender->second.round_trip;
   if (meter && meter->is_ended_by(*append, m.term)) meter->end_sample(owner_.boot_time());
