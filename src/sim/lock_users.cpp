@@ -336,12 +336,11 @@ void lock_users::crashed(const node& n) {
   for (const auto& u : all_) {
     if (u->at != &n) continue;
     if (u->holder == lease_holder::client && u->fence != 0 && u->believes()) {
-      // The client's clock is as slow as it may be.
+      // The client's clock is as slow as a node's may be: drift lengthens each of its ticks.
       const confman::detail::boot_time remaining =
           live_options{.drift = world_.plan.drift}.shortest(u->lease->until() - n.boot_time());
-      leases_.push_back(
-          {n.id(), u->lease->id(), u->lock, u->fence,
-           world_.time.now() + static_cast<micros>(remaining.count()) / (1000 - world_.plan.drift)});
+      const micros lasts = static_cast<micros>(remaining.count()) * (1000 + world_.plan.drift) / 1'000'000;
+      leases_.push_back({n.id(), u->lease->id(), u->lock, u->fence, world_.time.now() + lasts});
     }
     u->asked->lose();
     u->at = nullptr;
