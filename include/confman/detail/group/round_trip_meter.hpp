@@ -33,8 +33,8 @@ class round_trip_meter {
   }
   // Begins a sample, unless one is under way. A sample times out, because a refused write gets no entry.
   void forwarded(const shared_bytes& command, boot_time now) {
-    constexpr std::chrono::seconds patience(2);
-    if (!command_.empty() && now - forwarded_at_ < patience) return;
+    constexpr std::chrono::seconds sample_timeout(2);
+    if (!command_.empty() && now - forwarded_at_ < sample_timeout) return;
     command_ = command;
     forwarded_at_ = now;
   }

@@ -115,7 +115,8 @@ inline void route_writes::send_pieces(call& c) {
       c.now = stage::writing;
       return send(c);
     }
-    // One piece may exceed the window, so that a partition without a leader cannot block the others.
+    // Each upload may have one piece in flight even if the shared window is full. Otherwise an upload to a
+    // partition without a leader could fill the window and block all other uploads.
     if ((!u.in_flight.empty() && !window_.has_room()) || !has_room(to)) return;
     command_view command = u.progress.next_piece(*decode(c.command), u.value.view());
     command.timestamp = links_.clock.now().micros();
