@@ -12,6 +12,7 @@
 #include "confman/client.hpp"
 #include "confman/confman.hpp"
 #include "confman/lock.hpp"
+#include "confman/partitioned_map.hpp"
 #include "confman/reader.hpp"
 #include "confman/transport/tcp_transport.hpp"
 #include "job.hpp"
@@ -176,9 +177,25 @@ int serve(confman::any_config_map& map) {
   return map.wait() ? 1 : 0;
 }
 
+// The cluster has one partition, so that one host leads for every key.
+int serve_as_host(const confman::options& options) {
+  confman::partitioned_map map(options, {.partitions = 1});
+  if (!start(map)) return 1;
+  writer<confman::partitioned_map> loads(map);
+  const auto answer = [&](const job& j) -> std::string {
+    if (j.command != "leads") return loads.obey(j);
+    const confman::partitioned_status now = map.status();
+    return !now.partitions.empty() && now.partitions[0].role == confman::role::leader ? "1" : "0";
+  };
+  for (std::string line; std::getline(std::cin, line);)
+    std::cout << answer(job::parse(line)) << '\n' << std::flush;
+  return 0;
+}
+
 }  // namespace
 
 int run_member(confman::options options, const std::string& storage) {
+  if (storage == "partitioned") return serve_as_host(options);
   if (storage == "memory") {
     confman::basic_config_map<confman::tcp_transport, confman::memory_storage> map(options);
     return serve(map);

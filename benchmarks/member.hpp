@@ -35,7 +35,8 @@
 namespace bench {
 
 // `storage` is "memory", "file", or a variant of "file": "whole_log" takes no snapshots, "small_cache" keeps
-// little of the log in memory, and "short_tail" keeps little of it after a snapshot. Returns the exit code.
+// little of the log in memory, and "short_tail" keeps little of it after a snapshot. With "partitioned"
+// the process is a partition host, which obeys only the writing loads and `leads`. Returns the exit code.
 int run_member(confman::options options, const std::string& storage);
 
 // Runs a process with one confman::client, which uses only the member at `address`. It obeys `write`,

@@ -65,7 +65,16 @@ void measure_transfers(const plan& p) {
     clients[s] = c.connect("client", 0);
     clients[s]->ask("first_write");
   }
+  cluster hosts(site.directory(), "partitioned");
+  hosts.settle();
+  const auto time_put = [&large](cluster& c, child& sender) {
+    (void)latency_or_infinity(sender, large);
+    const double milliseconds = latency_or_infinity(sender, large) / 1000;
+    c.settle();  // The slower follower must not use the link during the next turn.
+    return milliseconds;
+  };
   std::array<transfer_figures, 3> all{{{"put 10MB leader"}, {"put 10MB follower"}, {"put 10MB client"}}};
+  transfer_figures on_leading_host{"put 10MB leading host"}, on_other_host{"put 10MB other host"};
   std::vector<double> tcp;
   for (int round = 0; round < p.rounds; ++round) {
     tcp.push_back(tcp_transfers(large.bytes, 3).back() / 1000);
@@ -73,14 +82,15 @@ void measure_transfers(const plan& p) {
       for (const std::size_t s : turns(clusters.size(), round)) {
         cluster& c = clusters[s];
         child* const sender = std::array{&c.leader(), &c.follower(), clients[s].get()}[from];
-        if (!sender) continue;
-        (void)latency_or_infinity(*sender, large);
-        all[from].add(s, latency_or_infinity(*sender, large) / 1000);
-        c.settle();  // The slower follower must not use the link during another system's turn.
+        if (sender) all[from].add(s, time_put(c, *sender));
       }
+    on_leading_host.add(0, time_put(hosts, hosts.leader()));
+    on_other_host.add(0, time_put(hosts, hosts.follower()));
   }
   print_spread("raw: 10 MB over a warm TCP connection", tcp, "ms");
   for (const transfer_figures& each : all) each.print(p, "ms", tcp, at_most(2));
+  on_leading_host.print(p, "ms", tcp, at_most(2));
+  on_other_host.print(p, "ms", tcp, at_most(2));
 }
 
 // The follower needs a new connection, and therefore plain TCP gets a new one too.
