@@ -46,14 +46,7 @@ void slow_elections(options& o) {
 
 // Syncs are slow until this time.
 std::atomic<std::chrono::steady_clock::time_point> upload_disk_recovers{};
-struct upload_disk : memory_storage {
-  static result<std::unique_ptr<upload_disk>> open(const std::string& directory, const log_options& o,
-                                                   recovered_log& found) {
-    std::filesystem::create_directories(directory);
-    auto opened = std::make_unique<upload_disk>();
-    found = opened->recover(o.cluster, o.fresh_incarnation);
-    return opened;
-  }
+struct upload_disk : memory_storage_for<upload_disk> {
   [[nodiscard]] failure sync() {
     if (std::chrono::steady_clock::now() < upload_disk_recovers.load()) std::this_thread::sleep_for(250ms);
     return memory_storage::sync();

@@ -74,6 +74,18 @@
 
 namespace confman::testing {
 
+// A test derives its storage policy from this class, and replaces some of the operations.
+template <class Derived>
+struct memory_storage_for : memory_storage {
+  static result<std::unique_ptr<Derived>> open(const std::string& directory, const log_options& o,
+                                               recovered_log& found) {
+    std::filesystem::create_directories(directory);
+    auto opened = std::make_unique<Derived>();
+    found = opened->recover(o.cluster, o.fresh_incarnation);
+    return opened;
+  }
+};
+
 using namespace confman::detail;
 
 using namespace std::chrono_literals;

@@ -84,14 +84,7 @@ std::error_code code_of(std::future<Answer> answer) {
 // A log whose syncs take as long as the test says.
 std::atomic<int> sync_milliseconds{0};
 std::atomic<bool> sync_blocked{false};
-struct slow_storage : memory_storage {
-  static result<std::unique_ptr<slow_storage>> open(const std::string& directory, const log_options& o,
-                                                    recovered_log& found) {
-    std::filesystem::create_directories(directory);
-    auto opened = std::make_unique<slow_storage>();
-    found = opened->recover(o.cluster, o.fresh_incarnation);
-    return opened;
-  }
+struct slow_storage : memory_storage_for<slow_storage> {
   [[nodiscard]] failure sync() {
     std::this_thread::sleep_for(std::chrono::milliseconds(sync_milliseconds.load()));
     sync_blocked.wait(true);
