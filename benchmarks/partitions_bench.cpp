@@ -14,6 +14,7 @@
 #include <iostream>
 #include <memory>
 #include <random>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -183,6 +184,16 @@ double measure_load(const char* name, const char* load, Run run) {
   return speed;
 }
 
+// After a load, snapshots end and a young log fills its next file. That can take seconds.
+void await_idle_disk() {
+  for (int tries = 0; tries < 100; ++tries) {
+    const auto blocks = bench::own_resources().ru_oublock;
+    std::this_thread::sleep_for(500ms);
+    if (bench::own_resources().ru_oublock == blocks) return;
+  }
+  throw std::runtime_error("the idle hosts have not stopped writing to the disk within 50 s");
+}
+
 constexpr std::size_t saturating = 16384;  // writes in flight, spread over all hosts
 
 struct figures {
@@ -204,7 +215,8 @@ figures measure(const char* name, const std::string& directory, seconds time) {
     tally writes;
     return with_callers(hosts.best(), writes, [&] { std::this_thread::sleep_for(time); });
   });
-  std::this_thread::sleep_for(2 * time);  // snapshots end, and the log's next file is made
+  std::this_thread::sleep_for(2 * time);
+  await_idle_disk();
   f.read = nanoseconds_of_a_read(hosts.best());
   const bench::usage before = bench::own_usage();
   std::this_thread::sleep_for(2 * time);
