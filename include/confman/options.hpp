@@ -52,6 +52,7 @@ struct options {
   // so that a wiped data directory cannot pass for a new one. Read docs/operate/membership.md before you set
   // it.
   bool first_election_by_majority = false;
+  bool auto_join = false;
 
   // The leader lets at most this much time pass between two messages.
   std::chrono::milliseconds heartbeat_interval{50};
