@@ -1,5 +1,6 @@
 // The compiled bodies of the group layer.
 #include "confman/detail/group/group.hpp"
+#include "confman/detail/group/auto_join.hpp"
 #include "confman/detail/group/cluster_clock.hpp"
 #include "confman/detail/group/cluster_format.hpp"
 #include "confman/detail/group/cluster_metadata.hpp"
@@ -21,12 +22,14 @@
 #include "confman/detail/group/snapshot_transfer.hpp"
 #include "confman/detail/group/snapshot_trigger.hpp"
 
+#include "confman/detail/group/impl/auto_join.ipp"
 #include "confman/detail/group/impl/cluster_clock.ipp"
 #include "confman/detail/group/impl/cluster_format.ipp"
 #include "confman/detail/group/impl/cluster_metadata.ipp"
 #include "confman/detail/group/impl/forwarding.ipp"
 #include "confman/detail/group/impl/founding_guard.ipp"
 #include "confman/detail/group/impl/group.ipp"
+#include "confman/detail/group/impl/group_joining.ipp"
 #include "confman/detail/group/impl/group_snapshots.ipp"
 #include "confman/detail/group/impl/group_writes.ipp"
 #include "confman/detail/group/impl/joining.ipp"

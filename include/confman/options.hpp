@@ -52,7 +52,6 @@ struct options {
   // so that a wiped data directory cannot pass for a new one. Read docs/operate/membership.md before you set
   // it.
   bool first_election_by_majority = false;
-  bool auto_join = false;
 
   // The leader lets at most this much time pass between two messages.
   std::chrono::milliseconds heartbeat_interval{50};
@@ -121,6 +120,14 @@ struct options {
   // The first log file has this size, and each further one is twice as large, up to segment_bytes. The value
   // 0 means 2 MiB if segment_bytes has its default value, and otherwise segment_bytes.
   std::size_t first_segment_bytes = 0;
+
+  // If this is true on all members, they can keep one `members` list through their first start, restarts,
+  // scale-ups and lost disks. A member with an empty directory joins the cluster if one exists, and
+  // bootstraps it only together with every listed member. If the cluster knows its id with another directory,
+  // the leader replaces that directory once it has been silent for ten election timeouts. The option needs
+  // `cluster` and at most 24 members, and excludes first_election_by_majority. With `join` as well, the
+  // member never bootstraps. A partitioned_map does not support it. See docs/operate/membership.md.
+  bool auto_join = false;
 };
 
 // Checks the options without side effects. A failure names the invalid option, its value and its valid range.

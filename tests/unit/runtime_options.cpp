@@ -107,6 +107,28 @@ std::vector<bad_case> bad_membership() {
        [](options& o) { o.join_as_learner = true; },
        errc::bad_option,
        {"options.join_as_learner", "options.join"}},
+      {"auto_join without a cluster name",
+       [](options& o) {
+         o.auto_join = true;
+         o.cluster.clear();
+       },
+       errc::bad_option,
+       {"options.auto_join", "options.cluster"}},
+      {"auto_join with a bootstrap by majority",
+       [](options& o) {
+         o.auto_join = o.first_election_by_majority = true;
+         o.cluster = "c";
+       },
+       errc::bad_option,
+       {"options.auto_join", "options.first_election_by_majority"}},
+      {"auto_join with too many members",
+       [](options& o) {
+         o.auto_join = true;
+         o.cluster = "c";
+         for (std::uint64_t id = 4; id <= 25; ++id) o.members[id] = "host:" + std::to_string(id);
+       },
+       errc::bad_option,
+       {"options.auto_join", "25 members", "at most 24"}},
       {"a priority of a stranger",
        [](options& o) { o.priorities[9] = 1; },
        errc::bad_option,

@@ -4,6 +4,7 @@
 #include "confman/api/core/configuration.hpp"
 #include "confman/api/core/ids.hpp"
 #include "confman/api/core/role.hpp"
+#include "confman/error.hpp"
 
 namespace confman {
 
@@ -26,6 +27,9 @@ struct node_status {
   bool change_under_way = false;  // A membership change is in progress.
   // This peer says that `id` is bound to another data directory; 0 means none.
   node_id refused_by;
+  // With options.auto_join, this error says why the member has no leader or has not joined, and what to do.
+  // Only the member's own status() has it; clients do not receive it.
+  failure problem{};
 };
 
 }  // namespace confman

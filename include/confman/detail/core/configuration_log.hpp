@@ -52,10 +52,14 @@ class configuration_log {
     CONFMAN_ASSERT(after != history_.begin(), "the configuration at this place is forgotten");
     return *std::prev(after);
   }
-  // Whether `id` is a member at `index`, and in each configuration after it. Precondition: as for at().
+  // Whether `id` is a member at `index`, and in each configuration after it, without a replacement of its
+  // data directory. Precondition: as for at().
   [[nodiscard]] bool names_from(log_index index, node_id id) const noexcept {
-    return std::all_of(&at(index), history_.data() + history_.size(),
-                       [id](const placed& p) { return p.second.contains(id); });
+    const member* const latest = effective().find_member(id);
+    return latest && std::all_of(&at(index), history_.data() + history_.size(), [latest](const placed& p) {
+             const member* const m = p.second.find_member(latest->id);
+             return m && (!m->incarnation || m->incarnation == latest->incarnation);
+           });
   }
   // Forgets those that were replaced at or before `index`.
   void compact_to(log_index index) {

@@ -144,6 +144,11 @@ class raft_core {
   // not bound to a data directory yet, or behind by more than options.promotion_lag entries);
   // majority_at_risk (too few of the new voters answer; not with `force`); those of enter_joint().
   CONFMAN_DECL change_proposed propose_change(std::span<const member_change> changes, bool force = false);
+  // Leader: appends one configuration that removes the member with the successor's id, and adds the successor
+  // as a learner. At most one voter leaves (thesis, 4.1). If that voter is silent, the others have no fewer
+  // votes than they need. Errors: not_leader, busy and change_in_flight. Precondition: the id is another
+  // member's, and is bound to another data directory.
+  CONFMAN_DECL change_proposed propose_replacement(const member& successor);
   // Why this change can't begin now, whatever the voters after it would say: the errors above but for
   // majority_at_risk.
   [[nodiscard]] CONFMAN_DECL failure refuse_change(std::span<const member_change> changes) const;
@@ -366,6 +371,7 @@ class raft_core {
   void follow_commit();
   [[nodiscard]] bool founding() const noexcept { return members_at() == log_index{}; }
   [[nodiscard]] vote_result count(const votes& answers) const;
+  [[nodiscard]] failure refuse_any_change() const;
   [[nodiscard]] failure refuse_promotion(const member_change& change) const;
   [[nodiscard]] std::uint32_t how_lately(const configuration& next) const;
   [[nodiscard]] std::optional<bool> is_answering(const member& voter, std::uint32_t lately) const;

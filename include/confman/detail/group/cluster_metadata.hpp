@@ -25,6 +25,9 @@ struct cluster_metadata {
   timeline_id timeline;
   std::string replaces;
   std::vector<member_format> formats;
+  // With options.auto_join, the data directory began empty and has not finished joining. Peers cannot tell a
+  // member this: without the flag, a member that restarts as a learner stays one.
+  bool joining = false;
 
   friend bool operator==(const cluster_metadata&, const cluster_metadata&) = default;
 };

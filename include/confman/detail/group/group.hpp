@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -9,6 +10,7 @@
 
 #include "confman/config.hpp"
 #include "confman/detail/core/raft_core.hpp"
+#include "confman/detail/group/auto_join.hpp"
 #include "confman/detail/group/cluster_clock.hpp"
 #include "confman/detail/group/cluster_format.hpp"
 #include "confman/detail/group/disk_monitor.hpp"
@@ -129,6 +131,12 @@ class group {
   }
   // A member of another cluster answers at this peer's address.
   void other_cluster_at(node_id peer) { founding_.other_cluster_at(peer); }
+  // The transport was refused, because another process runs under this id or at a peer's address.
+  void id_refused(const failure& why) {
+    if (auto_join_) auto_join_->id_refused(why);
+  }
+  // Returns why this member has no leader or has not joined, as far as it knows, and what to do.
+  [[nodiscard]] CONFMAN_DECL failure problem() const;
 
   // A member, this node itself too, was reached at this address, which isn't the one that the log has for it.
   // The leader corrects the log as soon as no other change is under way; the others remember it in case they
@@ -246,6 +254,7 @@ class group {
   [[nodiscard]] failure another_history(errc code, const std::string& found) const;
 
   void ask_to_join();
+  void ask_before_pre_vote(const message& m);
 
   std::error_code receive_control(message&& m);
 
@@ -297,6 +306,7 @@ class group {
   lease_writes lease_writes_;
   group_snapshots snapshots_;
   joining joining_;
+  std::unique_ptr<auto_join> auto_join_;  // It is null without options.auto_join.
   member_changes changes_;
   missed_members missed_;
   detail::founding_guard founding_;
@@ -325,4 +335,5 @@ class group {
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/group/impl/group.ipp"
+#include "confman/detail/group/impl/group_joining.ipp"
 #endif

@@ -87,9 +87,8 @@ class missed_members {
   [[nodiscard]] CONFMAN_DECL failure explain(const raft_core& core, const detail::founding_guard& founding,
                                              tick_count now) const;
 
-  // Returns explain() at long intervals while this voter has no leader. Call it at every tick.
-  [[nodiscard]] CONFMAN_DECL failure report(const raft_core& core, const detail::founding_guard& founding,
-                                            tick_count now);
+  // Returns true at long intervals while this voter has no leader. Call it at every tick.
+  [[nodiscard]] CONFMAN_DECL bool report_due(const raft_core& core, tick_count now);
 
  private:
   static constexpr tick_count first_report = 10;  // election timeouts

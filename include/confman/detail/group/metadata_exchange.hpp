@@ -49,6 +49,9 @@ class metadata_exchange {
   // Call this before each message that the core sends.
   CONFMAN_DECL void before_send(const message& m, tick_count now);
   CONFMAN_DECL void members_changed(tick_count now);
+  void set_joining(bool joining) noexcept {
+    if (std::exchange(known_.joining, joining) != joining) ++changes_;
+  }
   // Tells the owner of changes. Call it after each input, and before entries are applied.
   CONFMAN_DECL void publish();
 

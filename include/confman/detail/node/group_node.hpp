@@ -209,6 +209,11 @@ class group_node : public Base, protected request_receiver, private upload_port 
     status_.change_under_way = core.change_under_way();
     status_.refused_by = accepted ? node_id{} : core.refused_by();
   }
+  void publish_problem(failure problem) {
+    if (problem.what == status_.problem.what) return;
+    const std::lock_guard lock(status_mutex_);
+    status_.problem = std::move(problem);
+  }
   void publish_members(const configuration& members) {
     node().runtime_.set_members(members);
     {

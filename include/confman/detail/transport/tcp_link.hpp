@@ -92,7 +92,7 @@ class peer_addresses {
 // Invariants:
 //   1. between attempts there is neither a connection nor a dial, and the queue is empty.
 //   2. a portion leaves the queue for exactly one write on one connection, so no frame is sent twice.
-//   3. as a guest, this node queues only join requests, until the peer confirms that it knows the node.
+//   3. a guest connection carries only join requests.
 class tcp_link : public std::enable_shared_from_this<tcp_link> {
  public:
   CONFMAN_DECL tcp_link(std::shared_ptr<tcp_context> context, node_id peer, peer_addresses addresses);
@@ -157,8 +157,9 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
   asio::steady_timer watch_timer_;
   std::shared_ptr<tcp_dial> dial_;
   connection_ptr connection_;
-  bool guest_ = false;       // whether this node connects as a guest
-  bool names_late_ = false;  // name resolution is overdue, so nothing is queued
+  bool guest_ = false;             // whether this node connects as a guest
+  bool names_late_ = false;        // name resolution is overdue, so nothing is queued
+  bool queued_as_member_ = false;  // Something other than a join request waits for the connection.
   outbox queue_;
   format_number speaks_ = newest_format;  // the last negotiated format, in which the queue is encoded
   std::chrono::steady_clock::time_point joining_until_{};  // the hello says "guest" until this time

@@ -41,6 +41,17 @@ CONFMAN_DECL raft_core::change_proposed raft_core::propose_change(std::span<cons
   return {{}, log_.last()};
 }
 
+CONFMAN_DECL raft_core::change_proposed raft_core::propose_replacement(const member& successor) {
+  if (failure why = refuse_any_change()) return {std::move(why), {}};
+  const member_change changes[] = {{member_change::action::remove, successor},
+                                   {member_change::action::add_learner, successor}};
+  result<configuration> next = change_one_leniently(members(), changes);
+  if (!next) return {next.error(), {}};
+  append_configuration(*std::move(next));
+  check_invariants();
+  return {{}, log_.last()};
+}
+
 // A voter counts as answering if the leader has heard it within so many ticks. A change that adds a stranger
 // or drops a voter needs fresh news. For a promotion older news will do: a newcomer asks for it only now and
 // then, and must not find the news too old each time.
@@ -102,7 +113,7 @@ CONFMAN_DECL void raft_core::ask_voters(leader_role& self, std::uint32_t lately)
   if (news) send_heartbeats(self);
 }
 
-CONFMAN_DECL failure raft_core::refuse_change(std::span<const member_change> changes) const {
+CONFMAN_DECL failure raft_core::refuse_any_change() const {
   if (!is_leader()) {
     const member* leader = members().find_member(leader_);
     return {errc::not_leader, "membership change: this member is not the leader; ask the leader" +
@@ -121,6 +132,11 @@ CONFMAN_DECL failure raft_core::refuse_change(std::span<const member_change> cha
     return {errc::change_in_flight, "membership change: another change, begun at log entry " +
                                         std::to_string(members_at().value()) +
                                         ", is in progress; retry when it has finished"};
+  return {};
+}
+
+CONFMAN_DECL failure raft_core::refuse_change(std::span<const member_change> changes) const {
+  if (failure why = refuse_any_change()) return why;
   if (failure why = check_changes(members(), changes)) return why;
   for (const member_change& c : changes)
     if (failure why = refuse_promotion(c)) return why;

@@ -35,12 +35,14 @@ CONFMAN_DECL node_options translate(const options& o) {
   n.invalid = validate(o);
   if (n.invalid) return n;
   n.cluster = {o.cluster, o.members, o.join, false};
+  n.group.join.automatic = o.auto_join;
   for (const auto& [id, address] : o.members) {
     const auto found = o.priorities.find(id);
     const std::uint8_t priority = found == o.priorities.end() ? std::uint8_t{1} : found->second;
-    if (!o.join)
-      n.members.incoming.push_back({node_id(id), incarnation_id{}, address, priority});
-    else if (id == o.self)
+    if (!o.join) n.members.incoming.push_back({node_id(id), incarnation_id{}, address, priority});
+    if (o.auto_join) n.group.join.addresses.emplace(node_id(id), address);
+    if (!o.join && !o.auto_join) continue;
+    if (id == o.self)
       n.group.join.request = {address, o.join_as_learner, priority};
     else
       n.group.join.contacts.push_back(node_id(id));

@@ -195,7 +195,8 @@ CONFMAN_DECL failure any_config_map::wait_until_ready(std::chrono::milliseconds 
   return {none_yet,
           "node " + std::to_string(options_.self) + " is not ready after " + std::to_string(limit.count()) +
               " ms: " +
-              (now.leader
+              (now.problem ? now.problem.what
+               : now.leader
                    ? "it is catching up with the leader, node " + std::to_string(now.leader.value()) +
                          "; wait longer"
                    : "no leader is known; check that a majority of the members are running "

@@ -10,11 +10,14 @@
 namespace confman::detail {
 
 inline constexpr std::uint8_t metadata_file_version = 1;
+inline constexpr unsigned metadata_founder_flag = 1, metadata_joining_flag = 2;
 
 CONFMAN_DECL std::string encode_metadata(const cluster_metadata& known, incarnation_id directory) {
   std::string bytes;
   bounded_writer out(bytes);
-  out(metadata_file_version, directory, known.founder, known.timeline, known.replaces, known.formats);
+  const auto flags = static_cast<std::uint8_t>((known.founder ? metadata_founder_flag : 0U) |
+                                               (known.joining ? metadata_joining_flag : 0U));
+  out(metadata_file_version, directory, flags, known.timeline, known.replaces, known.formats);
   out(crc32c(bytes));
   return bytes;
 }
@@ -22,10 +25,12 @@ CONFMAN_DECL std::string encode_metadata(const cluster_metadata& known, incarnat
 CONFMAN_DECL std::optional<cluster_metadata> decode_metadata(std::string_view bytes,
                                                              incarnation_id directory) {
   bounded_reader in(bytes);
-  std::uint8_t file_version = 0;
+  std::uint8_t file_version = 0, flags = 0;
   incarnation_id written_in;
   cluster_metadata known;
-  in(file_version, written_in, known.founder, known.timeline, known.replaces, known.formats);
+  in(file_version, written_in, flags, known.timeline, known.replaces, known.formats);
+  known.founder = (flags & metadata_founder_flag) != 0;
+  known.joining = (flags & metadata_joining_flag) != 0;
   const std::uint32_t expected = crc32c(bytes.substr(0, in.position()));
   std::uint32_t checksum = 0;
   in(checksum);

@@ -25,10 +25,12 @@ CONFMAN_DECL group::group(const group_options& options, configuration bootstrap,
       live_(core_, owner, map, reads_, writes_, formats_, options.live),
       lease_writes_(core_, owner, map, reads_, writes_, metadata_),
       snapshots_(options.snapshots, core_, owner, map, std::move(newest_snapshot), since),
-      joining_(options.join, core_),
+      joining_(options.join, core_, metadata_.known().joining),
+      auto_join_(options.join.automatic ? std::make_unique<auto_join>(options_.join, core_, owner) : nullptr),
       changes_(core_),
       founding_(core_, options.founding_wait),
       disk_(options.raft.election_ticks) {
+  metadata_.set_joining(joining_.pending());
   writes_.upgrade_if_new(std::min(options.format_if_new, map.reads()));
   formats_.follow(map_.format(), owner_);
   notify_stamp();
@@ -84,6 +86,7 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
   const bool joins =
       std::holds_alternative<join_request>(m.body) || std::holds_alternative<join_response>(m.body);
   if (m.term > highest_term && !joins) return errc::bad_command;
+  if (auto_join_) auto_join_->heard(m, now_);
   if (std::holds_alternative<metadata_notice>(m.body)) return metadata_.receive(std::move(m), now_);
   if (const std::error_code error = metadata_.admit(m, now_)) return error;
   if (core_.members().contains(m.from)) {
@@ -116,7 +119,8 @@ CONFMAN_DECL std::error_code group::step(message&& m) {
   const term_t term = m.term;
   const format_number reads = m.reads;
   if (std::optional<message> request = founding_.counter_request(m)) owner_.send(*std::move(request));
-  if (!founding_.admit(m, now_)) {
+  if (joining_.pending()) joining_.screen(m, core_);
+  if (!founding_.admit(m, now_) || (auto_join_ && !auto_join_->admit(m))) {
     missed_.heard(from, now_);
     return {};
   }
@@ -137,8 +141,10 @@ CONFMAN_DECL std::error_code group::step(message&& m) {
   if (error == errc::log_damaged)
     fail({error, "node " + std::to_string(options_.raft.self.value()) +
                      ": its log lacks entries that it acknowledged earlier. The data directory was emptied "
-                     "or replaced, or its disk has lost data; restore the original directory, or remove this "
-                     "member and add it again with an empty directory"});
+                     "or replaced, or its disk has lost data; " +
+                     (auto_join_ ? "restore the directory that it used last, or restart it with an empty one"
+                                 : "restore the original directory, or remove this member and add it again "
+                                   "with an empty directory")});
   if (error == errc::log_diverged)
     fail(another_history(errc::log_diverged, "its log differs from that of leader " +
                                                  std::to_string(from.value()) +
@@ -243,7 +249,7 @@ CONFMAN_DECL void group::submit(cluster_operation& operation) {
         return operation.complete(
             {errc::change_in_flight, "the cluster is upgrading to a newer data format: retry in a moment"},
             {});
-      if (const failure alone = missed_.explain(core_, founding_, now_))
+      if (const failure alone = problem())
         return operation.complete({errc::not_leader, "membership change: " + alone.what}, {});
       return changes_.submit(operation);
     }
@@ -324,7 +330,8 @@ CONFMAN_DECL void group::tick_once() {
   snapshots_.tick(now_);
   watch_disk();
   ask_to_join();
-  if (const failure alone = missed_.report(core_, founding_, now_)) owner_.on_event(alone);
+  if (missed_.report_due(core_, now_))
+    if (const failure alone = problem()) owner_.on_event(alone);
   correct_addresses();
   if (now_ % expiry_interval == 0) expire();
 }
@@ -336,6 +343,7 @@ CONFMAN_DECL void group::pump_once() {
     clock_.tell(m);
     founding_.sent(m, now_);
     metadata_.before_send(m, now_);
+    if (auto_join_) ask_before_pre_vote(m);
     owner_.send(std::move(m));
   }
   core_.give_back(std::move(work.messages));
@@ -402,7 +410,11 @@ CONFMAN_DECL void group::wait_until_applied(log_index index, read_operation& ope
 CONFMAN_DECL void group::notice_changes() {
   if (core_.refused_by() != refused_by_) {
     refused_by_ = core_.refused_by();
-    owner_.on_refused(refused_by_);
+    if (!joining_.pending()) owner_.on_refused(refused_by_);  // Otherwise the leader replaces the directory.
+  }
+  if (joining_.pending()) {
+    joining_.follow(core_);
+    metadata_.set_joining(joining_.pending());
   }
   notice_members();
   end_cluster_operations();
@@ -505,32 +517,11 @@ CONFMAN_DECL failure group::another_history(errc code, const std::string& found)
                     "Otherwise, remove this member and add it again with an empty directory"};
 }
 
-CONFMAN_DECL void group::ask_to_join() {
-  const node_id contact = joining_.ask(now_, core_);
-  if (!contact) return;
-  owner_.send(core_.envelope(contact, joining_.request()));
-  if (const failure alone = joining_.report(core_)) owner_.on_event(alone);
-}
-
 CONFMAN_DECL std::error_code group::receive_control(message&& m) {
   const member* const sender = core_.members().find_member(m.from);
   if (!sender) return errc::unknown_peer;
   if (sender->incarnation && sender->incarnation != m.incarnation) return errc::wrong_incarnation;
   owner_.on_control(m.from, std::get<control_message>(std::move(m.body)).bytes);
-  return {};
-}
-
-CONFMAN_DECL std::error_code group::receive_join(const message& m) {
-  if (const auto* request = std::get_if<join_request>(&m.body)) {
-    owner_.send(core_.envelope(m.from, answer_join(core_, m.from, m.incarnation, *request)));
-    return {};
-  }
-  const auto& answer = std::get<join_response>(m.body);
-  moved_.told(core_, answer);
-  const node_id self = options_.raft.self;
-  if (answer.leader && answer.leader != self && !answer.leader_address.empty())
-    owner_.on_contact(answer.leader, answer.leader_address);
-  if (const failure refused = joining_.answered(m.from, self, answer)) owner_.on_event(refused);
   return {};
 }
 

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <variant>
+
 #include "confman/detail/group/joining.hpp"
 
 namespace confman::detail {
@@ -10,30 +12,84 @@ CONFMAN_DECL node_id joining::ask(tick_count now, const raft_core& core) {
     // A newcomer's log may show an earlier directory of its id as a voter.
     if (me->incarnation == core.options().incarnation && core.members().is_voter(me->id)) was_voter_ = true;
   }
-  if (now < next_ || !has_reason(core)) return node_id{};
+  if (core.leader()) leader_seen_ = now;
+  if (!has_reason(core, now)) {
+    if (refusal_) refusal_ = {};
+    return node_id{};
+  }
+  if (now < next_) return node_id{};
   next_ = now + interval_;
+  if (plan_.automatic && core.leader() && core.role() != role::leader) return core.leader();
   if (leader_) return std::exchange(leader_, node_id{});
   return plan_.contacts[turn_++ % plan_.contacts.size()];
 }
 
 CONFMAN_DECL std::optional<tick_count> joining::next_in(tick_count now, const raft_core& core) const {
-  if (!has_reason(core)) return std::nullopt;
+  if (!has_reason(core, now)) return std::nullopt;
   return now < next_ ? next_ - now : 1;
 }
 
-CONFMAN_DECL failure joining::answered(node_id from, node_id self, const join_response& answer) {
+// No release adds a member with the address "-". So a directory that was removed without its knowledge cannot
+// come back by asking for its promotion, or for the leader's address.
+CONFMAN_DECL join_request joining::request(const raft_core& core) const {
+  if (!plan_.automatic || wants_addition(core)) return plan_.request;
+  return {"-", !wants_change(core), plan_.request.priority};
+}
+
+// A new directory may have received entries before the leader refused its answers. The commit index of the
+// old directory would then look like proof of a damaged log.
+CONFMAN_DECL void joining::screen(message& m, const raft_core& core) const {
+  if (!wants_addition(core) || !core.log().last_index()) return;
+  if (auto* const beat = std::get_if<heartbeat>(&m.body)) beat->commit = {};
+  if (auto* const notice = std::get_if<commit_notice>(&m.body)) notice->commit = {};
+}
+
+CONFMAN_DECL failure joining::answered(node_id from, const join_response& answer, const raft_core& core,
+                                       tick_count now) {
   leader_ = answer.status == join_status::accepted ? from : answer.leader;
-  if (leader_ == self) leader_ = node_id{};
+  if (leader_ == core.options().self) leader_ = node_id{};
   if (answer.status == join_status::not_leader &&
       answer.code == static_cast<std::uint16_t>(errc::not_a_member))
     also_joining_.insert(from);
   else
     also_joining_.erase(from);
+  if (answer.status == join_status::accepted || !answer.leader) refusal_ = {};
   if (answer.status != join_status::refused) return {};
+  // The answer may be meant for a second process with this id.
+  if (plan_.automatic && !has_reason(core, now)) return {};
   const std::error_code code = make_error_code(static_cast<errc>(answer.code));
-  if (std::exchange(refused_, code) == code) return {};
-  return {code, "node " + std::to_string(from.value()) +
-                    " refused this member's request to join the cluster: " + code.message()};
+  refusal_ = explain_refusal(from, code, core);
+  return std::exchange(refused_, code) == code ? failure{} : refusal_;
+}
+
+CONFMAN_DECL failure joining::refusal(const raft_core& core, tick_count now) const {
+  return has_reason(core, now) ? refusal_ : failure{};
+}
+
+CONFMAN_DECL failure joining::explain_refusal(node_id leader, std::error_code code,
+                                              const raft_core& core) const {
+  const std::string id = std::to_string(core.options().self.value());
+  std::string why = code.message();
+  if (plan_.automatic && !wants_addition(core)) {
+    if (code == errc::bad_address || code == errc::already_a_member)
+      return {errc::not_a_member,
+              "the leader, node " + std::to_string(leader.value()) +
+                  ", says that this data directory was removed from the cluster or replaced: stop this "
+                  "process. To rejoin, restart it with an empty directory"};
+  } else if (code == errc::wrong_node) {
+    why = "another process is running as node " + id + ". Stop this one, or give it its own id";
+  } else if (plan_.automatic && code == errc::already_a_member) {
+    why = "it knows node " + id +
+          " with another data directory, and does not replace that, because it lacks options.auto_join or "
+          "runs confman 0.2.0 or older. Set the option on all members, or remove node " +
+          id + " from the cluster; this process then joins by itself";
+  } else if (plan_.automatic && code == errc::bad_address) {
+    why = "the cluster has node " + id + " at another address than " + plan_.request.address +
+          ", or another member at this one. Correct options.self or options.members, or remove that member "
+          "from the cluster; this process then joins by itself";
+  }
+  return {code, "node " + std::to_string(leader.value()) +
+                    " refused this member's request to join the cluster: " + why};
 }
 
 CONFMAN_DECL failure joining::report(const raft_core& core) {
@@ -52,9 +108,11 @@ CONFMAN_DECL failure joining::report(const raft_core& core) {
               "options.join. To join an existing one, list one of its members in options.members"};
 }
 
-CONFMAN_DECL bool joining::has_reason(const raft_core& core) const {
+CONFMAN_DECL bool joining::has_reason(const raft_core& core, tick_count now) const {
   const node_id self = core.options().self;
   if (plan_.contacts.empty()) return false;
+  // A member that was down during a scale-up may not know the leader, whose connections it then refuses.
+  if (plan_.automatic) return wants_change(core) || (!core.leader() && now - leader_seen_ >= 4 * interval_);
   if (core.members().contains(self))
     return !core.members().is_voter(self) && !was_voter_ &&
            !(plan_.request.as_learner && !core.change_under_way());

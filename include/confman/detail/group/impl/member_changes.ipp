@@ -154,16 +154,15 @@ CONFMAN_DECL failure missed_members::explain(const raft_core& core, const detail
               "new cluster from this member's data"};
 }
 
-CONFMAN_DECL failure missed_members::report(const raft_core& core, const detail::founding_guard& founding,
-                                            tick_count now) {
+CONFMAN_DECL bool missed_members::report_due(const raft_core& core, tick_count now) {
   if (core.leader() || !core.members().is_voter(core.options().self)) {
     next_ = 0;
-    return {};
+    return false;
   }
   if (next_ == 0) next_ = now + first_report * core.options().election_ticks;
-  if (now < next_) return {};
+  if (now < next_) return false;
   next_ = now + later_reports * core.options().election_ticks;
-  return explain(core, founding, now);
+  return true;
 }
 
 CONFMAN_DECL std::vector<member> missed_members::silent(const configuration& members, node_id self,

@@ -41,7 +41,12 @@ inline void metadata_exchange::derive_timeline() {
   const std::optional<chain_hash> hash =
       known_.founder && !known_.timeline ? core_.founding_hash() : std::nullopt;
   if (!hash) return;
-  known_.timeline = timeline_id(std::max<std::uint64_t>(hash->value(), 1));
+  // With options.auto_join, a newcomer also began as a founder. It must not give an old cluster a timeline.
+  const raft_options& self = core_.options();
+  if (known_.joining && !(core_.members().is_voter(self.self) && is_bound({self.self, self.incarnation})))
+    known_.founder = false;
+  else
+    known_.timeline = timeline_id(std::max<std::uint64_t>(hash->value(), 1));
   ++changes_;
 }
 

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "confman/api/map/limits.hpp"
+#include "confman/detail/group/auto_join.hpp"
 #include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/compression.hpp"
@@ -62,6 +63,24 @@ inline failure validate_priorities(const options& o) {
   return {};
 }
 
+inline failure validate_auto_join(const options& o) {
+  if (!o.auto_join) return {};
+  if (o.cluster.empty())
+    return bad_option(
+        "options.auto_join is set, but options.cluster is empty: give all members the same cluster name, "
+        "because an unnamed cluster is identified by its first member list, which a scale-up changes");
+  if (o.first_election_by_majority)
+    return bad_option(
+        "options.auto_join and options.first_election_by_majority are both set: unset one of them, because a "
+        "majority of new members could bootstrap a second cluster");
+  if (o.members.size() > max_auto_join_members)
+    return bad_option(fmt::format(
+        "options.auto_join is set, and options.members lists {} members: list at most {}, and run the other "
+        "processes as readers",
+        o.members.size(), max_auto_join_members));
+  return {};
+}
+
 inline failure validate_members(const options& o) {
   if (o.members.empty())
     return bad_option("options.members is empty: list every member of the cluster with its address");
@@ -79,6 +98,7 @@ inline failure validate_members(const options& o) {
         "its address");
   if (o.join_as_learner && !o.join)
     return bad_option("options.join_as_learner is set, but options.join is not: set both");
+  if (failure error = validate_auto_join(o)) return error;
   if (o.compress_snapshots && !zstd_available())
     return bad_option(
         "options.compress_snapshots is set, but this build of confman has no zstd: build it with libzstd");

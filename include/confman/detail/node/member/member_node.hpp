@@ -148,11 +148,21 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
       if (runtime_.receive(std::move(m))) monitor_.received(from, answers_heartbeat);
     };
     handlers.on_other_cluster = [this](node_id peer) { group_->other_cluster_at(peer); };
+    handlers.on_event = [this](const failure& what) {
+      if (what.code == errc::wrong_node) group_->id_refused(what);
+      report_failure(source::transport, what);
+    };
     monitor_.set_time(std::chrono::steady_clock::now());
     monitor_.started(*group_, options_.directory, found.snapshot_time);
     runtime_.start(g.raft, std::move(handlers));
     update_status();  // The caller of start() may ask for the status at once.
+    if (joins_automatically() && options_.cluster.began_unnamed && !options_.cluster.joins)
+      report_failure(source::application,
+                     {errc::bad_option,
+                      "this cluster was bootstrapped without a name, so a member with an empty directory "
+                      "cannot find it with options.auto_join alone: also set options.join on all members"});
   }
+  [[nodiscard]] bool joins_automatically() const noexcept { return options_.group.join.automatic; }
 
   // --- requests
 
@@ -171,7 +181,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   [[nodiscard]] failure check_operation(const cluster_operation& operation) const {
     for (const member_change& c : operation.changes)
       if ((c.what == member_change::action::add_voter || c.what == member_change::action::add_learner) &&
-          c.who.address.empty() && !is_member(c.who.id))
+          c.who.address.empty() && !group_->core().members().contains(c.who.id))
         return check_member_address(c.who.id.value(), c.who.address);
     return {};
   }
@@ -186,7 +196,11 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
 
   [[nodiscard]] std::optional<group>& raft() noexcept { return group_; }
   [[nodiscard]] std::optional<group>& machine() noexcept { return group_; }
-  [[nodiscard]] bool is_member(node_id id) const { return group_->core().members().contains(id); }
+  // A member that is catching up may need listed peers that its own configuration does not have yet.
+  [[nodiscard]] bool is_member(node_id id) const {
+    return group_->core().members().contains(id) ||
+           (!ready_.ready() && options_.group.join.addresses.contains(id));
+  }
   [[nodiscard]] tick_count quiet_ticks() const { return collecting_ ? 1 : group_->quiet_ticks(); }
   [[nodiscard]] std::size_t waiting_writes() const noexcept { return group_->waiting_writes(); }
   void reclaim_memory() {
@@ -217,6 +231,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
 
   void publish() {
     update_status();
+    if (joins_automatically()) base::publish_problem(group_->problem());
     base::publish_to_control(*group_);
     if (ready_.ready() && !std::exchange(members_compared_, true)) report_missing_members();
   }
@@ -233,8 +248,9 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     report_failure(
         source::application,
         {errc::not_a_member, "options.members contains " + missing +
-                                 ", but the cluster's member list doesn't: either start each missing "
-                                 "node with options.join, or remove that node from options.members"});
+                                 ", but the cluster's member list doesn't: either start each missing node" +
+                                 (joins_automatically() ? "" : " with options.join") +
+                                 ", or remove that node from options.members"});
   }
 
   // --- stopping
@@ -439,8 +455,11 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
               "node " + std::to_string(self().value()) + ", directory '" + options_.directory + "': node " +
                   std::to_string(by.value()) +
                   " rejects this member, because this member joined the cluster with a different data "
-                  "directory; restore the original directory. To use the current directory instead, remove "
-                  "this member and add it again"});
+                  "directory; " +
+                  (joins_automatically()
+                       ? "restore the directory that it used last, or restart it with an empty one"
+                       : "restore the original directory. To use the current directory instead, remove this "
+                         "member and add it again")});
   }
 
   const transport_factory make_transport_;

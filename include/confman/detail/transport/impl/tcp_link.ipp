@@ -64,7 +64,9 @@ CONFMAN_DECL void tcp_link::send(const message& m) {
   const bool joining = std::holds_alternative<join_request>(m.body);
   if (joining) joining_until_ = std::chrono::steady_clock::now() + joining_lasts;
   const bool open = connection_ || (dial_ && !names_late_);
-  if (!open || (guest_ && !joining)) return context_->unreachable(peer_);  // invariant 3
+  if (!open || (up() && guest_ && !joining)) return context_->unreachable(peer_);  // invariant 3
+  if (!up() && !joining)
+    queued_as_member_ = true;  // Only the welcome tells whether the peer knows this node.
   if (queue_.push(m, size, speaks_) != outbox::pushed::full) return;
   const lane l = lane_of(m.body);
   if (l == lane::bulk) return;  // its sender notices by the missing answers
@@ -157,6 +159,7 @@ CONFMAN_DECL void tcp_link::connect() {
   timer_.cancel();
   guest_ = std::chrono::steady_clock::now() < joining_until_;
   names_late_ = false;
+  queued_as_member_ = false;
   dial();
 }
 
@@ -195,6 +198,10 @@ CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
   }
   connection_ = c;
   guest_ = c->welcome.guest;
+  if (std::exchange(queued_as_member_, false) && guest_) {  // invariant 3
+    queue_.clear();
+    context_->unreachable(peer_);
+  }
   ++context_->counters->members;
   metrics_->connected = !guest_;
   answered_ = c->address;

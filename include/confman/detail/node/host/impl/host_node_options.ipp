@@ -28,6 +28,7 @@ inline failure refuse_unused_options(const options& o) {
       {o.join_as_learner, "join_as_learner", "call drain() to keep partitions off a host"},
       {o.first_election_by_majority, "first_election_by_majority",
        "all initial hosts must be running to bootstrap the cluster"},
+      {o.auto_join, "auto_join", "start a new host, or one with an empty directory, with options.join"},
       {o.snapshot_on_stop, "snapshot_on_stop", "partitions take snapshots automatically"},
   };
   for (const unused& u : all)

@@ -1,0 +1,49 @@
+// These functions of a group ask to join, answer such requests, and explain why a member is waiting.
+#pragma once
+
+#include <variant>
+
+#include "confman/detail/group/group.hpp"
+
+namespace confman::detail {
+
+CONFMAN_DECL void group::ask_to_join() {
+  const node_id contact = joining_.ask(now_, core_);
+  if (!contact) return;
+  owner_.send(core_.envelope(contact, joining_.request(core_)));
+  if (const failure alone = joining_.report(core_)) owner_.on_event(alone);
+}
+
+// The answer arrives just before the pre-vote that it makes count, so a bootstrap takes no longer.
+CONFMAN_DECL void group::ask_before_pre_vote(const message& m) {
+  if (std::holds_alternative<pre_vote_request>(m.body) && !core_.log().last_index())
+    owner_.send(core_.envelope(m.to, joining_.request(core_)));
+}
+
+CONFMAN_DECL std::error_code group::receive_join(const message& m) {
+  if (const auto* request = std::get_if<join_request>(&m.body)) {
+    owner_.send(core_.envelope(m.from, auto_join_ ? auto_join_->answer(m, *request, now_)
+                                                  : answer_join(core_, m.from, m.incarnation, *request)));
+    return {};
+  }
+  const auto& answer = std::get<join_response>(m.body);
+  moved_.told(core_, answer);
+  if (auto_join_) auto_join_->answered(m, answer, now_);
+  if (answer.leader && answer.leader != options_.raft.self && !answer.leader_address.empty())
+    owner_.on_contact(answer.leader, answer.leader_address);
+  if (const failure refused = joining_.answered(m.from, answer, core_, now_)) owner_.on_event(refused);
+  return {};
+}
+
+CONFMAN_DECL failure group::problem() const {
+  if (core_.leader() && !joining_.pending()) return {};
+  if (!auto_join_) return missed_.explain(core_, founding_, now_);
+  if (failure refused = joining_.refusal(core_, now_)) return refused;
+  if (!core_.log().last_index()) return auto_join_->explain_wait(now_);
+  failure why = missed_.explain(core_, founding_, now_);
+  if (!why) return why;
+  failure lost = auto_join_->explain_lost_directories(now_);
+  return lost ? lost : why;
+}
+
+}  // namespace confman::detail
