@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <atomic>
+#include <mutex>
 
 #include "confman/partitioned_map.hpp"
 #include "confman/restore.hpp"
@@ -39,9 +40,9 @@ struct auto_join_maps : tcp_cluster {
       const auto has_all = [&] {
         const node_status now = map.status();
         return map.ready() && now.members.incoming.size() == count && !now.change_under_way &&
-               !now.refused_by && !now.problem;
+               !now.refused_by && !now.problem && map.get("/rate");
       };
-      if (!eventually(has_all, 90s) || !map.get("/rate")) return false;
+      if (!eventually(has_all, 90s)) return false;
     }
     return true;
   }
@@ -76,6 +77,41 @@ TEST_CASE("auto_join: a cluster starts, restarts, grows from three to five, and 
   CHECK(c[leader].timeline() == timeline);
 }
 
+TEST_CASE("a member that joins, or replaces its disk, makes nobody ask the operator to change the members") {
+  bool automatic = true;
+  SUBCASE("with options.auto_join") {}
+  SUBCASE("with options.join and one contact") {
+    automatic = false;
+  }
+  std::mutex mutex;
+  std::string complaints;
+  tcp_cluster c(
+      3,
+      [&](options& o) {
+        o.auto_join = automatic;
+        o.on_event = [&](const failure& what) {
+          const std::lock_guard lock(mutex);
+          if (what.code == errc::unknown_peer || what.code == errc::not_a_member)
+            complaints += what.what + '\n';
+        };
+      },
+      1);
+  REQUIRE_FALSE(c.start_all());
+  for (const std::uint64_t id : {1U, 2U, 3U}) REQUIRE_FALSE(c[id].wait_until_ready(60s));
+  options o = automatic ? c.options_of(4) : c.joining_options(4, c.follower());
+  o.members[4] = c.address(4);
+  REQUIRE_FALSE(c.start(o));
+  REQUIRE_FALSE(c[4].wait_until_ready(60s));
+  if (automatic) {
+    c.destroy(4);
+    std::filesystem::remove_all(o.directory);
+    REQUIRE_FALSE(c.start(o));
+    REQUIRE_FALSE(c[4].wait_until_ready(90s));
+  }
+  const std::lock_guard lock(mutex);
+  CHECK_MESSAGE(complaints.empty(), complaints);
+}
+
 TEST_CASE("auto_join: after the loss of a majority the members say why, and regrow from the survivor") {
   auto_join_maps c;
   c.bootstrap(3);
@@ -92,7 +128,7 @@ TEST_CASE("auto_join: after the loss of a majority the members say why, and regr
   std::filesystem::rename(c.directory(1), survivor);
   options alone = c.listing(1, 1);
   alone.cluster = "recovered";
-  REQUIRE(recover_lost_majority(survivor, alone, acknowledged_writes_may_be_lost));
+  REQUIRE(recover_lost_majority(survivor, alone, lost_writes::i_know_that_acknowledged_writes_may_be_lost));
   for (const std::uint64_t id : {3U, 2U, 1U}) {
     if (id != 1) c.wipe(id);
     options o = c.listing(id, 3);

@@ -185,8 +185,6 @@ TEST_CASE("auto_join: a replacement survives further trouble") {
   }
   SUBCASE("the member also has options.join") {
     c.replace_disk(5, [](driven& d) { d.bootstrap = {}; });
-    // The transport knows the contacts.
-    c[5].observer.contacts.emplace_back(node_id(1), "host:1");
   }
   SUBCASE("the learner restarts") {
     REQUIRE(c.tick_until([&] { return c.is_learner(5) && c.has_log(5); }));

@@ -58,7 +58,7 @@ class auto_joining_cluster {
     if (!running.contains(m.to.value()) || (lost && lost(m))) return;
     driven& to = (*this)[m.to.value()];
     const auto is_sender = [&m](const auto& contact) { return contact.first == m.from; };
-    const bool known = to.bootstrap.contains(m.from) || to->core().members().contains(m.from) ||
+    const bool known = to->core().members().contains(m.from) ||
                        std::any_of(to.observer.contacts.begin(), to.observer.contacts.end(), is_sender);
     if (known || std::holds_alternative<join_request>(m.body) ||
         std::holds_alternative<join_response>(m.body))

@@ -63,8 +63,8 @@ class tcp_transport {
   // Queues a message without blocking or invoking a handler, and never sends it twice. It drops the message
   // if the peer is unknown or unreachable, the queue is full, or the message exceeds max_frame_bytes. It then
   // schedules on_unreachable: for a full queue only once until that is half empty, and never for the bulk
-  // lane. A join_request to a peer that does not know this node makes the next connection a guest connection,
-  // which carries only join requests and their join_response.
+  // lane. For 10 s after a join_request, a new connection to any peer that does not know this node is a guest
+  // connection, which carries only join requests and their join_response.
   CONFMAN_DECL void send(message&& m);
 
   // Writes the messages that were sent since the last flush; see flushable_transport.

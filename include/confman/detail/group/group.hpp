@@ -135,6 +135,8 @@ class group {
   void id_refused(const failure& why) {
     if (auto_join_) auto_join_->id_refused(why);
   }
+  // Sends a join_request if one is due, as each tick does.
+  CONFMAN_DECL void ask_to_join();
   // Returns why this member has no leader or has not joined, as far as it knows, and what to do.
   [[nodiscard]] CONFMAN_DECL failure problem() const;
 
@@ -253,7 +255,6 @@ class group {
   [[nodiscard]] failure lost_history() const;
   [[nodiscard]] failure another_history(errc code, const std::string& found) const;
 
-  void ask_to_join();
   void ask_before_pre_vote(const message& m);
 
   std::error_code receive_control(message&& m);

@@ -50,6 +50,7 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
   std::map<node_id, incarnation_id> bound;                 // the data directory that each id belongs to
   std::map<node_id, std::weak_ptr<tcp_session>> incoming;  // the connection each peer sends on
   std::map<node_id, std::weak_ptr<tcp_session>> guests;    // the same of nodes that want to become peers
+  std::chrono::steady_clock::time_point joining_until{};   // each hello says "guest" until this time
   // A peer has connected to this node, from that address; `again`: while its last connection seemed to live.
   std::function<void(const hello&, const asio::ip::address&, bool again)> on_peer;
 
@@ -63,6 +64,8 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
   CONFMAN_DECL void end_batch();
   // Whether the sender's id is known to belong to another data directory.
   [[nodiscard]] CONFMAN_DECL bool stray(const hello& theirs) const;
+  // Whether this node has lately asked to join.
+  [[nodiscard]] bool joining() const noexcept { return std::chrono::steady_clock::now() < joining_until; }
   // Calls on_unreachable later, once for all calls of this turn.
   CONFMAN_DECL void unreachable(node_id peer);
   // Calls on_unknown_here or on_other_cluster later, if `why` is one of these refusals.

@@ -157,12 +157,11 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
   asio::steady_timer watch_timer_;
   std::shared_ptr<tcp_dial> dial_;
   connection_ptr connection_;
-  bool guest_ = false;             // whether this node connects as a guest
+  bool guest_ = false;             // whether the peer has welcomed this node as a guest
   bool names_late_ = false;        // name resolution is overdue, so nothing is queued
   bool queued_as_member_ = false;  // Something other than a join request waits for the connection.
   outbox queue_;
   format_number speaks_ = newest_format;  // the last negotiated format, in which the queue is encoded
-  std::chrono::steady_clock::time_point joining_until_{};  // the hello says "guest" until this time
   std::chrono::steady_clock::time_point last_write_{};
   bool stopped_ = false;
   std::chrono::milliseconds backoff_;

@@ -55,6 +55,8 @@ class tcp_session : public std::enable_shared_from_this<tcp_session> {
   [[nodiscard]] bool take_place(std::map<node_id, std::weak_ptr<tcp_session>>& place);
   [[nodiscard]] bool room_for_guest();
   void expect_question();
+  [[nodiscard]] bool awaits_member_list() const;
+  void defer(const hello& theirs);
   void refuse(const failure& why);
   void answer(bool then_close);
   void fail(const failure& why);

@@ -10,6 +10,10 @@ namespace confman::detail {
 CONFMAN_DECL void group::ask_to_join() {
   const node_id contact = joining_.ask(now_, core_);
   if (!contact) return;
+  // The transport has forgotten a listed peer that is no member here, but that peer may need our vote.
+  if (const auto listed = options_.join.addresses.find(contact);
+      listed != options_.join.addresses.end() && !core_.members().contains(contact))
+    owner_.on_contact(contact, listed->second);
   owner_.send(core_.envelope(contact, joining_.request(core_)));
   if (const failure alone = joining_.report(core_)) owner_.on_event(alone);
 }

@@ -155,7 +155,9 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     monitor_.set_time(std::chrono::steady_clock::now());
     monitor_.started(*group_, options_.directory, found.snapshot_time);
     runtime_.start(g.raft, std::move(handlers));
-    update_status();  // The caller of start() may ask for the status at once.
+    group_
+        ->ask_to_join();  // The transport must know of that before its first hello, or peers would refuse it.
+    update_status();      // The caller of start() may ask for the status at once.
     if (joins_automatically() && options_.cluster.began_unnamed && !options_.cluster.joins)
       report_failure(source::application,
                      {errc::bad_option,
@@ -245,12 +247,18 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     for (const node_id id : options_.members.ids())
       if (!is_member(id)) missing += (missing.empty() ? "node " : ", node ") + std::to_string(id.value());
     if (missing.empty()) return;
+    if (joins_automatically())
+      return log_group_event({severity::info,
+                              event_kind::members,
+                              {},
+                              "options.members contains " + missing +
+                                  ", but the cluster's member list doesn't: a node joins when it starts with "
+                                  "an empty directory"});
     report_failure(
         source::application,
         {errc::not_a_member, "options.members contains " + missing +
-                                 ", but the cluster's member list doesn't: either start each missing node" +
-                                 (joins_automatically() ? "" : " with options.join") +
-                                 ", or remove that node from options.members"});
+                                 ", but the cluster's member list doesn't: either start each missing "
+                                 "node with options.join, or remove that node from options.members"});
   }
 
   // --- stopping

@@ -220,6 +220,7 @@ CONFMAN_DECL void tcp_dial::greet(const connection_ptr& c) {
 
 CONFMAN_DECL void tcp_dial::say_hello(const connection_ptr& c) {
   hello mine = context_->greeting(plan_.peer);
+  plan_.guest = plan_.guest || context_->joining();
   mine.guest = plan_.guest;
   gather_buffer bytes;
   append_hello_frame(frame_kind::hello, mine, bytes);

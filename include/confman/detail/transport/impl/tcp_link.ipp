@@ -62,7 +62,7 @@ CONFMAN_DECL void tcp_link::send(const message& m) {
     return context_->unreachable(peer_);
   }
   const bool joining = std::holds_alternative<join_request>(m.body);
-  if (joining) joining_until_ = std::chrono::steady_clock::now() + joining_lasts;
+  if (joining) context_->joining_until = std::chrono::steady_clock::now() + joining_lasts;
   const bool open = connection_ || (dial_ && !names_late_);
   if (!open || (up() && guest_ && !joining)) return context_->unreachable(peer_);  // invariant 3
   if (!up() && !joining)
@@ -157,14 +157,13 @@ CONFMAN_DECL void tcp_link::connect() {
   if (stopped_) return;
   ++timer_turn_;
   timer_.cancel();
-  guest_ = std::chrono::steady_clock::now() < joining_until_;
   names_late_ = false;
   queued_as_member_ = false;
   dial();
 }
 
 CONFMAN_DECL void tcp_link::dial() {
-  dial_plan plan{peer_, addresses_.all(), {}, guest_, addresses_.guess(), false};
+  dial_plan plan{peer_, addresses_.all(), {}, false, addresses_.guess(), false};
   const auto last =
       answered_ ? std::find(plan.addresses.begin(), plan.addresses.end(), *answered_) : plan.addresses.end();
   if (last != plan.addresses.end()) {
@@ -254,6 +253,7 @@ CONFMAN_DECL void tcp_link::read(const connection_ptr& c) {
 
 CONFMAN_DECL void tcp_link::on_read(const connection_ptr& c, std::error_code error, std::size_t size) {
   if (c != connection_) return;
+  if (error && guest_) return fail({});  // A member closes a guest's connection when it adds the guest.
   if (error) return fail({error, "the connection to " + name() + " ended: " + c->wire.explain(error).what});
   c->reader.commit(size);
   take_frames(c);
@@ -361,7 +361,7 @@ CONFMAN_DECL void tcp_link::fail(failure why) {
   if (up() && std::chrono::steady_clock::now() - connection_->up_since > std::chrono::seconds(1))
     backoff_ = context_->options.backoff_min;
   drop_connection();
-  context_->report(std::move(why));
+  if (why) context_->report(std::move(why));
   context_->unreachable(peer_);
   if (!dial_) retry();
 }

@@ -81,7 +81,8 @@ CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
   ours.peer_known = context_->known.count(theirs->from) != 0;
   ours.where = where_;
   ours.least = context_->least_format;
-  if (failure wrong = context_->check(*theirs, ours)) return refuse(wrong);
+  if (failure wrong = context_->check(*theirs, ours))
+    return wrong.code == errc::unknown_peer && awaits_member_list() ? defer(*theirs) : refuse(wrong);
   if (failure other = taken(*theirs)) return refuse(other);
   guest_ = !ours.peer_known;
   if (guest_ && context_->guests.count(theirs->from) == 0 && !room_for_guest())
@@ -89,6 +90,22 @@ CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
                                    " wants to join, but " + std::to_string(context_->options.max_guests) +
                                    " others are already joining, which is the limit: retry later"});
   admit(*std::move(theirs));
+}
+
+// The members connect to a newcomer as soon as they have added it, which is before it has their list.
+CONFMAN_DECL bool tcp_session::awaits_member_list() const {
+  const auto own = context_->bound.find(context_->options.self);
+  return context_->joining() && (own == context_->bound.end() || own->second != context_->incarnation);
+}
+
+CONFMAN_DECL void tcp_session::defer(const hello& theirs) {
+  refused_ = true;
+  append_refusal_frame(
+      {errc::busy, "node " + std::to_string(context_->options.self.value()) +
+                       " is still joining, and does not know node " + std::to_string(theirs.from.value()) +
+                       " yet; the connection will be retried"},
+      answer_);
+  answer(true);
 }
 
 // A newcomer that has no directory yet may not know what id the cluster has: it knows the cluster's name,
