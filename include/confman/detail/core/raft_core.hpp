@@ -146,8 +146,8 @@ class raft_core {
   CONFMAN_DECL change_proposed propose_change(std::span<const member_change> changes, bool force = false);
   // Leader: appends one configuration that removes the member with the successor's id, and adds the successor
   // as a learner. At most one voter leaves (thesis, 4.1). If that voter is silent, the others have no fewer
-  // votes than they need. Errors: not_leader, busy and change_in_flight. Precondition: the id is another
-  // member's, and is bound to another data directory.
+  // votes than they need. Errors: not_leader, busy, change_in_flight and last_voter. Precondition: the id is
+  // another member's, and is bound to another data directory.
   CONFMAN_DECL change_proposed propose_replacement(const member& successor);
   // Why this change can't begin now, whatever the voters after it would say: the errors above but for
   // majority_at_risk.

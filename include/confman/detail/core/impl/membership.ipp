@@ -43,11 +43,11 @@ CONFMAN_DECL raft_core::change_proposed raft_core::propose_change(std::span<cons
 
 CONFMAN_DECL raft_core::change_proposed raft_core::propose_replacement(const member& successor) {
   if (failure why = refuse_any_change()) return {std::move(why), {}};
+  if (members().incoming.size() == 1 && members().is_voter(successor.id))
+    return {failure(errc::last_voter), {}};
   const member_change changes[] = {{member_change::action::remove, successor},
                                    {member_change::action::add_learner, successor}};
-  result<configuration> next = change_one_leniently(members(), changes);
-  if (!next) return {next.error(), {}};
-  append_configuration(*std::move(next));
+  append_configuration(apply_changes(members(), changes));
   check_invariants();
   return {{}, log_.last()};
 }
