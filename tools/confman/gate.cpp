@@ -75,6 +75,32 @@ std::vector<transaction> trials_of(const branch_values& values, const std::vecto
   return trials;
 }
 
+// Only the value of a setting affects a verdict, so the first request has a short stand-in for each large
+// value. The values are sent only if that verdict shows that a program may read one of them.
+control::verdict verdict_on(cluster& in, const invocation& asked, const transaction& t) {
+  constexpr std::size_t large_bytes = std::size_t{64} << 10;
+  const control::skipped_checks skipped = skipped_checks_of(asked);
+  std::string items = t.encoded(), shortened;
+  std::vector<std::string_view> large;
+  detail::transaction_reader reader(items);
+  for (detail::transaction_item one; reader.next(one);) {
+    if (one.kind == detail::item_kind::put && one.value.size() > large_bytes) {
+      large.push_back(one.key);
+      one.value = "(confman has left out a large value)";  // A member skips a value that it stores already.
+    }
+    detail::append_item(shortened, one);
+  }
+  if (!large.empty()) {
+    control::verdict found = value_of(in.ask(control::check_change{std::move(shortened), skipped}));
+    const auto is_declared = [&](std::string_view key) {
+      return std::ranges::any_of(found.declared, [&](const std::string& s) { return belongs_to(key, s); });
+    };
+    const bool is_unused = asked.has("force") && !asked.has("wait");
+    if (is_unused || (found.refusals.empty() && std::ranges::none_of(large, is_declared))) return found;
+  }
+  return value_of(in.ask(control::check_change{std::move(items), skipped}));
+}
+
 // The members' messages may or may not end with a period.
 std::string without_period(std::string text) {
   if (text.ends_with('.')) text.pop_back();
@@ -179,7 +205,7 @@ void gate::check_parts(const std::vector<transaction>& parts) {
     // A value may be too large for a transaction. The member still validates it when it is written.
     if (planned_) require_success(t.problem());
     if (t.problem()) continue;
-    control::verdict found = value_of(to_.ask(control::check_change{t.encoded(), skipped_checks_of(asked_)}));
+    control::verdict found = verdict_on(to_, asked_, t);
     for (const control::finding& f : found.warnings) tell("confman: warning: " + without_period(f.message));
     unlisted += found.unlisted;
     std::ranges::move(found.refusals, std::back_inserter(refusals));

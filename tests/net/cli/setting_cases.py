@@ -1,11 +1,17 @@
 """Catalogs, validation, --wait and secrets, with members and readers that name their program."""
 
+import contextlib
 import json
+import os
+import select
 import signal
+import socket
+import socketserver
 import subprocess
+import threading
 
 from fleets import BILLING, catalog_file, reader, users, wait_for_fleet
-from harness import PATIENCE, equal, eventually, require
+from harness import PATIENCE, equal, eventually, free_port, require
 
 OPTIONS = BILLING
 
@@ -284,3 +290,45 @@ def case_a_trial_without_an_answer(c):
     wait_for_fleet(c, 3)
     c("put", "/billing/mode", "slow to check", code=3).says("Nothing was changed", "--force")
     equal(c.value("/billing/mode"), None)
+
+
+def case_a_large_value_is_uploaded_once(c):
+    port, uploaded, size = free_port(), [], 1 << 20
+
+    class Forward(socketserver.BaseRequestHandler):
+        def handle(self):
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as member:
+                while ready := select.select([self.request, member], [], [], PATIENCE)[0]:
+                    if not (data := ready[0].recv(65536)):
+                        return
+                    if ready[0] is self.request:
+                        uploaded.append(len(data))
+                    (member if ready[0] is self.request else self.request).sendall(data)
+
+    def uploads_once(*words, name=""):
+        def attempt():  # On a busy machine the client may have to send a request again.
+            uploaded.clear()
+            one(*words, stdin=name + os.urandom(size // 2).hex())
+            return sum(uploaded) // size == 1
+
+        eventually(attempt, f"one upload by {words}")
+
+    with (
+        c.another("counted", [1], listen=f"127.0.0.1:{port}", **BILLING) as one,
+        socketserver.ThreadingTCPServer(("127.0.0.1", 0), Forward) as forward,
+    ):
+        forward.daemon_threads = True
+        threading.Thread(target=forward.serve_forever, daemon=True).start()
+        one.addresses[1] = one.environment["CONFMAN_ADDRESS"] = f"127.0.0.1:{forward.server_address[1]}"
+        try:
+            wait_for_fleet(one.start(), 1)
+            uploads_once("put", "/blob")
+            uploads_once("import", "-", "--format", "env", "-y", name="blob=")
+            uploads_once("put", "/billing/password", "--force")
+            # The verdicts are those on the real value.
+            one("put", "/billing/quota", "--now", "-n", stdin='{"rate": 1' + " " * size + "}")
+            one("put", "/billing/timeout", "-n", stdin="x" * size, code=1).says("not a duration")
+            one("put", "/billing/unknown", "-n", stdin="x" * size, code=1).says("no such setting")
+            one("put", "/billin/mode", "-n", stdin="x" * size).says("resembles")
+        finally:
+            forward.shutdown()
