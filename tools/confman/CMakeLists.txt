@@ -20,7 +20,7 @@ add_library(confman_cli_parts STATIC amounts.cpp arguments.cpp command_text.cpp 
             entries.cpp exit_code.cpp fleet_health.cpp fleet_views.cpp health.cpp host_health.cpp
             host_views.cpp invocation.cpp json.cpp key_views.cpp layout_records.cpp layouts.cpp
             lease_views.cpp member_views.cpp plan.cpp rollout_views.cpp secrets.cpp settings_views.cpp
-            spaces.cpp text.cpp txn_text.cpp usage.cpp wording.cpp)
+            spaces.cpp sync_schedule.cpp text.cpp txn_text.cpp usage.cpp wording.cpp)
 target_link_libraries(confman_cli_parts PUBLIC confman::confman confman::files)
 target_include_directories(confman_cli_parts PUBLIC . PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_include_directories(confman_cli_parts SYSTEM PRIVATE "${CLI11_INCLUDE_DIR}" "${RAPIDJSON_INCLUDE_DIR}")
@@ -33,8 +33,8 @@ endif()
 add_executable(confman_cli backup_command.cpp backup_file.cpp catalogs.cpp change_commands.cpp cluster.cpp
                file_commands.cpp gate.cpp host_commands.cpp key_commands.cpp layout_store.cpp
                lease_commands.cpp lock_command.cpp main.cpp member_commands.cpp rollouts.cpp
-               settings_commands.cpp space_hints.cpp surveys.cpp terminal.cpp watch_command.cpp
-               writer.cpp)
+               settings_commands.cpp space_hints.cpp surveys.cpp sync_command.cpp synced_file.cpp
+               terminal.cpp watch_command.cpp writer.cpp)
 if(WIN32)
   target_sources(confman_cli PRIVATE child_windows.cpp system_windows.cpp)
   target_link_libraries(confman_cli PRIVATE shell32)

@@ -47,7 +47,7 @@ std::string see_help(const command_usage& command) {
   if (bare == "endpoints" || bare == "endpoint" || bare == "host" || bare == "server") meant = "address";
   std::string advice = see_help(command);
   if (command.name == "put") advice = "If this is the value, put `--` before it. " + advice;
-  if (command.name == "lock" || command.name == "announce")
+  if (command.name == "lock" || command.name == "announce" || command.name == "sync")
     advice = "Put `--` before the command that you want to run. " + advice;
   if (!meant.empty()) advice = fmt::format("Did you mean --{}?", meant);
   wrong_usage(fmt::format("{} has no flag {}. {}", command.name.empty() ? "confman" : command.name,

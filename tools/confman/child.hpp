@@ -1,6 +1,7 @@
-// Signals, and the command that `confman lock` or `confman announce` runs.
+// Signals, and the commands that `confman lock`, `confman announce` and `confman sync` run.
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -39,5 +40,14 @@ struct child_end {
 [[nodiscard]] child_end run_child(const std::vector<std::string>& command,
                                   const std::vector<std::string>& variables, std::string_view kept,
                                   const std::function<permission()>& may_run);
+
+// A command has this long to end after a signal, before it is killed.
+inline constexpr std::chrono::seconds grace_period{5};
+
+// Runs the command without input, and with its output on standard error. If it exits by itself, the processes
+// that it has started keep running, so it may start a server. After `timeout` it is terminated together with
+// them. The same happens if a signal comes, and the function then throws `interrupted`.
+[[nodiscard]] child_end run_with_timeout(const std::vector<std::string>& command,
+                                         std::chrono::milliseconds timeout);
 
 }  // namespace confman::cli

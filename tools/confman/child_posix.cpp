@@ -8,6 +8,7 @@
 #include <csignal>
 #include <cstring>
 #include <optional>
+#include <thread>
 
 #include "child.hpp"
 #include "exit_code.hpp"
@@ -40,8 +41,16 @@ std::vector<std::string> environment_with(std::vector<std::string> added) {
   return all;
 }
 
+// Runs between fork() and exec(). The new session is also a process group, which one signal reaches.
+void detach_child() noexcept {
+  ::setsid();
+  if (const int empty = ::open("/dev/null", O_RDONLY | O_CLOEXEC); empty >= 0) ::dup2(empty, STDIN_FILENO);
+  ::dup2(STDERR_FILENO, STDOUT_FILENO);
+}
+
 // posix_spawn() can't ask for a signal at the parent's death.
-pid_t start(const std::vector<std::string>& command, const std::vector<std::string>& variables) {
+pid_t start(const std::vector<std::string>& command, const std::vector<std::string>& variables,
+            bool detached = false) {
   const std::vector<std::string> all_variables = environment_with(variables);
   std::vector<char*> arguments = pointers_to(command), environment = pointers_to(all_variables);
   int report[2] = {-1, -1};  // carries the reason why the program didn't start
@@ -49,11 +58,15 @@ pid_t start(const std::vector<std::string>& command, const std::vector<std::stri
   if (piped)
     for (const int end : report) ::fcntl(end, F_SETFD, FD_CLOEXEC);
   const pid_t parent = ::getpid(), child = piped ? ::fork() : -1;
-  if (child < 0)
-    throw command_error(exit_code::not_done, fmt::format("can't start a process: {}", std::strerror(errno)));
-  int reason = 0;
+  int reason = child < 0 ? errno : 0;
+  if (child < 0) {
+    if (piped)
+      for (const int end : report) ::close(end);
+    throw command_error(exit_code::not_done, fmt::format("can't start a process: {}", std::strerror(reason)));
+  }
   if (child == 0) {         // other threads may have held locks: nothing here takes memory
     prepare_child(parent);  // without this process nobody would look after the lock
+    if (detached) detach_child();
     environ = environment.data();
     if (::getppid() == parent) ::execvp(arguments[0], arguments.data());
     reason = errno;
@@ -116,6 +129,21 @@ bool only_daemons_remain() {
     (void)collect_children(worker, other);
   }
   ::_exit(how ? status_of(*how) : 128 + SIGKILL);
+}
+
+// Sends SIGTERM to the process group of `child`, and kills what remains after the grace period.
+void end_group(pid_t child) {
+  ::kill(-child, SIGTERM);
+  std::optional<int> how;
+  const auto deadline = std::chrono::steady_clock::now() + grace_period;
+  for (int kills = 0; kills < most_kills; std::this_thread::sleep_for(20ms)) {
+    (void)collect_children(child, how);
+    const bool remains = ::kill(-child, 0) == 0;
+    if (how && (!remains || kills != 0)) return;
+    if (std::chrono::steady_clock::now() < deadline) continue;
+    ::kill(-child, SIGKILL);
+    ++kills;
+  }
 }
 
 bool guard_was_killed() {
@@ -186,6 +214,25 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
   }
   if (guard_was_killed()) throw interrupted{SIGKILL};
   return {how ? status_of(*how) : 128 + SIGKILL, lost};
+}
+
+child_end run_with_timeout(const std::vector<std::string>& command, std::chrono::milliseconds timeout) {
+  throw_if_interrupted();
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  const pid_t child = start(command, {}, true);
+  std::optional<int> how;
+  while (collect_children(child, how) && !how) {
+    const int signal = next_signal(20ms).number;
+    if (signal != 0 && signal != SIGCHLD) {
+      end_group(child);  // Forwarding would not do, because a script's background jobs ignore SIGINT.
+      throw interrupted{signal};
+    }
+    if (signal == 0 && std::chrono::steady_clock::now() >= deadline) {
+      end_group(child);
+      return {128 + SIGTERM, true};
+    }
+  }
+  return {how ? status_of(*how) : 128 + SIGKILL, false};
 }
 
 }  // namespace confman::cli

@@ -88,11 +88,12 @@ std::wstring command_interpreter() {
 // Hands the three standard handles down, and no other, such as the connection that keeps the lock.
 class standard_handles {
  public:
-  standard_handles() {
+  // A detached command gets no input, and its output goes to standard error.
+  explicit standard_handles(bool detached) {
     startup.StartupInfo.cb = sizeof startup;
     startup.StartupInfo.dwFlags = STARTF_USESTDHANDLES;
-    startup.StartupInfo.hStdInput = copy(STD_INPUT_HANDLE);
-    startup.StartupInfo.hStdOutput = copy(STD_OUTPUT_HANDLE);
+    startup.StartupInfo.hStdInput = detached ? nullptr : copy(STD_INPUT_HANDLE);
+    startup.StartupInfo.hStdOutput = copy(detached ? STD_ERROR_HANDLE : STD_OUTPUT_HANDLE);
     startup.StartupInfo.hStdError = copy(STD_ERROR_HANDLE);
     SIZE_T bytes = 0;
     ::InitializeProcThreadAttributeList(nullptr, 1, 0, &bytes);
@@ -130,7 +131,8 @@ class standard_handles {
 };
 
 // Null: it didn't start, and the person knows why.
-calls::handle start(std::vector<std::string> command, const std::string& program, HANDLE job) {
+calls::handle start(std::vector<std::string> command, const std::string& program, HANDLE job,
+                    bool detached = false) {
   const std::string name = std::exchange(command[0], program);
   const auto refuse = [&](std::string_view why) {
     tell(fmt::format("confman: can't run {}: {}", word(name), why));
@@ -148,7 +150,7 @@ calls::handle start(std::vector<std::string> command, const std::string& program
         "an environment variable");
   const std::wstring file = batch ? command_interpreter() : wide(program);
   std::wstring line = wide(*text);
-  standard_handles handles;
+  standard_handles handles(detached);
   PROCESS_INFORMATION made{};
   // It stands still until it is in the job, so nothing that it starts escapes.
   if (!::CreateProcessW(file.c_str(), line.data(), nullptr, nullptr, handles.any(),
@@ -159,8 +161,7 @@ calls::handle start(std::vector<std::string> command, const std::string& program
   const calls::handle thread(made.hThread);
   if (const DWORD error = calls::error_unless(::AssignProcessToJobObject(job, process.get()))) {
     ::TerminateProcess(process.get(), killed);
-    return refuse("confman could not ensure that the process terminates if the lock is lost: " +
-                  calls::reason(error));
+    return refuse("confman could not ensure that it can terminate the process: " + calls::reason(error));
   }
   ::ResumeThread(thread.get());
   return process;
@@ -177,6 +178,15 @@ bool has_processes(HANDLE job) {
   return ::QueryInformationJobObject(job, JobObjectBasicAccountingInformation, &counts, sizeof counts,
                                      nullptr) &&
          counts.ActiveProcesses != 0;
+}
+
+// Windows closes the job's handle however this process ends.
+calls::handle make_job() {
+  calls::handle job(::CreateJobObjectW(nullptr, nullptr));
+  // A daemon leaves the job with CREATE_BREAKAWAY_FROM_JOB.
+  require_process(job &&
+                  set_limits(job.get(), JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE | JOB_OBJECT_LIMIT_BREAKAWAY_OK));
+  return job;
 }
 
 void end_job(HANDLE job) {
@@ -205,11 +215,7 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
     require_process(::SetEnvironmentVariableW(wide(variable.substr(0, sign)).c_str(),
                                               wide(variable.substr(sign + 1)).c_str()));
   }
-  // Windows closes the job's handle however this process ends.
-  const calls::handle job(::CreateJobObjectW(nullptr, nullptr));
-  // A daemon leaves the job with CREATE_BREAKAWAY_FROM_JOB.
-  require_process(job &&
-                  set_limits(job.get(), JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE | JOB_OBJECT_LIMIT_BREAKAWAY_OK));
+  const calls::handle job = make_job();
   const std::string program = find_program(command[0]);
   const calls::handle process = start(command, program, job.get());
   if (!process) return {program.empty() ? 127 : 126, false};
@@ -230,6 +236,29 @@ child_end run_child(const std::vector<std::string>& command, const std::vector<s
   DWORD status = killed;
   if (done) ::GetExitCodeProcess(process.get(), &status);
   return {static_cast<int>(status), lost};
+}
+
+child_end run_with_timeout(const std::vector<std::string>& command, std::chrono::milliseconds timeout) {
+  throw_if_interrupted();
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  const calls::handle job = make_job();
+  const std::string program = find_program(command[0]);
+  const calls::handle process = start(command, program, job.get(), true);
+  if (!process) return {program.empty() ? 127 : 126, false};
+  bool done = false;
+  while (!done && !interruption && std::chrono::steady_clock::now() < deadline)
+    done = ::WaitForSingleObject(process.get(), 20) == WAIT_OBJECT_0;
+  if (!done || interruption) {
+    if (interruption)  // The command has received Ctrl-C too.
+      ::WaitForSingleObject(process.get(), static_cast<DWORD>(grace_period.count() * 1000));
+    end_job(job.get());
+    throw_if_interrupted();
+    return {static_cast<int>(killed), true};
+  }
+  set_limits(job.get(), JOB_OBJECT_LIMIT_BREAKAWAY_OK);  // What the command has started outlives the handle.
+  DWORD status = killed;
+  ::GetExitCodeProcess(process.get(), &status);
+  return {static_cast<int>(status), false};
 }
 
 }  // namespace confman::cli

@@ -63,7 +63,7 @@ struct announcement_box {
   std::atomic<bool> tells_problems{false};
 };
 
-client_options options_of(const invocation& asked) {
+client_options options_of(const invocation& asked, const std::function<void()>& on_unserved) {
   client_options o;
   o.addresses = asked.addresses();
   o.wait_for_cluster = asked.waits_for_cluster;
@@ -79,6 +79,10 @@ client_options options_of(const invocation& asked) {
   if (asked.is("watch"))
     o.on_log = [](const event& e) {
       if (e.kind == event_kind::lag) tell("confman: " + e.what);
+    };
+  if (on_unserved)
+    o.on_log = [on_unserved](const event& e) {
+      if (e.kind == event_kind::lag) on_unserved();
     };
   require_success(validate(o));
   return o;
@@ -135,9 +139,9 @@ auto at_revision(client& through, std::uint64_t revision, const Read& read) {
 }  // namespace
 
 struct cluster::state {
-  explicit state(const invocation& asked)
+  state(const invocation& asked, const std::function<void()>& on_unserved)
       : line(asked),
-        options(options_of(asked)),
+        options(options_of(asked, on_unserved)),
         revision(asked.number("revision")),
         stale(asked.has("stale")),
         freshness(stale ? local : linearizable),
@@ -182,8 +186,13 @@ control::skipped_checks skipped_checks_of(const invocation& asked) {
   return unstaged ? skipped_checks::staging : skipped_checks::none;
 }
 
-cluster::cluster(const invocation& asked) : state_(std::make_unique<state>(asked)) {}
+cluster::cluster(const invocation& asked, const std::function<void()>& on_unserved)
+    : state_(std::make_unique<state>(asked, on_unserved)) {}
 cluster::~cluster() = default;
+
+void cluster::close() {
+  detail::command_line::close(state_->through);
+}
 
 bool cluster::is_partitioned() {
   return state_->kind().partitioned;

@@ -79,8 +79,13 @@ class cluster {
  public:
   // Connects to nothing yet. Reads obey the flags --revision and --stale. list(), diff() and watch()
   // leave out the layout records, unless they are asked for a prefix among those.
-  explicit cluster(const invocation& asked);
+  // on_unserved() runs on another thread when no member has served the watch for some seconds, and when that
+  // ends.
+  explicit cluster(const invocation& asked, const std::function<void()>& on_unserved = {});
   ~cluster();
+
+  // Makes the call that another thread waits in fail, and all later ones.
+  void close();
 
   // Asks once, in a way that every release understands.
   [[nodiscard]] bool is_partitioned();

@@ -24,6 +24,8 @@ void run_import(const invocation& asked);
 void run_export(const invocation& asked);
 // Returns the keys that `import` would write, with these arguments and flags. It needs no cluster.
 [[nodiscard]] files::file_tree keys_of_import(const invocation& asked);
+// sync_command.cpp
+void run_sync(const invocation& asked);
 // settings_commands.cpp
 void run_settings(const invocation& asked);  // and the commands below it
 void run_fleet(const invocation& asked);

@@ -12,6 +12,7 @@
 #include "confman/files/write_file.hpp"
 #include "dump.hpp"
 #include "exit_code.hpp"
+#include "exports.hpp"
 #include "json.hpp"
 #include "layout_store.hpp"
 #include "space_hints.hpp"
@@ -60,12 +61,12 @@ std::optional<file_format> format_of(const invocation& asked) {
 
 // Prints the first `most` lines, and counts the others.
 void tell_some(const std::vector<std::string>& lines, std::size_t most, std::string_view label,
-               std::string_view after_count = "") {
+               std::string_view after_count = "", const warning_sink& warn = tell) {
   if (lines.size() == most + 1) ++most;
   for (std::size_t i = 0; i < std::min(most, lines.size()); ++i)
-    tell(fmt::format("confman: {}{}", label, lines[i]));
+    warn(fmt::format("confman: {}{}", label, lines[i]));
   if (lines.size() > most)
-    tell(
+    warn(
         fmt::format("confman: {}and {}{}", label, counted(lines.size() - most, "more", "more"), after_count));
 }
 
@@ -204,33 +205,17 @@ layout_source source_of(imported_file& file, bool prune) {
   return source;
 }
 
-// Returns nothing for a dump.
-std::optional<file_format> format_of_export(const invocation& asked, const std::string& path) {
-  const std::optional<file_format> format = format_of(asked);
-  if (format == file_format::directory && path.empty())
-    wrong_usage("--format directory needs --output FOLDER");
-  if (format && is_store(*format))
-    wrong_usage(fmt::format("--format {} is only for import: export with --format json, or as a dump",
-                            asked.text("format")));
-  const detail::file_kind kind = path.empty() ? detail::file_kind::regular : detail::kind_of_file(path);
-  if (kind == detail::file_kind::other)
-    wrong_usage(path + " is not a regular file: omit --output, and redirect standard output with > or |");
-  if (asked.has("format") || path.empty() || path.ends_with(".dump") || path.ends_with(".jsonl"))
-    return format;
-  if (kind == detail::file_kind::directory || !value_of(detail::to_path(path)).has_filename())
-    return file_format::directory;
-  return value_of(files::format_of_path(path));
-}
-
-std::string typed_text(const files::file_tree& tree, const layouts& live, file_format format) {
+std::string typed_text(const files::file_tree& tree, const layouts& live, file_format format,
+                       const warning_sink& warn) {
   result<files::exported_document> made =
       files::export_document(tree, joined(live, tree.prefix, format), format);
   if (!made) refuse_file(made.error());
-  tell_some(made->losses, made->losses.size(), "");
+  tell_some(made->losses, made->losses.size(), "", "", warn);
   return std::move(made->text);
 }
 
-std::string untyped_text(const files::file_tree& tree, const layouts& live, file_format format) {
+std::string untyped_text(const files::file_tree& tree, const layouts& live, file_format format,
+                         const warning_sink& warn) {
   constexpr std::size_t losses_shown = 3;
   const files::file_layout layout = joined(live, tree.prefix, format);
   result<std::string> text = files::to_text(tree, format);
@@ -240,20 +225,9 @@ std::string untyped_text(const files::file_tree& tree, const layouts& live, file
                                            "--format dump can represent any key and value");
   if (!text) refuse_file(text.error());
   const std::vector<std::string> losses = files::losses_of_text(tree, layout, format);
-  tell_some(losses, losses_shown, "");
-  if (!losses.empty()) tell("confman: this export loses types or names: add --typed to keep them");
+  tell_some(losses, losses_shown, "", "", warn);
+  if (!losses.empty()) warn("confman: this export loses types or names: add --typed to keep them");
   return *std::move(text);
-}
-
-std::string exported_text(const files::file_tree& tree, const layouts& live,
-                          std::optional<file_format> format, bool typed) {
-  // Release 0.2.0 had no gflags format, so no script expects its untyped form.
-  if (format && (typed || format == file_format::gflags)) return typed_text(tree, live, *format);
-  if (format) return untyped_text(tree, live, *format);
-  if (typed) return to_dump(tree, layouts_to_text(live, tree.prefix));
-  if (!live.empty())
-    tell("confman: this dump loses the types and names of imported files: add --typed to keep them");
-  return to_dump(tree);
 }
 
 // Each partition is read at a moment of its own. If a second listing finds the same revisions, the keys had
@@ -263,13 +237,21 @@ bool is_snapshot(cluster& in, const invocation& asked, const std::string& direct
   const auto same = [](const item& a, const item& b) {
     return a.key == b.key && a.written.revision == b.written.revision;
   };
-  if (!asked.has("stale") && std::ranges::equal(read.items, in.list({directory}).items, same)) return true;
-  tell(
-      fmt::format("confman: warning: this export is not a snapshot of one moment, because {}. It may hold a "
-                  "part of a transaction; `confman backup` never does",
-                  asked.has("stale") ? "--stale reads each partition as far as one replica has it"
-                                     : "keys changed while the partitions were read"));
-  return false;
+  return !asked.has("stale") && std::ranges::equal(read.items, in.list({directory}).items, same);
+}
+
+void warn_of_inexact_export(const invocation& asked, const export_source& source) {
+  if (!source.read.settled)
+    tell("confman: imports ran during this export, so some types and names may be newer than the values");
+  if (!source.snapshot)
+    tell(fmt::format(
+        "confman: warning: this export is not a snapshot of one moment, because {}. It may hold a "
+        "part of a transaction; `confman backup` never does",
+        asked.has("stale") ? "--stale reads each partition as far as one replica has it"
+                           : "keys changed while the partitions were read"));
+  if (source.left_out != 0)
+    tell(fmt::format("confman: leaving out {}: locks and ephemeral keys are not exported",
+                     counted(source.left_out, "key")));
 }
 
 void print_export(const invocation& asked, const std::string& path, std::size_t keys, const key_list& read,
@@ -331,20 +313,68 @@ void run_import(const invocation& asked) {
   if (unchanged) out.checks().report_unchanged(keys);
 }
 
+std::optional<file_format> format_of_export(const invocation& asked, const std::string& path) {
+  const std::optional<file_format> format = format_of(asked);
+  if (format == file_format::directory && path.empty())
+    wrong_usage("--format directory needs --output FOLDER");
+  if (format && is_store(*format))
+    wrong_usage(fmt::format("--format {} is only for import: export with --format json, or as a dump",
+                            asked.text("format")));
+  const detail::file_kind kind = path.empty() ? detail::file_kind::regular : detail::kind_of_file(path);
+  if (kind == detail::file_kind::other)
+    wrong_usage(path + " is not a regular file: omit --output, and redirect standard output with > or |");
+  if (asked.has("format") || path.empty() || path.ends_with(".dump") || path.ends_with(".jsonl"))
+    return format;
+  if (kind == detail::file_kind::directory || !value_of(detail::to_path(path)).has_filename())
+    return file_format::directory;
+  return value_of(files::format_of_path(path));
+}
+
+export_source read_export(cluster& in, const invocation& asked, const warning_sink& warn) {
+  const std::string directory = asked.directory(0);
+  export_source source{{{}, directory},
+                       read_with_layouts(
+                           in, directory, [&] { return read_keys(in, directory); }, warn)};
+  source.snapshot = is_snapshot(in, asked, directory, source.read.keys);
+  std::vector<item> items = std::exchange(source.read.keys.items, {});
+  for (item& one : items)
+    if (!one.owned) source.tree.entries.push_back({std::move(one.key), std::move(one.value)});
+  source.left_out = items.size() - source.tree.entries.size();
+  return source;
+}
+
+std::string export_text(const export_source& source, std::optional<file_format> format, bool typed,
+                        const warning_sink& warn) {
+  const files::file_tree& tree = source.tree;
+  const layouts& live = source.read.live;
+  if (typed && source.read.denied)
+    warn("confman: the stored types and names can't be read, so types are inferred from the values: " +
+         layout_permission("read", tree.prefix));
+  if (format == file_format::directory) {
+    if (!live.empty())
+      warn(
+          "confman: a folder loses the types and names of imported files: to keep them, use --typed with "
+          "another format");
+    return {};
+  }
+  // Release 0.2.0 had no gflags format, so no script expects its untyped form.
+  if (format && (typed || format == file_format::gflags)) return typed_text(tree, live, *format, warn);
+  if (format) return untyped_text(tree, live, *format, warn);
+  if (typed) return to_dump(tree, layouts_to_text(live, tree.prefix));
+  if (!live.empty())
+    warn("confman: this dump loses the types and names of imported files: add --typed to keep them");
+  return to_dump(tree);
+}
+
 void run_export(const invocation& asked) {
   const std::string path = asked.text("output") == "-" ? "" : asked.text("output");
   const std::optional<file_format> format = format_of_export(asked, path);
   const bool typed = asked.has("typed"), folder = format == file_format::directory;
-  files::file_tree tree{{}, asked.directory(0)};
   cluster in(asked);
-  keys_with_layouts read = read_with_layouts(in, tree.prefix, [&] { return read_keys(in, tree.prefix); });
-  key_list& all = read.keys;
-  const bool snapshot = is_snapshot(in, asked, tree.prefix, all);
-  for (item& one : all.items)
-    if (!one.owned) tree.entries.push_back({std::move(one.key), std::move(one.value)});
-  if (tree.entries.size() != all.items.size())
-    tell(fmt::format("confman: leaving out {}: locks and ephemeral keys are not exported",
-                     counted(all.items.size() - tree.entries.size(), "key")));
+  const export_source source = read_export(in, asked, tell);
+  const files::file_tree& tree = source.tree;
+  const keys_with_layouts& read = source.read;
+  warn_of_inexact_export(asked, source);
   // A mistyped name must not give a file that erases everything when it is imported with --prune.
   if (tree.entries.empty() && tree.prefix != "/" && (!typed || read.live.empty()))
     throw command_error(exit_code::no,
@@ -352,18 +382,11 @@ void run_export(const invocation& asked) {
                             (read.live.empty() ? where_missing(in, tree.prefix)
                                                : ": add --typed to export its nulls and empty maps"));
   mention_config_space(in, asked, tree.prefix);
-  if (typed && read.denied)
-    tell("confman: the stored types and names can't be read, so types are inferred from the values: " +
-         layout_permission("read", tree.prefix));
-  if (folder && !read.live.empty())
-    tell(
-        "confman: a folder loses the types and names of imported files: to keep them, use --typed with "
-        "another format");
-  const std::string text = folder ? "" : exported_text(tree, read.live, format, typed);
+  const std::string text = export_text(source, format, typed, tell);
   if (path.empty()) return print(text);
   if (const failure why = folder ? files::write_file(path, tree, {format}) : files::replace_file(path, text))
     refuse_file(why);
-  print_export(asked, path, tree.entries.size(), all, snapshot, in_which_space(in));
+  print_export(asked, path, tree.entries.size(), read.keys, source.snapshot, in_which_space(in));
 }
 
 }  // namespace confman::cli

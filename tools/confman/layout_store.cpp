@@ -74,7 +74,7 @@ std::string damage_of(const layout_record& record) {
 }  // namespace
 
 keys_with_layouts read_with_layouts(cluster& in, const std::string& directory,
-                                    const std::function<key_list()>& read_keys) {
+                                    const std::function<key_list()>& read_keys, const warning_sink& warn) {
   constexpr int most_attempts = 5;
   keys_with_layouts read;
   result<key_list> stored = list_records(in, directory);
@@ -86,14 +86,14 @@ keys_with_layouts read_with_layouts(cluster& in, const std::string& directory,
     const key_list before = *std::exchange(stored, list_records(in, directory));
     if (!stored || same_records(before, *stored)) break;
     if (attempt < most_attempts) continue;
-    tell("confman: imports ran during this export, so some types and names may be newer than the values");
+    read.settled = false;
     break;
   }
   read.denied = stored.error();
   if (!stored) return read;
   std::vector<layout_record> records = decode_records(stored->items);
   for (const layout_record& record : records)
-    if (!record.layout) tell(damage_of(record) + ". To replace it, import the file again");
+    if (!record.layout) warn(damage_of(record) + ". To replace it, import the file again");
   std::optional<key_list> wider;
   if (top_directory(records, directory) != directory) wider = value_of(list_keys_for(in, records, directory));
   read.live = live_layouts(records, wider ? wider->items : read.keys.items);

@@ -18,12 +18,17 @@ namespace confman::cli {
 struct keys_with_layouts {
   key_list keys{};
   layouts live{};
-  failure denied{};  // This error tells why the role may not read the layouts.
+  failure denied{};     // This error tells why the role may not read the layouts.
+  bool settled = true;  // It is false if imports kept running, so the layouts may be newer than the keys.
 };
+
+// It receives lines for standard error.
+using warning_sink = std::function<void(std::string_view)>;
 
 // Calls read_keys(), which lists `directory`, and adds the layouts of the same moment.
 [[nodiscard]] keys_with_layouts read_with_layouts(cluster& in, const std::string& directory,
-                                                  const std::function<key_list()>& read_keys);
+                                                  const std::function<key_list()>& read_keys,
+                                                  const warning_sink& warn);
 // Returns a source that gives `directory` the layouts that it had at `revision`.
 [[nodiscard]] layout_source layouts_at(cluster& in, const std::string& directory, std::uint64_t revision);
 // Returns a sentence that names the permission which a role needs for the layouts of `directory`.

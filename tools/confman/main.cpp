@@ -91,7 +91,7 @@ int run(const invocation& asked) {
       {"backup", run_backup},   {"check", run_check},     {"completion", run_completion},
       {"leases", run_leases},   {"unlock", run_unlock},   {"settings", run_settings},
       {"fleet", run_fleet},     {"rollout", run_rollout}, {"upgrade", run_upgrade},
-      {"hosts", run_hosts}};
+      {"hosts", run_hosts},     {"sync", run_sync}};
   if (asked.has("version"))
     return print(fmt::format("confman {}, {}\n", CONFMAN_VERSION_STRING, tls_support)), 0;
   if (asked.has("help")) return print(help_text(asked.command)), 0;

@@ -19,7 +19,7 @@ bool is_among(std::string_view names, const command_usage& command) {
 }  // namespace
 
 bool works_on_partitions(const command_usage& command) {
-  return is_among("get put erase ls tree txn watch import export", command);
+  return is_among("get put erase ls tree txn watch import export sync", command);
 }
 
 bool needs_config_space(const command_usage& command) {

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 #include <system_error>
+#include <utility>
 #include <vector>
 
 namespace confman::cli {
@@ -45,5 +46,23 @@ void rewrite_line(std::string_view text);
 
 // Appends a file, or standard input for "-", to `bytes`. Stops early when there are more than `limit`.
 [[nodiscard]] std::error_code read_all(const std::string& path, std::size_t limit, std::string& bytes);
+
+// A file_lock excludes other processes. The destructor removes its file, which is empty.
+class file_lock {
+ public:
+  explicit file_lock(std::string path) : path_(std::move(path)) {}
+  file_lock(const file_lock&) = delete;
+  file_lock& operator=(const file_lock&) = delete;
+  ~file_lock();
+
+  // Never waits, and does nothing if this object has locked the file that is at the path now. Errors:
+  // device_or_resource_busy if another process has the lock; the system's codes.
+  [[nodiscard]] std::error_code take();
+  [[nodiscard]] const std::string& path() const { return path_; }
+
+ private:
+  std::string path_;
+  std::intptr_t file_ = -1;  // a descriptor or a handle
+};
 
 }  // namespace confman::cli

@@ -1,6 +1,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pwd.h>
+#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/time.h>
@@ -16,6 +17,7 @@
 #include <cstring>
 #include <memory>
 
+#include "confman/detail/platform/posix_files.hpp"
 #include "system.hpp"
 
 namespace confman::cli {
@@ -39,6 +41,13 @@ void write_last_words(int signal) {
   }
   std::signal(signal, SIG_DFL);
   std::raise(signal);
+}
+
+bool is_open_at(int descriptor, const std::string& path) {
+  struct stat opened {};
+  struct stat named {};
+  return descriptor >= 0 && ::fstat(descriptor, &opened) == 0 && ::lstat(path.c_str(), &named) == 0 &&
+         opened.st_dev == named.st_dev && opened.st_ino == named.st_ino;
 }
 
 }  // namespace
@@ -145,6 +154,29 @@ std::error_code read_all(const std::string& path, std::size_t limit, std::string
     bytes.append(part, std::fread(part, 1, sizeof part, file));
   if (!file || std::ferror(file)) return last_error();
   if (file == stdin) std::clearerr(stdin);  // a question may follow
+  return {};
+}
+
+file_lock::~file_lock() {
+  if (is_open_at(static_cast<int>(file_), path_)) ::unlink(path_.c_str());
+  if (file_ >= 0) ::close(static_cast<int>(file_));
+}
+
+std::error_code file_lock::take() {
+  // The previous holder may remove the file between open() and flock().
+  constexpr int most_attempts = 3;
+  for (int attempt = 0; attempt < most_attempts && !is_open_at(static_cast<int>(file_), path_); ++attempt) {
+    const int opened = ::open(path_.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (opened < 0) return last_error();
+    if (::flock(opened, LOCK_EX | LOCK_NB) != 0 && !detail::posix_files::cannot_lock(errno)) {
+      const std::error_code error =
+          errno == EWOULDBLOCK ? std::make_error_code(std::errc::device_or_resource_busy) : last_error();
+      ::close(opened);
+      return error;
+    }
+    if (file_ >= 0) ::close(static_cast<int>(file_));
+    file_ = opened;
+  }
   return {};
 }
 

@@ -187,4 +187,20 @@ std::error_code read_all(const std::string& path, std::size_t limit, std::string
   return {};
 }
 
+file_lock::~file_lock() {
+  if (file_ != -1) ::CloseHandle(reinterpret_cast<HANDLE>(file_));
+}
+
+// Nobody can open, rename or remove a file that is open without sharing.
+std::error_code file_lock::take() {
+  if (file_ != -1) return {};
+  const std::wstring place = value_of(detail::extended_path(path_));
+  const HANDLE opened = ::CreateFileW(place.c_str(), GENERIC_WRITE | DELETE, 0, nullptr, OPEN_ALWAYS,
+                                      FILE_FLAG_DELETE_ON_CLOSE, nullptr);
+  const DWORD error = calls::error_unless(opened != INVALID_HANDLE_VALUE);
+  if (error == 0) file_ = reinterpret_cast<std::intptr_t>(opened);
+  return calls::held_by_another(error) ? std::make_error_code(std::errc::device_or_resource_busy)
+                                       : code_of_windows(error);
+}
+
 }  // namespace confman::cli

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <charconv>
 
 #include "amounts.hpp"
@@ -48,14 +49,14 @@ std::string take_quoted(std::string_view& rest) {
   return bytes;
 }
 
-// Stops after the fifth word, since no valid line has more than four.
-std::vector<std::string> words_of(std::string_view rest) {
+// By default it stops after the fifth word, since no valid line has more than four.
+std::vector<std::string> words_of(std::string_view rest, std::size_t most = 5) {
   std::vector<std::string> words;
   for (;;) {
     rest.remove_prefix(std::min(rest.find_first_not_of(blanks), rest.size()));
     // "put /colour #fff" has a value, not a comment.
     const bool comment = rest.starts_with('#') && (words.empty() || rest.size() == 1 || rest[1] == ' ');
-    if (rest.empty() || comment || words.size() == 5) return words;
+    if (rest.empty() || comment || words.size() == most) return words;
     if (rest[0] == '"' || rest[0] == '\'') {
       words.push_back(take_quoted(rest));
       continue;
@@ -150,6 +151,21 @@ result<txn_text> parse_txn(std::string_view text, std::string_view name) {
   if (const failure bad = parsed.all.problem())
     return failure(errc::bad_option, fmt::format("{}: {}", name, bad.what));
   return parsed;
+}
+
+std::vector<std::string> command_words_of(std::string_view text, std::string_view flag) {
+  std::vector<std::string> words;
+  try {
+    words = words_of(text, text.size());
+  } catch (const command_error& error) {
+    wrong_usage(fmt::format("{}: {}", flag, error.what()));
+  }
+  if (words.empty()) wrong_usage(fmt::format("{} is empty: name a program, or leave the flag out", flag));
+  for (const std::string_view sign : split("| || & && ; < > >> 2>&1", ' '))
+    if (std::ranges::count(words, sign) != 0)
+      wrong_usage(fmt::format(
+          "{} runs without a shell, so {} would be an argument: put the command into a script", flag, sign));
+  return words;
 }
 
 }  // namespace confman::cli

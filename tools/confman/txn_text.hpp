@@ -23,4 +23,8 @@ struct txn_text {
 // Errors: bad_option, with `name` and the line.
 [[nodiscard]] result<txn_text> parse_txn(std::string_view text, std::string_view name);
 
+// Splits a command into words, with the quoting of a transaction's line. Throws command_error, which names
+// `flag`, if there is no word, or if the text needs a shell.
+[[nodiscard]] std::vector<std::string> command_words_of(std::string_view text, std::string_view flag);
+
 }  // namespace confman::cli

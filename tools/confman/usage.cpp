@@ -51,12 +51,20 @@ constexpr flag_usage flags[] = {
     {"dialect", 0, "NAME", "", "variant of the format; if a file needs one, the error lists the choices"},
     {"document", 0, "NUMBER", "", "which document of a YAML file to import, counted from 1"},
     {"root", 0, "NAME", "", "name of the key for a file that is only a list or a single value"},
-    {"allow-empty", 0, "", "", "let --prune erase all keys if the file is blank or has only nulls"},
+    {"allow-empty", 0, "", "",
+     "let import --prune erase all keys if the file is blank or has only nulls; let sync write a file "
+     "without keys"},
     {"no-layout", 0, "", "", "don't store the file's types and names below /.confman-layout/"},
     {"typed", 0, "", "", "restore the types, names, nulls and empty maps of the imported files"},
     {"encoding", 0, "NAME", "", "encoding of a file that isn't UTF-8, such as windows-1252"},
     {"prune", 0, "", "", "also erase keys below DIRECTORY that are not in the file"},
     {"output", 'o', "FILE", "", "write to this file; its extension selects the format"},
+    {"once", 0, "", "", "update the file once, run COMMAND if that is due, and exit"},
+    {"check", 0, "COMMAND", "",
+     "replace the file only if this command accepts the new one, whose path it gets as a further argument"},
+    {"settle", 0, "TIME", "",
+     "wait until no key has changed for this long, but at most five times as long; default 200ms"},
+    {"command-timeout", 0, "TIME", "", "terminate a command that runs for longer; default 1m"},
     {"wait", 0, "TIME", "", "maximum time to wait; 0: don't wait"},
     {"ttl", 0, "TIME", "",
      "the lease expires if this process fails to renew it for this long; default 10s"},
@@ -144,6 +152,15 @@ const std::vector<command_usage> commands = {
      "numbers and booleans are quoted, and nulls and empty maps are left out.",
      "export /prod/ --typed --output app.yaml\nexport /prod/ --typed --format toml\n"
      "export /prod/ --typed > prod.dump"},
+    {"sync", "DIRECTORY FILE [COMMAND...]", "format typed once check settle command-timeout allow-empty",
+     "keep a file up to date with a directory",
+     "Replaces FILE atomically whenever an export of DIRECTORY would differ from it,\n"
+     "and then runs COMMAND without a shell. Put COMMAND after --. A command that\n"
+     "fails is retried. FILE stays as it is while the cluster is unavailable, while\n"
+     "DIRECTORY has no keys, and if the format can't represent a key or value.",
+     "sync /billing/ billing.env -- systemctl try-restart billing\n"
+     "sync /prod/ app.json --typed --check 'jq empty' -- ./reload.sh\n"
+     "sync /prod/ app.yaml --typed --once"},
     {"txn", "[FILE]", "dry-run comment actor", "change several keys atomically",
      "Reads these lines from FILE or standard input:\n"
      "  expect KEY revision NUMBER     put KEY VALUE\n"
@@ -291,7 +308,8 @@ constexpr std::pair<std::string_view, std::string_view> other_names[] = {
     {"catalog", "settings"}, {"schema", "settings"}, {"processes", "fleet"}, {"cancel", "abort"},
     {"stop", "abort"}, {"rollback", "abort"}, {"undo", "abort"}, {"validate", "check"}, {"rm", "forget"},
     {"remove", "forget"}, {"erase", "forget"}, {"partitions", "hosts"}, {"shards", "hosts"},
-    {"undrain", "resume"}, {"balance", "rebalance"}, {"leader", "prefer"}, {"abort", "cancel"}};
+    {"undrain", "resume"}, {"balance", "rebalance"}, {"leader", "prefer"}, {"abort", "cancel"},
+    {"template", "sync"}, {"render", "sync"}};
 // clang-format on
 
 std::vector<const flag_usage*> flags_named(std::string_view names) {

@@ -7,7 +7,7 @@ import threading
 from harness import equal, require
 
 COMMANDS = ("get put erase ls tree watch history diff rollback import export txn lock unlock announce leases "
-            "status members leader backup check completion settings fleet rollout upgrade hosts").split()
+            "status members leader backup check completion settings fleet rollout upgrade hosts sync").split()
 
 # What is typed before the tab, and the words that the line has after it.
 COMPLETIONS = (("rollb", "rollback"), ("members prom", "members|promote"),
@@ -17,7 +17,8 @@ COMPLETIONS = (("rollb", "rollback"), ("members prom", "members|promote"),
                ("get /shop/ev", "get|/shop/evil$(touch ran);'\""), ("leader a", "leader|any"),
                ("leases /shop/ti", "leases|/shop/timeout"), ("unlock /l --fe", "unlock|/l|--fence"),
                ("hosts can-s", "hosts|can-stop"), ("ls --space c", "ls|--space|config"),
-               ("import unique", "import|unique-name.yaml"))
+               ("import unique", "import|unique-name.yaml"),
+               ("sync /sh\t unique", "sync|/shop/|unique-name.yaml"))
 
 
 def case_help_and_version(c):

@@ -36,6 +36,9 @@ struct command_line {
     return list_in_pages(through.engine_, what, on_page);
   }
 
+  // Fails the calls that other threads wait in, and all later ones. Call it at most once.
+  static void close(client& through) { through.engine_->close(); }
+
   // Call this before the client's first call. on_problem() gets what the library reports about leases.
   static void follow_announcements(client& through,
                                    std::function<void(const std::string&, const announcement_news&)> on_news,

@@ -2,7 +2,8 @@
 //
 //   confman_cli_host self=1 directory=DIR 1=HOST:PORT 2=HOST:PORT ... [history=BYTES] [max_state=BYTES]
 //                    [join=learner] [majority=1] [certificates=DIR] [restore=FILE] [cluster=NAME]
-//                    [max_value=BYTES] [settings=VERSION [program=NAME [name=NAME] [zone=NAME]]]
+//                    [max_value=BYTES] [replaces=NAME]
+//                    [settings=VERSION [program=NAME [name=NAME] [zone=NAME]]]
 //   confman_cli_host self=1 directory=DIR 1=HOST:PORT ... partitions=NUMBER [replicas=NUMBER] [join=1]
 //                    [closed=1] [max_config=BYTES] [metrics=FILE], and the other arguments of a member
 //   confman_cli_host reader=1 1=HOST:PORT ... settings=VERSION [program=NAME ...]
@@ -157,7 +158,9 @@ int run_member(arguments& given, confman::options& options) {
 #endif
   if (given.contains("partitions")) return run_host(given, options);
   if (given.contains("restore"))
-    if (const confman::failure failed = confman::restore(given["restore"], options)) return complain(failed);
+    if (const confman::failure failed =
+            confman::restore(given["restore"], options, {.replaces = given["replaces"]}))
+      return complain(failed);
 
   confman::config_map map(options);
   return serve(map, given.contains("settings"));
