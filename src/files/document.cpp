@@ -129,12 +129,6 @@ void sort_names(const source& from, node& part) {
   for (node& item : part.items) sort_names(from, item);
 }
 
-node read_nested(const source& from, file_format format, const document_options& options,
-                 std::string* version) {
-  if (format == file_format::yaml) return read_yaml(from, options, version);
-  return format == file_format::json ? read_json(from, options.reading) : read_toml(from, options.reading);
-}
-
 std::string in_quotes(std::string_view text) {
   std::string out = "\"";
   while (!text.empty()) {

@@ -68,6 +68,12 @@ file_format format_of(const std::string& path, const std::optional<file_format>&
                           path)));
 }
 
+node read_nested(const source& from, file_format format, const document_options& options,
+                 std::string* version) {
+  if (format == file_format::yaml) return read_yaml(from, options, version);
+  return format == file_format::json ? read_json(from, options.reading) : read_toml(from, options.reading);
+}
+
 std::string value_of_file(std::string_view bytes, const std::string& encoding, const std::string& name) {
   std::string value = decode(bytes, encoding, name);
   if (value.ends_with('\n')) value.pop_back();
