@@ -1,6 +1,6 @@
 # Installs the libraries, the headers, a CMake package and a pkg-config file. The component `testing` is
 # confman::sim and confman::check, compiled; without it the CMake package has their sources. The components
-# `tls` and `files` are the optional parts.
+# `tls` and `files` are the optional parts, and `node` is confman::node.
 
 include(CMakePackageConfigHelpers)
 
@@ -18,6 +18,7 @@ install(CODE "set(directory \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${confman_p
 install(CODE [[
   file(GLOB old "${directory}/confman-sim*.cmake" "${directory}/confman-check*.cmake"
                 "${directory}/confman-files*.cmake" "${directory}/confman-tls*.cmake"
+                "${directory}/confman-node*.cmake" "${directory}/../../pkgconfig/confman-node.pc"
                 "${directory}/../../pkgconfig/confman-files.pc" "${directory}/../../pkgconfig/confman-tls.pc")
   if(old)
     file(REMOVE ${old})
@@ -119,3 +120,9 @@ if(CONFMAN_TLS)
   confman_install_part(tls "TLS for confman's members and clients" "libssl >= 3, libcrypto >= 3")
   install(PROGRAMS tools/make-certificates.sh TYPE BIN RENAME confman-make-certificates COMPONENT tls)
 endif()
+
+list(TRANSFORM confman_node_needs PREPEND confman- OUTPUT_VARIABLE confman_node_requires)
+list(APPEND confman_node_requires fmt)
+list(JOIN confman_node_requires ", " confman_node_requires)
+confman_install_part(node "A member or reader of confman with options from flags, variables or a file"
+                     "${confman_node_requires}")

@@ -9,7 +9,7 @@
 #include <iostream>
 #include <string>
 
-#include "confman/tls.hpp"
+#include "confman/transport/security.hpp"
 #include "http_api.hpp"
 #include "log.hpp"
 #include "settings.hpp"
@@ -148,27 +148,6 @@ class service {
   demo::http_api api_;
 };
 
-failure load_certificates(demo::settings& s) {
-  if (s.tls_certificate.empty()) return {};
-#if defined(CONFMAND_HAS_TLS)
-  const auto stage = confman::parse_tls_stage(s.tls_stage.empty() ? "only" : s.tls_stage);
-  if (!stage) return {stage.error().code, "--tls-stage: " + stage.error().what};
-  const auto tls = confman::load_tls({s.tls_certificate, s.tls_key, s.tls_authority, *stage});
-  if (!tls) return tls.error();
-  s.map.tls = *tls;
-  // The start would find this too, but --check doesn't get there.
-  const confman::tls_identity named = s.map.tls->self();
-  if (named.member.value() != s.map.self || (!s.map.cluster.empty() && named.cluster != s.map.cluster))
-    return {errc::bad_certificate,
-            "--tls-certificate belongs to " + to_string(named) +
-                ": give this member its own certificate, or correct --id or --cluster"};
-  return validate(s.map);
-#else
-  return {errc::bad_option,
-          "--tls-certificate: this confmand was built without TLS; build it with -DCONFMAN_TLS=ON"};
-#endif
-}
-
 // For --check: the start would find this when it opens the log.
 failure check_directory(const std::string& directory) {
   std::error_code error;
@@ -179,13 +158,13 @@ failure check_directory(const std::string& directory) {
 }
 
 int run(demo::settings settings) {
-  if (const failure error = load_certificates(settings)) return fail(error);
   std::error_code unknown;
   if (!settings.backup_directory.empty() &&
       !std::filesystem::is_directory(settings.backup_directory, unknown))
     return fail({errc::bad_option,
                  "--backup-dir " + settings.backup_directory + " is not a directory: create it first"});
   const demo::logger log(settings.map.self, settings.log_level);
+  for (const std::string& warning : settings.warnings) log(severity::warning, event_kind::host, warning);
   // No refusal: scripts have always been able to write --restore "$BACKUP" for every start.
   if (!settings.empty_source.empty() && settings.restore.empty() && settings.recover_from.empty())
     log(severity::warning, event_kind::host,

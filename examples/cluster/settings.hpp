@@ -1,4 +1,4 @@
-// The command line of confmand, and its configuration file.
+// The options of confmand. confman::node reads those that every member has.
 #pragma once
 
 #include <chrono>
@@ -29,10 +29,6 @@ struct settings {
   std::chrono::milliseconds idle_timeout{600'000};
   std::chrono::milliseconds pause_timeout{30'000};
   bool read_only = false;
-  bool keep_format = false;  // A new cluster stays in a format that release 0.2.0 can read.
-
-  std::string tls_certificate, tls_key, tls_authority, tls_stage;
-  bool no_clients = false;
 
   std::string backup_directory;        // POST /v1/backup writes here; empty: it is refused
   std::string restore;                 // before the start: make the directory of this backup
@@ -42,7 +38,8 @@ struct settings {
   std::string empty_source;            // --restore or --recover-from, if it was given with an empty value
 
   confman::severity log_level = confman::severity::info;
-  bool check = false;  // only say whether the settings are good
+  std::vector<std::string> warnings;  // about variables that look misspelt
+  bool check = false;                 // only say whether the settings are good
   bool help = false;
   bool version = false;
 };

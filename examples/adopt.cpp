@@ -1,0 +1,16 @@
+// A server whose number of workers can be changed while it runs. The same binary is a member, a reader or a
+// development server, as its flags and variables say (docs/start/adopt.md):
+//   ./adopt --confman-dev
+//   confman put /billing/workers 16
+#include <chrono>
+#include <confman/node.hpp>
+#include <iostream>
+#include <thread>
+
+confman::setting<int> workers{"/billing/workers", 4, {.min = 1}};
+
+int main(int argc, char** argv) {
+  const confman::node node("billing", argc, argv);
+  const auto subscription = workers.follow([](int n) { std::cout << n << " workers" << std::endl; });
+  for (;;) std::this_thread::sleep_for(std::chrono::hours(1));  // The server's own work goes here.
+}

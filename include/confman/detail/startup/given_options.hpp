@@ -1,0 +1,82 @@
+// These types hold the options that a process was given from outside, as text. confman::node has their
+// bodies. All functions report a mistake by throwing failure_exception.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "confman/detail/startup/option_terms.hpp"
+#include "confman/node_config.hpp"
+
+namespace confman::detail::startup {
+
+// A later layer overrides an earlier one.
+enum class option_layer { defaults, file, environment, flags };
+
+struct given_option {
+  std::string name;    // For example, "tls-ca".
+  std::string value;   // A list has commas between its items.
+  std::string source;  // Messages begin with it: "--confman-id", "CONFMAN_ID" or "a.toml, line 3: id".
+  option_layer layer = option_layer::defaults;
+
+  // Says that `part` of the value is not what is `wanted`.
+  [[noreturn]] void refuse(std::string_view part, std::string_view wanted) const;
+  // Parses `part` of the value. An option whose name ends in "-bytes" also accepts a unit.
+  [[nodiscard]] std::uint64_t number(std::string_view part, std::uint64_t least, std::uint64_t most) const;
+  // Splits the value at its commas, and trims the items.
+  [[nodiscard]] std::vector<std::string> items() const;
+};
+
+[[noreturn]] void refuse(std::string what);
+
+// It merges the layers, and knows which names exist. Reading the file is its only I/O.
+class given_options {
+ public:
+  given_options(const option_sources& from, program_kind program);
+
+  // Returns the last value in the highest layer that has the option, or null.
+  [[nodiscard]] const given_option* find(std::string_view name) const;
+  // Returns all values in that layer, for an option that may be repeated.
+  [[nodiscard]] std::vector<given_option> all(std::string_view name) const;
+  // Returns the value, or "".
+  [[nodiscard]] std::string text(std::string_view name) const;
+  // Parses the lists such as "1=a,2=b" in all(). `wanted` describes an item.
+  [[nodiscard]] std::map<std::uint64_t, std::string> by_id(std::string_view name,
+                                                           std::string_view wanted) const;
+
+  // These functions leave `out` unchanged if the option was not given.
+  void read(std::string_view name, bool& out) const;
+  void read(std::string_view name, severity& out) const;
+  template <class Number>
+  void read(std::string_view name, std::uint64_t least, std::uint64_t most, Number& out) const {
+    if (const given_option* const one = find(name))
+      out = static_cast<Number>(one->number(one->value, least, most));
+  }
+  // Parses a duration with its unit, of at most a day.
+  void read_duration(std::string_view name, std::chrono::milliseconds least,
+                     std::chrono::milliseconds& out) const;
+  [[nodiscard]] bool is_on(std::string_view name) const;
+
+  [[nodiscard]] program_kind program() const noexcept { return program_; }
+  [[nodiscard]] std::string spelled(std::string_view name) const { return startup::spelled(name, program_); }
+  // Returns a message for each variable that looks like a misspelt option.
+  [[nodiscard]] const std::vector<std::string>& warnings() const noexcept { return warnings_; }
+
+ private:
+  void add(given_option one);
+  void add_flags(const std::vector<std::string>& words);
+  void add_environment(const std::map<std::string, std::string>& variables);
+  void add_file(const given_option& config);
+  [[noreturn]] void refuse_name(const std::string& where, std::string_view prefix,
+                                std::string_view name) const;
+
+  program_kind program_;
+  std::vector<given_option> options_;
+  std::vector<std::string> warnings_;
+};
+
+}  // namespace confman::detail::startup

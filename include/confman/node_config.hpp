@@ -1,0 +1,78 @@
+// These functions read a process's options from flags, the environment and a file. Link confman::node.
+// docs/reference/options.md lists the names, and docs/start/adopt.md is the guide.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "confman/api/client/options.hpp"
+#include "confman/api/reader/options.hpp"
+#include "confman/error.hpp"
+#include "confman/event.hpp"
+#include "confman/options.hpp"
+#include "confman/settings/process_options.hpp"
+
+namespace confman {
+
+namespace detail::startup {
+
+[[nodiscard]] std::vector<std::string> take_flags(int& argc, const char** argv);
+
+}  // namespace detail::startup
+
+// The option_sources say where the options come from. Flags override the environment, which overrides the
+// file that the option `config` names, which overrides `defaults`.
+struct option_sources {
+  // These options describe the program. Its name is also the default name of the cluster.
+  process_options process{};
+  // These are the program's own defaults by name, such as {{"directory", "/var/lib/billing"}}.
+  std::map<std::string, std::string> defaults{};
+  // These are arguments such as "--confman-id=2", or "--confman-id" and "2". take_flags() returns them.
+  std::vector<std::string> flags{};
+  // If this is set, it replaces the process's environment. Its names are such as "CONFMAN_ID".
+  std::optional<std::map<std::string, std::string>> environment{};
+  // This callback receives all events, as options::on_log does, and also those of reading the options and of
+  // starting a node, which it receives on the calling thread. If it is empty, warnings go to stderr.
+  std::function<void(const event&)> on_log{};
+};
+
+// Removes the flags that begin with --confman- from the arguments of main(), together with their values, and
+// returns them. It keeps the order of the other arguments, and leaves those after "--" alone.
+template <class Char>
+[[nodiscard]] std::vector<std::string> take_flags(int& argc, Char** argv) {
+  return detail::startup::take_flags(argc, const_cast<const char**>(argv));
+}
+
+// The kind says what a process is to its cluster.
+enum class node_kind : std::uint8_t {
+  member,       // It votes, and stores the log.
+  reader,       // It follows the members.
+  development,  // It is a local_map: a cluster of one member, whose data ends with the process.
+};
+
+// A node_config describes a confman::node. Change any option before you start the node, or pass `member` or
+// `reader` to a config_map or a reader that you construct yourself.
+struct node_config {
+  node_kind kind = node_kind::member;  // It selects which of the next two fields applies.
+  options member{};                    // These options apply to a member, and in development.
+  reader_options reader{};             // These options apply to a reader.
+  std::string settings_prefix = "/";   // The settings follow the keys below this directory; see attach().
+  // The node's start waits this long for readiness, and then continues with a warning. With 0 it never waits.
+  std::chrono::milliseconds ready_timeout{10'000};
+};
+
+// Reads and validates the options, decides whether this process is a member or a reader, and loads its
+// certificates. It changes nothing on disk, and does not use the network.
+// Threads: Any thread may call it, unless another changes the environment meanwhile.
+// Errors: bad_option, bad_address, bad_certificate. The message names the variable, flag or line.
+[[nodiscard]] result<node_config> read_node_config(const option_sources& from);
+
+// Reads and validates a client's options from the same names, under the rules of read_node_config().
+[[nodiscard]] result<client_options> read_client_options(const option_sources& from = {});
+
+}  // namespace confman

@@ -1,0 +1,368 @@
+#include "confman/detail/startup/given_options.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <optional>
+#include <utility>
+
+#include "config_file.hpp"
+#include "confman/detail/platform/path.hpp"
+#include "confman/detail/settings/value_names.hpp"
+#include "confman/detail/settings/value_spellings.hpp"
+#include "confman/detail/startup/member_options.hpp"
+#include "confman/settings/value_text.hpp"
+
+namespace confman::detail::startup {
+
+namespace {
+
+enum option_trait : unsigned {
+  is_switch = 1,  // Its flag needs no value.
+  is_path = 2,    // In a file, it is relative to the file's directory.
+  is_secure = 4,  // An empty value must not mean plain text.
+  // A file or the environment may have these for the other kind of program, which ignores them.
+  of_host = 8,
+  of_confmand = 16,
+  of_shell = 32,  // The command line reads the same variable.
+};
+
+struct known_option {
+  std::string_view name;
+  unsigned traits = 0;
+
+  [[nodiscard]] bool has(option_trait trait) const noexcept { return (traits & trait) != 0; }
+  [[nodiscard]] bool serves(program_kind program) const noexcept {
+    return !has(program == program_kind::host ? of_confmand : of_host);
+  }
+};
+
+// tests/tidy_reference.py compares this table with docs/reference/options.md.
+constexpr known_option known_options[] = {
+    {"config"},
+    {"log-level"},
+    {"id"},
+    {"members"},
+    {"directory", is_path},
+    {"cluster", of_shell},
+    {"listen"},
+    {"host-name"},
+    {"labels"},
+    {"priority"},
+    {"auto-join", is_switch},
+    {"join", is_switch},
+    {"learner", is_switch},
+    {"first-election-by-majority", is_switch},
+    {"keep-format", is_switch},
+    {"snapshot-entries"},
+    {"snapshot-bytes"},
+    {"tail-entries"},
+    {"snapshot-on-stop", is_switch},
+    {"compress-snapshots", is_switch},
+    {"election-ms"},
+    {"request-timeout-ms"},
+    {"max-value-bytes"},
+    {"max-state-bytes"},
+    {"history-bytes"},
+    {"tls-certificate", is_path | is_secure},
+    {"tls-key", is_path | is_secure},
+    {"tls-ca", is_path | is_secure},
+    {"tls-stage", is_secure},
+    {"role"},
+    {"plain-clients"},
+    {"max-clients"},
+    {"time-percent"},
+    {"busy-time-percent"},
+    {"no-clients", is_switch},
+
+    {"kind", of_host},
+    {"dev", of_host | is_switch},
+    {"ready-timeout", of_host},
+    {"settings-prefix", of_host},
+    {"prefix", of_host},
+    {"relay", of_host},
+    {"advertise", of_host},
+    {"address", of_host | of_shell},
+    {"timeout", of_host | of_shell},
+    {"cert", of_host | of_shell | is_path | is_secure},
+    {"key", of_host | of_shell | is_path | is_secure},
+    {"ca", of_host | of_shell | is_path | is_secure},
+
+    {"check", of_confmand | is_switch},
+    {"http", of_confmand},
+    {"http-peers", of_confmand},
+    {"http-names", of_confmand},
+    {"http-threads", of_confmand},
+    {"max-connections", of_confmand},
+    {"max-watches", of_confmand},
+    {"idle-timeout-ms", of_confmand},
+    {"pause-timeout-ms", of_confmand},
+    {"read-only", of_confmand | is_switch},
+    {"backup-dir", of_confmand | is_path},
+    {"restore", of_confmand | is_path},
+    {"recover-from", of_confmand | is_path},
+    {"acknowledged-writes-may-be-lost", of_confmand | is_switch},
+    {"replaces", of_confmand},
+    {"revisions-above", of_confmand},
+    {"keep-revisions", of_confmand | is_switch},
+};
+
+constexpr std::string_view host_prefix = "--confman-", variable_prefix = "CONFMAN_";
+
+const known_option* find_known(std::string_view name) {
+  for (const known_option& known : known_options)
+    if (known.name == name) return &known;
+  return nullptr;
+}
+
+// Returns the option that `name` resembles, or "".
+std::string meant_by(std::string_view name, program_kind program) {
+  nearest_name nearest(name, typing_errors_in(name));
+  for (const known_option& known : known_options)
+    if (known.serves(program)) nearest.consider(known.name);
+  return nearest.name();
+}
+
+std::string lowered(std::string_view text) {
+  std::string lower(text);
+  for (char& c : lower) c = in_lower_case(c);
+  return lower;
+}
+
+// Programs that use gflags or Abseil write '_' in flags.
+std::string with_dashes(std::string_view name) {
+  std::string dashed(name);
+  std::replace(dashed.begin(), dashed.end(), '_', '-');
+  return dashed;
+}
+
+std::optional<std::uint64_t> whole_number(std::string_view text) {
+  std::uint64_t value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (text.empty() || error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return value;
+}
+
+}  // namespace
+
+std::vector<std::string> take_flags(int& argc, const char** argv) {
+  std::vector<std::string> taken;
+  if (argc < 2 || !argv) return taken;
+  int kept = 1;
+  bool ended = false;
+  for (int i = 1; i < argc; ++i) {
+    const std::string word = with_dashes(argv[i]);
+    ended = ended || std::string_view(argv[i]) == "--";
+    if (ended || argv[i][0] != '-' || !word.starts_with(host_prefix)) {
+      argv[kept++] = argv[i];
+      continue;
+    }
+    taken.emplace_back(argv[i]);
+    const known_option* const known = find_known(std::string_view(word).substr(host_prefix.size()));
+    if (known && !known->has(is_switch) && i + 1 < argc && argv[i + 1][0] != '-')
+      taken.emplace_back(argv[++i]);
+  }
+  if (kept != argc) argv[kept] = nullptr;
+  argc = kept;
+  return taken;
+}
+
+void refuse(std::string what) {
+  throw failure_exception({errc::bad_option, std::move(what)});
+}
+
+void given_option::refuse(std::string_view part, std::string_view wanted) const {
+  startup::refuse(source + ": " + detail::quoted(part, 256) + " is not " + std::string(wanted));
+}
+
+std::uint64_t given_option::number(std::string_view part, std::uint64_t least, std::uint64_t most) const {
+  std::optional<std::uint64_t> found = whole_number(part);
+  bytes size;
+  std::string why;
+  if (!found && name.ends_with("-bytes") && read_text(part, size, why)) found = size.count;
+  if (!found || *found < least || *found > most)
+    refuse(part, "a number from " + std::to_string(least) + " to " + std::to_string(most) +
+                     (why.empty() ? "" : ", or a size such as 64MiB"));
+  return *found;
+}
+
+std::vector<std::string> given_option::items() const {
+  constexpr std::string_view blanks = " \t\r\n";
+  std::vector<std::string> all;
+  for (std::string_view rest = value; rest.find_first_not_of(blanks) != std::string_view::npos;) {
+    std::string_view item = rest.substr(0, rest.find(','));
+    rest.remove_prefix(std::min(rest.size(), item.size() + 1));
+    item.remove_prefix(std::min(item.size(), item.find_first_not_of(blanks)));
+    all.emplace_back(item.substr(0, item.find_last_not_of(blanks) + 1));
+  }
+  return all;
+}
+
+given_options::given_options(const option_sources& from, program_kind program) : program_(program) {
+  for (const auto& [written, value] : from.defaults) {
+    const std::string name = with_dashes(written);
+    const known_option* const known = find_known(name);
+    if (!known || !known->serves(program)) refuse_name("the program's defaults: ", "", written);
+    add({name, value, "the program's default for " + name, option_layer::defaults});
+  }
+  add_environment(from.environment ? *from.environment : own_variables());
+  add_flags(from.flags);
+  for (const given_option& config : all("config")) add_file(config);
+  for (const given_option& one : options_)
+    if (one.value.empty() && find_known(one.name)->has(is_secure))
+      refuse(one.source + " is empty: give it a value, or leave it out");
+}
+
+void given_options::add(given_option one) {
+  if (const given_option* const before = find(one.name); before && before->layer > one.layer) return;
+  std::erase_if(options_, [&one](const given_option& other) {
+    return other.name == one.name && other.layer < one.layer;
+  });
+  options_.push_back(std::move(one));
+}
+
+void given_options::add_flags(const std::vector<std::string>& words) {
+  const bool is_host = program_ == program_kind::host;
+  const std::string prefix(is_host ? host_prefix : "--");
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    const std::size_t equals = words[i].find('=');
+    const std::string flag = words[i].substr(0, equals);
+    const std::string dashed = with_dashes(flag);
+    if (!dashed.starts_with(prefix))
+      refuse(detail::quoted(words[i]) + " is not a flag or a flag's value. " +
+             (is_host ? "Each flag begins with --confman-, and a boolean flag takes no separate value"
+                      : "A boolean flag takes no separate value: write, for example, --read-only or "
+                        "--read-only=false. --help lists the flags"));
+    const std::string name = dashed.substr(prefix.size());
+    const known_option* const known = find_known(name);
+    if (!known || !known->serves(program_)) refuse_name("", prefix, flag.substr(prefix.size()));
+    std::string value = "true";
+    // A variable that is not set must not make the next flag a value: `--cluster $NAME --read-only`.
+    if (equals != std::string::npos)
+      value = words[i].substr(equals + 1);
+    else if (!known->has(is_switch) && (i + 1 == words.size() || words[i + 1].starts_with("--")))
+      refuse(flag + " needs a value; if the value begins with a dash, write " + flag + "=VALUE");
+    else if (!known->has(is_switch))
+      value = words[++i];
+    add({name, std::move(value), flag, option_layer::flags});
+  }
+}
+
+// Kubernetes, `confman lock` and settings have variables with the same prefix, so an unknown one is no error.
+void given_options::add_environment(const std::map<std::string, std::string>& variables) {
+  const auto is_set = [&variables](const char* variable) {
+    const auto found = variables.find(variable);
+    return found != variables.end() && !found->second.empty();
+  };
+  // An operator's shell has variables for the command line, which must not reconfigure a confmand.
+  const bool ignores_shell =
+      program_ == program_kind::confmand && !is_set("CONFMAN_MEMBERS") && !is_set("CONFMAN_CONFIG");
+  for (const auto& [variable, value] : variables) {
+    if (!variable.starts_with(variable_prefix)) continue;
+    const std::string name = with_dashes(lowered(variable.substr(variable_prefix.size())));
+    const known_option* const known = find_known(name);
+    if (!known) {
+      if (const std::string meant = meant_by(name, program_); !meant.empty())
+        warnings_.push_back("the variable " + detail::quoted(variable) + " is ignored: did you mean " +
+                            variable_of(meant) + "?");
+      continue;
+    }
+    // An empty variable counts as unset, as it does for the command line.
+    const bool is_unset = value.empty() && (!known->has(is_secure) || known->has(of_shell));
+    if (is_unset || name == "check" || (ignores_shell && known->has(of_shell))) continue;
+    // A variable can't be repeated, so semicolons separate the roles.
+    for (std::size_t begin = 0, end = 0; begin == 0 || begin < value.size(); begin = end + 1) {
+      end = std::min(name == "role" ? value.find(';', begin) : std::string::npos, value.size());
+      add({name, value.substr(begin, end - begin), variable, option_layer::environment});
+    }
+  }
+}
+
+void given_options::add_file(const given_option& config) {
+  const std::string prefix = program_ == program_kind::host ? "" : "--";
+  for (given_option& one : read_config_file(config)) {
+    const known_option* const known = find_known(one.name);
+    if (!known) refuse_name(one.source, prefix, one.name);
+    one.source += prefix + one.name;
+    if (one.name == "config" || one.name == "check")
+      refuse(one.source + " belongs on the command line: take it out of the file");
+    if (known->has(is_path) && !one.value.empty())
+      one.value = from_path(to_path(config.value)->parent_path() / *to_path(one.value));
+    add(std::move(one));
+  }
+}
+
+void given_options::refuse_name(const std::string& where, std::string_view prefix,
+                                std::string_view name) const {
+  const std::string meant = meant_by(name, program_);
+  refuse(where + (prefix.empty() ? "there is no option " : "there is no flag ") +
+         detail::quoted(std::string(prefix).append(name)) +
+         (meant.empty() ? "; " : ": did you mean " + std::string(prefix) + meant + "? ") +
+         (program_ == program_kind::host ? "confman's docs/reference/options.md lists the names"
+                                         : "--help lists the flags"));
+}
+
+const given_option* given_options::find(std::string_view name) const {
+  const auto found = std::find_if(options_.rbegin(), options_.rend(),
+                                  [name](const given_option& one) { return one.name == name; });
+  return found == options_.rend() ? nullptr : &*found;
+}
+
+std::vector<given_option> given_options::all(std::string_view name) const {
+  std::vector<given_option> found;
+  for (const given_option& one : options_)
+    if (one.name == name) found.push_back(one);
+  return found;
+}
+
+std::string given_options::text(std::string_view name) const {
+  const given_option* const one = find(name);
+  return one ? one->value : std::string();
+}
+
+std::map<std::uint64_t, std::string> given_options::by_id(std::string_view name,
+                                                          std::string_view wanted) const {
+  std::map<std::uint64_t, std::string> listed;
+  for (const given_option& one : all(name))
+    for (const std::string& item : one.items()) {
+      const std::size_t equals = item.find('=');
+      const std::optional<std::uint64_t> id = whole_number(std::string_view(item).substr(0, equals));
+      if (equals == std::string::npos || !id) one.refuse(item, wanted);
+      if (!listed.emplace(*id, item.substr(equals + 1)).second)
+        one.refuse(item, "allowed, because its id is already listed: list each id once");
+    }
+  return listed;
+}
+
+void given_options::read(std::string_view name, bool& out) const {
+  const given_option* const one = find(name);
+  if (!one) return;
+  const std::string value = lowered(one->value);
+  out = value == "true" || value == "1";
+  if (!out && value != "false" && value != "0") one->refuse(one->value, "true or false");
+}
+
+void given_options::read(std::string_view name, severity& out) const {
+  const given_option* const one = find(name);
+  if (!one) return;
+  for (const severity level : {severity::info, severity::warning, severity::error})
+    if (lowered(one->value) == to_string(level)) return void(out = level);
+  one->refuse(one->value, "info, warning or error");
+}
+
+void given_options::read_duration(std::string_view name, std::chrono::milliseconds least,
+                                  std::chrono::milliseconds& out) const {
+  const given_option* const one = find(name);
+  if (!one) return;
+  std::string why;
+  if (!read_text(one->value, out, why) || out < least || out > std::chrono::hours(24))
+    one->refuse(one->value, "a duration from " + std::to_string(least.count()) +
+                                "ms to 24h with its unit, such as 500ms or 10s");
+}
+
+bool given_options::is_on(std::string_view name) const {
+  bool on = false;
+  read(name, on);
+  return on;
+}
+
+}  // namespace confman::detail::startup

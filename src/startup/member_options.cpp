@@ -1,0 +1,281 @@
+#include "confman/detail/startup/member_options.hpp"
+
+#include <algorithm>
+#include <sstream>
+
+#include "confman/detail/settings/value_spellings.hpp"
+#include "confman/transport/address.hpp"
+#include "confman/transport/host_addresses.hpp"
+#include "confman/transport/security.hpp"
+
+#if defined(CONFMAN_NODE_HAS_TLS)
+#include "confman/tls.hpp"
+#endif
+
+namespace confman::detail::startup {
+
+namespace {
+
+// --- the members
+
+std::string with_port(const given_option& list, const std::string& address) {
+  if (address.find_first_not_of("0123456789") == std::string::npos)
+    list.refuse(address, "a host: write HOST or HOST:PORT, such as 10.0.0.1:7401");
+  const bool has_port = address.find(':') != std::string::npos && !address.ends_with(']');
+  const std::string whole = has_port ? address : address + ":" + std::to_string(default_port);
+  if (const result<host_port> parsed = parse_address(whole); !parsed)
+    throw failure_exception({errc::bad_address, list.source + ": " + parsed.error().what});
+  return whole;
+}
+
+std::string canonical_host(std::string host) {
+  if (const auto ip = numeric_address(host)) return ip->to_string();
+  for (char& c : host) c = in_lower_case(c);
+  if (host.ends_with('.')) host.pop_back();
+  return host;
+}
+
+// "billing-0" and "billing-0.billing" are names of one machine, but "billing-0.eu" and "billing-0.us" are
+// not.
+bool is_same_name(const std::string& one, const std::string& other) {
+  if (numeric_address(one) || numeric_address(other)) return one == other;
+  return one == other || one.starts_with(other + '.') || other.starts_with(one + '.');
+}
+
+bool is_loopback_host(const std::string& host) {
+  const auto ip = numeric_address(host);
+  return ip ? ip->is_loopback() : host == "localhost";
+}
+
+bool is_this_machine(const std::string& entry, const given_options& given, const host_identity& host) {
+  if (const std::string name = given.text("host-name"); !name.empty())
+    return is_same_name(entry, canonical_host(name));
+  return is_loopback_host(entry) || is_same_name(entry, canonical_host(host.name)) ||
+         std::find(host.addresses.begin(), host.addresses.end(), entry) != host.addresses.end();
+}
+
+// A container's name may not resolve yet, or may still resolve to its predecessor. On a machine with one
+// address, the wildcard avoids that lookup and opens the port to no further network.
+std::string default_listen(const std::string& address, const host_identity& host) {
+  const host_port own = *parse_address(address);
+  if (host.addresses.size() != 1 || numeric_address(own.host) || is_loopback_host(canonical_host(own.host)))
+    return {};
+  return to_string(host_port{host.addresses[0].find(':') == std::string::npos ? "0.0.0.0" : "::", own.port});
+}
+
+void read_place(const given_options& given, const host_identity& host, options& o) {
+  o.members = read_addresses(given, "members");
+  o.listen = given.text("listen");
+  given.read("id", 1, ~std::uint64_t{0}, o.self);
+  if (o.self == 0) {
+    o.self = own_entry(given, host);
+    if (o.self == 0)
+      refuse(given.spelled("id") + " is missing: specify this member's id" +
+             (o.members.empty() ? "" : ", or list this machine. " + not_listed(given, host)));
+    if (o.listen.empty()) o.listen = default_listen(o.members.at(o.self), host);
+  }
+  if (o.members.empty()) refuse(given.spelled("members") + " is missing: list every member as ID=HOST:PORT");
+  o.directory = given.text("directory");
+  if (o.directory.empty())
+    refuse(given.spelled("directory") + " is missing: specify this member's data directory");
+  if (given.find("cluster")) o.cluster = given.text("cluster");
+  for (const auto& [id, priority] : given.by_id("priority", "ID=NUMBER; write 1=2,3=0"))
+    o.priorities[id] = static_cast<std::uint8_t>(given.find("priority")->number(priority, 0, 255));
+}
+
+void read_bootstrap(const given_options& given, options& o) {
+  given.read("join", o.join);
+  given.read("learner", o.join_as_learner);
+  given.read("first-election-by-majority", o.first_election_by_majority);
+  // These options exclude auto-join, so they change its default.
+  if (o.first_election_by_majority || (given.find("cluster") && o.cluster.empty())) o.auto_join = false;
+  given.read("auto-join", o.auto_join);
+  if (o.join_as_learner && !o.join)
+    refuse(given.spelled("learner") + " requires " + given.spelled("join") + ": add " +
+           given.spelled("join") + ", or remove " + given.spelled("learner"));
+  // Naming the program gives a new cluster the format that catalogs, rollouts and durable history need.
+  if (given.is_on("keep-format")) o.process = {};
+}
+
+// --- security
+
+// "read:/billing,write:/billing,administer"
+void read_rights(const given_option& list, client_role& role) {
+  for (const std::string& right : list.items()) {
+    if (right.starts_with("read:/"))
+      role.read.push_back(right.substr(5));
+    else if (right.starts_with("write:/"))
+      role.write.push_back(right.substr(6));
+    else if (right == "administer")
+      role.administer = true;
+    else if (right == "declare")
+      role.declare = true;
+    else if (right == "relay")
+      role.relay = true;
+    else if (right != "none")
+      list.refuse(right, "read:/PATH, write:/PATH, administer, declare, relay or none");
+  }
+}
+
+#if defined(CONFMAN_NODE_HAS_TLS)
+// All members share one configuration, but each has its own certificate.
+std::string path_for(const given_options& given, const given_option& path, std::uint64_t id) {
+  constexpr std::string_view mark = "{id}";
+  std::string own = path.value;
+  for (std::size_t at = 0; (at = own.find(mark, at)) != std::string::npos;) {
+    if (id == 0)
+      refuse(path.source + " has {id}, but this process is not a member: give it a client certificate with " +
+             given.spelled("cert") + " and " + given.spelled("key"));
+    own.replace(at, mark.size(), std::to_string(id));
+  }
+  return own;
+}
+#endif
+
+void read_security(const given_options& given, options& o) {
+  read_client_access(given, o.clients);
+  o.tls = load_certificates(given, o.self);
+  if (!o.tls && !o.clients.roles.empty())
+    refuse(given.find("role")->source +
+           " needs TLS, because a client's role is read from its certificate: specify " +
+           given.spelled("tls-certificate") + ", " + given.spelled("tls-key") + " and " +
+           given.spelled("tls-ca") + ", or use " + given.spelled("plain-clients") +
+           " to restrict clients that have no certificate");
+  if (!o.tls) return;
+  // The start would find this too, but a check of the configuration does not get there.
+  const tls_identity named = o.tls->self();
+  if (named.member.value() != o.self || (!o.cluster.empty() && named.cluster != o.cluster))
+    throw failure_exception({errc::bad_certificate,
+                             given.find(given.find("tls-certificate") ? "tls-certificate" : "cert")->source +
+                                 " belongs to " + to_string(named) +
+                                 ": give this member its own certificate, or correct " + given.spelled("id") +
+                                 " or " + given.spelled("cluster")});
+}
+
+}  // namespace
+
+std::map<std::uint64_t, std::string> read_addresses(const given_options& given, std::string_view name) {
+  std::map<std::uint64_t, std::string> listed;
+  std::size_t with_id = 0;
+  for (const given_option& list : given.all(name))
+    for (const std::string& item : list.items()) {
+      // An unset variable in "$A,$B,$C" must not renumber the members.
+      if (item.empty()) list.refuse(list.value, "a list of addresses: one of its entries is empty");
+      std::istringstream words(item);
+      for (std::string word; words >> word;) {
+        const std::size_t equals = word.find('=');
+        const bool has_id = equals != std::string::npos;
+        if (with_id != (has_id ? listed.size() : 0))
+          list.refuse(word, "like the entries before it: give every entry an id, as in 1=HOST:PORT, or none");
+        with_id += has_id ? 1 : 0;
+        const std::uint64_t id =
+            has_id ? list.number(word.substr(0, equals), 1, ~std::uint64_t{0}) : listed.size() + 1;
+        if (!listed.emplace(id, with_port(list, word.substr(has_id ? equals + 1 : 0))).second)
+          list.refuse(word, "allowed, because its id is already listed: list each id once");
+      }
+    }
+  return listed;
+}
+
+std::uint64_t own_entry(const given_options& given, const host_identity& host) {
+  const std::map<std::uint64_t, std::string> members = read_addresses(given, "members");
+  std::uint64_t own = 0;
+  for (const auto& [id, address] : members) {
+    if (!is_this_machine(canonical_host(parse_address(address)->host), given, host)) continue;
+    if (own != 0)
+      refuse(given.find("members")->source + ": both " + shown_address(members.at(own)) + " and " +
+             shown_address(address) + " are this machine: choose one with " + given.spelled("id") +
+             (given.program() == program_kind::host ? ", or set CONFMAN_KIND=reader" : ""));
+    own = id;
+  }
+  return own;
+}
+
+std::string not_listed(const given_options& given, const host_identity& host) {
+  const std::string name = given.text("host-name");
+  return "No entry of " + given.spelled("members") + " has the host name " +
+         detail::quoted(name.empty() ? host.name : name, 255) +
+         (name.empty() ? " or an IP address of this machine" : "");
+}
+
+void read_tuning(const given_options& given, options& o) {
+  constexpr std::uint64_t most = std::uint64_t{1} << 40;
+  given.read("snapshot-entries", 1, most, o.snapshot_log_entries);
+  given.read("snapshot-bytes", 1024, most, o.snapshot_log_bytes);
+  given.read("tail-entries", 0, most, o.log_tail_entries);
+  given.read("snapshot-on-stop", o.snapshot_on_stop);
+  given.read("compress-snapshots", o.compress_snapshots);
+  given.read("history-bytes", 0, most, o.history_bytes);
+  given.read("max-state-bytes", 0, most, o.max_state_bytes);
+  given.read("max-value-bytes", 1, 128 << 20, o.max_value_bytes);
+  given.read("request-timeout-ms", 1, 600'000, o.request_timeout);
+  given.read("election-ms", 3, 60'000, o.election_timeout);
+  // Six to an election timeout, as by default; a lost one or two must not depose the leader.
+  if (given.find("election-ms"))
+    o.heartbeat_interval = std::max(o.election_timeout / 6, std::chrono::milliseconds(1));
+  for (const given_option& list : given.all("labels"))
+    for (const std::string& label : list.items()) {
+      const std::size_t equals = label.find('=');
+      if (equals == std::string::npos) list.refuse(label, "NAME=VALUE, such as zone=eu");
+      o.process.labels[label.substr(0, equals)] = label.substr(equals + 1);
+    }
+}
+
+void read_client_access(const given_options& given, client_access& clients) {
+  for (given_option role : given.all("role")) {
+    const std::size_t begin = role.value.find_first_not_of(" \t\r\n"), equals = role.value.find('=');
+    if (equals == begin || equals == std::string::npos)
+      role.refuse(role.value, "NAME=RIGHTS, such as billing=read:/billing,write:/billing");
+    client_role& named = clients.roles[role.value.substr(begin, equals - begin)];
+    role.value.erase(0, equals + 1);
+    read_rights(role, named);
+  }
+  if (const given_option* const plain = given.find("plain-clients"))
+    read_rights(*plain, clients.plain.emplace());
+  given.read("max-clients", 1, 1'000'000, clients.max_connections);
+  given.read("time-percent", 1, 100, clients.time_percent);
+  given.read("busy-time-percent", 1, 100, clients.busy_time_percent);
+  clients.enabled = !given.is_on("no-clients");
+}
+
+// One configuration can name the members' certificates with tls-*, and a client certificate with the command
+// line's names. Each process prefers its own kind, and takes the other one rather than plain text.
+std::shared_ptr<security> load_certificates(const given_options& given, [[maybe_unused]] std::uint64_t id) {
+  const bool for_member = given.find("tls-certificate") || given.find("tls-key");
+  const bool for_client = given.find("cert") || given.find("key");
+  const bool as_client = for_client && (id == 0 || !for_member);
+  const given_option* const certificate = given.find(as_client ? "cert" : "tls-certificate");
+  const given_option* const key = given.find(!as_client ? "tls-key" : given.find("key") ? "key" : "cert");
+  const given_option* authority = given.find(as_client ? "ca" : "tls-ca");
+  if (!authority) authority = given.find(as_client ? "tls-ca" : "ca");
+  if (!certificate && !key && !authority && !given.find("tls-stage")) return nullptr;
+  // Half of the options must not mean plain text.
+  if (!certificate || !key || !authority) {
+    const bool short_names = as_client || (!for_member && given.find("ca"));
+    refuse("TLS needs all of " + given.spelled(short_names ? "cert" : "tls-certificate") + ", " +
+           given.spelled(short_names ? "key" : "tls-key") + " and " +
+           given.spelled(short_names ? "ca" : "tls-ca") +
+           ": add the missing ones, or remove every TLS option to use plain text");
+  }
+#if defined(CONFMAN_NODE_HAS_TLS)
+  tls_options files{path_for(given, *certificate, id), path_for(given, *key, id), authority->value};
+  if (const given_option* const stage = id == 0 ? nullptr : given.find("tls-stage")) {
+    const result<tls_stage> parsed = parse_tls_stage(stage->value);
+    if (!parsed) refuse(stage->source + ": " + parsed.error().what);
+    files.stage = *parsed;
+  }
+  return *load_tls(std::move(files));
+#else
+  refuse(certificate->source + ": this confman was built without TLS; build it with -DCONFMAN_TLS=ON");
+#endif
+}
+
+void read_member(const given_options& given, const host_identity& host, options& o) {
+  read_tuning(given, o);
+  read_place(given, host, o);
+  read_bootstrap(given, o);
+  read_security(given, o);
+  if (failure invalid = validate(o)) throw failure_exception(std::move(invalid));
+}
+
+}  // namespace confman::detail::startup

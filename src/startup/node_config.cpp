@@ -1,0 +1,214 @@
+// These functions decide what kind of process the options describe, and assemble its options.
+#include "confman/node_config.hpp"
+
+#include <cstdio>
+#include <filesystem>
+#include <utility>
+
+#include "confman/detail/platform/path.hpp"
+#include "confman/detail/startup/member_options.hpp"
+#include "confman/detail/storage/log_format.hpp"
+#include "confman/reader.hpp"
+
+namespace confman {
+
+namespace detail::startup {
+
+namespace {
+
+using log_function = std::function<void(const event&)>;
+
+// `least` is the lowest severity that goes to stderr, unless the option log-level says otherwise.
+log_function make_log(const option_sources& from, const given_options& given, severity least) {
+  given.read("log-level", least);
+  return [own = from.on_log, least](event e) {
+    if (!own && e.severity < least) return;
+    e.what = one_line(reworded(e.what, program_kind::host));
+    if (own) return own(e);
+    const std::string line = "confman: " + std::string(to_string(e.severity)) + ": " + e.what + "\n";
+    std::fwrite(line.data(), 1, line.size(), stderr);
+  };
+}
+
+// Reports what was decided. By default stderr shows it even if it is no warning.
+void tell(const option_sources& from, const given_options& given, severity how, std::string what) {
+  const log_function log = make_log(from, given, severity::info);
+  try {
+    log({how, event_kind::host, {}, std::move(what)});
+  } catch (...) {  // NOLINT(bugprone-empty-catch): exceptions of on_log are always ignored
+  }
+}
+
+template <class Options, class Read>
+result<Options> read_with(const option_sources& from, Read read) {
+  try {
+    const given_options given(from, program_kind::host);
+    for (const std::string& warning : given.warnings()) tell(from, given, severity::warning, warning);
+    return read(given);
+  } catch (const failure_exception& refused) {
+    return failure(refused.code(), reworded(refused.what(), program_kind::host));
+  }
+}
+
+template <class Options>
+Options validated(Options o) {
+  if (failure invalid = validate(o)) throw failure_exception(std::move(invalid));
+  return o;
+}
+
+// Returns the option that says where a reader or client finds the cluster, or null.
+const given_option* contacts_of(const given_options& given) {
+  const given_option* const address = given.find("address");
+  const given_option* const members = given.find("members");
+  return !address || (members && members->layer > address->layer) ? members : address;
+}
+
+std::vector<std::string> contact_addresses(const given_options& given) {
+  std::vector<std::string> all;
+  for (auto& [id, address] : read_addresses(given, contacts_of(given)->name))
+    all.push_back(std::move(address));
+  return all;
+}
+
+// The higher layer decides between `dev` and a real cluster, so either can be the program's default.
+bool is_development(const given_options& given) {
+  if (!given.is_on("dev")) return false;
+  const given_option& dev = *given.find("dev");
+  const given_option* const members = given.find("members");
+  if (members && members->layer == dev.layer)
+    refuse(dev.source + " asks for a throw-away member, but " + members->source +
+           " names a cluster: remove one of them");
+  const given_option* const contacts = contacts_of(given);
+  return !contacts || contacts->layer <= dev.layer;
+}
+
+// A file for production must not make a development member listen on the network.
+std::string development_listen(const given_options& given) {
+  const given_option* const listen = given.find("listen");
+  return listen && listen->layer >= given.find("dev")->layer ? listen->value : std::string();
+}
+
+bool holds_member_data(const std::string& directory) {
+  std::error_code unknown;
+  return !directory.empty() &&
+         std::filesystem::exists(*to_path(directory) / log_format::identity_name, unknown);
+}
+
+node_kind choose_kind(const option_sources& from, const given_options& given, const host_identity& host) {
+  const std::string kind = given.text("kind"), directory = given.text("directory");
+  if (!kind.empty() && kind != "auto" && kind != "member" && kind != "reader")
+    given.find("kind")->refuse(kind, "member, reader or auto");
+  if (is_development(given)) return node_kind::development;
+  if (!contacts_of(given))
+    refuse((from.process.program.empty() ? "this program" : from.process.program) +
+           " has no cluster: set CONFMAN_MEMBERS=HOST1,HOST2,HOST3 and CONFMAN_DIRECTORY=PATH to form one, "
+           "CONFMAN_ADDRESS=HOST to read from one, or CONFMAN_DEV=1 for development");
+  if (kind == "reader") return node_kind::reader;
+  if (kind == "member" || given.find("id") || own_entry(given, host) != 0) return node_kind::member;
+  const std::string why = given.find("members") ? not_listed(given, host) : "CONFMAN_MEMBERS is not set";
+  // The cluster would lose a voter, and nobody would notice.
+  if (holds_member_data(directory))
+    refuse(why + ", but " + detail::quoted(directory, 1024) +
+           " holds a member's data. If this machine is still a member, correct CONFMAN_MEMBERS or set "
+           "CONFMAN_ID. If it was removed from the cluster, empty the directory or set CONFMAN_KIND=reader");
+  if (given.find("members")) tell(from, given, severity::info, why + ", so this process is a reader");
+  return node_kind::reader;
+}
+
+template <class Options>
+void read_connection(const given_options& given, Options& o) {
+  o.addresses = contact_addresses(given);
+  if (given.find("cluster")) o.cluster = given.text("cluster");
+  o.tls = load_certificates(given, 0);
+  given.read("request-timeout-ms", 1, 600'000, o.request_timeout);
+  given.read_duration("timeout", std::chrono::milliseconds(1), o.request_timeout);
+}
+
+// `common` has the options that all kinds of node share.
+reader_options read_reader(const given_options& given, options common) {
+  read_tuning(given, common);
+  reader_options o;
+  // A program that only has an address may read the cluster of another program.
+  if (given.find("members")) o.cluster = common.cluster;
+  read_connection(given, o);
+  if (given.find("prefix")) o.prefix = given.text("prefix");
+  o.directory = given.text("directory");
+  o.listen = given.text("relay");
+  o.advertise = given.text("advertise");
+  read_client_access(given, o.clients);
+  o.history_bytes = common.history_bytes;
+  o.on_log = std::move(common.on_log);
+  o.process = std::move(common.process);
+  return validated(std::move(o));
+}
+
+node_config read_node(const option_sources& from, const given_options& given, const host_identity& host) {
+  // Ignoring these would bootstrap an empty cluster in place of the restored one.
+  for (const char* const name : {"restore", "recover-from"})
+    if (!given.text(name).empty())
+      refuse(given.find(name)->source +
+             " works only in confmand: restore the directory with it or with confman::restore(), then remove "
+             "this option");
+  node_config config;
+  if (given.find("settings-prefix")) config.settings_prefix = given.text("settings-prefix");
+  given.read_duration("ready-timeout", {}, config.ready_timeout);
+  options common;
+  common.cluster = given.find("cluster") ? given.text("cluster") : from.process.program;
+  common.process = from.process;
+  if (common.process.name.empty() && !common.process.program.empty())
+    common.process.name = given.text("host-name").substr(0, 64);
+  common.on_log = make_log(from, given, severity::warning);
+  config.kind = choose_kind(from, given, host);
+  if (config.kind == node_kind::reader) {
+    config.reader = read_reader(given, std::move(common));
+    return config;
+  }
+  config.member = std::move(common);
+  if (config.kind == node_kind::development) {
+    read_tuning(given, config.member);
+    config.member.listen = development_listen(given);
+  } else {
+    config.member.auto_join = true;
+    read_member(given, host, config.member);
+  }
+  return config;
+}
+
+client_options read_client(const option_sources& from, const given_options& given) {
+  client_options o;
+  o.on_log = make_log(from, given, severity::warning);
+  const given_option* const address = given.find("address");
+  if (is_development(given)) {
+    const bool is_named = address && address->layer == given.find("dev")->layer;
+    const std::string listen = development_listen(given);
+    o.addresses = is_named
+                      ? contact_addresses(given)
+                      : std::vector{listen.empty() ? "127.0.0.1:" + std::to_string(default_port) : listen};
+  } else if (contacts_of(given)) {
+    read_connection(given, o);
+  } else {
+    refuse("this client has no cluster: set CONFMAN_ADDRESS=HOST1,HOST2,HOST3, or CONFMAN_MEMBERS");
+  }
+  return validated(std::move(o));
+}
+
+}  // namespace
+
+result<node_config> read_node_config(const option_sources& from, const host_identity& host) {
+  return read_with<node_config>(from,
+                                [&](const given_options& given) { return read_node(from, given, host); });
+}
+
+}  // namespace detail::startup
+
+result<node_config> read_node_config(const option_sources& from) {
+  return detail::startup::read_node_config(from, detail::startup::identify_this_host());
+}
+
+result<client_options> read_client_options(const option_sources& from) {
+  return detail::startup::read_with<client_options>(from, [&](const detail::startup::given_options& given) {
+    return detail::startup::read_client(from, given);
+  });
+}
+
+}  // namespace confman
