@@ -46,14 +46,14 @@ tools/write_data.cpp
 ORDER = ['core clock platform', 'wire', 'storage', 'transport', 'gossip', 'map', 'group settings fleet',
          'catalog', 'rollout', 'async conformance', 'monitor', 'control', 'disk', 'node',
          'node/member watch reader partition', 'protocol locks',
-         'client service', 'features', 'node/reader node/host']
+         'client service', 'features', 'node/reader node/host', 'startup']
 RANKS = {layer: rank for rank, layers in enumerate(ORDER) for layer in layers.split()}
 # The top-level headers have no folder, so this table states their layers. Every layer may include `base`.
 FRONTS = {
     'base': 'config error event', 'transport': 'tls', 'map': 'edit transaction', 'settings': 'setting',
     'monitor': 'metrics prometheus', 'node': 'client_access options', 'client': 'client partitioned_client',
-    'features': 'config_map confman live_session lock restore scope', 'node/reader': 'reader',
-    'node/host': 'partitioned_map',
+    'features': 'config_map confman live_session local_cluster lock restore scope', 'node/reader': 'reader',
+    'node/host': 'partitioned_map', 'startup': 'node node_config',
 }
 FRONT_LAYERS = {name + '.hpp': layer for layer, names in FRONTS.items() for name in names.split()}
 TOP_FOLDERS = {'api', 'detail', 'check', 'clock', 'conformance', 'files', 'settings', 'sim', 'storage',
@@ -164,11 +164,11 @@ def check_foreign_include(report, path, number, layer, target):
 
 
 def check_includes(report, path, lines):
-    found = re.match(r'include/confman/(.+)|src/((?:sim|check|files)/.+)', path)
+    found = re.match(r'include/confman/(.+)|src/((?:sim|check|files|startup)/.+)', path)
     if not found:
         return
     inside = found.group(1) or found.group(2)
-    report.check('/' not in inside or inside.split('/')[0] in TOP_FOLDERS, path, 1,
+    report.check(found.group(2) or '/' not in inside or inside.split('/')[0] in TOP_FOLDERS, path, 1,
                  'only public headers have a top-level folder: put internal files below detail/')
     layer = layer_of(inside)
     if layer is not None:

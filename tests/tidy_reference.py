@@ -10,6 +10,7 @@ Value = int | str
 INCLUDE = 'include/confman/'
 OPTIONS, LIMITS = 'docs/reference/options.md', 'docs/reference/limits.md'
 COMMAND_LINE = 'docs/reference/command-line.md'
+OPTION_NAMES = 'src/startup/given_options.cpp'
 
 # (header, struct, the section of the options page that lists its fields)
 STRUCTS = [
@@ -19,6 +20,8 @@ STRUCTS = [
     ('tls.hpp', 'tls_options', 'TLS'),
     ('api/client/options.hpp', 'client_options', 'Client'),
     ('api/reader/options.hpp', 'reader_options', 'Reader'),
+    ('node_config.hpp', 'option_sources', 'Option sources'),
+    ('node_config.hpp', 'node_config', 'Node'),
     ('api/partition/partitioned_results.hpp', 'partitioning', 'Partitions'),
     ('api/node/lock_options.hpp', 'lock_options', 'Locks'),
     ('api/map/watch_options.hpp', 'watch_options', 'Watches'),
@@ -124,6 +127,18 @@ def check_options(read: Read, constants: str) -> Iterator[Check]:
             )
 
 
+def check_option_names(read: Read) -> Iterator[Check]:
+    """The page lists the names that a program takes from outside. `confmand --help` lists its own."""
+    line, text = section(read(OPTIONS), 'Flags, variables and files')
+    rows = re.findall(r'^\| (`.*?`) \|', text, re.MULTILINE)
+    listed = set(re.findall(r'`([a-z-]+)`', ' '.join(rows)))
+    entries = re.findall(r'^    \{"([a-z-]+)"(.*)\},$', read(OPTION_NAMES), re.MULTILINE)
+    known = {name for name, traits in entries if 'of_confmand' not in traits}
+    for name in sorted(listed | known):
+        where = 'here' if name in known else f'in {OPTION_NAMES}'
+        yield name in listed and name in known, OPTIONS, line, f'the name {name} is missing {where}'
+
+
 def check_limits(read: Read, constants: str) -> Iterator[Check]:
     """Each limit names its header and its constant or field in a comment."""
     for line, text in enumerate(read(LIMITS).splitlines(), 1):
@@ -147,5 +162,6 @@ def checks(paths: list[str], read_existing: Read) -> Iterator[Check]:
 
     constants = without_comments(''.join(read(INCLUDE + header) for header in CONSTANTS))
     yield from check_options(read, constants)
+    yield from check_option_names(read)
     yield from check_limits(read, constants)
     yield from check_json_fields(read, paths)

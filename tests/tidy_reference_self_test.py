@@ -26,6 +26,13 @@ def json_field(text: str) -> Files:
     }
 
 
+def option_names(rows: str) -> Files:
+    return {
+        tidy_reference.OPTION_NAMES: '    {"id"},\n    {"http", of_confmand},\n',
+        tidy_reference.OPTIONS: f'## Flags, variables and files\n{rows}\n',
+    }
+
+
 # (files, a part of the one expected message; None: no finding)
 CASES = [
     (lock_options('std::chrono::seconds ttl{120};', '| `ttl` | 2 min | |'), None),
@@ -33,6 +40,9 @@ CASES = [
     (lock_options('bool a = true;\nbool b{};', '| `a` | true | |'), 'b is missing here'),
     (lock_options('', '| `a` | true | |'), 'a is true here, but missing'),
     (lock_options('char* a[2];', ''), 'not parsed'),
+    (option_names('| `id` | |'), None),
+    (option_names(''), 'the name id is missing here'),
+    (option_names('| `id`, `di` | |'), 'the name di is missing in'),
     (limit('3 MiB'), None),
     (limit('3 KiB'), 'most is 3 KiB here'),
     (json_field('`age`'), None),

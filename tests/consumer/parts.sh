@@ -41,10 +41,12 @@ link_with() {  # part package
 
 # --- the parts are there ---
 
-passes configure "$prefix" "find_package(confman REQUIRED COMPONENTS tls files sim check header_only)
+passes configure "$prefix" "find_package(confman REQUIRED COMPONENTS tls files node sim check header_only)
 find_package(confman REQUIRED)
 $(program tls)
-$(program files)" -DCMAKE_OBJECT_PATH_MAX=4096
+$(program files)
+add_executable(adopt \"$top/examples/adopt.cpp\")
+target_link_libraries(adopt PRIVATE confman::node)" -DCMAKE_OBJECT_PATH_MAX=4096
 passes cmake --build "$work/build"
 for part in tls files; do
   passes "$work/build/$part"
@@ -52,6 +54,9 @@ for part in tls files; do
   passes "$work/$part"
   [[ $(pkg_config --cflags confman-$part) == *-DCONFMAN_COMPILED* ]] || fail "confman-$part lacks the flags"
 done
+read -ra flags <<<"$(pkg_config --libs confman-node)"
+passes g++ "$(find "$work/build" -name adopt.cpp.o)" -o "$work/adopt" "${flags[@]}"
+refused CONFMAN_DEV=1 env -i "$work/adopt"
 refused link_confman_tls link_with tls confman
 refused 'the components are tls, files' configure "$prefix" 'find_package(confman REQUIRED COMPONENTS ssl)'
 
@@ -59,6 +64,7 @@ no_openssl=-DCMAKE_DISABLE_FIND_PACKAGE_OpenSSL=ON
 passes configure "$prefix" "find_package(confman REQUIRED)
 $(program files)" $no_openssl
 refused libssl-dev configure "$prefix" 'find_package(confman REQUIRED COMPONENTS tls)' $no_openssl
+refused libssl-dev configure "$prefix" 'find_package(confman REQUIRED COMPONENTS node)' $no_openssl
 
 # --- a confman without them is installed in the same place ---
 
@@ -66,9 +72,10 @@ bare=$work/bare
 cp -r "$prefix" "$bare"
 libraries=$(dirname "$(find "$bare" -name 'libconfman.*' -print -quit)")
 passes cmake --preset library -B "$work/library" -DCMAKE_INSTALL_LIBDIR="${libraries#"$bare"/}"
-touch "$work/library/libconfman.a"  # nothing below links it
+touch "$work"/library/libconfman{,_node}.a  # nothing below links them
 passes cmake --install "$work/library" --prefix "$bare"
-[ -z "$(find "$bare" -name 'confman-*.pc')" ] || fail "pkg-config still finds the parts of the version before"
+[ -z "$(find "$bare" -name 'confman-*.pc' ! -name confman-node.pc)" ] ||
+  fail "pkg-config still finds the parts of the version before"
 
 for part in tls files; do
   option=CONFMAN_${part^^}
@@ -79,7 +86,7 @@ $(program $part)"
   refused "set($option ON)" configure "" "add_subdirectory(\"$top\" confman)
 $(program $part)"
 done
-passes configure "$bare" 'find_package(confman REQUIRED OPTIONAL_COMPONENTS tls)
+passes configure "$bare" 'find_package(confman REQUIRED COMPONENTS node OPTIONAL_COMPONENTS tls)
 if(confman_tls_FOUND OR TARGET confman::tls)
   message(FATAL_ERROR "a part is found that is not there")
 endif()'

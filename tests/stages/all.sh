@@ -52,7 +52,7 @@ stage_windows() {
   configure library -B "$build/windows" --toolchain "$PWD/tests/platforms/toolchains/windows.cmake" \
     -DCONFMAN_CROSS="$cross" -DCMAKE_CXX_FLAGS_RELEASE=-Og -DCONFMAN_LIBRARY_BATCHES=ON \
     -DCONFMAN_WARNINGS_AS_ERRORS=ON
-  build_targets windows confman
+  build_targets windows confman confman_node
 }
 
 stage_headers() { build_release confman_headers confman_whole; }

@@ -75,8 +75,45 @@ def a_file_as_windows_saves_it_works_and_flags_win(c):
         members = c.ask(5, "GET", "/v1/members").json()["members"]
         equal(members["5"]["address"], f"127.0.0.1:{c.peers[4]}", "the address of the flag")
     require(os.path.isdir(os.path.join(c.directory, "by-file")), "a relative path begins beside the file")
-    example = run(c.confmand, "--config", os.path.join(ROOT, "examples/cluster/confmand.toml"), "--check")
+    check = (c.confmand, "--config", os.path.join(ROOT, "examples/cluster/confmand.toml"), "--check")
+    example = run(*check, "--host-name", "10.0.0.2")
     equal((example.returncode, example.stderr), (0, ""), "the example")
+    example = run(*check, "--host-name", "desk")
+    require(example.returncode == 2 and "--id is missing" in example.stderr, "elsewhere:", example.stderr)
+
+
+@case
+def variables_configure_it_but_those_of_an_operators_shell_do_not(c):
+    variables = {"CONFMAN_MEMBERS": f"far.invalid,127.0.0.1:{c.peers[5]}", "CONFMAN_CLUSTER": "variables",
+                 "CONFMAN_HTTP": f"127.0.0.1:{c.http[5]}", "CONFMAN_AUTO_JOIN": "1",
+                 "CONFMAN_DIRECTORY": os.path.join(c.directory, "variables"), "CONFMAN_PORT": "tcp://a:1",
+                 "CONFMAN_LOG_LEVLE": "error"}
+    said = run("env", *(f"{name}={value}" for name, value in variables.items()), c.confmand, "--check",
+               "--time-percent", "100", "--busy-time-percent", "100")
+    require(said.returncode == 0 and "node 2: " in said.stderr, "the id of its own entry:", said.stderr)
+    require("did you mean CONFMAN_LOG_LEVEL?" in said.stderr and "PORT" not in said.stderr, said.stderr)
+    path = saved(c, "shell.toml", settings(c, "shell"))
+    with started(c, "--config", path, CONFMAN_CLUSTER="other", CONFMAN_CERT="a.crt", CONFMAN_READ_ONLY="1"):
+        equal(c.ask(5, "PUT", "/v1/kv/a", b"x").status // 100, 4, "the status of a write")
+    with open(os.path.join(c.directory, "shell", "cluster"), encoding="utf-8") as record:
+        require(record.read().endswith("name shell"), "CONFMAN_CLUSTER has renamed the cluster")
+
+
+@case
+def a_write_that_waits_for_a_read_in_vain_gets_503(c):
+    slow = ("--election-ms", "6000", "--request-timeout-ms", "500", "--priority", "4=2")
+    try:
+        for i in (5, 4):
+            c.start(i, *slow, redirects=False, members=(4, 5), cluster="stalled", directory=f"stalled-{i}")
+        c.wait_ready(4, 5)
+        eventually(lambda: c.ask(5, "GET", "/v1/status").json()["leader"] == 4, "node 4 leads", 60)
+        c.processes[4].send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, c.processes[4].pid, os.WSTOPPED)
+        c.ask(5, "PUT", "/v1/kv/a", b"x", If_Match="*").expect_problem(503, "not_ready")
+        c.ask(5, "GET", "/v1/kv/a?consistency=linearizable").expect_problem(504, "timed_out")
+    finally:
+        c.kill(4)
+        c.kill(5)
 
 
 @case

@@ -73,7 +73,9 @@ class Node(Machine):
         os.makedirs(self.path(HOME))
         os.symlink(site.confmand, self.path(PROGRAM))
         with open(os.path.join(ROOT, "examples/cluster/confmand.toml"), encoding="utf-8") as example:
-            self.write_config(self.translate(re.sub(r"(?m)^id = 1\b", f"id = {id_in_file}", example.read())))
+            # The runbooks set the id and `join` themselves, and older releases must read the file.
+            text = re.sub(r"(?m)^auto-join = .*", f"id = {id_in_file}", example.read())
+        self.write_config(self.translate(text))
 
     def translate(self, text):
         return re.sub(r"(localhost|127\.0\.0\.1):", self.host + ":", super().translate(text))

@@ -1,0 +1,217 @@
+// Reading options with an injected environment and host. Only the tests of files use the disk.
+#include <fstream>
+
+#include "confman/detail/startup/member_options.hpp"
+#include "harness.hpp"
+
+namespace confman::testing {
+namespace {
+
+using member_list = std::map<std::uint64_t, std::string>;
+
+const startup::host_identity pod{"billing-1", {"10.0.0.7"}};
+const variables stateful_set{
+    {"CONFMAN_MEMBERS", "billing-0.billing,billing-1.billing,billing-2.billing:7500"},
+    {"CONFMAN_DIRECTORY", "/nonexistent/data"}};
+
+variables with(variables base, const variables& more) {
+  for (const auto& [name, value] : more) base[name] = value;
+  return base;
+}
+
+struct option_reading : node_log {
+  result<node_config> read(const variables& environment, std::vector<std::string> flags = {},
+                           const startup::host_identity& host = pod) {
+    return startup::read_node_config(sources(environment, std::move(flags)), host);
+  }
+  std::uint64_t id_on(const startup::host_identity& host, const std::string& members) {
+    return read(with(stateful_set, {{"CONFMAN_MEMBERS", members}}), {}, host)->member.self;
+  }
+  std::string refusal(const variables& more, std::vector<std::string> flags = {}) {
+    return read(with(stateful_set, more), std::move(flags)).error().what;
+  }
+};
+
+TEST_CASE_FIXTURE(option_reading,
+                  "options: one configuration makes a listed host a member, and another a reader") {
+  const node_config member = *read(stateful_set);
+  CHECK(member.kind == node_kind::member);
+  CHECK(member.member.self == 2);
+  CHECK(member.member.members == member_list{{1, "billing-0.billing:7401"},
+                                             {2, "billing-1.billing:7401"},
+                                             {3, "billing-2.billing:7500"}});
+  CHECK(member.member.listen == "0.0.0.0:7401");
+  CHECK(member.member.cluster == "billing");
+  CHECK(member.member.auto_join);
+  CHECK(member.member.process.program == "billing");
+  CHECK(text().empty());
+
+  const node_config other =
+      *read(with(stateful_set, {{"CONFMAN_LISTEN", "0.0.0.0:7401"}}), {}, {"billing-10", {"10.0.0.9"}});
+  CHECK(other.kind == node_kind::reader);
+  CHECK(other.reader.addresses.size() == 3);
+  CHECK(other.reader.cluster == "billing");
+  CHECK(other.reader.listen.empty());
+  CHECK(other.reader.directory == "/nonexistent/data");
+  check_says(text(), "'billing-10' or an IP address of this machine, so this process is a reader");
+}
+
+TEST_CASE_FIXTURE(option_reading, "options: the own entry has the host's name or one of its addresses") {
+  CHECK(id_on({"B", {}}, "a b.Example.com. c") == 2);
+  CHECK(id_on({"b.billing.default.svc", {}}, "a.billing,\n b.billing,\n") == 2);
+  CHECK(id_on({"b.us", {}}, "b.eu,b.us") == 2);
+  CHECK(id_on(pod, "4=10.0.0.6,9=10.0.0.7:1") == 9);
+  CHECK(id_on({"x", {"fd00::1"}}, "[fd00::2],[FD00:0::1]") == 2);
+  CHECK(id_on(pod, "a,localhost") == 2);
+  CHECK(id_on({"10", {}}, "10.0.0.1,ten") == 0);
+  CHECK(id_on({"", {}}, "a,b") == 0);
+  CHECK(read(stateful_set, {"--confman-host-name=billing-2"})->member.self == 3);
+  CHECK(read(stateful_set, {"--confman-id", "1"})->member.self == 1);
+  check_says(refusal({{"CONFMAN_MEMBERS", "billing-1.eu,billing-1.us"}}), "choose one with CONFMAN_ID");
+  check_says(refusal({{"CONFMAN_MEMBERS", "127.0.0.1:1,127.0.0.1:2"}}), "are this machine");
+}
+
+TEST_CASE_FIXTURE(option_reading,
+                  "options: the default listen address opens the port to no further network") {
+  CHECK(read(stateful_set, {}, {"billing-1", {"10.0.0.7", "192.0.2.7"}})->member.listen.empty());
+  CHECK(read(stateful_set, {}, {"billing-1", {"fd00::7"}})->member.listen == "[::]:7401");
+  CHECK(read(with(stateful_set, {{"CONFMAN_MEMBERS", "localhost"}}))->member.listen.empty());
+  CHECK(read(stateful_set, {"--confman-listen=10.0.0.7:1"})->member.listen == "10.0.0.7:1");
+}
+
+TEST_CASE_FIXTURE(option_reading, "options: the user can force the kind") {
+  CHECK(read(stateful_set, {"--confman-kind=reader"})->kind == node_kind::reader);
+  check_says(refusal({{"CONFMAN_KIND", "member"}, {"CONFMAN_HOST_NAME", "desk"}}), "CONFMAN_ID is missing");
+  check_says(refusal({{"CONFMAN_ID", "9"}}), "CONFMAN_ID is 9, which is not in CONFMAN_MEMBERS");
+  const node_config visitor = *read({{"CONFMAN_ADDRESS", "a, b:1"}, {"CONFMAN_PREFIX", "/billing/"}});
+  CHECK(visitor.reader.addresses == std::vector<std::string>{"a:7401", "b:1"});
+  CHECK(visitor.reader.cluster.empty());
+  CHECK(visitor.reader.prefix == "/billing/");
+}
+
+TEST_CASE_FIXTURE(option_reading,
+                  "options: flags override variables, which override the program's defaults") {
+  option_sources from = sources(with(stateful_set, {{"CONFMAN_ELECTION_MS", "600"},
+                                                    {"CONFMAN_CLUSTER", "shop"},
+                                                    {"CONFMAN_LABELS", "zone=eu, rack=4"},
+                                                    {"CONFMAN_BUSY_TIME_PERCENT", "100"},
+                                                    {"CONFMAN_HISTORY_BYTES", ""}}),
+                                {"--confman_election_ms", "900", "--confman-auto-join=false"});
+  from.defaults = {{"cluster", "mine"}, {"history-bytes", "16MiB"}, {"ready-timeout", "1m"}};
+  const node_config config = *startup::read_node_config(from, pod);
+  CHECK(config.member.election_timeout == 900ms);
+  CHECK(config.member.heartbeat_interval == 150ms);
+  CHECK(config.member.cluster == "shop");
+  CHECK(config.member.history_bytes == 16 << 20);
+  CHECK(config.member.process.labels == variables{{"rack", "4"}, {"zone", "eu"}});
+  CHECK(config.member.clients.busy_time_percent == 100);
+  CHECK(!config.member.auto_join);
+  CHECK(config.ready_timeout == 60s);
+  CHECK(!read(stateful_set, {"--confman-first-election-by-majority"})->member.auto_join);
+  CHECK(!read(stateful_set, {"--confman-cluster="})->member.auto_join);
+}
+
+TEST_CASE("options: take_flags() leaves the server its own arguments") {
+  std::vector<const char*> words{"billing",      "-v", "--confman-id",        "2",  "--confman-dev", "file",
+                                 "--confman-ca", "-x", "--confman_cluster=a", "--", "--confman-id",  nullptr};
+  int count = static_cast<int>(words.size()) - 1;
+  CHECK(take_flags(count, words.data()) == std::vector<std::string>{"--confman-id", "2", "--confman-dev",
+                                                                    "--confman-ca", "--confman_cluster=a"});
+  CHECK(std::vector<std::string>(words.begin(), words.begin() + count) ==
+        std::vector<std::string>{"billing", "-v", "file", "-x", "--", "--confman-id"});
+  CHECK(words[static_cast<std::size_t>(count)] == nullptr);
+}
+
+TEST_CASE_FIXTURE(option_reading, "options: an error names its source, its cause and the remedy") {
+  check_says(read({}).error().what, "billing has no cluster: set CONFMAN_MEMBERS=");
+  check_says(refusal({{"CONFMAN_DIRECTORY", ""}}), "CONFMAN_DIRECTORY is missing");
+  check_says(refusal({{"CONFMAN_ID", "two"}}), "CONFMAN_ID: 'two' is not a number from 1");
+  check_says(refusal({}, {"--confman-id=0"}), "--confman-id: '0' is not a number from 1");
+  check_says(refusal({}, {"--confman-memebrs"}), "did you mean --confman-members?");
+  check_says(refusal({}, {"--confman-http=a:1"}), "there is no flag '--confman-http'");
+  check_says(refusal({}, {"--confman-cluster", "--confman-dev"}), "--confman-cluster needs a value");
+  check_says(refusal({{"CONFMAN_MEMBERS", "1=a,b"}}), "give every entry an id");
+  check_says(refusal({{"CONFMAN_MEMBERS", "a,2=b"}}), "give every entry an id");
+  check_says(refusal({{"CONFMAN_MEMBERS", "a,,c"}}), "one of its entries is empty");
+  check_says(refusal({{"CONFMAN_MEMBERS", "1=a,1=b"}}), "list each id once");
+  check_says(refusal({{"CONFMAN_MEMBERS", "7401"}}), "is not a host");
+  check_says(refusal({{"CONFMAN_MEMBERS", "http://a"}}), "a URL is not accepted");
+  check_says(refusal({{"CONFMAN_MEMBERS", "fd00::1"}}), "needs brackets");
+  check_says(refusal({{"CONFMAN_READY_TIMEOUT", "10"}}), "with its unit");
+  check_says(refusal({{"CONFMAN_KIND", "voter"}}), "member, reader or auto");
+  check_says(refusal({{"CONFMAN_RESTORE", "backup"}}), "works only in confmand");
+  check_says(refusal({{"CONFMAN_KIND", "reader"}, {"CONFMAN_PREFIX", "billing"}}),
+             "CONFMAN_PREFIX is 'billing'");
+  check_says(read_node_config({.defaults = {{"directroy", "a"}}}).error().what, "did you mean directory?");
+}
+
+TEST_CASE_FIXTURE(option_reading, "options: incomplete TLS options never mean plain text") {
+  check_says(refusal({{"CONFMAN_TLS_CERTIFICATE", ""}}), "CONFMAN_TLS_CERTIFICATE is empty");
+  check_says(refusal({{"CONFMAN_TLS_CA", "ca.crt"}}), "TLS needs all of CONFMAN_TLS_CERTIFICATE");
+  check_says(refusal({{"CONFMAN_CA", "ca.crt"}, {"CONFMAN_KIND", "reader"}}),
+             "TLS needs all of CONFMAN_CERT");
+  check_says(refusal({{"CONFMAN_ROLE", "a=read:/"}}), "CONFMAN_ROLE needs TLS");
+  CHECK(!refusal({{"CONFMAN_CERT", "/nonexistent/a"}, {"CONFMAN_CA", "/nonexistent/b"}}).empty());
+}
+
+TEST_CASE_FIXTURE(option_reading,
+                  "options: an unknown variable stops nothing, and a misspelt one is reported") {
+  variables others;
+  for (const char* const name : {"PORT", "SERVICE_HOST", "PORT_7401_TCP", "FENCE", "LOCK_KEY", "SEEDS",
+                                 "HTTP", "ACTOR", "SPACE", "CHECK", "TLS", ""})
+    others[std::string("CONFMAN_") + name] = "tcp://10.0.0.1:7401";
+  CHECK(read(with(stateful_set, others)));
+  CHECK(text().empty());
+  CHECK(read(with(stateful_set, {{"CONFMAN_ELECTON_MS", "1"}})));
+  check_says(text(), "did you mean CONFMAN_ELECTION_MS?");
+}
+
+TEST_CASE_FIXTURE(option_reading, "options: the higher layer decides between development and a cluster") {
+  const node_config dev = *read(with(stateful_set, {{"CONFMAN_LISTEN", "0.0.0.0:1"}}), {"--confman-dev"});
+  CHECK(dev.kind == node_kind::development);
+  CHECK(dev.member.listen.empty());
+  CHECK(read({{"CONFMAN_DEV", "1"}, {"CONFMAN_ADDRESS", "a"}})->kind == node_kind::development);
+  CHECK(read({{"CONFMAN_DEV", "1"}}, {"--confman-address=a"})->kind == node_kind::reader);
+  check_says(refusal({{"CONFMAN_DEV", "1"}}), "remove one of them");
+}
+
+TEST_CASE_FIXTURE(option_reading, "options: a client reads the same variables") {
+  const client_options o = *read_client_options(sources(with(stateful_set, {{"CONFMAN_TIMEOUT", "1.5s"}})));
+  CHECK(o.addresses.size() == 3);
+  CHECK(o.request_timeout == 1500ms);
+  CHECK(o.cluster.empty());
+  CHECK(read_client_options(sources(with(stateful_set, {{"CONFMAN_ADDRESS", "1=a:1"}})))->addresses ==
+        std::vector<std::string>{"a:1"});
+  CHECK(read_client_options(sources(stateful_set, {"--confman-dev"}))->addresses ==
+        std::vector<std::string>{"127.0.0.1:7401"});
+  check_says(read_client_options(sources({})).error().what, "set CONFMAN_ADDRESS");
+}
+
+#if defined(NODE_TESTS_WITH_FILES)
+TEST_CASE_FIXTURE(option_reading, "options: a program shares a file with confmand") {
+  const temporary_directory place;
+  const auto saved = [&](const std::string& text) {
+    std::ofstream(*to_path(place / "a.toml")) << text;
+    return variables{{"CONFMAN_CONFIG", place / "a.toml"}};
+  };
+  const variables file = saved(
+      "members = ['billing-0', 'billing-1']\ndirectory = 'data'\nhttp = '127.0.0.1:1'\ncluster = 'shop'\n"
+      "max_state_bytes = 0x10_0000\nsnapshot-on-stop = true\n[labels]\nzone = 'eu'\n");
+  const node_config config = *read(with(file, {{"CONFMAN_CLUSTER", "other"}}));
+  CHECK(config.member.self == 2);
+  CHECK(config.member.directory == place / "data");
+  CHECK(config.member.cluster == "other");
+  CHECK(config.member.max_state_bytes == 1 << 20);
+  CHECK(config.member.snapshot_on_stop);
+  CHECK(config.member.process.labels.at("zone") == "eu");
+  check_says(read(saved("id = 1\nmembrs = 'a'\n")).error().what,
+             "a.toml, line 2: there is no option 'membrs': did you mean members?");
+  check_says(read(saved("members = 'a'\n\nid = 'x'\n")).error().what, "line 3: id: 'x' is not a number");
+  check_says(read(saved("id = 1979-05-27\n")).error().what, "write a whole number");
+  check_says(read(saved("[[[")).error().what, "The file must be TOML");
+  check_says(read({{"CONFMAN_CONFIG", place / "none"}}).error().what, "CONFMAN_CONFIG ");
+}
+#endif
+
+}  // namespace
+}  // namespace confman::testing

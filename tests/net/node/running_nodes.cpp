@@ -1,0 +1,213 @@
+// Real nodes that share one configuration.
+#include <optional>
+
+#include "confman/client.hpp"
+#include "confman/reader.hpp"
+#include "harness.hpp"
+
+namespace confman::testing {
+namespace {
+
+const variables development{{"CONFMAN_DEV", "1"}, {"CONFMAN_LISTEN", "127.0.0.1:0"}};
+
+TEST_CASE("node: in development it logs an address at which a client changes its settings") {
+  node_log log;
+  settings own;
+  auto workers = std::make_optional<setting<int>>(own, setting_key("/workers"), 4);
+  option_sources from = log.sources(development, {"--confman-settings-prefix=/prod/"});
+  from.process.closed = {"/prod/"};
+  const node dev(*read_node_config(from), own);
+  CHECK(dev.kind() == node_kind::development);
+  CHECK(dev.ready());
+  CHECK(dev.as_reader() == nullptr);
+  const std::string address = dev.map().members().incoming.at(0).address;
+  CHECK(eventually([&] { return log.text().find("CONFMAN_ADDRESS=" + address) != std::string::npos; }));
+  client remote(*read_client_options(log.sources({{"CONFMAN_ADDRESS", address}})));
+  remote.put("/prod/workers", "8");
+  CHECK(eventually([&] { return **workers == 8; }));
+  failure refused;
+  remote.put("/prod/wrokers", "8", refused);
+  CHECK(refused.code == errc::bad_value);
+  workers.reset();  // A setting may end before the node.
+  dev.map().put("/prod/workers", "9");
+}
+
+TEST_CASE("node: both forms report a failure in the terms of the options") {
+  node_log log;
+  settings own;
+  check_says(node::start(read_node_config(log.sources({})), own).error().what, "CONFMAN_DEV=1");
+  CHECK_THROWS_AS(node(log.sources({})), failure_exception);
+  const temporary_directory place;
+  variables alone{{"CONFMAN_MEMBERS", "127.0.0.1:" + std::to_string(free_ports(1)[0])},
+                  {"CONFMAN_DIRECTORY", place / "data"},
+                  {"CONFMAN_SNAPSHOT_ON_STOP", "true"}};
+  node::start(read_node_config(log.sources(alone)), own)->map().put("/a", "1");
+  CHECK(node::start(read_node_config(log.sources(alone)), own)->map().status().snapshot != log_index());
+  alone["CONFMAN_CLUSTER"] = "other";
+  const failure refused = node::start(read_node_config(log.sources(alone)), own).error();
+  CHECK(refused.code == errc::wrong_cluster);
+  check_says(refused.what, "Correct CONFMAN_CLUSTER");
+}
+
+#if CONFMAN_THREADS_AFTER_FORK
+TEST_CASE("node: a forked child can read and destroy it, and the parent continues") {
+  node_log log;
+  settings own;
+  std::optional<node> dev(std::in_place, *read_node_config(log.sources(development)), own);
+  dev->map().put("/a", "1");
+  CHECK(in_child([&] {
+          const bool as_documented = !dev->ready() && dev->map().get("/a");
+          dev.reset();
+          return as_documented ? 0 : 1;
+        }) == 0);
+  dev->map().put("/a", "2");
+  CHECK(dev->ready());
+}
+#endif
+
+// Only Linux has all of 127.0.0.0/8, which gives each machine its own address.
+#if defined(__linux__)
+
+// The machines differ only in their host names and in what their disks hold.
+class billing_fleet {
+ public:
+  struct machine {
+    settings own;
+    setting<int> workers{own, "/workers", 4};
+    std::optional<node> running;
+  };
+
+  billing_fleet() { list(3); }
+
+  void list(int members) {
+    std::string all;
+    for (int i = 1; i <= members; ++i) all += host(i) + ":" + std::to_string(port_) + ",";
+    shared["CONFMAN_MEMBERS"] = all;
+  }
+  [[nodiscard]] std::string directory(int i) const { return place / std::to_string(i); }
+  [[nodiscard]] result<node_config> config(int i) {
+    return read_node_config(
+        log.sources(shared, {"--confman-host-name", host(i), "--confman-directory", directory(i)}));
+  }
+  void start(int i) {
+    machine& m = machines_[i];
+    m.running.reset();
+    m.running.emplace(*config(i), m.own);
+  }
+  void stop(int i) { machines_.erase(i); }
+  [[nodiscard]] node& operator[](int i) { return *machines_.at(i).running; }
+  // Returns whether all running machines take `value` after one of them has written it.
+  [[nodiscard]] bool agree_on(int value) {
+    put_surely(machines_.begin()->second.running->map(), "/workers", std::to_string(value));
+    return eventually(
+        [&] {
+          return std::all_of(machines_.begin(), machines_.end(), [value](const auto& m) {
+            return m.second.running->ready() && *m.second.workers == value;
+          });
+        },
+        60s);
+  }
+
+  const temporary_directory place{place_without_stalls()};
+  node_log log;
+  variables shared{{"CONFMAN_READY_TIMEOUT", "0s"},
+                   {"CONFMAN_ELECTION_MS", CONFMAN_SLOWED_DOWN ? "600" : "200"}};
+
+ private:
+  [[nodiscard]] static std::string host(int i) { return "127.0.0." + std::to_string(i); }
+
+  const std::uint16_t port_ = free_ports(1)[0];
+  std::map<int, machine> machines_;
+};
+
+TEST_CASE("node: one configuration gives three members and a reader") {
+  billing_fleet fleet;
+  fleet.shared["CONFMAN_READY_TIMEOUT"] = "20ms";
+  fleet.start(4);
+  fleet.start(1);
+  CHECK(!fleet[1].ready());
+  CHECK(eventually(
+      [&] { return fleet.log.text().find("node 1 is not ready after 20 ms") != std::string::npos; }));
+  fleet.start(2);
+  fleet.start(3);
+  CHECK_MESSAGE(fleet.agree_on(8), fleet.log.text());
+  for (const int i : {1, 2, 3}) CHECK(fleet[i].map().status().id == node_id(i));
+  CHECK(fleet[4].kind() == node_kind::reader);
+  CHECK(fleet[4].as_reader() != nullptr);
+  check_says(fleet.log.text(), "so this process is a reader");
+}
+
+TEST_CASE("node: a directory passes from a reader to a member, but not silently back") {
+  billing_fleet fleet;
+  for (const int i : {1, 2, 3, 4}) fleet.start(i);
+  REQUIRE(fleet.agree_on(8));
+  REQUIRE(eventually([&] { return std::filesystem::exists(fleet.directory(4) + "/reader.state"); }));
+  fleet.list(4);
+  fleet.shared["CONFMAN_JOIN"] = "true";
+  settings unused;
+  CHECK(node::start(fleet.config(4), unused).error().code == errc::directory_in_use);
+  fleet.start(4);
+  CHECK(fleet[4].kind() == node_kind::member);
+  CHECK_MESSAGE(fleet.agree_on(9), fleet.log.text());
+  fleet.stop(4);
+  fleet.list(3);
+  check_says(fleet.config(4).error().what, "holds a member's data");
+  fleet.shared["CONFMAN_KIND"] = "reader";
+  CHECK(fleet.config(4)->kind == node_kind::reader);
+}
+
+TEST_CASE("node: one configuration serves a restart, a replaced disk and a scale-up") {
+  billing_fleet fleet;
+  const auto votes = [&](int i) {
+    return eventually([&] { return fleet[1].map().members().is_voter(node_id(i)); }, 60s);
+  };
+  for (const int i : {1, 2, 3, 4}) fleet.start(i);
+  REQUIRE(fleet.agree_on(5));
+  put_surely(fleet[1].map(), "/kept", "yes");
+
+  for (const int i : {1, 2, 3, 4}) fleet.stop(i);
+  for (const int i : {4, 3, 2, 1}) fleet.start(i);
+  REQUIRE_MESSAGE(fleet.agree_on(6), fleet.log.text());
+
+  fleet.stop(3);
+  std::filesystem::remove_all(fleet.directory(3));
+  fleet.start(3);
+  REQUIRE_MESSAGE(fleet.agree_on(7), fleet.log.text());
+  REQUIRE(votes(3));
+
+  fleet.list(5);
+  for (const int i : {5, 4, 3, 2, 1}) {
+    fleet.start(i);
+    REQUIRE_MESSAGE(fleet.agree_on(10 + i), fleet.log.text());
+  }
+  for (const int i : {1, 2, 3, 4, 5}) {
+    CHECK(votes(i));
+    CHECK(receives(fleet[i].map(), "/kept", "yes"));
+  }
+}
+
+#if defined(MAKE_CERTIFICATES)
+TEST_CASE("node: one configuration gives each member its certificate, and a reader that of a client") {
+  billing_fleet fleet;
+  const std::string certs = fleet.place / "certs";
+  const std::string command = "'" MAKE_CERTIFICATES "' '" + certs + "' billing 1 2 3 app >/dev/null";
+  REQUIRE(std::system(command.c_str()) == 0);
+  fleet.shared.insert({{"CONFMAN_TLS_CERTIFICATE", certs + "/member-{id}.crt"},
+                       {"CONFMAN_TLS_KEY", certs + "/member-{id}.key"},
+                       {"CONFMAN_TLS_CA", certs + "/ca.crt"},
+                       {"CONFMAN_ROLE", "admin=administer; app=read:/,declare"}});
+  check_says(fleet.config(4).error().what, "give it a client certificate with CONFMAN_CERT");
+  fleet.shared.insert(
+      {{"CONFMAN_CERT", certs + "/client-app.crt"}, {"CONFMAN_KEY", certs + "/client-app.key"}});
+  for (const int i : {1, 2, 3, 4}) fleet.start(i);
+  CHECK_MESSAGE(fleet.agree_on(8), fleet.log.text());
+  CHECK(fleet.config(2)->member.tls->self().member == node_id(2));
+  fleet.shared["CONFMAN_CLUSTER"] = "other";
+  check_says(fleet.config(2).error().what, "CONFMAN_TLS_CERTIFICATE belongs to node 2 of cluster 'billing'");
+}
+#endif
+
+#endif
+
+}  // namespace
+}  // namespace confman::testing

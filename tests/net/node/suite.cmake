@@ -1,0 +1,11 @@
+# Options from outside, confman::node, and the maps that need no set-up.
+confman_suite(confman_node_tests net/node 300)
+confman_batches(confman_node_tests "net/node/*.cpp")
+target_link_libraries(confman_node_tests PRIVATE confman::node)
+if(TARGET confman::tls)
+  include(net/with_tls.cmake)
+  confman_with_tls(confman_node_tests)
+endif()
+if(TARGET confman::files)
+  target_compile_definitions(confman_node_tests PRIVATE NODE_TESTS_WITH_FILES)
+endif()
