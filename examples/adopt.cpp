@@ -11,6 +11,6 @@ confman::setting<int> workers{"/billing/workers", 4, {.min = 1}};
 
 int main(int argc, char** argv) {
   const confman::node node("billing", argc, argv);
-  const auto subscription = workers.follow([](int n) { std::cout << n << " workers" << std::endl; });
+  [[maybe_unused]] const auto subscription = workers.follow([](int n) { std::cerr << n << " workers\n"; });
   for (;;) std::this_thread::sleep_for(std::chrono::hours(1));  // The server's own work goes here.
 }
