@@ -76,7 +76,7 @@ std::vector<transaction> trials_of(const branch_values& values, const std::vecto
 }
 
 // Only the value of a setting affects a verdict, so the first request has a short stand-in for each large
-// value. The values are sent only if that verdict shows that a program may read one of them.
+// value. The values are sent only if that verdict has findings, or a program may read one of them.
 control::verdict verdict_on(cluster& in, const invocation& asked, const transaction& t) {
   constexpr std::size_t large_bytes = std::size_t{64} << 10;
   const control::skipped_checks skipped = skipped_checks_of(asked);
@@ -96,7 +96,9 @@ control::verdict verdict_on(cluster& in, const invocation& asked, const transact
       return std::ranges::any_of(found.declared, [&](const std::string& s) { return belongs_to(key, s); });
     };
     const bool is_unused = asked.has("force") && !asked.has("wait");
-    if (is_unused || (found.refusals.empty() && std::ranges::none_of(large, is_declared))) return found;
+    // A member reports nothing about a value that stays the same, but the stand-in looks like a change.
+    const bool has_findings = !found.refusals.empty() || !found.warnings.empty();
+    if (is_unused || (!has_findings && std::ranges::none_of(large, is_declared))) return found;
   }
   return value_of(in.ask(control::check_change{std::move(items), skipped}));
 }

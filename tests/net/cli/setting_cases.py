@@ -326,9 +326,12 @@ def case_a_large_value_is_uploaded_once(c):
             uploads_once("import", "-", "--format", "env", "-y", name="blob=")
             uploads_once("put", "/billing/password", "--force")
             # The verdicts are those on the real value.
-            one("put", "/billing/quota", "--now", "-n", stdin='{"rate": 1' + " " * size + "}")
+            large = 70_000  # The trial of this value has only 5 s.
+            one("put", "/billing/quota", "--now", "-n", stdin='{"rate": 1' + " " * large + "}")
             one("put", "/billing/timeout", "-n", stdin="x" * size, code=1).says("not a duration")
             one("put", "/billing/unknown", "-n", stdin="x" * size, code=1).says("no such setting")
             one("put", "/billin/mode", "-n", stdin="x" * size).says("resembles")
+            one("put", "/billing/legacy", "--force", stdin="x" * large)
+            equal(one("put", "/billing/legacy", stdin="x" * large).err, "")  # The value is unchanged.
         finally:
             forward.shutdown()

@@ -157,9 +157,11 @@ def case_sync_looks_after_its_file(c):
     sync.says("restored link.json").has_done("written", "reloaded", "written", "reloaded").shows({"a": "1"})
     os.rename(c.path("real"), c.path("moved"))
     sync.says("does not exist")
-    c.put("/f/a", "2")
+    revision = c.put("/f/a", "2")
     os.mkdir(c.path("real"))
-    sync.has_done(*["written", "reloaded"] * 3).shows({"a": "2"})
+    # A retry that has read the old value may write that first.
+    sync.until(lambda: sync.events()[-2].get("revision", 0) >= revision, "the reload of the new value")
+    equal((sync.events()[-1]["kind"], sync.content()), ("reloaded", {"a": "2"}))
     c("sync", "/f/", "link.json", "--once", code=1).says("another `confman sync`")
     sync.stop()
     equal((os.path.islink(c.path("link.json")), hidden_files(c, "real")), (True, []))
@@ -322,14 +324,26 @@ def case_sync_follows_the_members(c):
         new.addresses.update(old.addresses)
         new.start(3)
         addresses = ",".join(new.addresses.values())
-        old("members", "add", 3, new.addresses[3])
+
+        def change(*words, already):
+            """A leader refuses while it is new or a member is slow, and its answer may be lost."""
+
+            def attempt():
+                ended = new("members", *words, "-a", addresses, code=None)
+                return ended.code == 0 or already in ended.err
+
+            eventually(attempt, words)
+            new.put("/committed", "1")  # The change precedes this write in the log.
+
+        change("add", 3, new.addresses[3], already="is a member already")
         # The rolling restart makes the client connect again, so it certainly knows the new member.
         for member in (1, 2):
             new.wait_healthy()
             old.restart(member).put("/mv/a", f"after {member}")
             sync.shows({"a": f"after {member}"})
         for member in (1, 2):
-            new.wait_healthy("disk,spare")("members", "remove", member, "-y", "-a", addresses)
+            new.wait_healthy("disk,spare")
+            change("remove", member, "-y", already="is not a member")
             old.kill(member)
         new.put("/mv/a", "3")
         sync.shows({"a": "3"}).stop()
