@@ -56,21 +56,14 @@ add_executable(confman_separate_maps_study studies/separate_maps.cpp)
 target_link_libraries(confman_separate_maps_study PRIVATE confman::confman)
 confman_own_target(confman_separate_maps_study)
 
-foreach(name readers_bench partitions_bench small_member)
+foreach(name readers_bench partitions_bench settings_program small_member)
   add_executable(confman_${name} ${name}.cpp)
   target_link_libraries(confman_${name} PRIVATE confman::confman)
   confman_own_target(confman_${name})
 endforeach()
 
-# code_size.sh measures the README's program.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/README.md")
-file(READ "${PROJECT_SOURCE_DIR}/README.md" readme)
-string(REGEX MATCH "```cpp\n([^`]*)```" first_program "${readme}")
-file(CONFIGURE OUTPUT readme_program.cpp CONTENT "${CMAKE_MATCH_1}" @ONLY)
-add_executable(confman_readme_program "${CMAKE_CURRENT_BINARY_DIR}/readme_program.cpp")
-target_link_libraries(confman_readme_program PRIVATE confman::confman)
 if(LINUX)
-  target_link_options(confman_readme_program PRIVATE LINKER:--gc-sections)
+  target_link_options(confman_settings_program PRIVATE LINKER:--gc-sections)
   target_link_options(confman_small_member PRIVATE LINKER:--gc-sections)
 endif()
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints what confman adds to a stripped program, and what it costs to compile the README's program
+# Prints what confman adds to a stripped program, and what it costs to compile settings_program.cpp
 # header-only at -O0.
 #
 #   benchmarks/code_size.sh [--no-header-only]
@@ -16,7 +16,7 @@ case "$*" in
 esac
 
 install_missing binutils=strip time=/usr/bin/time
-build confman_readme_program confman_small_member
+build confman_settings_program confman_small_member
 begin
 
 # goal_at_most NAME EXPRESSION LIMIT prints the line of goal.hpp for a single figure.
@@ -33,7 +33,7 @@ stripped_bytes() {
 
 echo 'int main() {}' | "${CXX:-c++}" -O2 -x c++ - -o "$data/empty"
 empty=$(stripped_bytes "$data/empty")
-for program in readme_program small_member; do
+for program in settings_program small_member; do
   bytes=$(stripped_bytes "$programs/confman_$program")
   goal_at_most "footprint_${program}_stripped_MB" "($bytes - $empty) / 1e6" 1.5
 done
@@ -41,7 +41,7 @@ done
 if [ -n "$header_only" ]; then
   /usr/bin/time -o "$data/cost" -f '%U %S %M' "${CXX:-c++}" -std=c++20 -O0 -Iinclude -Icompat \
     -DASIO_STANDALONE -DASIO_HAS_STD_ALIGNED_ALLOC=1 -DFMT_HEADER_ONLY \
-    -c "$programs/readme_program.cpp" -o "$data/object"
+    -c benchmarks/settings_program.cpp -o "$data/object"
   read -r user system kibibytes <"$data/cost"
   goal_at_most footprint_header_only_compile_seconds "$user + $system" 45
   goal_at_most footprint_header_only_compile_GB "$kibibytes * 1024 / 1e9" 1.5

@@ -131,6 +131,7 @@ def follow(page, prefix, directory):
     address = free_address(directory)
     with open(page, encoding='utf-8') as file:
         text = file.read().replace('127.0.0.1', address)
+    text = text.replace('--confman-dev', f'--confman-dev --confman-listen {address}:{PORTS[0]}')
     files = FILE.findall(text)
     steps = [step for block in CONSOLE.findall(text) for step in STEP.findall(block)]
     if not files or not any(expected for _, expected in steps):
