@@ -126,6 +126,9 @@ class watched_hosts {
   std::size_t largest_message = 0;
   bool ends_stream_after_page =
       false;  // The next host that sends a part of a batch then forgets its streams.
+  // The next question that opens a stream arrives twice, and this function runs in between.
+  std::function<void()> before_duplicate;
+  bool omits_receipts = false;  // The watcher's host asks as release 0.2.0 does.
 
  private:
   void send(std::uint64_t from, std::uint64_t to, const watch_message& m) {
@@ -134,11 +137,18 @@ class watched_hosts {
     later_.emplace_back([=, this, bytes = encode_watch_message(m)] {
       largest_message = std::max(largest_message, bytes.size());
       watch_message got = *decode_watch_message(bytes.view());
-      if (got.index() == 0) return feeds(to).ask(node_id(from), std::get<0>(got), now_);
+      if (got.index() == 0) return ask(node_id(from), feeds(to), std::get<0>(got));
       if (std::get<1>(got).fate == stream_fate::in_part && std::exchange(ends_stream_after_page, false))
         feeds(from).clear();
       merger_.answered(node_id(from), std::get<1>(std::move(got)), now_);
     });
+  }
+  void ask(node_id from, watch_server& server, watch_question question) {
+    if (omits_receipts && question.turn != 0) question.what.after.reset();
+    server.ask(from, question, now_);
+    if (!before_duplicate || question.turn != 0 || server.size() == 0) return;
+    std::exchange(before_duplicate, nullptr)();
+    server.ask(from, question, now_);
   }
   void deliver(partitioned_batch&& batch) {
     for (const change& c : batch.changes) keys += c.key();
@@ -303,6 +313,54 @@ TEST_CASE("a batch whose stream ends between its pages is delivered once") {
   hosts.watch(0);
   CHECK_FALSE(hosts.ends_stream_after_page);
   CHECK(hosts.keys == "/a/b/c/d/e");
+}
+
+TEST_CASE("a watch misses nothing if a duplicated question opens its stream again") {
+  for (const bool from_now : {false, true}) {
+    for (const bool restarts : {false, true}) {
+      CAPTURE(from_now);
+      CAPTURE(restarts);
+      watched_hosts hosts;
+      hosts.put("/a");
+      hosts.before_duplicate = [&] {
+        if (restarts) hosts.feeds(2).clear();
+        hosts.put("/b");
+      };
+      hosts.watch(from_now ? std::nullopt : std::optional<std::uint64_t>(0));
+      hosts.put("/c");
+      hosts.run();
+      CHECK(hosts.keys == std::string(from_now ? "/b/c" : "/a/b/c"));
+    }
+  }
+}
+
+TEST_CASE("a resync of several batches is complete if a duplicated question opens its stream again") {
+  watched_hosts hosts(1, 1);
+  for (int i = 0; i < 1500; ++i) hosts.put("/b" + std::to_string(i));
+  hosts.before_duplicate = [&] { hosts.put("/a"); };
+  hosts.watch(1);
+  REQUIRE(hosts.batches.size() > 1);
+  CHECK(hosts.batches.back().through.changes_of(0) == 1501);
+  std::set<std::string> known;
+  for (const partitioned_batch& batch : hosts.batches) {
+    if (batch.anew) known.clear();
+    for (const change& c : batch.changes) known.emplace(c.key());
+  }
+  CHECK(known.size() == 1501);
+}
+
+TEST_CASE("a stream continues after right receipts, and for a host that sends none") {
+  for (const bool omits : {false, true}) {
+    watched_hosts hosts;
+    hosts.omits_receipts = omits;
+    for (const char* key : {"/a", "/b", "/c", "/d"}) hosts.put(key, std::string(100 << 10, 'v'));
+    hosts.watch(0);
+    hosts.put("/e");
+    hosts.run();
+    CHECK(hosts.keys == "/a/b/c/d/e");
+    // There are two pages and a further batch, each after its question, and one question is open.
+    CHECK(hosts.remote_messages == 7);
+  }
 }
 
 TEST_CASE("a message about a watch that is cut short, or of another version, is refused") {

@@ -102,6 +102,7 @@ class watch_merger {
     node_id next;                          // The stream is to move to this host.
     std::optional<watch_answer> held;      // It waits for the local replica until `due`.
     bool ahead = false;                    // The local replica lags, so answers don't wait for it.
+    std::uint32_t receipt = 0;             // The next question confirms the last answer with this.
   };
   // The state of the checks of a partition that makes no progress. All watches share it.
   struct partition_check {

@@ -24,7 +24,8 @@ struct watch_question {
   std::uint64_t stream_id = 0;  // the asker's name for it, never used twice
   std::uint64_t turn = 0;       // 0 opens the stream
   bool ends = false;            // closes the stream; there is no answer
-  // In turn 0:
+  // These fields describe the stream in turn 0. In later turns, `what.after` may hold the receipt_for() the
+  // previous answer.
   partition_id partition = 0;
   watch_options what{};
 };
@@ -45,6 +46,10 @@ struct watch_answer {
 };
 
 using watch_message = std::variant<watch_question, watch_answer>;
+
+// Returns a checksum of the position and the changes in one answer. A duplicate of turn 0 opens a stream
+// again, possibly at another revision. The receipt shows whether the asker has the answers of that stream.
+[[nodiscard]] CONFMAN_DECL std::uint32_t receipt_for(const watch_batch& page);
 
 [[nodiscard]] CONFMAN_DECL shared_bytes encode_watch_message(const watch_message& what);
 // Any bytes give a message, or bad_frame.

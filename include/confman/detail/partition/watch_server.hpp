@@ -62,8 +62,9 @@ class watch_server {
     std::uint64_t turn = 0;
     bool asked = true;
     time asked_at{};
-    watch_answer taken;    // The batch that is being sent in pages.
-    std::size_t sent = 0;  // The number of its changes sent so far.
+    watch_answer taken;         // The batch that is being sent in pages.
+    std::size_t sent = 0;       // The number of its changes sent so far.
+    std::uint32_t receipt = 0;  // The next question must confirm the last answer with this.
   };
   using place = std::map<name, served_stream>::iterator;
 

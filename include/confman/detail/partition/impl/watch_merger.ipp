@@ -126,6 +126,7 @@ CONFMAN_DECL bool watch_merger::can_resume_here(partition_id partition, std::uin
 
 CONFMAN_DECL void watch_merger::ask(stream_name name, const watched& w, partition_stream& s, time now) {
   watch_question question{s.stream_id, ++s.turn};
+  question.what.after = s.receipt;
   if (s.stream_id == 0) {
     const std::vector<node_id> hosts = hosts_of(name.partition);
     if (hosts.empty()) {
@@ -223,6 +224,7 @@ CONFMAN_DECL void watch_merger::take_answer(stream_name name, watch_answer&& ans
   watched& w = watches_.at(name.watch);
   partition_stream& s = w.streams.at(name.partition);
   watch_batch& page = answer.batch;
+  s.receipt = receipt_for(page);
   s.idle = answer.taken && page.changes.empty() && !page.anew && !page.from_snapshot;
   if (s.idle && s.turn == 0 && page.through < s.exists && page.through <= s.after.value_or(page.through)) {
     // This replica is behind and has nothing to give. A watch from now on must not begin in its past.

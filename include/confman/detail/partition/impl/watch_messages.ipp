@@ -5,6 +5,7 @@
 
 #include "confman/detail/partition/routed_entry.hpp"
 #include "confman/detail/partition/watch_messages.hpp"
+#include "confman/detail/wire/crc32c.hpp"
 
 namespace confman::detail {
 
@@ -19,6 +20,14 @@ void watch_question_fields(Archive& archive, Question& q) {
 template <class Archive, class Answer>
 void watch_answer_fields(Archive& archive, Answer& a) {
   archive(a.stream_id, a.turn, a.fate, a.taken, a.batch.through, a.batch.from_snapshot, a.batch.anew);
+}
+
+CONFMAN_DECL std::uint32_t receipt_for(const watch_batch& page) {
+  std::string bytes;
+  bounded_writer out(bytes);
+  out(page.through);
+  for (const change& c : page.changes) out(c.revision(), c.key());
+  return crc32c(bytes);
 }
 
 CONFMAN_DECL shared_bytes encode_watch_message(const watch_message& what) {

@@ -33,7 +33,9 @@ inline void drop_reserved_changes(watch_batch& batch) {
 CONFMAN_DECL void watch_server::ask(node_id from, const watch_question& question, time now) {
   const name which{from, question.stream_id};
   const place at = streams_.find(which);
-  if (at != streams_.end() && !question.ends && question.turn == at->second.turn + 1 && !at->second.asked) {
+  // Hosts of release 0.2.0 send no receipts.
+  if (at != streams_.end() && !question.ends && question.turn == at->second.turn + 1 && !at->second.asked &&
+      question.what.after.value_or(at->second.receipt) == at->second.receipt) {
     at->second.turn = question.turn;
     at->second.asked = true;
     at->second.asked_at = now;
@@ -122,6 +124,7 @@ CONFMAN_DECL void watch_server::send_page(place at) {
     page.batch.before.push_back(std::move(all.before[s.sent]));
   }
   s.asked = false;
+  s.receipt = receipt_for(page.batch);
   if (s.sent < all.changes.size()) {
     page.fate = stream_fate::in_part;
   } else {
