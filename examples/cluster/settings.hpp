@@ -38,7 +38,7 @@ struct settings {
   std::string empty_source;            // --restore or --recover-from, if it was given with an empty value
 
   confman::severity log_level = confman::severity::info;
-  std::vector<std::string> warnings;  // about variables that look misspelt
+  std::vector<std::string> warnings;  // about variables that are ignored
   bool check = false;                 // only say whether the settings are good
   bool help = false;
   bool version = false;

@@ -135,6 +135,12 @@ std::string with_dashes(std::string_view name) {
   return dashed;
 }
 
+std::string_view without_blanks(std::string_view text) {
+  constexpr std::string_view blanks = " \t\r\n";
+  text.remove_prefix(std::min(text.size(), text.find_first_not_of(blanks)));
+  return text.substr(0, text.find_last_not_of(blanks) + 1);
+}
+
 std::optional<std::uint64_t> whole_number(std::string_view text) {
   std::uint64_t value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
@@ -158,7 +164,10 @@ std::vector<std::string> take_flags(int& argc, const char** argv) {
     }
     taken.emplace_back(argv[i]);
     const known_option* const known = find_known(std::string_view(word).substr(host_prefix.size()));
-    if (known && !known->has(is_switch) && i + 1 < argc && argv[i + 1][0] != '-')
+    if (!known || i + 1 == argc) continue;
+    // add_flags() refuses `--confman-dev false`, which would otherwise turn the switch on.
+    const std::string next = lowered(argv[i + 1]);
+    if (known->has(is_switch) ? next == "true" || next == "false" : !next.starts_with('-'))
       taken.emplace_back(argv[++i]);
   }
   if (kept != argc) argv[kept] = nullptr;
@@ -186,13 +195,11 @@ std::uint64_t given_option::number(std::string_view part, std::uint64_t least, s
 }
 
 std::vector<std::string> given_option::items() const {
-  constexpr std::string_view blanks = " \t\r\n";
   std::vector<std::string> all;
-  for (std::string_view rest = value; rest.find_first_not_of(blanks) != std::string_view::npos;) {
-    std::string_view item = rest.substr(0, rest.find(','));
+  for (std::string_view rest = without_blanks(value); !rest.empty();) {
+    const std::string_view item = rest.substr(0, rest.find(','));
     rest.remove_prefix(std::min(rest.size(), item.size() + 1));
-    item.remove_prefix(std::min(item.size(), item.find_first_not_of(blanks)));
-    all.emplace_back(item.substr(0, item.find_last_not_of(blanks) + 1));
+    all.emplace_back(without_blanks(item));
   }
   return all;
 }
@@ -204,9 +211,12 @@ given_options::given_options(const option_sources& from, program_kind program) :
     if (!known || !known->serves(program)) refuse_name("the program's defaults: ", "", written);
     add({name, value, "the program's default for " + name, option_layer::defaults});
   }
-  add_environment(from.environment ? *from.environment : own_variables());
   add_flags(from.flags);
-  for (const given_option& config : all("config")) add_file(config);
+  for (const given_option& config : all("config"))
+    if (config.layer == option_layer::flags) add_file(config);
+  add_environment(from.environment ? *from.environment : own_variables());
+  for (const given_option& config : all("config"))
+    if (config.layer != option_layer::flags) add_file(config);
   for (const given_option& one : options_)
     if (one.value.empty() && find_known(one.name)->has(is_secure))
       refuse(one.source + " is empty: give it a value, or leave it out");
@@ -253,10 +263,13 @@ void given_options::add_environment(const std::map<std::string, std::string>& va
     const auto found = variables.find(variable);
     return found != variables.end() && !found->second.empty();
   };
+  const bool is_confmand = program_ == program_kind::confmand;
+  // confmand 0.2.0 required these options and read no variable, so its scripts may use any variable's name.
+  const bool ignores_all = is_confmand && find("id") && find("members") && find("directory") && find("http");
   // An operator's shell has variables for the command line, which must not reconfigure a confmand.
   const bool ignores_shell =
-      program_ == program_kind::confmand && !is_set("CONFMAN_MEMBERS") && !is_set("CONFMAN_CONFIG");
-  for (const auto& [variable, value] : variables) {
+      ignores_all || (is_confmand && !is_set("CONFMAN_MEMBERS") && !is_set("CONFMAN_CONFIG"));
+  for (const auto& [variable, written] : variables) {
     if (!variable.starts_with(variable_prefix)) continue;
     const std::string name = with_dashes(lowered(variable.substr(variable_prefix.size())));
     const known_option* const known = find_known(name);
@@ -266,9 +279,19 @@ void given_options::add_environment(const std::map<std::string, std::string>& va
                             variable_of(meant) + "?");
       continue;
     }
+    const std::string value(without_blanks(written));  // A file of variables may leave line ends in them.
     // An empty variable counts as unset, as it does for the command line.
     const bool is_unset = value.empty() && (!known->has(is_secure) || known->has(of_shell));
     if (is_unset || name == "check" || (ignores_shell && known->has(of_shell))) continue;
+    if (ignores_all) {
+      if (const given_option* const own = find(name); !value.empty() && (!own || own->value != value))
+        warnings_.push_back("the variable " + variable +
+                            " is ignored, because the flags and their file have all of --id, --members, "
+                            "--directory and --http: add the option there instead");
+      continue;
+    }
+    if (value.size() >= 2 && value.front() == value.back() && (value.front() == '"' || value.front() == '\''))
+      refuse(variable + " has quotes as part of its value: remove them, because only a shell does that");
     // A variable can't be repeated, so semicolons separate the roles.
     for (std::size_t begin = 0, end = 0; begin == 0 || begin < value.size(); begin = end + 1) {
       end = std::min(name == "role" ? value.find(';', begin) : std::string::npos, value.size());
@@ -322,14 +345,17 @@ std::string given_options::text(std::string_view name) const {
 std::map<std::uint64_t, std::string> given_options::by_id(std::string_view name,
                                                           std::string_view wanted) const {
   std::map<std::uint64_t, std::string> listed;
-  for (const given_option& one : all(name))
+  for (const given_option& one : all(name)) {
+    std::map<std::uint64_t, std::string> own;
     for (const std::string& item : one.items()) {
       const std::size_t equals = item.find('=');
       const std::optional<std::uint64_t> id = whole_number(std::string_view(item).substr(0, equals));
       if (equals == std::string::npos || !id) one.refuse(item, wanted);
-      if (!listed.emplace(*id, item.substr(equals + 1)).second)
+      if (!own.emplace(*id, item.substr(equals + 1)).second)
         one.refuse(item, "allowed, because its id is already listed: list each id once");
     }
+    for (auto& [id, value] : own) listed[id] = std::move(value);
+  }
   return listed;
 }
 

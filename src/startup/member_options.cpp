@@ -19,9 +19,13 @@ namespace {
 // --- the members
 
 std::string with_port(const given_option& list, const std::string& address) {
-  if (address.find_first_not_of("0123456789") == std::string::npos)
-    list.refuse(address, "a host: write HOST or HOST:PORT, such as 10.0.0.1:7401");
-  const bool has_port = address.find(':') != std::string::npos && !address.ends_with(']');
+  const bool has_colon = address.find(':') != std::string::npos;
+  // With the quote or bracket of a list in its entry, a member would not find itself, and become a reader.
+  const auto fits_name = [](char c) { return is_of_name(c) || c == '-' || c == '.'; };
+  if (address.find_first_not_of("0123456789") == std::string::npos ||
+      (!has_colon && !std::all_of(address.begin(), address.end(), fits_name)))
+    list.refuse(address, "a host: write HOST or HOST:PORT, such as 10.0.0.1:7401, with commas between them");
+  const bool has_port = has_colon && !address.ends_with(']');
   const std::string whole = has_port ? address : address + ":" + std::to_string(default_port);
   if (const result<host_port> parsed = parse_address(whole); !parsed)
     throw failure_exception({errc::bad_address, list.source + ": " + parsed.error().what});
@@ -29,6 +33,7 @@ std::string with_port(const given_option& list, const std::string& address) {
 }
 
 std::string canonical_host(std::string host) {
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
   if (const auto ip = numeric_address(host)) return ip->to_string();
   for (char& c : host) c = in_lower_case(c);
   if (host.ends_with('.')) host.pop_back();

@@ -66,6 +66,8 @@ TEST_CASE_FIXTURE(option_reading, "options: the own entry has the host's name or
   CHECK(id_on({"10", {}}, "10.0.0.1,ten") == 0);
   CHECK(id_on({"", {}}, "a,b") == 0);
   CHECK(read(stateful_set, {"--confman-host-name=billing-2"})->member.self == 3);
+  CHECK(read(stateful_set, {"--confman-members=a,[fd00::1]", "--confman-host-name=[fd00::1]"})->member.self ==
+        2);
   CHECK(read(stateful_set, {"--confman-id", "1"})->member.self == 1);
   check_says(refusal({{"CONFMAN_MEMBERS", "billing-1.eu,billing-1.us"}}), "choose one with CONFMAN_ID");
   check_says(refusal({{"CONFMAN_MEMBERS", "127.0.0.1:1,127.0.0.1:2"}}), "are this machine");
@@ -143,6 +145,39 @@ TEST_CASE_FIXTURE(option_reading, "options: an error names its source, its cause
   check_says(refusal({{"CONFMAN_KIND", "reader"}, {"CONFMAN_PREFIX", "billing"}}),
              "CONFMAN_PREFIX is 'billing'");
   check_says(read_node_config({.defaults = {{"directroy", "a"}}}).error().what, "did you mean directory?");
+}
+
+TEST_CASE_FIXTURE(option_reading, "options: quotes, brackets and line ends never change what a process is") {
+  const node_config config =
+      *read(with(stateful_set, {{"CONFMAN_DIRECTORY", "/data\r"}, {"CONFMAN_HOST_NAME", " billing-2\n"}}));
+  CHECK(config.member.self == 3);
+  CHECK(config.member.directory == "/data");
+  check_says(refusal({{"CONFMAN_DIRECTORY", "\"/data\""}}), "CONFMAN_DIRECTORY has quotes");
+  for (const char* const list : {"[billing-1,a]", "billing-1;a", "1='billing-1'", "$(POD),a"})
+    check_says(refusal({{"CONFMAN_MEMBERS", list}}), "is not a host");
+  std::vector<const char*> words{"billing", "--confman-dev", "false", nullptr};
+  int count = 3;
+  check_says(refusal({}, take_flags(count, words.data())), "takes no separate value");
+}
+
+TEST_CASE("options: no variable changes a command with which confmand 0.2.0 started") {
+  option_sources from{.flags = {"--members=1=a:1", "--directory=data", "--http=a:2", "--priority=1=2",
+                                "--priority=1=3", "--id=1"},
+                      .environment = variables{{"CONFMAN_MEMBERS", "1=a:1"},
+                                               {"CONFMAN_CLUSTER", "other"},
+                                               {"CONFMAN_JOIN", "true"},
+                                               {"CONFMAN_TLS_CA", ""}}};
+  const startup::given_options complete(from, startup::program_kind::confmand);
+  CHECK(complete.find("cluster") == nullptr);
+  CHECK(!complete.is_on("join"));
+  CHECK(complete.by_id("priority", "").at(1) == "3");
+  REQUIRE(complete.warnings().size() == 1);
+  check_says(complete.warnings()[0], "CONFMAN_JOIN is ignored");
+  from.flags.pop_back();
+  from.environment = variables{{"CONFMAN_CLUSTER", "other"}, {"CONFMAN_JOIN", "true"}};
+  const startup::given_options partial(from, startup::program_kind::confmand);
+  CHECK(partial.find("cluster") == nullptr);
+  CHECK(partial.is_on("join"));
 }
 
 TEST_CASE_FIXTURE(option_reading, "options: incomplete TLS options never mean plain text") {

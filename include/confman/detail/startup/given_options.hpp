@@ -44,7 +44,7 @@ class given_options {
   [[nodiscard]] std::vector<given_option> all(std::string_view name) const;
   // Returns the value, or "".
   [[nodiscard]] std::string text(std::string_view name) const;
-  // Parses the lists such as "1=a,2=b" in all(). `wanted` describes an item.
+  // Parses the lists such as "1=a,2=b" in all(); a later list wins. `wanted` describes an item.
   [[nodiscard]] std::map<std::uint64_t, std::string> by_id(std::string_view name,
                                                            std::string_view wanted) const;
 
@@ -63,7 +63,7 @@ class given_options {
 
   [[nodiscard]] program_kind program() const noexcept { return program_; }
   [[nodiscard]] std::string spelled(std::string_view name) const { return startup::spelled(name, program_); }
-  // Returns a message for each variable that looks like a misspelt option.
+  // Returns a message for each ignored variable that was probably meant as an option.
   [[nodiscard]] const std::vector<std::string>& warnings() const noexcept { return warnings_; }
 
  private:
