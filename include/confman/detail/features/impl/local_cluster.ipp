@@ -110,7 +110,8 @@ CONFMAN_DECL local_map::local_map(settings& attached, options o, std::string_vie
 }
 
 CONFMAN_DECL const std::string& local_map::address() const noexcept {
-  return machine_->address;
+  // A callback may call this while the base is being destroyed, when machine_ is gone.
+  return given_options().members.find(given_options().self)->second;
 }
 
 CONFMAN_DECL local_cluster::local_cluster(std::size_t size, const options& o) {
