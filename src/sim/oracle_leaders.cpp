@@ -161,7 +161,8 @@ void oracle::check_promotions(node_id node, const configuration& before, log_ind
   for (const member& m : core.members().incoming) {
     if (!configuration::find(before.learners, m.id)) continue;
     const progress* peer = core.progress_of(m.id);
-    if (peer && peer->match && peer->match + core.options().promotion_lag >= end) continue;
+    if (peer && peer->match && (peer->keeps_up || peer->match + core.options().promotion_lag >= end))
+      continue;
     trace_.fail(invariant::configuration_safety,
                 text(node) + " promotes " + text(m.id) + ", whose log is known up to " +
                     text(peer ? peer->match : log_index{}) + ", by the entry at " + text(core.members_at()));

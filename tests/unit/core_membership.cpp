@@ -335,6 +335,37 @@ TEST_CASE("a learner is promoted only when it answers and is close behind") {
   CHECK(voters_of(cluster[4]) == ids{1, 2, 3, 4});
 }
 
+TEST_CASE("under steady writes, a learner is promoted if it lags by less than an election timeout") {
+  for (const bool keeps_up : {true, false}) {
+    CAPTURE(keeps_up);
+    test_cluster_of cluster(1, [](raft_options& o) { o.promotion_lag = 5; });
+    REQUIRE(cluster.elect(1));
+    (void)cluster.join();
+    CHECK_FALSE(try_change(cluster[1].core(), {add_learner(2)}));
+    CHECK(cluster.tick_all(5));
+    const std::uint32_t timeout = cluster[1].options.election_ticks;
+    std::deque<std::deque<message>> delayed(keeps_up ? 2 : timeout + 2);  // The learner's answers wait here.
+    for (std::uint32_t tick = 0; tick < 6 * timeout; ++tick) {
+      for (int i = 0; i < 10; ++i) REQUIRE_FALSE(cluster[1]->propose(text("x")).code);
+      cluster[1].tick();
+      for (message& answer : delayed.front()) (void)cluster[1]->step(std::move(answer));
+      delayed.pop_front();
+      delayed.emplace_back();
+      for (int round = 0; round < 4; ++round) {
+        cluster.collect();
+        cluster[1].persist();
+        cluster[2].persist();
+        for (message& m : std::exchange(cluster.wire, {}))
+          (m.from == node_id(2) ? delayed.back() : cluster.wire).push_back(std::move(m));
+        cluster.deliver_all();
+      }
+    }
+    REQUIRE(cluster[1]->progress_of(node_id(2))->match + 5 < cluster[1]->commit());
+    const std::error_code refused = try_change(cluster[1].core(), {add_voter(2)});
+    CHECK(refused == (keeps_up ? std::error_code() : make_error_code(errc::learner_behind)));
+  }
+}
+
 TEST_CASE("a learner is sent what is committed, and no more") {
   test_cluster_of cluster(3);
   REQUIRE(cluster.elect(1));

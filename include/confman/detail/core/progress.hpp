@@ -84,6 +84,7 @@ struct progress {
   std::uint32_t probe_ticks = 0;  // since it was last asked, without news
   bool is_voter = false;          // in the configuration in force
   bool reads_notices = false;     // Its release knows durable_notice.
+  bool keeps_up = false;          // It has kept up with the writes of the last election timeout.
 
   // `reads` comes from a message of this follower, and is 0 if the transport doesn't know it.
   void note_format(format_number reads) noexcept {
@@ -117,7 +118,7 @@ struct progress {
   void visit_state(Visitor& visit) const {
     visit(id, incarnation, match, next, state, window, probe_sent, verify, match_at_heartbeat, told_commit,
           round, heard, unheard_ticks, asked, unanswered_ticks, answered_by, fetching, before, probe_ticks,
-          is_voter, reads_notices);
+          is_voter, reads_notices, keeps_up);
   }
 
  private:

@@ -141,7 +141,7 @@ class raft_core {
   // proposes the way out. Errors: not_leader; busy (leadership is being transferred, or the log's tail is
   // full); change_in_flight (an uncommitted configuration is in the log, a joint one isn't left yet, or
   // nothing of this term is committed yet: Ongaro 2015); learner_behind (a learner to be promoted is silent,
-  // not bound to a data directory yet, or behind by more than options.promotion_lag entries);
+  // not bound to a data directory yet, or not close_behind());
   // majority_at_risk (too few of the new voters answer; not with `force`); those of enter_joint().
   CONFMAN_DECL change_proposed propose_change(std::span<const member_change> changes, bool force = false);
   // Leader: appends one configuration that removes the member with the successor's id, and adds the successor
@@ -265,6 +265,9 @@ class raft_core {
   }
   // A leader's view of one follower; null elsewhere.
   [[nodiscard]] CONFMAN_DECL const progress* progress_of(node_id id) const noexcept;
+  // Leader: returns whether this follower lacks at most options.promotion_lag entries, or keeps up with a
+  // load that has more than that in flight.
+  [[nodiscard]] CONFMAN_DECL bool close_behind(const progress& peer) const noexcept;
   // Shows a visitor all that the next inputs and outputs depend on, apart from options(). A copy of a core is
   // an independent core in the same state. Defined in state_visitor.hpp, for those who need it.
   template <class Visitor>
@@ -282,6 +285,7 @@ class raft_core {
     std::vector<progress> peers;  // sorted by id, self included
     read_rounds rounds;
     std::uint32_t period_elapsed = 0;    // of election_ticks: priorities are looked at once in each
+    log_index period_commit;             // the commit index when that period began, or 0
     std::uint32_t priority_elapsed = 0;  // since the election, or since priorities were last looked at
     node_id transfer_to;                 // gone with the role: a step-down leaves nothing in progress
     std::uint32_t transfer_elapsed = 0;
@@ -377,7 +381,7 @@ class raft_core {
   [[nodiscard]] std::optional<bool> is_answering(const member& voter, std::uint32_t lately) const;
   [[nodiscard]] change_proposed check_majority_after(const configuration& next);
   void ask_voters(leader_role& self, std::uint32_t lately);
-  [[nodiscard]] bool close_behind(const progress& peer) const noexcept;
+  void note_who_keeps_up(leader_role& self) const noexcept;
   [[nodiscard]] bool removed_for_good() const noexcept;
 
   // the binding of ids to data directories

@@ -90,7 +90,7 @@ void raft_core::visit_state(Visitor& visit) const {
   visit(std::min<std::uint32_t>(missed_leaders_, 2));
   if (options_.election_ticks > 1) visit(random_);
   if (const auto* self = std::get_if<leader_role>(&role_)) {
-    visit(self->peers, self->rounds, self->period_elapsed, self->transfer_to);
+    visit(self->peers, self->rounds, self->period_elapsed, self->period_commit, self->transfer_to);
     visit(std::max(self->awaited, state_.commit), read_index(*self));
     if (options_.priority_check_ticks != 0) visit(self->priority_elapsed);
     if (self->transfer_to) visit(self->transfer_elapsed);

@@ -96,6 +96,7 @@ CONFMAN_DECL void raft_core::tick_leader(leader_role& self) {
   if (!reached) return become_follower(state_.term, node_id{});
   if (++self.period_elapsed < options_.election_ticks) return;
   self.period_elapsed = 0;
+  note_who_keeps_up(self);
   tick_priority(self);
 }
 

@@ -18,7 +18,16 @@ CONFMAN_DECL vote_result raft_core::count(const votes& answers) const {
 }
 
 CONFMAN_DECL bool raft_core::close_behind(const progress& peer) const noexcept {
-  return peer.match + options_.promotion_lag >= last_for(peer);
+  return peer.keeps_up || peer.match + options_.promotion_lag >= last_for(peer);
+}
+
+// Under steady writes, a follower always lacks the entries of one round trip and one sync, however many those
+// are. It is close enough if it needs less than an election timeout for them (thesis, 4.2.1).
+CONFMAN_DECL void raft_core::note_who_keeps_up(leader_role& self) const noexcept {
+  const bool loaded = self.period_commit && state_.commit > self.period_commit + options_.promotion_lag;
+  for (progress& p : self.peers) p.keeps_up = loaded && p.match > self.period_commit;
+  // A short log needs no mark, which spares the exhaustive search further states.
+  if (state_.commit.value() > options_.promotion_lag) self.period_commit = state_.commit;
 }
 
 // --- changes ---

@@ -107,8 +107,7 @@ CONFMAN_DECL void shard_controller::reconcile(hosted_replica& r, const shard& wa
   const raft_core& core = r.core();
   if (!willing(wanted.leader) || !core.members().is_voter(wanted.leader)) return;
   const progress& transferee = *core.progress_of(wanted.leader);
-  if (transferee.heard && transferee.match &&
-      transferee.match + core.options().promotion_lag >= core.log().last_index() &&
+  if (transferee.heard && transferee.match && core.close_behind(transferee) &&
       groups_.now() - groups_.peer(wanted.leader)->there_since >= election())
     return transfer(r, wanted.leader);
   groups_.busy(r);
