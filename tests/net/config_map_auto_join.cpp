@@ -4,7 +4,6 @@
 #include <atomic>
 #include <mutex>
 
-#include "confman/partitioned_map.hpp"
 #include "confman/restore.hpp"
 #include "net/net_harness.hpp"
 
@@ -182,14 +181,6 @@ TEST_CASE("auto_join: a cluster that began without a name says that it also need
   };
   REQUIRE_FALSE(c.start(o));
   CHECK(eventually([&] { return warned->load(); }, 60s));
-}
-
-TEST_CASE("auto_join: a partitioned_map refuses the option") {
-  options o = quick_options(1, loopback_members(3), "unused");
-  o.auto_join = true;
-  const failure refused = validate(o, partitioning{});
-  CHECK(refused.code == errc::bad_option);
-  CHECK(refused.what.find("with options.join") != std::string::npos);
 }
 
 }  // namespace confman::testing

@@ -116,6 +116,17 @@ TEST_CASE("auto_join: a member that was down during a scale-up finds a leader th
   CHECK(c.becomes_whole(4));
 }
 
+TEST_CASE("auto_join: a member that was down during a scale-up votes for a candidate that it does not know") {
+  auto_joined c(3);
+  c.crash(3);
+  for (const std::uint64_t id : {4U, 5U}) c.start(id, 5);
+  REQUIRE(c.tick_until([&] { return c.members().incoming.size() == 5; }));
+  c.tick(10);
+  for (const std::uint64_t id : {1U, 2U}) c.crash(id);
+  c.start(3, 3);
+  CHECK(c.tick_until([&] { return c.leader() != 0 && c[3]->core().members() == c.members(); }));
+}
+
 TEST_CASE("auto_join: a list that grows during the bootstrap gives one cluster") {
   auto_joining_cluster c;
   c.start(1, 7);
@@ -216,6 +227,7 @@ TEST_CASE("auto_join: a directory that got entries meant for the lost one is not
   c.deliver(leader.envelope(node_id(3), append_request{{}, {}, {}, {leader.log().at(log_index(1))}}));
   c.tick(10);
   REQUIRE(c.has_log(3));
+  CHECK(c.explains(3, "is catching up with the leader"));
   c.start(3, 3);
   CHECK(c.becomes_whole(3));
   CHECK(c[3].observer.failures.empty());

@@ -41,9 +41,6 @@ class auto_join_run {
       c_.tick();
       check();
     }
-    // A member that has missed the scale-up may need the current list to accept a candidate's connection.
-    for (std::uint64_t id = 1; id <= listed_ && c_.leader() == 0; ++id)
-      if (c_[id].bootstrap.incoming.size() != listed_) c_.start(id, listed_);
     const bool heals = c_.tick_until(
         [this] {
           check();

@@ -32,8 +32,10 @@ p::answer there_and_back(const p::answer& sent) {
   // An older version's answer ends before the fields that were appended since.
   std::set<std::size_t> older_sizes;
   if (std::holds_alternative<p::watch_answer>(sent.body)) older_sizes = {bytes.size() - 8};
-  if (const auto* const status = std::get_if<p::status_answer>(&sent.body))
-    older_sizes = {bytes.size() - 165, bytes.size() - 165 - (status->plain_beyond_loopback ? 2 : 1)};
+  if (const auto* const status = std::get_if<p::status_answer>(&sent.body)) {
+    const std::size_t added = 166 + (status->node.problem ? 8 + status->node.problem.what.size() : 0);
+    older_sizes = {bytes.size() - added, bytes.size() - added - (status->plain_beyond_loopback ? 2 : 1)};
+  }
   for (std::size_t size = frame_header_bytes; size < bytes.size(); ++size)
     REQUIRE(static_cast<bool>(p::decode_answer(frame_of(bytes.substr(0, size)))) ==
             older_sizes.contains(size));
@@ -134,6 +136,9 @@ TEST_CASE("clients' protocol: answers keep entries, metrics and errors") {
   CHECK((std::get<p::status_answer>(there_and_back({1, true, {}, status}).body).metrics == status.metrics));
   status.plain_beyond_loopback = true;
   CHECK(std::get<p::status_answer>(there_and_back({1, true, {}, status}).body).plain_beyond_loopback.value());
+  status.node.problem = {errc::no_leader, "it waits"};
+  CHECK(std::get<p::status_answer>(there_and_back({1, true, {}, status}).body).node.problem.what ==
+        "it waits");
 }
 
 TEST_CASE("clients' protocol: errors of the system have the numbers of Linux on every platform") {

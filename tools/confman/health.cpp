@@ -27,6 +27,10 @@ std::string node(node_id id) {
   return fmt::format("node {}", id.value());
 }
 
+std::string own_problem(const member_report& r) {
+  return fmt::format("{} reports: {}", node(r.node.id), r.node.problem.what);
+}
+
 bool is_nearly_full(std::uint64_t used, std::uint64_t limit) {
   return limit != 0 && used >= limit - limit / 10;
 }
@@ -217,6 +221,8 @@ class examination {
       if (all_.is_out_of_reach(id)) continue;
       if (!r)
         problem(silence_of(*members_.find_member(id)));
+      else if (r->node.problem)
+        problem(own_problem(*r));
       else if (r->node.refused_by)
         problem(
             fmt::format("{1} rejects {0}, because the data directory of {0} was replaced: restore the "
@@ -260,6 +266,8 @@ class examination {
             fmt::format("a member of another cluster answers at {}: check that address in --address and in "
                         "`confman members`",
                         word(r.address)));
+      else if (!r.silent && !members_.contains(r.node.id) && r.node.problem)
+        problem(own_problem(r));
       else if (!r.silent && !members_.contains(r.node.id))
         problem(fmt::format("{} is running at {} but is not a member: it was removed, or hasn't joined yet",
                             node(r.node.id), word(r.address)));

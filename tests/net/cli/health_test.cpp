@@ -146,6 +146,12 @@ TEST_CASE("cli: states, disks, bounds, certificates and versions") {
     CHECK(c.said(finding::result::ok).find("2 members hold the same 2 keys") != std::string::npos);
     CHECK(status_view(c, false).find("follower  4     0         -") != std::string::npos);
   }
+  SUBCASE("a member that waits for its replacement says so itself") {
+    c.of(3).node.refused_by = node_id(1);
+    c.of(3).node.problem = {errc::no_leader, "it has asked the leader"};
+    CHECK(c.said() == "node 3 reports: it has asked the leader\n");
+    CHECK(status_view(c, false).find(c.said()) != std::string::npos);
+  }
   SUBCASE("only a hash that is withheld needs another role") {
     for (member_report& r : c.reports) r.state_hash = 0;  // of a revision before the first key
     CHECK(c.said(finding::result::skipped).find("role") == std::string::npos);

@@ -13,6 +13,7 @@ TEST_CASE("options that can't work are named, and nothing is made") {
       {"options.cluster is empty", [](options& o, partitioning&) { o.cluster.clear(); }},
       {"options.self is 9", [](options& o, partitioning&) { o.self = 9; }},
       {"options.priorities", [](options& o, partitioning&) { o.priorities[1] = 2; }},
+      {"options.auto_join", [](options& o, partitioning&) { o.auto_join = true; }},
       {"options.snapshot_on_stop", [](options& o, partitioning&) { o.snapshot_on_stop = true; }},
       {"partitioning.max_config_bytes is 0", [](options&, partitioning& how) { how.max_config_bytes = 0; }},
       {"partitioning.partitions is 0", [](options&, partitioning& how) { how.partitions = 0; }},

@@ -28,7 +28,6 @@ struct node_status {
   // This peer says that `id` is bound to another data directory; 0 means none.
   node_id refused_by;
   // With options.auto_join, this error says why the member has no leader or has not joined, and what to do.
-  // Only the member's own status() has it; clients do not receive it.
   failure problem{};
 };
 

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -46,6 +47,9 @@ class auto_join {
   // Answers the request in `m`, instead of answer_join().
   [[nodiscard]] CONFMAN_DECL join_response answer(const message& m, const join_request& request,
                                                   tick_count now);
+  // Makes the sender a peer if it says that it is a voter, although the configuration lacks it. This member
+  // may have missed a scale-up, and the sender may need its vote. Call it only while there is no leader.
+  CONFMAN_DECL void accept_candidate(const message& m, const join_request& request);
   // Records the answer in `m`.
   CONFMAN_DECL void answered(const message& m, const join_response& response, tick_count now);
   // Records why the transport was refused under this member's id, for explain_wait().
@@ -90,6 +94,7 @@ class auto_join {
   group_owner& owner_;
   std::map<node_id, peer_answer> answers_;  // It has the latest answer of each founder.
   std::map<node_id, claim> claims_;
+  std::set<node_id> accepted_;  // accept_candidate() has made these peers.
   failure id_refused_;
 };
 

@@ -25,6 +25,9 @@ struct join_plan {
   std::map<node_id, std::string> addresses{};  // If that is set, this is options.members.
 };
 
+// No release adds a member whose address ends with this character, because that makes the port invalid.
+inline constexpr char no_addition_mark = '-';
+
 // The newcomer's side.
 class joining {
  public:
@@ -42,6 +45,14 @@ class joining {
   // Updates pending(). Call it after each input.
   void follow(const raft_core& core) noexcept {
     pending_ = wants_change(core) || (pending_ && core.change_under_way());
+  }
+  // Returns whether this directory is pending, and its own configuration does not have it yet.
+  [[nodiscard]] bool wants_addition(const raft_core& core) const noexcept {
+    return pending_ && !is_listed(core);
+  }
+  // Returns whether this member has known no leader for longer than an election usually takes.
+  [[nodiscard]] bool lacks_leader(const raft_core& core, tick_count now) const noexcept {
+    return !core.leader() && now - leader_seen_ >= 4 * interval_;
   }
   // Removes a commit index that the leader may mean for another directory of this id.
   CONFMAN_DECL void screen(message& m, const raft_core& core) const;
@@ -75,9 +86,6 @@ class joining {
   [[nodiscard]] bool wants_change(const raft_core& core) const noexcept {
     return pending_ &&
            !(is_listed(core) && (plan_.request.as_learner || core.members().is_voter(core.options().self)));
-  }
-  [[nodiscard]] bool wants_addition(const raft_core& core) const noexcept {
-    return pending_ && !is_listed(core);
   }
   [[nodiscard]] failure explain_refusal(node_id leader, std::error_code code, const raft_core& core) const;
 

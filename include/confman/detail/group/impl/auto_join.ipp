@@ -100,6 +100,16 @@ CONFMAN_DECL failure auto_join::explain_wait(tick_count now) const {
               (silent.size() == 1 ? " has not answered; start it" : " have not answered; start them")};
 }
 
+// --- scale-up
+
+CONFMAN_DECL void auto_join::accept_candidate(const message& m, const join_request& request) {
+  if (core_.members().contains(m.from) || !request.address.ends_with(no_addition_mark)) return;
+  const std::string address = request.address.substr(0, request.address.size() - 1);
+  if (check_member_address(m.from.value(), address)) return;
+  if (accepted_.size() < max_auto_join_members) accepted_.insert(m.from);
+  if (accepted_.contains(m.from)) owner_.on_contact(m.from, address);
+}
+
 // --- replacement
 
 CONFMAN_DECL join_response auto_join::answer(const message& m, const join_request& request, tick_count now) {

@@ -1,6 +1,7 @@
 // These functions of a group ask to join, answer such requests, and explain why a member is waiting.
 #pragma once
 
+#include <string>
 #include <variant>
 
 #include "confman/detail/group/group.hpp"
@@ -26,6 +27,7 @@ CONFMAN_DECL void group::ask_before_pre_vote(const message& m) {
 
 CONFMAN_DECL std::error_code group::receive_join(const message& m) {
   if (const auto* request = std::get_if<join_request>(&m.body)) {
+    if (auto_join_ && joining_.lacks_leader(core_, now_)) auto_join_->accept_candidate(m, *request);
     owner_.send(core_.envelope(m.from, auto_join_ ? auto_join_->answer(m, *request, now_)
                                                   : answer_join(core_, m.from, m.incarnation, *request)));
     return {};
@@ -44,6 +46,11 @@ CONFMAN_DECL failure group::problem() const {
   if (!auto_join_) return missed_.explain(core_, founding_, now_);
   if (failure refused = joining_.refusal(core_, now_)) return refused;
   if (!core_.log().last_index()) return auto_join_->explain_wait(now_);
+  if (core_.leader() && joining_.wants_addition(core_))
+    return {errc::no_leader,
+            "this member is joining with a new data directory, and is catching up with the "
+            "leader, node " +
+                std::to_string(core_.leader().value()) + "; wait longer"};
   failure why = missed_.explain(core_, founding_, now_);
   if (!why) return why;
   failure lost = auto_join_->explain_lost_directories(now_);

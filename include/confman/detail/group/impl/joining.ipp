@@ -29,11 +29,13 @@ CONFMAN_DECL std::optional<tick_count> joining::next_in(tick_count now, const ra
   return now < next_ ? next_ - now : 1;
 }
 
-// No release adds a member with the address "-". So a directory that was removed without its knowledge cannot
-// come back by asking for its promotion, or for the leader's address.
+// With the mark, a directory that was removed without its knowledge cannot come back by asking for its
+// promotion, or for the leader's address. A voter still tells its address; see auto_join::accept_candidate().
 CONFMAN_DECL join_request joining::request(const raft_core& core) const {
   if (!plan_.automatic || wants_addition(core)) return plan_.request;
-  return {"-", !wants_change(core), plan_.request.priority};
+  const std::string& own = plan_.request.address;
+  const bool tells = core.members().is_voter(core.options().self) && own.size() < max_address_bytes;
+  return {(tells ? own : std::string()) + no_addition_mark, !wants_change(core), plan_.request.priority};
 }
 
 // A new directory may have received entries before the leader refused its answers. The commit index of the
@@ -112,7 +114,7 @@ CONFMAN_DECL bool joining::has_reason(const raft_core& core, tick_count now) con
   const node_id self = core.options().self;
   if (plan_.contacts.empty()) return false;
   // A member that was down during a scale-up may not know the leader, whose connections it then refuses.
-  if (plan_.automatic) return wants_change(core) || (!core.leader() && now - leader_seen_ >= 4 * interval_);
+  if (plan_.automatic) return wants_change(core) || lacks_leader(core, now);
   if (core.members().contains(self))
     return !core.members().is_voter(self) && !was_voter_ &&
            !(plan_.request.as_learner && !core.change_under_way());

@@ -155,9 +155,9 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     monitor_.set_time(std::chrono::steady_clock::now());
     monitor_.started(*group_, options_.directory, found.snapshot_time);
     runtime_.start(g.raft, std::move(handlers));
-    group_
-        ->ask_to_join();  // The transport must know of that before its first hello, or peers would refuse it.
-    update_status();      // The caller of start() may ask for the status at once.
+    // The transport must know of the request before its first hello, or peers would refuse it.
+    group_->ask_to_join();
+    update_status();  // The caller of start() may ask for the status at once.
     if (joins_automatically() && options_.cluster.began_unnamed && !options_.cluster.joins)
       report_failure(source::application,
                      {errc::bad_option,

@@ -202,6 +202,7 @@ inline void handle(const request_context& o, protocol::status&& r) {
   protocol::status_answer told;
   told.node = home.map().status();
   hide_incarnations(told.node.members, o.client.who());
+  if (o.client.speaks() < 2) told.node.problem = {};
   told.cluster = home.settings.cluster;
   told.build = CONFMAN_VERSION_STRING;
   told.ready = is_ready(home);
