@@ -129,7 +129,7 @@ TEST_CASE("cli: members that are silent or behind") {
   }
 }
 
-TEST_CASE("cli: states, disks, bounds, certificates and versions") {
+TEST_CASE("cli: the members' states") {
   made_up c;
   SUBCASE("hashes count only at one revision") {
     c.of(2).state_hash = 78;
@@ -158,6 +158,10 @@ TEST_CASE("cli: states, disks, bounds, certificates and versions") {
     c.of(2).hides_hash = true;
     CHECK(c.said(finding::result::skipped).find("needs a role") != std::string::npos);
   }
+}
+
+TEST_CASE("cli: disks, bounds, certificates and versions") {
+  made_up c;
   SUBCASE("disk") {
     c.of(2).figures.disk_sync_duration.add(100ms, 495);
     c.of(2).figures.disk_sync_duration.add(101ms, 5);
