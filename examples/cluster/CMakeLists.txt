@@ -1,8 +1,16 @@
 # confmand, a host application with an HTTP API, and confman_load, which loads and checks a cluster of them.
+# CONFMAN_DAEMON installs confmand, and builds it even without the other examples.
 
+if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
+  message(FATAL_ERROR "confman: CONFMAN_DAEMON is ON, but confmand runs only on Linux: switch the option off")
+endif()
 include("${PROJECT_SOURCE_DIR}/cmake/confman-server-libraries.cmake")
 if(NOT TARGET confmand_libraries)
   list(JOIN CONFMAND_MISSING " " missing)
+  if(CONFMAN_DAEMON)
+    message(FATAL_ERROR "confman: CONFMAN_DAEMON is ON and some of confmand's dependencies were not found. "
+                        "Install them (Debian: ${missing}).")
+  endif()
   message(STATUS "confman: examples/cluster is not built. Install what it needs (Debian: ${missing}).")
   return()
 endif()
@@ -37,12 +45,25 @@ if(NOT TARGET confman::files)
 endif()
 confman_own_target(confmand)
 
+# The sample configuration stays outside /etc, so an installation never replaces an operator's file.
+if(CONFMAN_DAEMON AND CONFMAN_INSTALL)
+  install(TARGETS confmand COMPONENT daemon)
+  install(FILES confmand.toml DESTINATION "${CMAKE_INSTALL_DATADIR}/confman" COMPONENT daemon)
+  install(FILES confmand.sysusers DESTINATION lib/sysusers.d RENAME confmand.conf COMPONENT daemon)
+  install(CODE "set(confmand_bindir [[${CMAKE_INSTALL_BINDIR}]])"
+          CODE "set(confmand_unit [[${CMAKE_CURRENT_BINARY_DIR}/confmand.service]])"
+          SCRIPT install_unit.cmake COMPONENT daemon)
+endif()
+
 if(CONFMAN_BUILD_TESTS)
   add_executable(confmand_test_shop "${PROJECT_SOURCE_DIR}/tests/net/http/shop.cpp")
   target_link_libraries(confmand_test_shop PRIVATE confman::confman)
   confman_own_target(confmand_test_shop)
 endif()
 
+if(NOT CONFMAN_BUILD_EXAMPLES)
+  return()
+endif()
 include("${PROJECT_SOURCE_DIR}/cmake/confman-httplib.cmake")
 if(NOT TARGET httplib::httplib)
   message(STATUS "confman: cpp-httplib was not found, so confman_load is not built. Install it (Debian: "
