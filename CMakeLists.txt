@@ -20,6 +20,8 @@ option(CONFMAN_CHECK "Build confman::check, the checkers of histories" ${PROJECT
 option(CONFMAN_FILES "Build confman::files, which reads and writes configuration files" OFF)
 option(CONFMAN_TLS "Build confman::tls, TLS by OpenSSL" OFF)
 option(CONFMAN_CLI "Build the command line, confman; needs CONFMAN_FILES" OFF)
+option(CONFMAN_DAEMON "Build and install confmand, even without the other examples" OFF)
+option(CONFMAN_C "Build confman::c, the C API, as a shared library" ${PROJECT_IS_TOP_LEVEL})
 option(CONFMAN_INSTALL "Generate the install rules" ${PROJECT_IS_TOP_LEVEL})
 set(CONFMAN_RAPIDJSON "AUTO" CACHE STRING "Histories in files, by RapidJSON: AUTO (if found), ON or OFF")
 set_property(CACHE CONFMAN_RAPIDJSON PROPERTY STRINGS AUTO ON OFF)
@@ -109,6 +111,10 @@ endif()
 
 include(cmake/confman-node.cmake)
 
+if(CONFMAN_C)
+  include(cmake/confman-c.cmake)
+endif()
+
 # The same library as headers alone.
 add_library(confman_header_only INTERFACE)
 add_library(confman::header_only ALIAS confman_header_only)
@@ -149,6 +155,9 @@ if(CONFMAN_BUILD_TESTS)
 endif()
 if(CONFMAN_BUILD_EXAMPLES AND EXISTS "${PROJECT_SOURCE_DIR}/examples/CMakeLists.txt")
   add_subdirectory(examples)
+endif()
+if(CONFMAN_DAEMON AND NOT TARGET confmand)
+  add_subdirectory(examples/cluster)
 endif()
 if(CONFMAN_BUILD_BENCHMARKS AND EXISTS "${PROJECT_SOURCE_DIR}/benchmarks/CMakeLists.txt")
   add_subdirectory(benchmarks EXCLUDE_FROM_ALL)  # their scripts build them; all of them: benchmarks/all

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <vector>
 
+#include "confman/confman.h"
 #include "confman/setting.hpp"
 #include "goal.hpp"
 #include "puts.hpp"
@@ -42,6 +43,25 @@ double measure(Read read) {
       .median();
 }
 
+// Each read is a call into the shared library.
+void measure_c_api() {
+#if defined(BENCH_WITH_C_API)
+  confman_setting* const number = confman_declare_int("/bench/number", 4, 1, 64, nullptr, nullptr);
+  confman_setting* const flag = confman_declare_bool("/bench/flag", 1, nullptr, nullptr);
+  std::vector<double> of_number, of_flag;
+  for (int round = 0; round < rounds; ++round) {
+    of_number.push_back(measure([number] { return static_cast<std::size_t>(confman_read_int(number)); }));
+    of_flag.push_back(measure([flag] { return static_cast<std::size_t>(confman_read_bool(flag)); }));
+  }
+  bench::goal("c_setting_int_ns", of_number, bench::at_most(5));
+  bench::goal("c_setting_bool_ns", of_flag, bench::at_most(5));
+  confman_setting_free(number);
+  confman_setting_free(flag);
+#else
+  bench::unmeasured_goal("c_setting_int_ns", bench::at_most(5), "it needs -DCONFMAN_C=ON");
+#endif
+}
+
 }  // namespace
 
 int main() {
@@ -56,4 +76,5 @@ int main() {
   bench::figure("read: setting<vector<int>>->size()", of_large.median(), "ns");
   bench::goal("setting_int/atomic_load", of_small.over(atomic), bench::at_most(1.1));
   bench::goal("setting_vector/atomic_load", of_large.over(atomic), bench::at_most(4));
+  measure_c_api();
 }

@@ -1,6 +1,7 @@
 # Installs the libraries, the headers, a CMake package and a pkg-config file. The component `testing` is
 # confman::sim and confman::check, compiled; without it the CMake package has their sources. The components
-# `tls` and `files` are the optional parts, and `node` is confman::node.
+# `tls` and `files` are the optional parts, and `node` is confman::node. The C API is `c_runtime`, which
+# programs load, and `c`, with which they are built.
 
 include(CMakePackageConfigHelpers)
 
@@ -19,6 +20,8 @@ install(CODE [[
   file(GLOB old "${directory}/confman-sim*.cmake" "${directory}/confman-check*.cmake"
                 "${directory}/confman-files*.cmake" "${directory}/confman-tls*.cmake"
                 "${directory}/confman-node*.cmake" "${directory}/../../pkgconfig/confman-node.pc"
+                "${directory}/confman-c.cmake" "${directory}/confman-c-*.cmake"
+                "${directory}/../../pkgconfig/confman-c.pc"
                 "${directory}/../../pkgconfig/confman-files.pc" "${directory}/../../pkgconfig/confman-tls.pc")
   if(old)
     file(REMOVE ${old})
@@ -61,11 +64,9 @@ configure_package_config_file(cmake/confmanConfig.cmake.in confmanConfig.cmake
                               INSTALL_DESTINATION "${confman_package_dir}" NO_CHECK_REQUIRED_COMPONENTS_MACRO)
 # What was written against a version compiles with every later one: tests/promises.
 write_basic_package_version_file(confmanConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
-install(FILES "${CMAKE_CURRENT_BINARY_DIR}/confmanConfig.cmake"
-              "${CMAKE_CURRENT_BINARY_DIR}/confmanConfigVersion.cmake"
-              cmake/confman-dependencies.cmake
-              cmake/confman-parts.cmake
-              cmake/confman-testing.cmake
+set(confman_package_files "${CMAKE_CURRENT_BINARY_DIR}/confmanConfig.cmake"
+                          "${CMAKE_CURRENT_BINARY_DIR}/confmanConfigVersion.cmake" cmake/confman-parts.cmake)
+install(FILES ${confman_package_files} cmake/confman-dependencies.cmake cmake/confman-testing.cmake
         DESTINATION "${confman_package_dir}")
 
 # The prefix is found from where the .pc file lies, so that an installed tree can be moved.
@@ -126,3 +127,15 @@ list(APPEND confman_node_requires fmt)
 list(JOIN confman_node_requires ", " confman_node_requires)
 confman_install_part(node "A member or reader of confman with options from flags, variables or a file"
                      "${confman_node_requires}")
+
+if(CONFMAN_C)
+  install(TARGETS confman_c EXPORT confman-c RUNTIME COMPONENT c_runtime ARCHIVE COMPONENT c
+          LIBRARY COMPONENT c_runtime NAMELINK_COMPONENT c)
+  install(FILES include/confman/confman.h DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}/confman" COMPONENT c)
+  install(EXPORT confman-c NAMESPACE confman:: DESTINATION "${confman_package_dir}" COMPONENT c)
+  # With these, find_package() also works where the C++ library is not installed.
+  install(FILES ${confman_package_files} DESTINATION "${confman_package_dir}" COMPONENT c)
+  configure_file(cmake/confman-c.pc.in confman-c.pc @ONLY)
+  install(FILES "${CMAKE_CURRENT_BINARY_DIR}/confman-c.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig"
+          COMPONENT c)
+endif()

@@ -154,7 +154,7 @@ confman_batches(confman_fuzz "fuzz/clients.cpp fuzz/commands.cpp fuzz/frames.cpp
 target_compile_definitions(confman_fuzz PRIVATE FUZZ_CORPUS="${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus")
 include(fuzz/http/http.cmake)
 # Suites of the parts that operators use; each folder says what it needs.
-foreach(part metrics tls service client cli threads rollouts node)
+foreach(part metrics tls service client cli threads rollouts node c)
   include(net/${part}/suite.cmake)
 endforeach()
 

@@ -10,6 +10,9 @@
 //   map.announce("/services/billing/host-7", "10.0.0.7:8080");            // lasts while this process lives
 #pragma once
 
+// This header must be included before Asio.
+#include "confman/detail/async/boost_clash.hpp"
+
 #include <asio/associated_executor.hpp>
 #include <asio/async_result.hpp>
 #include <asio/bind_executor.hpp>

@@ -6,6 +6,9 @@
 //   for (const auto& each : billing.list("/")) std::cout << each.key();   // prints /rate
 #pragma once
 
+// This header must be included before Asio.
+#include "confman/detail/async/boost_clash.hpp"
+
 #include <concepts>
 #include <cstddef>
 #include <cstdint>

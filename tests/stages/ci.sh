@@ -110,12 +110,20 @@ check_later_versions() {
   done
 }
 
+# The C example runs, and says that it needs a cluster.
+asks_for_options() {  # command...
+  [[ $(env -i "$@" 2>&1) == *CONFMAN_DEV=1* ]]
+}
+
 stage_find_package() {
   build_consumer find_package
   "$build/consumer/find_package/judge"
   "$build/consumer/find_package/world"
   "$build/consumer/find_package/application" --seeds 20
   check_later_versions
+  configure_consumer c -DCMAKE_DISABLE_FIND_PACKAGE_fmt=ON --no-warn-unused-cli
+  cmake --build "$build/consumer/c"
+  asks_for_options "$build/consumer/c/follow"
   ./tests/consumer/parts.sh "$prefix"
 }
 
@@ -132,6 +140,9 @@ stage_pkg_config() {
     echo "error: a program without a partitioned_map contains the request handlers of a partition host"
     return 1
   fi
+  read -ra flags <<<"$(PKG_CONFIG_LIBDIR=$pc pkg-config --cflags --libs confman-c)"
+  gcc examples/c/follow.c -o "$build/consumer/pkg_config_c" "${flags[@]}"
+  asks_for_options "LD_LIBRARY_PATH=$pc/.." "$build/consumer/pkg_config_c"
 }
 
 # --- compatibility with the releases (tests/promises/README.md) ---
@@ -182,5 +193,5 @@ check_sources() {  # folder target...
 stage_gcc() {
   configure release -B "$build/gcc" -DCMAKE_CXX_COMPILER=g++ -DCONFMAN_LIBRARY_BATCHES=ON \
     -DCONFMAN_BUILD_TESTS=OFF
-  check_sources gcc confman_{cli,simulator,checker} confmand
+  check_sources gcc confman_{cli,simulator,checker,c} confmand follow_c
 }

@@ -6,7 +6,7 @@ computing_suites="confman_sim:2 confman_unit:2 confman_storage confman_scale_sim
   confman_check_tests confman_partition_tests confman_files_tests confman_reader_tests confman_fuzz
   confman_formats confman_paper confman_cli_tests"
 timed_suites="confman_net:4 confman_client_tests confman_tls_tests confman_service_tests confman_partition_net
-  confman_reader_net confman_node_tests confman_metrics_tests confman_portable"
+  confman_reader_net confman_node_tests confman_c_tests confman_metrics_tests confman_portable"
 # Timed tests mostly wait, so more of them run at once than there are processors.
 timed_width=$(($(nproc) + 2))
 
@@ -30,7 +30,7 @@ stage_shell() {
 stage_build_programs() {
   configure test
   build_targets test confmand{,_test_shop} confman_{load,cli,cli_host,kill,check,state_bench,metrics_tests} \
-    confman_rollout_process parcels_{1,2}
+    confman_rollout_process parcels_{1,2} follow_c boost_server
 }
 
 stage_build_suites() {

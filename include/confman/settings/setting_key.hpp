@@ -16,6 +16,8 @@ inline void a_key_starts_with_a_slash() {}
 inline void a_key_has_no_nul() {}
 inline void a_key_has_at_most_512_bytes() {}
 
+struct declared_key;
+
 }  // namespace detail
 
 // A key is either a literal such as "/billing/timeout", which is checked at compile time, or comes from
@@ -54,6 +56,10 @@ class setting_key {
   [[nodiscard]] constexpr bool is_literal() const noexcept { return own_ == nullptr; }
 
  private:
+  friend struct detail::declared_key;
+
+  setting_key(const char* text, std::size_t bytes, const char* file, int line) noexcept
+      : text_(text), bytes_(bytes), file_(file), line_(line) {}
   setting_key(std::string_view text, const char* file, int line)
       : bytes_(text.size()), file_(file), line_(line), own_(new char[text.size() + 1]) {
     text.copy(own_, text.size());
@@ -66,5 +72,17 @@ class setting_key {
   int line_;
   char* own_ = nullptr;
 };
+
+namespace detail {
+
+// The C API learns its keys at run time, but they belong in the catalog, as literals do.
+struct declared_key {
+  // `text` must outlive the key. Messages name the declaration as `place`.
+  [[nodiscard]] static setting_key of(std::string_view text, const char* place) noexcept {
+    return {text.data(), text.size(), place, 0};
+  }
+};
+
+}  // namespace detail
 
 }  // namespace confman

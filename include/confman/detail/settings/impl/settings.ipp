@@ -133,7 +133,7 @@ CONFMAN_DECL setting_value& settings_registry::declare(const setting_key& key, c
   fresh->registry = shared_from_this();
   fresh->key = record;
   fresh->type = what.type;
-  fresh->place = std::string(key.file()) + ":" + std::to_string(key.line());
+  fresh->place = key.file() + (key.line() == 0 ? "" : ":" + std::to_string(key.line()));
   fresh->variable = variable;
   fresh->users = 1;
   fresh->lasting = lasting;

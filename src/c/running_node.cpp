@@ -1,0 +1,120 @@
+#include "running_node.hpp"
+
+#include <thread>
+
+#include "confman/detail/client/command_line.hpp"
+
+namespace confman::detail::c_api {
+
+running_node::use::use(std::shared_ptr<running_node> of) : of_(std::move(of)) {
+  if (of_->process_.forked_since()) throw failure_exception(failure(errc::process_forked));
+  // The count precedes the check, so either end() sees this use or this thread sees the stop.
+  ++of_->uses_;
+  if (!of_->stopping_) return;
+  of_->leave();
+  throw failure_exception(failure(errc::stopped));
+}
+
+running_node::running_node(std::shared_ptr<callback_gate> gate, node_config config, settings& attached)
+    : gate_(std::move(gate)),
+      kind_(config.kind == node_kind::member   ? CONFMAN_KIND_MEMBER
+            : config.kind == node_kind::reader ? CONFMAN_KIND_READER
+                                               : CONFMAN_KIND_DEVELOPMENT),
+      reach_(config.kind == node_kind::reader ? config.reader.prefix : "/"),
+      node_(std::in_place, std::move(config), attached) {}
+
+running_node::running_node(std::shared_ptr<callback_gate> gate, client_options options)
+    : gate_(std::move(gate)),
+      kind_(CONFMAN_KIND_CLIENT),
+      probe_(std::make_shared<probe>()),
+      client_log_(options.on_log),
+      client_(std::in_place, std::move(options)) {
+  (void)ready();
+}
+
+void running_node::leave() noexcept {
+  if (--uses_ != 0 || !stopping_) return;
+  const std::lock_guard lock(mutex_);
+  changed_.notify_all();
+}
+
+void running_node::stop() noexcept {
+  const uncancellable throughout;
+  const std::shared_ptr<running_node> self = shared_from_this();  // A callback may free the handle meanwhile.
+  const bool is_first = !stopping_.exchange(true);
+  if (process_.forked_since()) {
+    if (!is_first) return;
+    node_.reset();  // This frees the settings for a node of the child.
+    client_.reset();
+  } else if (callback_gate::in_callback()) {
+    // Joining the node's threads here could deadlock with a callback that is waiting for this one.
+    (void)gate_->close();
+    if (is_first) in_background([self] { self->end(); });
+  } else if (is_first) {
+    end();
+  } else {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [this] { return ended_; });
+  }
+}
+
+void running_node::end() noexcept {
+  try {
+    node_ ? node_->map().stop() : command_line::close(*client_);  // This ends the calls in progress.
+  } catch (
+      const std::exception&) {  // NOLINT(bugprone-empty-catch): without memory, they end at their deadlines
+  }
+  std::unique_lock lock(mutex_);
+  changed_.wait(lock, [this] { return uses_ == 0; });
+  lock.unlock();
+  node_.reset();
+  client_.reset();
+  (void)gate_->close();
+  lock.lock();
+  ended_ = true;
+  changed_.notify_all();
+}
+
+bool running_node::ready() {
+  if (node_) return node_->ready();
+  if (probe_->succeeded) return true;
+  if (probe_->pending.exchange(true)) return false;
+  try {
+    client_->async_status({}, [asked = probe_](std::error_code code, const member_status& answer) {
+      if (!code && answer.ready) asked->succeeded = true;
+      asked->pending = false;
+    });
+  } catch (...) {
+    probe_->pending = false;
+    throw;
+  }
+  return false;
+}
+
+void running_node::wait_until_ready(std::chrono::milliseconds limit) {
+  if (node_) {
+    throw_if(node_->map().last_failure());
+    return throw_if(as_reader() ? as_reader()->wait_until_ready(limit) : map()->wait_until_ready(limit));
+  }
+  const auto deadline = std::chrono::steady_clock::now() + limit;
+  while (!ready()) {
+    if (stopping_) throw failure_exception(failure(errc::stopped));
+    if (callback_gate::in_callback()) throw failure_exception(failure(errc::would_deadlock));
+    if (std::chrono::steady_clock::now() >= deadline) {
+      const failure last = client_->last_failure();
+      fail(CONFMAN_ERR_TIMED_OUT,
+           "the client has found no ready member after " + std::to_string(limit.count()) + " ms: " +
+               (last ? last.what : "check that a majority of the members are running, or wait longer"));
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
+}
+
+void running_node::require_in_reach(std::string_view key, bool is_prefix) const {
+  if (key.starts_with(reach_) || (is_prefix && reach_.starts_with(key))) return;
+  fail(CONFMAN_ERR_UNSUPPORTED, "this node is a reader of " + detail::quoted(reach_) +
+                                    ", so it does not hold " + detail::quoted(key) +
+                                    ": widen CONFMAN_PREFIX, or use a client from confman_connect()");
+}
+
+}  // namespace confman::detail::c_api

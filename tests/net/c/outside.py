@@ -1,0 +1,191 @@
+"""The cases of tests/net/c_api_test.sh: outside.py BUILD [CASE...]"""
+
+import contextlib
+import os
+import re
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import traceback
+from pathlib import Path
+
+BUILD = Path(sys.argv[1])
+HEADER = Path('include/confman/confman.h').read_text()
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith('CONFMAN_')}
+ENVIRONMENT['LD_LIBRARY_PATH'] = str(BUILD)
+DEVELOPMENT = ['--confman-dev', '--confman-listen=127.0.0.1:0']
+LIMIT_S = 120
+
+
+def run(*command, text=None):
+    return subprocess.run(
+        command, input=text, env=ENVIRONMENT, capture_output=True, text=True, timeout=LIMIT_S, check=False
+    )
+
+
+def passes(*command, text=None):
+    done = run(*command, text=text)
+    assert done.returncode == 0, f'{command} ended with {done.returncode}: {done.stderr[-2000:]}'
+    return done.stdout
+
+
+class Program:
+    def __init__(self, process, log):
+        self.process, self.log = process, log
+
+    def wait_for(self, pattern):
+        deadline = time.monotonic() + LIMIT_S
+        while not (found := re.search(pattern, self.log.read_text())):
+            assert self.process.poll() is None and time.monotonic() < deadline, self.log.read_text()
+            time.sleep(0.02)
+        return found
+
+    def put(self, value):
+        address = self.wait_for(r'CONFMAN_ADDRESS=(\S+)\n')[1]
+        return run(BUILD / 'tools/confman/confman', '--address', address, 'put', '/billing/workers', value)
+
+
+@contextlib.contextmanager
+def running(*command):
+    """Yields the program in development mode, and expects it to end by SIGTERM with status 0."""
+    with tempfile.NamedTemporaryFile('a') as log:
+        process = subprocess.Popen([*command, *DEVELOPMENT], env=ENVIRONMENT, stdout=log, stderr=log)
+        try:
+            yield Program(process, Path(log.name))
+            process.terminate()
+            assert process.wait(LIMIT_S) == 0, Path(log.name).read_text()
+        finally:
+            process.kill()
+            process.wait()
+
+
+def follows_setting(*command, then=lambda program: None):
+    refused = run(*command)
+    assert refused.returncode == 1 and 'CONFMAN_DEV=1' in refused.stderr, refused
+    with running(*command) as program:
+        program.wait_for(r'(?m)^4 workers\n')
+        for value, reason in (('0', 'minimum'), ('many', 'many')):
+            wrong = program.put(value)
+            assert wrong.returncode != 0 and reason in wrong.stderr, wrong
+        assert (right := program.put('16')).returncode == 0, right
+        program.wait_for(r'(?m)^16 workers\n')
+        then(program)
+
+
+def case_c():
+    follows_setting(BUILD / 'examples/c/follow_c')
+
+
+def case_python():
+    follows_setting(sys.executable, 'examples/c/follow.py')
+
+
+def case_boost_server():
+    def ask(program):
+        port = int(program.wait_for(r'listening at 127.0.0.1:(\d+)\n')[1])
+        with socket.create_connection(('127.0.0.1', port), LIMIT_S) as peer, peer.makefile() as lines:
+            assert lines.read() == '16 workers\n'
+
+    follows_setting(BUILD / 'examples/c/boost_server', then=ask)
+
+
+def case_exports():
+    declared = set(re.findall(r'(?m)^CONFMAN_API [^(]*\b(confman_\w+)\(', HEADER))
+    listed = passes('nm', '--dynamic', '--defined-only', BUILD / 'libconfman-c.so.0').splitlines()
+    exported = {line.split()[-1] for line in listed}
+    assert len(declared) > 50 and exported == declared, exported ^ declared
+    tests = ''.join(path.read_text() for path in Path('tests/net/c').glob('*') if path.is_file())
+    assert not (untested := [name for name in declared if not re.search(rf'\b{name}\b', tests)]), untested
+
+
+def case_comments():
+    for comment, name in re.findall(r'((?://.*\n)+)CONFMAN_API [^(]*\b(\w+)\(', HEADER):
+        assert all(topic in comment for topic in ('Ownership:', 'Threads:', 'Errors:')), name
+
+
+def case_error_numbers():
+    documented = re.findall(r'(?m)^\| (\d+) \| `(\w+)` \|', Path('docs/reference/errors.md').read_text())
+    declared = re.findall(r'CONFMAN_ERR_(\w+) = (\d{1,3}),', HEADER)
+    assert len(declared) > 50 and [(number, name.lower()) for name, number in declared] == documented
+
+
+def case_standards():
+    warnings = ['-Wall', '-Wextra', '-Wconversion', '-Wundef', '-pedantic', '-Werror']
+    for compiler in ('g++', 'clang++'):
+        for standard in ('c99', 'c17', 'c++11', 'c++14', 'c++17', 'c++20'):
+            language = ['-xc++'] if '+' in standard else ['-xc', '-Wstrict-prototypes']
+            command = ['gcc' if compiler == 'g++' else 'clang', *language, f'-std={standard}', *warnings]
+            passes(*command, '-Iinclude', '-fsyntax-only', '-', text='#include <confman/confman.h>\n')
+
+
+def case_boost_clash():
+    """The preprocessor finds the clash, so this case needs to compile nothing."""
+    version = passes('g++', '-xc++', '-E', '-P', '-', text='#include <boost/version.hpp>\nBOOST_VERSION\n')
+    clashes = 107400 <= int(version.split()[-1]) < 107700
+
+    def errors(compiler, *headers):
+        text = ''.join(f'#include <{header}>\n' for header in ('utility', *headers))
+        flags = ['-std=c++20', '-Iinclude', '-DCONFMAN_COMPILED', '-xc++', '-E', '-o', os.devnull, '-']
+        return re.findall(r'error: (.*)', run(compiler, *flags, text=text).stderr)
+
+    boost = 'boost/asio/io_context.hpp'
+    orders = [(boost, f'confman/{name}.hpp') for name in ('confman', 'client', 'reader', 'lock', 'scope')]
+    for compiler in ('g++', 'clang++'):
+        for order in [*orders, ('confman/confman.hpp', boost)]:
+            found = errors(compiler, *order)
+            if clashes:
+                assert len(found) == 2 and 'confman/node.hpp' in found[0] and 'confman ends here' in found[1], found
+            else:
+                assert not found, found
+    assert not errors('clang++', 'confman/node.hpp', 'confman/confman.h', boost)
+    assert not errors('clang++', boost, 'confman/node.hpp', 'confman/confman.h')
+    assert not errors('clang++', 'boost/asio/buffer.hpp', 'confman/confman.hpp', 'asio.hpp')
+
+
+def case_exit_and_dlclose():
+    with tempfile.TemporaryDirectory() as work:
+        program = f'{work}/endings'
+        passes('gcc', '-std=c99', '-Iinclude', 'tests/net/c/endings.c', '-o', program, '-ldl', '-pthread')
+        for how in ('exit', 'exit-in-callback', 'free-at-exit', 'dlclose'):
+            assert passes(program, how, *DEVELOPMENT) == 'ended\n', how
+
+
+def case_interpreter_shutdown():
+    """Callbacks arrive all the time, and the program frees nothing."""
+    script = """
+import threading
+from follow import *
+workers = lib.confman_declare_int(b'/billing/workers', 4, 1, 10000, None, None)
+node, argv = c_void_p(), (c_char_p * 4)(*map(os.fsencode, sys.argv))
+check(lib.confman_start(b'billing', byref(c_int(3)), argv, None, byref(node)))
+calls = threading.Semaphore(0)
+def toggle(*_):
+    calls.release()
+    lib.confman_announce(node, b'/billing/workers', b'%d' % (lib.confman_read_int(workers) % 8 + 1), 1, 0)
+lib.confman_announce.argtypes = [c_void_p, c_char_p, c_char_p, c_int64, c_int64]
+callback = ChangeCallback(toggle)
+check(lib.confman_follow(workers, callback, None))
+for _ in range(20):
+    calls.acquire()
+"""
+    passes('env', 'PYTHONPATH=examples/c', sys.executable, '-B', '-', *DEVELOPMENT, text=script)
+
+
+def main():
+    cases = sys.argv[2:] or [name.removeprefix('case_') for name in globals() if name.startswith('case_')]
+    failed = 0
+    for name in cases:
+        try:
+            globals()['case_' + name]()
+            print('ok  ', name, flush=True)
+        except (AssertionError, OSError, subprocess.SubprocessError):
+            print('FAIL', name, traceback.format_exc(), flush=True)
+            failed += 1
+    print(f'{len(cases) - failed} passed, {failed} failed')
+    return 1 if failed else 0
+
+
+if __name__ == '__main__':
+    sys.exit(main())

@@ -1,0 +1,11 @@
+# The C API, through the shared library. tests/net/c_api_test.sh runs its examples.
+if(NOT confman_c_programs)
+  return()
+endif()
+confman_suite(confman_c_tests net/c 300)
+confman_batches(confman_c_tests "net/c/*.cpp")
+# It has its own target, because the suite's precompiled header is C++.
+add_library(confman_from_c OBJECT net/c/from_c.c)
+target_link_libraries(confman_from_c PUBLIC confman::c)
+confman_own_c_target(confman_from_c)
+target_link_libraries(confman_c_tests PRIVATE confman_from_c)
