@@ -1,54 +1,127 @@
 #!/usr/bin/env bash
-# The Debian package that `cpack -G DEB` makes: installed below a root of its own, used there by CMake and by
-# pkg-config, and removed without a trace. This machine's own packages stay as they are.
+# Installs the Debian packages that `cpack -G DEB` makes below a root of their own, uses them from outside the
+# checkout, and purges them. This machine's own packages, users and services stay as they are.
 #
-#   tests/deb.sh BUILD   of a build directory with the library built, such as build/library
+#   tests/deb.sh BUILD   BUILD is a finished build of the preset `release` or `test`, such as build/release.
 set -euo pipefail
+built=$(cd "${1:?usage: tests/deb.sh BUILD, such as build/release}" && pwd)
 cd "$(dirname "$0")/.."
-built=$(cd "${1:?usage: tests/deb.sh BUILD, such as build/library}" && pwd)
-work=$PWD/build/deb
-root=$work/root
-rm -rf "$work"
-mkdir -p "$root"/var/lib/dpkg/{info,updates,triggers}
-touch "$root/var/lib/dpkg/status"
-
+source tests/lib/counted.sh
+source tests/lib/outside.sh
 source tests/lib/packages.sh
-install_missing dpkg-dev=dpkg-shlibdeps file=file  # CPack asks them which libraries the command line needs
-cpack -G DEB --config "$built/CPackConfig.cmake" -B "$work"
-package=$(find "$work" -maxdepth 1 -name 'libconfman-dev_*.deb')
-dpkg-deb --info "$package"
-dpkg-deb --contents "$package" | awk '{print $6}' | grep -v '/confman/.*[hi]pp$'
 
-# apt says what it would install; a dependency that this machine lacks, or has in another version, ends here.
-apt-get install --simulate --no-install-recommends "$package"
+# CPack asks the first two which libraries the programs need.
+install_missing dpkg-dev=dpkg-shlibdeps file=file python3=python3 systemd=systemd-sysusers
+logs=$PWD/build/deb/logs
+root=$work/root
+names=(libconfman-c0 libconfman-dev confman confmand)
+configuration=etc/confmand/confmand.toml
 
-# --force-depends: that root has nothing else.
-dpkg --root="$root" --force-depends --force-not-root --install "$package"
+package() { find "$work" -maxdepth 1 -name "$1_*.deb" | grep .; } # name
+
+make_packages() {
+  local name
+  cpack -G DEB --config "$built/CPackConfig.cmake" -B "$work"
+  for name in "${names[@]}"; do
+    if ! package "$name"; then
+      echo "error: CPack made no package $name; build with CONFMAN_C, CONFMAN_CLI and CONFMAN_DAEMON"
+      return 1
+    fi
+    dpkg-deb --info "$(package "$name")"
+  done
+}
+
+# This fails if the machine lacks a dependency, or has another version of it.
+simulate_apt() { apt-get install --simulate --no-install-recommends "$work"/*.deb; }
+
+check_library_package() {
+  local runtime version
+  runtime=$(package libconfman-c0)
+  version=$(dpkg-deb --field "$runtime" Version)
+  [ "$(dpkg-deb --info "$runtime" shlibs)" = "libconfman-c 0 libconfman-c0 (>= ${version%-*})" ]
+  [ "$(dpkg-deb --info "$runtime" triggers)" = "activate-noawait ldconfig" ]
+  dpkg-deb --field "$runtime" Depends | grep -F 'libstdc++6'
+  dpkg-deb --field "$(package libconfman-dev)" Depends | grep -F "libconfman-c0 (= $version)"
+  # A later libconfman-c1 must be installable beside it, so each file has the ABI's number in its path.
+  dpkg-deb --fsys-tarfile "$runtime" | tar -t >"$work/files"
+  grep '/libconfman-c\.so\.0$' "$work/files"
+  if grep -vE '/$|/libconfman-c\.so\.0|/libconfman-c0/' "$work/files"; then return 1; fi
+}
+
+# The root has no shell and none of the dependencies, so the packages' scripts run outside it with DPKG_ROOT.
+run_dpkg() {
+  dpkg --root="$root" --log="$work/dpkg.log" --force-depends,not-root,script-chrootless,bad-path "$@"
+}
+
+install_packages() {
+  mkdir -p "$root"/var/lib/dpkg/{info,updates,triggers} "$root/${configuration%/*}"
+  touch "$root/var/lib/dpkg/status"
+  echo "# the operator's file" >"$root/$configuration"
+  run_dpkg --install "$work"/*.deb
+}
+
+check_service() {
+  grep -Fx "ExecStart=/usr/bin/confmand --config /$configuration" \
+    "$root/usr/lib/systemd/system/confmand.service"
+  grep '^confmand:' "$root/etc/passwd"
+  [ "$(<"$root/$configuration")" = "# the operator's file" ]
+  [ ! -e "$root/etc/systemd" ] # An enabled service would have a link there.
+}
 
 # The package has no compiled confman::sim and confman::check: these come from their sources.
-cmake -S tests/consumer/find_package -B "$work/consumer" -G Ninja -DCMAKE_PREFIX_PATH="$root/usr" \
-  -DCMAKE_CXX_COMPILER_LAUNCHER="$(command -v ccache || true)"
-cmake --build "$work/consumer" --target consumer judge
-"$work/consumer/consumer"
-"$work/consumer/judge"
+use_with_cmake() {
+  cmake -S tests/consumer/find_package -B "$work/consumer" -G Ninja -DCMAKE_PREFIX_PATH="$root/usr"
+  cmake --build "$work/consumer" --target consumer judge
+  "$work/consumer/consumer"
+  "$work/consumer/judge"
+}
 
-pc=$(dirname "$(find "$root" -name confman.pc)")
-read -ra flags <<<"$(PKG_CONFIG_PATH=$pc pkg-config --cflags --libs confman)"
-g++ -std=c++20 tests/consumer/main.cpp -o "$work/pkg_config" "${flags[@]}"
-"$work/pkg_config"
+three_processes() { python3 tests/net/three_processes.py "$root/usr/bin/confman" "$1"; } # program
 
-# What was built of the optional parts is in the packages.
-for part in tls files; do
-  if [ -e "$built/libconfman_$part.a" ]; then ls "$pc/confman-$part.pc" "$pc/../libconfman_$part.a"; fi
-done
-if [ -e "$built/tools/confman/confman" ]; then
-  dpkg-deb --extract "$work"/confman_*.deb "$work/cli"
-  "$work/cli/usr/bin/confman" --version
-fi
+use_with_pkg_config() { # package source compiler...
+  local flags
+  local -a words
+  flags=$(PKG_CONFIG_PATH=$libraries/pkgconfig pkg-config --cflags --libs "$1")
+  read -ra words <<<"$flags"
+  (cd "$work/user" && "${@:3}" "$2" -o "${2%.*}" "${words[@]}")
+  three_processes "$work/user/${2%.*}"
+}
 
-dpkg --root="$root" --force-not-root --purge libconfman-dev
-left=$(find "$root" -ipath '*confman*')
-if [ -n "$left" ]; then
-  echo "error: the package leaves behind: $left"
-  exit 1
-fi
+use_from_c_project() {
+  cat >"$work/user/CMakeLists.txt" <<'END'
+cmake_minimum_required(VERSION 3.25)
+project(follow LANGUAGES C)
+find_package(confman REQUIRED COMPONENTS c)
+add_executable(follow follow.c)
+target_link_libraries(follow PRIVATE confman::c)
+END
+  cmake -S "$work/user" -B "$work/user/build" -G Ninja -DCMAKE_PREFIX_PATH="$root/usr"
+  cmake --build "$work/user/build"
+  three_processes "$work/user/build/follow"
+}
+
+purge_packages() {
+  local left
+  run_dpkg --purge "${names[@]}"
+  left=$(cd "$root" && find . -ipath '*confman*' | sort)
+  echo "left behind: $left"
+  [ "$left" = "./${configuration%/*}"$'\n'"./$configuration" ]
+}
+
+require cpack make_packages
+check "apt accepts the dependencies" simulate_apt
+check "the library package" check_library_package
+require "dpkg installs the packages" install_packages
+libraries=$(dirname "$(find "$root" -name libconfman-c.so.0)")
+export LD_LIBRARY_PATH=$libraries # The dynamic linker's cache does not know that root.
+copy_programs "$work/user"
+
+check "the service is installed and not enabled" check_service
+check confmand python3 tests/net/one_confmand.py "$root/usr/bin/confmand" \
+  "$root/usr/share/confman/confmand.toml"
+check "the README's program as three processes" use_with_pkg_config confman-node billing.cpp g++ -std=c++20
+check "the C example as three processes" use_with_pkg_config confman-c follow.c gcc -std=c99
+check "CMake, a project in C" use_from_c_project
+check "CMake, a project in C++" use_with_cmake
+check "a purge leaves only the operator's file" purge_packages
+finish
