@@ -4,13 +4,15 @@
 # dependencies come from conda-forge (tests/lib/registry_packages.sh), and no Conan remote is used.
 #
 #   tests/conan.sh                  JOBS sets the number of compiler processes.
-#   tests/conan.sh OPTION=VALUE...  creates only the package with these options, such as with_tls=True.
+#   tests/conan.sh OPTION=VALUE...  creates only the package with these options, such as with_tls=True. It
+#                                   does not use the simulator and the checkers.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source tests/lib/counted.sh
 source tests/lib/registry_packages.sh
 
-install_missing ccache=ccache cmake=cmake ninja-build=ninja pkg-config=pkg-config openssl=openssl
+install_missing ccache=ccache cmake=cmake ninja-build=ninja pkg-config=pkg-config openssl=openssl \
+  python3=python3
 work=$PWD/build/conan
 logs=$work/logs
 conda_environment conan 'conan>=2.20,<3'
@@ -43,7 +45,7 @@ create_dependencies() {
   echo "$inputs" >"$CONAN_HOME/inputs"
 }
 
-# The test package uses confman::confman, confman::header_only, confman::tls and confman::files.
+# The test package uses each library and starts each program that the options select.
 create() {
   local file
   rm -rf "$folder"
@@ -93,21 +95,25 @@ test_package() { # name "FEATURE..." OPTION=VALUE...
     if [[ $option =~ ^with_(.*)=True$ ]]; then features+=("${BASH_REMATCH[1]}"); fi
   done
   require "$name: conan create" create
-  check "$name: CMake" use_with_cmake "${features[@]}"
+  check "$name: CMake" use_with_cmake node "${features[@]}"
   check "$name: pkg-config" use_with_pkg_config confman tests/consumer/main.cpp
+  check "$name: pkg-config, node" use_with_pkg_config confman-node packaging/conan/test_package/node.cpp
   for feature in "${features[@]}"; do
     case $feature in
       tls | files) check "$name: pkg-config, $feature" use_with_pkg_config "confman-$feature" \
         "packaging/conan/test_package/$feature.cpp" ;;
+      c) check "$name: pkg-config, c" use_with_pkg_config confman-c packaging/conan/test_package/c_api.c ;;
       zstd) check "$name: pkg-config, zstd" use_with_pkg_config confman tests/consumer/packaged/zstd.cpp ;;
     esac
   done
-  if [[ " ${features[*]} " =~ \ (cli|tls)\  ]]; then check "$name: programs" use_programs "${features[@]}"; fi
+  if [[ " ${features[*]} " =~ \ (cli|daemon|tls)\  ]]; then
+    check "$name: programs" use_programs "${features[@]}"
+  fi
 }
 
 require dependencies create_dependencies
 if [ $# -gt 0 ]; then
-  test_package chosen "sim check" "$@"
+  test_package chosen "" "$@"
 else
   # The recipe lists the features, so a new one is built without a change here.
   mapfile -t all < <(grep -oE '\bwith_[a-z]+' packaging/conan/conanfile.py | sort -u | sed 's/$/=True/')

@@ -3,8 +3,10 @@
 # micromamba, mamba or conda: vcpkg and the dependencies come from conda-forge
 # (tests/lib/registry_packages.sh), and vcpkg itself downloads nothing.
 #
-#   tests/vcpkg.sh           JOBS sets the number of compiler processes.
-#   tests/vcpkg.sh windows   builds the port without features with mingw-w64, and runs a program under Wine.
+#   tests/vcpkg.sh                  JOBS sets the number of compiler processes.
+#   tests/vcpkg.sh linux c,daemon   installs and uses only these features, and confman::node.
+#   tests/vcpkg.sh windows          builds the port without features with mingw-w64, and runs a program under
+#                                   Wine.
 #
 # To test another vcpkg, set CONFMAN_VCPKG to the folder that has its program, scripts and ports.
 set -euo pipefail
@@ -23,7 +25,11 @@ case $platform in
     # The manifest lists the features, so a new one is built without a change here.
     features=$(python3 -c 'import json, sys; print(",".join(json.load(sys.stdin)["features"]))' \
       <packaging/vcpkg/overlay/confman/vcpkg.json)
-    uses="compiled;header_only;sim;check;${features//,/;}"
+    uses="compiled;header_only;sim;check;node;${features//,/;}"
+    if [ $# -gt 1 ]; then
+      features=$2
+      uses="node;${features//,/;}"
+    fi
     ;;
   windows)
     install_platform windows
@@ -55,6 +61,7 @@ else
 fi
 export VCPKG_DISABLE_METRICS=1 VCPKG_FORCE_SYSTEM_BINARIES=1 VCPKG_MAX_CONCURRENCY=$jobs
 prepare_registry_packages "$work/ports" "$compiler"
+mv "$work"/ports/boost{,-beast}
 if [ -z "${CONFMAN_VCPKG:-}" ]; then print_conda_versions vcpkg vcpkg vcpkg-tool; fi
 installed=$work/installed/$platform
 
@@ -86,23 +93,30 @@ use_with_cmake() { # build_type "FEATURE;..."
   files_used_by "$work/$1" | refuse_debian_dependencies
 }
 
+# A program that CMake has not linked needs to be told where the shared libraries are.
 use_with_pkg_config() { # package source
-  build_with_pkg_config "$installed/lib/pkgconfig" "$work" "$@"
+  LD_LIBRARY_PATH=$installed/lib build_with_pkg_config "$installed/lib/pkgconfig" "$work" "$@"
 }
 
 use_programs() {
   local -a names
   IFS=, read -ra names <<<"$features"
-  PATH=$installed/tools/confman:$PATH tests/consumer/packaged/programs.sh "$work/programs" "${names[@]}"
+  PATH=$installed/tools/confman:$PATH LD_LIBRARY_PATH=$installed/lib \
+    tests/consumer/packaged/programs.sh "$work/programs" "${names[@]}"
 }
 
 require "vcpkg install confman[$features]" install_port
 check "CMake, release" use_with_cmake Release "$uses"
 if [ "$platform" = linux ]; then
-  check "CMake, debug" use_with_cmake Debug "compiled;tls;files;zstd"
-  check "pkg-config, tls" use_with_pkg_config confman-tls packaging/conan/test_package/tls.cpp
-  check "pkg-config, files" use_with_pkg_config confman-files packaging/conan/test_package/files.cpp
-  check "pkg-config, zstd" use_with_pkg_config confman tests/consumer/packaged/zstd.cpp
+  check "CMake, debug" use_with_cmake Debug "${uses/header_only;sim;check;/}"
+  programs=packaging/conan/test_package
+  for use in ${uses//;/ }; do
+    case $use in
+      node | tls | files) check "pkg-config, $use" use_with_pkg_config "confman-$use" "$programs/$use.cpp" ;;
+      c) check "pkg-config, c" use_with_pkg_config confman-c "$programs/c_api.c" ;;
+      zstd) check "pkg-config, zstd" use_with_pkg_config confman tests/consumer/packaged/zstd.cpp ;;
+    esac
+  done
   check programs use_programs
 fi
 finish

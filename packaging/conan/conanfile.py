@@ -7,7 +7,7 @@ from conan import ConanFile
 from conan.errors import ConanInvalidConfiguration
 from conan.tools.build import check_min_cppstd
 from conan.tools.cmake import CMake, CMakeDeps, CMakeToolchain, cmake_layout
-from conan.tools.files import copy, load
+from conan.tools.files import copy, load, rmdir
 from conan.tools.microsoft import is_msvc
 
 required_conan_version = '>=2.0'
@@ -22,8 +22,11 @@ class ConfmanConan(ConanFile):
     settings = 'os', 'arch', 'compiler', 'build_type'
     # with_zstd: snapshots may be compressed; all members of a cluster need it then.
     # with_tls, with_files: confman::tls and confman::files. with_cli: the command line, and confman::files.
+    # with_c: confman::c, the C API, which is always a shared library. with_daemon: confmand, and
+    # confman::files.
     options = {name: [True, False]
-               for name in ('shared', 'fPIC', 'with_zstd', 'with_tls', 'with_files', 'with_cli')}
+               for name in ('shared', 'fPIC', 'with_zstd', 'with_tls', 'with_files', 'with_cli', 'with_c',
+                            'with_daemon')}
     default_options = {name: name == 'fPIC' for name in options}
     implements = ['auto_shared_fpic']
 
@@ -33,7 +36,7 @@ class ConfmanConan(ConanFile):
 
     @property
     def _with_files(self):
-        return bool(self.options.with_files or self.options.with_cli)
+        return bool(self.options.with_files or self.options.with_cli or self.options.with_daemon)
 
     def set_version(self):
         if self.version:
@@ -43,7 +46,8 @@ class ConfmanConan(ConanFile):
 
     def export_sources(self):
         for pattern in ('CMakeLists.txt', 'LICENSE', 'cmake/*', 'compat/*', 'include/*', 'src/*',
-                        'tools/confman/*', 'tools/make-certificates.sh'):
+                        'tools/confman/*', 'tools/make-certificates.sh', 'examples/cluster/*',
+                        'examples/http_host.hpp'):
             copy(self, pattern, self._root, self.export_sources_folder)
 
     def requirements(self):
@@ -63,6 +67,10 @@ class ConfmanConan(ConanFile):
             self.requires('tomlplusplus/[>=3.3 <4]', visible=False)
         if self.options.with_cli:
             self.requires('cli11/[>=2.1 <3]', visible=False)
+        if self.options.with_daemon:
+            self.requires('boost/[>=1.74 <2]', visible=False, libs=False, options={'header_only': True})
+            # It is visible, so that confmand finds a shared uriparser in the consumer's run environment.
+            self.requires('uriparser/[>=0.9.7 <2]')
 
     def validate(self):
         check_min_cppstd(self, 20)
@@ -73,6 +81,8 @@ class ConfmanConan(ConanFile):
             raise ConanInvalidConfiguration(f'confman needs x86_64 or armv8, not {self.settings.arch}')
         if self.settings.os == 'Windows' and self.options.shared:
             raise ConanInvalidConfiguration('on Windows confman is a static library: set shared=False')
+        if self.options.with_daemon and self.settings.os != 'Linux':
+            raise ConanInvalidConfiguration('confmand runs only on Linux: set with_daemon=False')
         if is_msvc(self):
             self.output.warning('confman has not been tried with Visual C++')
 
@@ -89,6 +99,8 @@ class ConfmanConan(ConanFile):
         toolchain.cache_variables['CONFMAN_TLS'] = bool(self.options.with_tls)
         toolchain.cache_variables['CONFMAN_FILES'] = self._with_files
         toolchain.cache_variables['CONFMAN_CLI'] = bool(self.options.with_cli)
+        toolchain.cache_variables['CONFMAN_C'] = bool(self.options.with_c)
+        toolchain.cache_variables['CONFMAN_DAEMON'] = bool(self.options.with_daemon)
         toolchain.generate()
         CMakeDeps(self).generate()
 
@@ -100,6 +112,9 @@ class ConfmanConan(ConanFile):
     def package(self):
         CMake(self).install()
         copy(self, 'LICENSE', self.source_folder, os.path.join(self.package_folder, 'licenses'))
+        # systemd does not look into Conan's cache, and the unit names a path of this machine.
+        for folder in ('systemd', 'sysusers.d'):
+            rmdir(self, os.path.join(self.package_folder, 'lib', folder))
 
     def package_info(self):
         # CMake uses the package's own files, which also have confman::header_only, ::sim and ::check; what
@@ -116,9 +131,21 @@ class ConfmanConan(ConanFile):
         if self._with_files:
             files = self._component('files', 'confman_files', ['confman', 'libyaml::libyaml'])
             files.system_libs = ['iconv'] if self.settings.os == 'Macos' else []
-        if self.options.with_tls or self.options.with_cli:
-            # Conan itself does this only for a shared library.
+        parts = [part for part in ('tls', 'files') if part in self.cpp_info.components]
+        self._component('node', 'confman_node', ['confman', *parts])
+        if self.options.with_c:
+            self._component('c', 'confman-c', [])  # It contains the other parts.
+        if self.options.with_daemon:
+            self.cpp_info.components['daemon'].requires = ['uriparser::uriparser']
+        self._add_run_environment()
+
+    def _add_run_environment(self):
+        """Conan itself adds these paths only if the option `shared` is on."""
+        if self.options.with_tls or self.options.with_cli or self.options.with_c or self.options.with_daemon:
             self.runenv_info.prepend_path('PATH', os.path.join(self.package_folder, 'bin'))
+        if self.options.with_c and self.settings.os != 'Windows':
+            variable = 'DYLD_LIBRARY_PATH' if self.settings.os == 'Macos' else 'LD_LIBRARY_PATH'
+            self.runenv_info.prepend_path(variable, os.path.join(self.package_folder, 'lib'))
 
     def _add_platform(self, library):
         """As _confman_add_platform() in cmake/confman-dependencies.cmake."""

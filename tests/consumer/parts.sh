@@ -71,7 +71,8 @@ refused libssl-dev configure "$prefix" 'find_package(confman REQUIRED COMPONENTS
 bare=$work/bare
 cp -r "$prefix" "$bare"
 libraries=$(dirname "$(find "$bare" -name 'libconfman.*' -print -quit)")
-passes cmake --preset library -B "$work/library" -DCMAKE_INSTALL_LIBDIR="${libraries#"$bare"/}"
+passes cmake --preset library -B "$work/library" -DCONFMAN_C=OFF \
+  -DCMAKE_INSTALL_LIBDIR="${libraries#"$bare"/}"
 touch "$work"/library/libconfman{,_node}.a  # nothing below links them
 passes cmake --install "$work/library" --prefix "$bare"
 [ -z "$(find "$bare" -name 'confman-*.pc' ! -name confman-node.pc)" ] ||

@@ -14,7 +14,8 @@ class ConfmanTestConan(ConanFile):
     @property
     def _parts(self):
         options = self.dependencies['confman'].options
-        wanted = {'tls': options.with_tls, 'files': options.with_files or options.with_cli}
+        files = options.with_files or options.with_cli or options.with_daemon
+        wanted = {'node': True, 'tls': options.with_tls, 'files': files, 'c': options.with_c}
         return [part for part in wanted if wanted[part]]
 
     def requirements(self):
@@ -34,3 +35,5 @@ class ConfmanTestConan(ConanFile):
                 self.run(os.path.join(self.cpp.build.bindir, program), env='conanrun')
             if self.dependencies['confman'].options.with_cli:
                 self.run('confman --version', env='conanrun')
+            if self.dependencies['confman'].options.with_daemon:
+                self.run('confmand --version', env='conanrun')

@@ -13,6 +13,7 @@ from conan.tools.files import copy
 # Each entry has the names of the CMake package, the CMake target and the pkg-config package.
 NAMES = {
     'asio': ('asio', 'asio::asio', 'asio'),
+    'boost': ('Boost', 'Boost::headers', 'boost'),
     'cereal': ('cereal', 'cereal::cereal', 'cereal'),
     'cli11': ('CLI11', 'CLI11::CLI11', 'CLI11'),
     'fmt': ('fmt', 'fmt::fmt', 'fmt'),
@@ -20,6 +21,7 @@ NAMES = {
     'openssl': ('OpenSSL', 'openssl::openssl', 'openssl'),
     'rapidjson': ('RapidJSON', 'rapidjson', 'rapidjson'),
     'tomlplusplus': ('tomlplusplus', 'tomlplusplus::tomlplusplus', 'tomlplusplus'),
+    'uriparser': ('uriparser', 'uriparser::uriparser', 'liburiparser'),
     'zstd': ('zstd', 'zstd::libzstd_static', 'libzstd'),
 }
 # Each component has a name, a library, a CMake target, a pkg-config package and required components.
@@ -33,13 +35,21 @@ COMPONENTS = {
 
 class DependencyConan(ConanFile):
     settings = 'os', 'arch', 'compiler', 'build_type'
+    options = {'header_only': [True]}  # confman sets this option of Boost.
+    default_options = {'header_only': True}
 
     @property
     def _has_library(self):
-        return self.name in COMPONENTS or self.name == 'libyaml'
+        return self.name in COMPONENTS or self.name in ('libyaml', 'uriparser')
+
+    def config_options(self):
+        if self.name != 'boost':
+            del self.options.header_only
 
     def configure(self):
         self.package_type = 'static-library' if self._has_library else 'header-library'
+        if self.name == 'uriparser':
+            self.package_type = 'shared-library'  # conda-forge has no static one.
 
     def package(self):
         files = os.path.join(self.conf.get('user.confman:packages'), self.name, 'files')
@@ -61,5 +71,7 @@ class DependencyConan(ConanFile):
             self.cpp_info.defines = ['ASIO_STANDALONE']
         elif self.name == 'libyaml':
             self.cpp_info.libs = ['yaml']
+        elif self.name == 'uriparser':
+            self.cpp_info.libs = ['uriparser']
         elif self.name == 'openssl':
             self.cpp_info.set_property('cmake_find_mode', 'both')

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Uses the two programs that a package has installed, with the features that they need.
+# Uses the programs that a package has installed, with the features that they need.
 #
-#   tests/consumer/packaged/programs.sh FOLDER [cli] [tls]
+#   tests/consumer/packaged/programs.sh FOLDER [cli] [daemon] [tls]
 #
 # FOLDER is a scratch folder. The programs must be in PATH.
 set -euo pipefail
+top=$(cd "$(dirname "$0")/../../.." && pwd)
 rm -rf "$1"
 mkdir -p "$1"
 cd "$1"
@@ -17,4 +18,7 @@ if [[ $features == *" cli "* ]]; then
   confman --version | tee version
   if [[ $features == *" tls "* ]]; then grep -F 'with TLS' version; fi
   confman txn --dry-run <<<'put /a 1' | grep -Fx "put '/a' = '1'"
+fi
+if [[ $features == *" daemon "* ]]; then
+  python3 "$top/tests/net/one_confmand.py" confmand "$top/examples/cluster/confmand.toml"
 fi

@@ -13,7 +13,9 @@ vcpkg_from_github(
 
 vcpkg_check_features(OUT_FEATURE_OPTIONS FEATURE_OPTIONS
     FEATURES
+        c         CONFMAN_C
         cli       CONFMAN_CLI
+        daemon    CONFMAN_DAEMON
         files     CONFMAN_FILES
         rapidjson CONFMAN_RAPIDJSON
         tls       CONFMAN_TLS
@@ -32,6 +34,7 @@ vcpkg_cmake_configure(
         -DCONFMAN_WARNINGS_AS_ERRORS=OFF
     OPTIONS_DEBUG
         -DCONFMAN_CLI=OFF
+        -DCONFMAN_DAEMON=OFF
 )
 vcpkg_cmake_install()
 vcpkg_cmake_config_fixup(CONFIG_PATH lib/cmake/confman)
@@ -39,6 +42,11 @@ vcpkg_fixup_pkgconfig()
 
 if("cli" IN_LIST FEATURES)
     vcpkg_copy_tools(TOOL_NAMES confman)
+endif()
+if("daemon" IN_LIST FEATURES)
+    vcpkg_copy_tools(TOOL_NAMES confmand)
+    # systemd does not look into vcpkg's tree, and the unit names the directory of this build.
+    file(REMOVE_RECURSE "${CURRENT_PACKAGES_DIR}/lib/systemd" "${CURRENT_PACKAGES_DIR}/lib/sysusers.d")
 endif()
 if("tls" IN_LIST FEATURES)
     file(COPY "${CURRENT_PACKAGES_DIR}/bin/confman-make-certificates"
