@@ -52,7 +52,7 @@ stage_windows() {
   configure library -B "$build/windows" --toolchain "$PWD/tests/platforms/toolchains/windows.cmake" \
     -DCONFMAN_CROSS="$cross" -DCMAKE_CXX_FLAGS_RELEASE=-Og -DCONFMAN_LIBRARY_BATCHES=ON \
     -DCONFMAN_WARNINGS_AS_ERRORS=ON
-  build_targets windows confman confman_node
+  build_targets windows confman confman_node confman_c
 }
 
 stage_headers() { build_release confman_headers confman_whole; }
@@ -78,7 +78,8 @@ stage_platforms() { run_counted all ./tests/platforms.sh; }
 
 # --- packages ---
 
-stage_deb() { ./tests/deb.sh "$build/release"; }
+stage_deb() { run_counted all ./tests/deb.sh "$build/release"; }
+stage_fetch_content() { run_counted all ./tests/fetch_content.sh "$build/test"; }
 stage_conan() { run_counted all ./tests/conan.sh; }
 stage_vcpkg() { run_counted all ./tests/vcpkg.sh; }
 
