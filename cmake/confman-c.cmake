@@ -39,7 +39,7 @@ if((CONFMAN_BUILD_TESTS OR CONFMAN_BUILD_EXAMPLES) AND UNIX AND NOT CMAKE_CROSSC
   # The sanitizers' flags and libraries must be those of the C++ compiler.
   string(REGEX REPLACE "clang\\+\\+([^/]*)$" "clang\\1" confman_cc "${CMAKE_CXX_COMPILER}")
   string(REGEX REPLACE "g\\+\\+([^/]*)$" "gcc\\1" confman_cc "${confman_cc}")
-  if(NOT CMAKE_C_COMPILER AND NOT DEFINED ENV{CC} AND NOT confman_cc STREQUAL CMAKE_CXX_COMPILER AND
+  if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_C_COMPILER AND NOT confman_cc STREQUAL CMAKE_CXX_COMPILER AND
      EXISTS "${confman_cc}")
     set(CMAKE_C_COMPILER "${confman_cc}" CACHE FILEPATH "C compiler" FORCE)
   endif()

@@ -19,8 +19,8 @@ status=0
 # Doxygen goes on after a filter that fails; what that says ends up among the warnings.
 {
   cat docs/reference/Doxyfile
-  echo "INPUT = docs/reference/main.dox $headers"
-  echo "FILTER_PATTERNS = \"*.hpp=$python -S docs/reference/filter.py\""
+  echo "INPUT = docs/reference/main.dox $headers include/confman/confman.h"
+  echo "FILTER_PATTERNS = \"*.hpp=$python -S docs/reference/filter.py\" \"*.h=$python -S docs/reference/c_filter.py\""
   echo "PROJECT_NUMBER = $version"
 } | doxygen - 2>"$out/warnings.txt" || status=1
 if [ -s "$out/warnings.txt" ]; then

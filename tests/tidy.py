@@ -46,7 +46,7 @@ tools/write_data.cpp
 ORDER = ['core clock platform', 'wire', 'storage', 'transport', 'gossip', 'map', 'group settings fleet',
          'catalog', 'rollout', 'async conformance', 'monitor', 'control', 'disk', 'node',
          'node/member watch reader partition', 'protocol locks',
-         'client service', 'features', 'node/reader node/host', 'startup']
+         'client service', 'features', 'node/reader node/host', 'startup', 'c']
 RANKS = {layer: rank for rank, layers in enumerate(ORDER) for layer in layers.split()}
 # The top-level headers have no folder, so this table states their layers. Every layer may include `base`.
 FRONTS = {
@@ -56,6 +56,7 @@ FRONTS = {
     'node/host': 'partitioned_map', 'startup': 'node node_config',
 }
 FRONT_LAYERS = {name + '.hpp': layer for layer, names in FRONTS.items() for name in names.split()}
+FRONT_LAYERS['confman.h'] = 'base'
 TOP_FOLDERS = {'api', 'detail', 'check', 'clock', 'conformance', 'files', 'settings', 'sim', 'storage',
                'transport', 'wire'}
 # Three parts stand apart: sim sees what it drives, check sees nothing of confman, since it judges it, and
@@ -77,12 +78,12 @@ functional future initializer_list iomanip ios iosfwd iostream istream iterator 
 memory memory_resource mutex new numbers numeric optional ostream queue random ratio regex scoped_allocator
 semaphore set shared_mutex span sstream stack stdexcept stop_token streambuf string string_view strstream
 syncstream system_error thread tuple type_traits typeindex typeinfo unordered_map unordered_set utility
-valarray variant vector version
+valarray variant vector version stddef.h stdint.h
 '''.split())
 
-TEXT = ('.hpp', '.ipp', '.cpp', '.h', '.cmake', '.txt', '.sh', '.py', '.json', '.md', '.yml', '.in',
+TEXT = ('.hpp', '.ipp', '.cpp', '.h', '.c', '.cmake', '.txt', '.sh', '.py', '.json', '.md', '.yml', '.in',
         '.js', '.css', '.html')
-CPP = ('.hpp', '.ipp', '.cpp')
+CPP = ('.hpp', '.ipp', '.cpp', '.h', '.c')
 SKIPPED_DIRECTORIES = {'.git', 'build', '.cache', '__pycache__', 'third_party'}
 
 # Split so that this file does not find itself.
@@ -164,7 +165,7 @@ def check_foreign_include(report, path, number, layer, target):
 
 
 def check_includes(report, path, lines):
-    found = re.match(r'include/confman/(.+)|src/((?:sim|check|files|startup)/.+)', path)
+    found = re.match(r'include/confman/(.+)|src/((?:sim|check|files|startup|c)/.+)', path)
     if not found:
         return
     inside = found.group(1) or found.group(2)
@@ -326,7 +327,7 @@ def check_tree(root):
             report.check(count <= MAX_FILE_LINES or path in LONG_FILES, path, count,
                          f'{count} lines; the limit is {MAX_FILE_LINES}')
         check_lines(report, path, lines[:-1], columns)
-        if path.endswith(('.hpp', '.ipp')):
+        if path.endswith(('.hpp', '.ipp', '.h')):
             report.check('#pragma once' in lines, path, 1, '#pragma once is missing')
         if path.endswith(CPP):
             check_includes(report, path, lines)

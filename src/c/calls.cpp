@@ -51,7 +51,8 @@ const char* own_text(int code) noexcept {
     case CONFMAN_OK:
       return "no error";
     case CONFMAN_ERR_STOPPED:
-      return "the node has stopped: start a new one";
+      return "the node has stopped, so start a new one. If it has failed, confman_wait_until_ready() returns "
+             "the cause";
     case CONFMAN_ERR_WOULD_DEADLOCK:
       return "a callback cannot wait for this call, because it runs on the thread that must complete it: "
              "pass "

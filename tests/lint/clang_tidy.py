@@ -24,7 +24,7 @@ from changes import BASE, ROOT, changes_since, current_files
 from units import Database, Unit, plan_units
 
 CLANG_TIDY, CLANG = 'clang-tidy-22', 'clang++-22'
-CPP = ('.cpp', '.hpp', '.ipp')
+CPP = ('.cpp', '.hpp', '.ipp', '.h', '.c')
 LIBRARY = ('src/', 'include/')
 # With its default of 225,000 nodes for each function, the analyzer takes three hours on two cores.
 SHALLOW_ANALYSIS, DEEP_ANALYSIS = 'mode=shallow,max-nodes=1000', 'mode=deep,max-nodes=15000'
@@ -33,6 +33,7 @@ UNIT_TIMEOUT_S = 3600
 
 # Every other selected file must compile in some unit.
 NOT_CHECKED = {
+    'tests/lint/shims/*': 'it stands in for a header of another library',
     'compat/*': 'it only includes another header',
     '*_windows.?pp': 'it needs the headers of Windows',
     'include/*/windows*.?pp': 'it needs the headers of Windows',
@@ -46,7 +47,7 @@ NOT_CHECKED = {
 # The analyzer skips headers, unless a file named UnifiedSource* includes them directly and their names end
 # like those of sources. A virtual file system therefore gives headers a second name with a suffix.
 # .clang-tidy still counts .cc as a header. An .ipp file is none, because it may define functions.
-ALIASES = {'.hpp': '.cc', '.ipp': '.cxx'}
+ALIASES = {'.h': '.cc', '.hpp': '.cc', '.ipp': '.cxx'}
 
 # Since version 19, clang rejects this unused line of RapidJSON 1.1.0, so the virtual file system omits it.
 RAPIDJSON = Path('/usr/include/rapidjson/document.h')
@@ -152,6 +153,13 @@ class Linter:
             diagnostics.append(Diagnostic(message, True, [], message))
         return diagnostics
 
+    def check_c(self, path):
+        """Returns the diagnostics and the covered files of a C source, which is quick to check alone."""
+        command = [CLANG_TIDY, '--quiet', f'--config-file={self.root}/.clang-tidy', '--warnings-as-errors=-*']
+        command += ['--use-color=false', str(self.root / path), '--', '-std=c99', f'-I{self.root}/include']
+        run = subprocess.run(command, capture_output=True, text=True, check=False, timeout=UNIT_TIMEOUT_S)
+        return self.parse(run.stdout, '', []), {path} if run.returncode == 0 else set()
+
     def parse(self, output, main, origins):
         diagnostics = []
         for name, line, kind, message in DIAGNOSTIC.findall(output):
@@ -201,7 +209,9 @@ def lint(root, build, selected, deep=False):
             messages[path] = {}
     linter, uncovered = Linter(root, build, deep), set(messages)
     with ThreadPoolExecutor(int(os.environ.get('JOBS') or os.cpu_count())) as pool:
-        for diagnostics, covered in pool.map(linter.check, linter.plan(list(messages), pool)):
+        in_c = [path for path in messages if path.endswith('.c')]
+        units = linter.plan([path for path in messages if path not in in_c], pool)
+        for diagnostics, covered in [*pool.map(linter.check, units), *pool.map(linter.check_c, in_c)]:
             uncovered -= covered
             for diagnostic in diagnostics:
                 path, line = diagnostic.places[0] if diagnostic.places else ('', 0)

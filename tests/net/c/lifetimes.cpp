@@ -248,7 +248,8 @@ TEST_CASE("C API: a callback's exception stays inside, and its blocking call fai
   });
 }
 
-#if CONFMAN_THREADS_AFTER_FORK
+// A sanitizer's own locks do not survive a fork while other threads run.
+#if !CONFMAN_SLOWED_DOWN
 TEST_CASE("C API: a forked child frees the inherited node, and starts a reader for the same settings") {
   subject it(CONFMAN_KIND_DEVELOPMENT);
   const owned_setting workers(confman_declare_int("/workers", 4, 1, 64, nullptr, &it.own.in_group));

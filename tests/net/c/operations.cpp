@@ -306,7 +306,7 @@ TEST_CASE("C API: flags override the program's defaults, and a failed start says
   int argc = 4;
   confman_options_take_flags(own.options, &argc, argv.data());
   CHECK((argc == 2 && argv[1] == words[2] && argv[2] == nullptr));
-  own.start({{"address", "127.0.0.1:1"}});
+  own.start({{"address", free_address()}});
   CHECK(own.logs("CONFMAN_ADDRESS=" + address));
 
   confman_node* second = nullptr;
@@ -355,7 +355,8 @@ TEST_CASE("C API: a node that starts before its cluster becomes ready later") {
   CHECK(eventually([&] { return confman_ready(client.node) == 1; }, 60s));
 }
 
-TEST_CASE("C API: only OUTCOME_UNKNOWN leaves it open whether a write was applied") {
+// tests/net/c/outside.py has the case in which the outcome is unknown.
+TEST_CASE("C API: a write that fails with NO_LEADER was not applied") {
   const temporary_directory place;
   const std::string members = free_address() + "," + free_address();
   process one, two;
@@ -368,15 +369,8 @@ TEST_CASE("C API: only OUTCOME_UNKNOWN leaves it open whether a write was applie
   };
   start(one, "1");
   fails_with(put_text(one.node, "/refused", "1"), CONFMAN_ERR_NO_LEADER, "/refused");
-  // The first member leads for a moment after the second has stopped. A busy machine can miss that moment.
-  CHECK(eventually(
-      [&] {
-        start(two, "2");
-        CHECK(eventually([&] { return text_of(one.node, "/refused") == "(none)"; }, 60s));
-        two.free_node();
-        return put_text(one.node, "/unknown", "1") == CONFMAN_ERR_OUTCOME_UNKNOWN;
-      },
-      120s));
+  start(two, "2");
+  CHECK(eventually([&] { return text_of(one.node, "/refused") == "(none)"; }, 60s));
 }
 
 }  // namespace

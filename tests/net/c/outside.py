@@ -14,7 +14,7 @@ from pathlib import Path
 BUILD = Path(sys.argv[1])
 HEADER = Path('include/confman/confman.h').read_text()
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith('CONFMAN_')}
-ENVIRONMENT['LD_LIBRARY_PATH'] = str(BUILD)
+ENVIRONMENT |= {'LD_LIBRARY_PATH': str(BUILD), 'PYTHONPATH': 'examples/c', 'PYTHONDONTWRITEBYTECODE': '1'}
 DEVELOPMENT = ['--confman-dev', '--confman-listen=127.0.0.1:0']
 LIMIT_S = 120
 
@@ -42,9 +42,11 @@ class Program:
             time.sleep(0.02)
         return found
 
-    def put(self, value):
-        address = self.wait_for(r'CONFMAN_ADDRESS=(\S+)\n')[1]
-        return run(BUILD / 'tools/confman/confman', '--address', address, 'put', '/billing/workers', value)
+    def address(self):
+        return self.wait_for(r'CONFMAN_ADDRESS=(\S+)\n')[1]
+
+    def ask(self, *words):
+        return run(BUILD / 'tools/confman/confman', '--address', self.address(), *words)
 
 
 @contextlib.contextmanager
@@ -66,11 +68,12 @@ def follows_setting(*command, then=lambda program: None):
     assert refused.returncode == 1 and 'CONFMAN_DEV=1' in refused.stderr, refused
     with running(*command) as program:
         program.wait_for(r'(?m)^4 workers\n')
-        for value, reason in (('0', 'minimum'), ('many', 'many')):
-            wrong = program.put(value)
+        for value, reason in (('0', 'minimum'), ('many', 'whole number')):
+            wrong = program.ask('put', '/billing/workers', value)
             assert wrong.returncode != 0 and reason in wrong.stderr, wrong
-        assert (right := program.put('16')).returncode == 0, right
+        assert (right := program.ask('put', '/billing/workers', '16')).returncode == 0, right
         program.wait_for(r'(?m)^16 workers\n')
+        assert 'Worker threads' in program.ask('settings', '--json').stdout
         then(program)
 
 
@@ -89,6 +92,55 @@ def case_boost_server():
             assert lines.read() == '16 workers\n'
 
     follows_setting(BUILD / 'examples/c/boost_server', then=ask)
+
+
+def case_health():
+    script = """
+from ctypes import c_size_t, memmove
+from follow import *
+@CFUNCTYPE(c_int, c_void_p, c_void_p, c_size_t)
+def health(_user, reason, capacity):
+    memmove(reason, b'the pool is empty'.ljust(capacity, b'!'), capacity)
+    return 1
+signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
+lib.confman_options_new.restype = c_void_p
+options, node = c_void_p(lib.confman_options_new()), c_void_p()
+lib.confman_options_set_health(options, health, None)
+lib.confman_options_set_version(options, b'2.4.1')
+argv = (c_char_p * 4)(*map(os.fsencode, sys.argv))
+check(lib.confman_start(b'billing', byref(c_int(3)), argv, options, byref(node)))
+signal.sigwait({signal.SIGTERM})
+"""
+    with running(sys.executable, '-c', script) as program:
+        deadline = time.monotonic() + LIMIT_S
+        while 'the pool is empty' not in (fleet := program.ask('fleet', '--all', '--json')).stdout:
+            assert time.monotonic() < deadline, fleet
+            time.sleep(0.2)
+        assert '2.4.1' in fleet.stdout, fleet
+
+
+def case_outcome_unknown():
+    """The member is paused while it has a client's write. A busy machine may drop the connection earlier."""
+    script = """
+from ctypes import c_size_t
+from follow import *
+member, node = int(sys.argv[1]), c_void_p()
+check(lib.confman_connect(byref(c_int(4)), (c_char_p * 5)(*map(os.fsencode, sys.argv)), None, byref(node)))
+def put():
+    return lib.confman_put(node, b'/a', b'1', c_size_t(1), None)
+code = 0
+while code != 6:
+    while put() != 0:
+        pass
+    os.kill(member, signal.SIGSTOP)
+    code = put()
+    os.kill(member, signal.SIGCONT)
+assert b'may' in lib.confman_last_error(), lib.confman_last_error()
+lib.confman_free(node)
+"""
+    with running(BUILD / 'examples/c/follow_c') as program:
+        flags = [f'--confman-address={program.address()}', '--confman-timeout=1s']
+        passes(sys.executable, '-c', script, str(program.process.pid), *flags)
 
 
 def case_exports():
@@ -113,10 +165,10 @@ def case_error_numbers():
 
 def case_standards():
     warnings = ['-Wall', '-Wextra', '-Wconversion', '-Wundef', '-pedantic', '-Werror']
-    for compiler in ('g++', 'clang++'):
+    for compiler in ('gcc', 'clang'):
         for standard in ('c99', 'c17', 'c++11', 'c++14', 'c++17', 'c++20'):
             language = ['-xc++'] if '+' in standard else ['-xc', '-Wstrict-prototypes']
-            command = ['gcc' if compiler == 'g++' else 'clang', *language, f'-std={standard}', *warnings]
+            command = [compiler, *language, f'-std={standard}', *warnings]
             passes(*command, '-Iinclude', '-fsyntax-only', '-', text='#include <confman/confman.h>\n')
 
 
@@ -136,7 +188,9 @@ def case_boost_clash():
         for order in [*orders, ('confman/confman.hpp', boost)]:
             found = errors(compiler, *order)
             if clashes:
-                assert len(found) == 2 and 'confman/node.hpp' in found[0] and 'confman ends here' in found[1], found
+                assert (
+                    len(found) == 2 and 'confman/node.hpp' in found[0] and 'confman ends here' in found[1]
+                ), found
             else:
                 assert not found, found
     assert not errors('clang++', 'confman/node.hpp', 'confman/confman.h', boost)
@@ -170,7 +224,7 @@ check(lib.confman_follow(workers, callback, None))
 for _ in range(20):
     calls.acquire()
 """
-    passes('env', 'PYTHONPATH=examples/c', sys.executable, '-B', '-', *DEVELOPMENT, text=script)
+    passes(sys.executable, '-', *DEVELOPMENT, text=script)
 
 
 def main():
