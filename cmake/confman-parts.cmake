@@ -113,8 +113,8 @@ function(confman_import_node directory)  # part...
   endif()
 endfunction()
 
-# For confmanConfig.cmake: confman::c. Sets `alone` in the caller to whether the project gets nothing else, and
-# so needs neither Asio nor fmt nor cereal.
+# For confmanConfig.cmake: confman::c. Sets `alone` in the caller to whether the project gets nothing else,
+# and so needs neither Asio nor fmt nor cereal.
 function(confman_import_c directory alone)
   set(${alone} FALSE PARENT_SCOPE)
   if(NOT EXISTS "${directory}/confman-c.cmake")

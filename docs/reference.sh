@@ -20,7 +20,8 @@ status=0
 {
   cat docs/reference/Doxyfile
   echo "INPUT = docs/reference/main.dox $headers include/confman/confman.h"
-  echo "FILTER_PATTERNS = \"*.hpp=$python -S docs/reference/filter.py\" \"*.h=$python -S docs/reference/c_filter.py\""
+  echo "FILTER_PATTERNS = \"*.hpp=$python -S docs/reference/filter.py\""
+  echo "FILTER_PATTERNS += \"*.h=$python -S docs/reference/c_filter.py\""
   echo "PROJECT_NUMBER = $version"
 } | doxygen - 2>"$out/warnings.txt" || status=1
 if [ -s "$out/warnings.txt" ]; then

@@ -30,5 +30,11 @@
       <functions title=""/>
       <variables title=""/>
     </memberdecl>
+    <memberdef>
+      <typedefs title=""/>
+      <enums title=""/>
+      <functions title=""/>
+      <variables title=""/>
+    </memberdef>
   </file>
 </doxygenlayout>

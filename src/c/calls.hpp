@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <system_error>
@@ -54,7 +55,7 @@ int attempt(const char* function, Body body) noexcept {
 template <class Handle>
 [[nodiscard]] Handle* new_handle(const char* function) noexcept {
   Handle* made = nullptr;
-  (void)attempt(function, [&] { made = new Handle(); });
+  (void)attempt(function, [&] { made = std::make_unique<Handle>().release(); });
   return made;
 }
 

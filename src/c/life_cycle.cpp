@@ -95,6 +95,8 @@ int start_node(const char* function, const confman_options* options, confman_nod
 
 }  // namespace
 
+extern "C" {
+
 confman_options* confman_options_new() {
   return new_handle<confman_options>(__func__);
 }
@@ -209,3 +211,5 @@ void confman_free(confman_node* node) {
   confman_stop(node);
   delete node;
 }
+
+}  // extern "C"

@@ -14,6 +14,8 @@ std::chrono::milliseconds time_to_live_argument(std::int64_t milliseconds) {
 
 }  // namespace
 
+extern "C" {
+
 int confman_lock_acquire(confman_node* node, const char* key, int64_t wait_ms,
                          const confman_lock_options* options, confman_lock** lock) {
   clear_output(lock);
@@ -84,3 +86,5 @@ int confman_withdraw(confman_node* node, const char* key) {
     of.with_store([name = key_argument(key)](auto& store) { store.withdraw(name); });
   });
 }
+
+}  // extern "C"

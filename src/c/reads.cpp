@@ -46,6 +46,8 @@ void deliver_batch(const confman::watch_batch& from, confman_watch_callback on_b
 
 }  // namespace
 
+extern "C" {
+
 int confman_get(confman_node* node, const char* key, uint64_t freshness, confman_entry** entry) {
   clear_output(entry);
   return attempt_on(__func__, node, [&](running_node& of) {
@@ -121,3 +123,5 @@ void confman_watch_free(confman_watch* watch) {
   (void)watch->gate->close();
   delete watch;
 }
+
+}  // extern "C"

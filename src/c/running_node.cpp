@@ -61,8 +61,7 @@ void running_node::stop() noexcept {
 void running_node::end() noexcept {
   try {
     node_ ? node_->map().stop() : command_line::close(*client_);  // This ends the calls in progress.
-  } catch (
-      const std::exception&) {  // NOLINT(bugprone-empty-catch): without memory, they end at their deadlines
+  } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): the calls end at their deadlines
   }
   std::unique_lock lock(mutex_);
   changed_.wait(lock, [this] { return uses_ == 0; });

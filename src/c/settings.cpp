@@ -94,6 +94,8 @@ void end_following(const std::shared_ptr<confman_setting::follower>& old) noexce
 
 }  // namespace
 
+extern "C" {
+
 confman_setting* confman_declare_int(const char* key, int64_t initial, int64_t min, int64_t max,
                                      const char* description, const confman_setting_options* options) {
   return declare_setting(
@@ -196,3 +198,5 @@ confman_settings* confman_settings_new() {
 void confman_settings_free(confman_settings* group) {
   delete group;
 }
+
+}  // extern "C"

@@ -36,6 +36,8 @@ const confman::transaction& transaction_argument(const confman_transaction* give
 
 }  // namespace
 
+extern "C" {
+
 int confman_put(confman_node* node, const char* key, const void* value, size_t size, uint64_t* revision) {
   clear_output(revision);
   return attempt_on(__func__, node, [&](running_node& to) {
@@ -142,3 +144,5 @@ int confman_validate(confman_node* node, const confman_transaction* transaction)
     throw_if(of.map()->check(items));
   });
 }
+
+}  // extern "C"
