@@ -23,6 +23,8 @@ INDEX = Path('docs/README.md')
 KEYWORDS = Path('docs/site/keywords.txt')
 IMAGES = {'.svg', '.png'}
 LANGUAGES = {
+    '.h': 'c',
+    '.c': 'c',
     '.hpp': 'cpp',
     '.ipp': 'cpp',
     '.cpp': 'cpp',
@@ -132,7 +134,8 @@ def api_entries() -> Iterator[dict[str, str]]:
 
     for path in sorted((DOXYGEN / 'xml').glob('*.xml')):
         compound = ElementTree.parse(path).find('compounddef')
-        if compound is None or compound.get('kind') not in ('class', 'struct', 'namespace'):
+        is_c_api = path.stem == 'confman_8h'  # Its functions belong to no namespace.
+        if compound is None or not (is_c_api or compound.get('kind') in ('class', 'struct', 'namespace')):
             continue
         if not (DOXYGEN / 'html' / f'{path.stem}.html').exists():
             continue
@@ -143,7 +146,8 @@ def api_entries() -> Iterator[dict[str, str]]:
             name = member.findtext('name', '')
             if name not in seen and member.get('prot') == 'public':
                 seen.add(name)
-                yield entry(f'{page}#{member.get("id", "").rpartition("_1")[2]}', f'{scope}::{name}', member)
+                title = name if is_c_api else f'{scope}::{name}'
+                yield entry(f'{page}#{member.get("id", "").rpartition("_1")[2]}', title, member)
 
 
 def location_of(page: Path) -> str:
