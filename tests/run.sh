@@ -64,6 +64,7 @@ stage all    header_only        compute  install
 stage all    subdirectory       compute
 stage all    surroundings       compute
 stage all    deb                compute  build_release
+stage all    fetch_content      compute  build_programs
 stage all    deep_tidy          compute
 stage all    fuzz               compute
 stage all    mutants            alone
