@@ -72,7 +72,10 @@ class node::running {
   template <class Map>
   void run(Map& own, const node_config& config, settings& attached) {
     require_success(own.attach(attached, config.settings_prefix));
-    require_success(own.start());
+    failure refused = own.start();
+    if (kind == node_kind::member && refused.code == errc::address_in_use)
+      refused.what += ". If this member is already running on this machine, set CONFMAN_KIND=reader";
+    require_success(refused);
     if (config.ready_timeout.count() <= 0) return;
     const failure late = own.wait_until_ready(config.ready_timeout);
     if (late.code != errc::timed_out) return require_success(late);

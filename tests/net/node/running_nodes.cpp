@@ -43,6 +43,12 @@ TEST_CASE("node: both forms report a failure in the terms of the options") {
                   {"CONFMAN_SNAPSHOT_ON_STOP", "true"}};
   node::start(read_node_config(log.sources(alone)), own)->map().put("/a", "1");
   CHECK(node::start(read_node_config(log.sources(alone)), own)->map().status().snapshot != log_index());
+  {
+    const node first(*read_node_config(log.sources(alone)), own);
+    settings others;
+    const auto second = read_node_config(log.sources(alone, {"--confman-directory", place / "second"}));
+    check_says(node::start(second, others).error().what, "CONFMAN_KIND=reader");
+  }
   alone["CONFMAN_CLUSTER"] = "other";
   const failure refused = node::start(read_node_config(log.sources(alone)), own).error();
   CHECK(refused.code == errc::wrong_cluster);
