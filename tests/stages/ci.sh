@@ -121,6 +121,7 @@ stage_find_package() {
   "$build/consumer/find_package/world"
   "$build/consumer/find_package/application" --seeds 20
   check_later_versions
+  configure_consumer late_cxx
   configure_consumer c -DCMAKE_DISABLE_FIND_PACKAGE_fmt=ON --no-warn-unused-cli
   cmake --build "$build/consumer/c"
   asks_for_options "$build/consumer/c/follow"
