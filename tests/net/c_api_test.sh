@@ -8,5 +8,6 @@ build=$(realpath "${BUILD_DIR:-build/release}")
 
 require_program "$build/examples/c/follow_c" follow_c
 require_program "$build/examples/c/boost_server" boost_server
+require_program "$build/tests/confman_boost_first" confman_boost_first
 require_program "$build/tools/confman/confman" confman_cli
 exec python3 -B tests/net/c/outside.py "$build" "$@"

@@ -30,7 +30,7 @@ stage_shell() {
 stage_build_programs() {
   configure test
   build_targets test confmand{,_test_shop} confman_{load,cli,cli_host,kill,check,state_bench,metrics_tests} \
-    confman_rollout_process parcels_{1,2} follow_c boost_server
+    confman_rollout_process parcels_{1,2} follow_c boost_server confman_boost_first
 }
 
 stage_build_suites() {

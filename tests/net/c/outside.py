@@ -172,8 +172,12 @@ def case_standards():
             passes(*command, '-Iinclude', '-fsyntax-only', '-', text='#include <confman/confman.h>\n')
 
 
-def case_boost_clash():
-    """The preprocessor finds the clash, so this case needs to compile nothing."""
+def case_boost_included_first():
+    assert passes(BUILD / 'tests/confman_boost_first') == 'a = 1\n'
+
+
+def case_boost_included_later():
+    """The preprocessor finds the clash, so this case compiles nothing."""
     version = passes('g++', '-xc++', '-E', '-P', '-', text='#include <boost/version.hpp>\nBOOST_VERSION\n')
     clashes = 107400 <= int(version.split()[-1]) < 107700
 
@@ -183,16 +187,13 @@ def case_boost_clash():
         return re.findall(r'error: (.*)', run(compiler, *flags, text=text).stderr)
 
     boost = 'boost/asio/io_context.hpp'
-    orders = [(boost, f'confman/{name}.hpp') for name in ('confman', 'client', 'reader', 'lock', 'scope')]
     for compiler in ('g++', 'clang++'):
-        for order in [*orders, ('confman/confman.hpp', boost)]:
-            found = errors(compiler, *order)
-            if clashes:
-                assert (
-                    len(found) == 2 and 'confman/node.hpp' in found[0] and 'confman ends here' in found[1]
-                ), found
-            else:
-                assert not found, found
+        found = errors(compiler, 'confman/confman.hpp', boost)
+        if clashes:
+            assert len(found) == 2, found
+            assert 'include Boost.Asio first' in found[0] and 'confman ends here' in found[1], found
+        else:
+            assert not found, found
     assert not errors('clang++', 'confman/node.hpp', 'confman/confman.h', boost)
     assert not errors('clang++', boost, 'confman/node.hpp', 'confman/confman.h')
     assert not errors('clang++', 'boost/asio/buffer.hpp', 'confman/confman.hpp', 'asio.hpp')
