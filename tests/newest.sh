@@ -49,7 +49,7 @@ export PATH=$work/bin:$PATH PKG_CONFIG_LIBDIR=$prefix/lib/pkgconfig:$prefix/shar
 unset PKG_CONFIG_PATH
 
 declare -A programs=([gcc]=x86_64-conda-linux-gnu-g++ [clang]=clang++)
-shipped="confman confman_simulator confman_checker confman_files confman_tls confman_cli confmand"
+shipped="confman confman_simulator confman_checker confman_files confman_tls confman_c confman_cli confmand"
 # Both compilers build the shipped parts. To save time, each test and example is built by only one of them.
 declare -A suites=([gcc]="confman_files_tests confman_portable confman_newest_tests"
   [clang]="confman_tls_tests confman_client_tests")

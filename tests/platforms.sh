@@ -77,7 +77,7 @@ any_platform() {  # question
 }
 
 targets_of() {  # platform
-  echo confman
+  echo confman confman_node
   suites_of "$1" | sed 's/:[0-9]*//g'
   if has_member "$1"; then echo confman_platform_member; fi
   if has_simulator "$1"; then echo confman_sim; fi
