@@ -417,14 +417,16 @@ CONFMAN_API int confman_validate(confman_node* node, const confman_transaction* 
 
 // --- watches ---
 
-// A watch reports the changes of some keys in order, without gaps or duplicates.
+// A watch reports the changes of some keys in order. If it falls behind the node's history, it reports only
+// the last change of each key, unless its options have `every_change`.
 typedef struct confman_watch confman_watch;
 
-// A batch holds the changes of whole revisions. It and its entries are valid during the callback.
+// A batch holds the changes of whole revisions in their order, except in a resync or after skipped changes.
+// It and its entries are valid during the callback.
 typedef struct confman_batch {
   size_t size;                          // The library's struct has this size.
   size_t count;                         // There are this many changes.
-  const confman_entry* const* changes;  // The changes are in order of revision.
+  const confman_entry* const* changes;  // Apply the changes in this order.
   // If it is 1, discard what you know of the keys. The batches from here to the first whose `through` is not
   // 0 contain all keys that exist.
   int resync;

@@ -1,7 +1,6 @@
 #include "callback_gate.hpp"
 
 #include <condition_variable>
-#include <cstdlib>
 #include <new>
 
 #include "calls.hpp"
@@ -76,15 +75,6 @@ class callback_gate::registry {
   }
 };
 
-callback_gate::callback_gate(std::shared_ptr<callback_gate> parent) : parent_(std::move(parent)) {
-#if !defined(_WIN32)  // Windows ends the other threads before it runs the exit handlers of a DLL.
-  // This handler precedes the destructors of all static objects that exist by now. Its wait is limited,
-  // because the exiting thread may hold a lock that a callback needs.
-  [[maybe_unused]] static const int registered =
-      std::atexit([] { (void)close(nullptr, std::chrono::seconds(1)); });
-#endif
-}
-
 callback_gate::visit::visit(callback_gate& of) : gate(of.shared_from_this()) {
   of.hold().unlock();
   registry& all = registry::get();
@@ -101,12 +91,18 @@ callback_gate::visit::~visit() {
   all.returned.notify_all();
 }
 
-bool callback_gate::close(callback_gate* gate, std::optional<std::chrono::milliseconds> limit) noexcept {
+void callback_gate::close(callback_gate* gate) noexcept {
+  if (exit_has_ended_threads()) return;
+  registry& all = registry::get();
+  const std::lock_guard lock(all.mutex);
+  (gate != nullptr ? gate->closed_ : all.all_closed) = true;
+}
+
+bool callback_gate::wait(const callback_gate* gate, std::optional<std::chrono::milliseconds> limit) noexcept {
   if (exit_has_ended_threads()) return true;
   const uncancellable throughout;
   registry& all = registry::get();
   std::unique_lock lock(all.mutex);
-  (gate != nullptr ? gate->closed_ : all.all_closed) = true;
   const auto may_return = [&] { return !all.is_busy(gate, false); };
   all.mark_this_thread(gate);
   if (limit)
@@ -128,5 +124,5 @@ bool callback_gate::in_callback() noexcept {
 }  // namespace confman::detail::c_api
 
 void confman_end_callbacks() {
-  confman::detail::c_api::callback_gate::close_all();
+  confman::detail::c_api::callback_gate::close_all(std::nullopt);
 }

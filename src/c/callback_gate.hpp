@@ -16,8 +16,8 @@ namespace confman::detail::c_api {
 // A shared_ptr must own the gate. Thread safety: Any thread may call any function.
 class callback_gate : public std::enable_shared_from_this<callback_gate> {
  public:
-  // Closing `parent`, the gate of a node, closes this gate too.
-  explicit callback_gate(std::shared_ptr<callback_gate> parent = nullptr);
+  // `parent` is the gate of a node or setting. Closing it, or waiting for it, includes this gate.
+  explicit callback_gate(std::shared_ptr<callback_gate> parent = nullptr) : parent_(std::move(parent)) {}
 
   // Runs call() unless the gate is closed. The call may free the gate's handle.
   template <class Call>
@@ -27,12 +27,21 @@ class callback_gate : public std::enable_shared_from_this<callback_gate> {
   }
   // Delays all calls while the result exists, so that none precedes the handle that it may want to free.
   [[nodiscard]] std::unique_lock<std::mutex> hold() { return std::unique_lock(held_); }
-  // Admits no more calls, and waits for those on other threads. It does not wait for a call that is waiting,
-  // directly or through others, for this thread. It returns false if such a call is still running.
-  bool close() noexcept { return close(this, std::nullopt); }
+  // Admits no more calls.
+  void close() noexcept { close(this); }
+  // Waits for the calls on other threads. It does not wait for a call that is waiting, directly or through
+  // others, for this thread. It returns false if such a call is still running.
+  bool wait() noexcept { return wait(this, std::nullopt); }
+  bool close_and_wait() noexcept {
+    close();
+    return wait();
+  }
 
-  // Closes all gates of the process, including future ones.
-  static void close_all() noexcept { (void)close(nullptr, std::nullopt); }
+  // Closes all gates of the process, including future ones, and waits for their calls.
+  static void close_all(std::optional<std::chrono::milliseconds> limit) noexcept {
+    close(nullptr);
+    (void)wait(nullptr, limit);
+  }
   [[nodiscard]] static bool in_callback() noexcept;
 
  private:
@@ -48,13 +57,14 @@ class callback_gate : public std::enable_shared_from_this<callback_gate> {
     const std::shared_ptr<callback_gate> gate;
     const std::thread::id thread = std::this_thread::get_id();
     bool is_admitted = false;
-    std::optional<const callback_gate*> awaits;  // The thread is inside close() of this gate.
+    std::optional<const callback_gate*> awaits;  // The thread is inside wait() of this gate.
     bool is_seen = false;                        // A search for a cycle has been here.
     visit* next = nullptr;
   };
 
   // A null gate stands for all gates.
-  static bool close(callback_gate* gate, std::optional<std::chrono::milliseconds> limit) noexcept;
+  static void close(callback_gate* gate) noexcept;
+  static bool wait(const callback_gate* gate, std::optional<std::chrono::milliseconds> limit) noexcept;
 
   const std::shared_ptr<callback_gate> parent_;
   std::mutex held_;

@@ -1,5 +1,6 @@
 // These C functions collect a node's options, and start and stop it.
 #include <algorithm>
+#include <cstdlib>
 #include <cstring>
 #include <functional>
 #include <vector>
@@ -35,6 +36,15 @@ void stay_loaded() {
   HMODULE own = nullptr;
   (void)::GetModuleHandleExW(GET_MODULE_HANDLE_EX_FLAG_FROM_ADDRESS | GET_MODULE_HANDLE_EX_FLAG_PIN,
                              reinterpret_cast<LPCWSTR>(&process_has_had_node), &own);
+#endif
+}
+
+// The handler precedes the destructors of all static objects that exist at the first start. Its wait is
+// limited, because the exiting thread may hold a lock that a callback needs.
+void end_callbacks_at_exit() {
+#if !defined(_WIN32)  // Windows ends the other threads before it runs the exit handlers of a DLL.
+  [[maybe_unused]] static const int registered =
+      std::atexit([] { callback_gate::close_all(std::chrono::seconds(1)); });
 #endif
 }
 
@@ -85,6 +95,7 @@ int start_node(const char* function, const confman_options* options, confman_nod
   return attempt(function, [&] {
     required(node, "node");
     stay_loaded();
+    end_callbacks_at_exit();
     auto handle = std::make_unique<confman_node>();
     const auto gate = std::make_shared<callback_gate>();
     // A log callback may free the caller's options.
@@ -177,9 +188,14 @@ int confman_kind(const confman_node* node) {
 }
 
 int confman_ready(confman_node* node) {
-  bool ready = false;
-  (void)attempt_on(__func__, node, [&](running_node& of) { ready = of.ready(); });
-  return ready ? 1 : 0;
+  if (node == nullptr) return 0;
+  const uncancellable throughout;
+  try {
+    const running_node::use active(node->running);
+    return (*active).ready() ? 1 : 0;
+  } catch (const std::exception&) {
+    return 0;  // This is no error, so the thread's last message stays.
+  }
 }
 
 int confman_wait_until_ready(confman_node* node, int64_t limit_ms) {

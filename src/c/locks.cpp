@@ -53,7 +53,7 @@ uint64_t confman_lock_fence(const confman_lock* lock) {
 void confman_lock_release(confman_lock* lock) {
   if (lock == nullptr) return;
   const uncancellable throughout;
-  (void)lock->gate->close();
+  (void)lock->gate->close_and_wait();
   delete lock;
 }
 

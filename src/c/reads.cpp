@@ -120,7 +120,7 @@ int confman_watch_start(confman_node* node, const char* prefix, const confman_wa
 void confman_watch_free(confman_watch* watch) {
   if (watch == nullptr) return;
   const uncancellable throughout;
-  (void)watch->gate->close();
+  (void)watch->gate->close_and_wait();
   delete watch;
 }
 

@@ -48,8 +48,9 @@ void running_node::stop() noexcept {
     client_.reset();
   } else if (callback_gate::in_callback()) {
     // Joining the node's threads here could deadlock with a callback that is waiting for this one.
-    (void)gate_->close();
+    gate_->close();
     if (is_first) in_background([self] { self->end(); });
+    (void)gate_->wait();  // This comes last, because a callback may be blocked in a call that end() fails.
   } else if (is_first) {
     end();
   } else {
@@ -68,7 +69,7 @@ void running_node::end() noexcept {
   lock.unlock();
   node_.reset();
   client_.reset();
-  (void)gate_->close();
+  (void)gate_->close_and_wait();
   lock.lock();
   ended_ = true;
   changed_.notify_all();

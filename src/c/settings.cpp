@@ -11,7 +11,9 @@ using namespace confman::detail::c_api;
 
 struct confman_setting {
   struct follower {
-    const std::shared_ptr<callback_gate> gate = std::make_shared<callback_gate>();
+    explicit follower(const confman_setting& of) : gate(std::make_shared<callback_gate>(of.gate)) {}
+
+    const std::shared_ptr<callback_gate> gate;
     confman::subscription active;
   };
 
@@ -22,6 +24,8 @@ struct confman_setting {
   std::variant<confman::setting<std::int64_t>, confman::setting<double>, confman::setting<bool>,
                confman::setting<std::chrono::milliseconds>, confman::setting<std::string>>
       value;
+  // It is the parent of each follower's gate, because a callback that has replaced itself may still run.
+  const std::shared_ptr<callback_gate> gate = std::make_shared<callback_gate>();
   // Running calls share the handle, because a callback may free it even before confman_follow() returns.
   std::shared_ptr<confman_setting> self;
   std::mutex mutex;  // It guards `self` and `following`.
@@ -85,11 +89,14 @@ T read_setting(const char* function, const confman_setting* setting) noexcept {
   return typed != nullptr ? **typed : T();
 }
 
-void end_following(const std::shared_ptr<confman_setting::follower>& old) noexcept {
-  if (!old) return;
-  const auto cancel = [old] { old->active.cancel(); };
-  // A subscription waits for its running call even if that call is waiting for this thread.
-  old->gate->close() ? cancel() : in_background(cancel);
+void end_following(const confman_setting& of,
+                   const std::shared_ptr<confman_setting::follower>& old) noexcept {
+  if (old) {
+    const auto cancel = [old] { old->active.cancel(); };
+    // A subscription waits for its running call even if that call is waiting for this thread.
+    old->gate->close_and_wait() ? cancel() : in_background(cancel);
+  }
+  (void)of.gate->wait();
 }
 
 }  // namespace
@@ -159,13 +166,14 @@ size_t confman_read_string(const confman_setting* setting, char* buffer, size_t 
 
 int confman_follow(confman_setting* setting, confman_change_callback on_change, void* user) {
   return attempt(__func__, [&] {
-    const auto fresh = on_change != nullptr ? std::make_shared<confman_setting::follower>() : nullptr;
-    std::unique_lock lock(required(setting, "setting")->mutex);
+    required(setting, "setting");
+    const auto fresh = on_change != nullptr ? std::make_shared<confman_setting::follower>(*setting) : nullptr;
+    std::unique_lock lock(setting->mutex);
     const std::shared_ptr<confman_setting> shared = setting->self;
     if (!shared) return;  // Another callback is freeing it.
     const std::shared_ptr<confman_setting::follower> old = std::exchange(setting->following, fresh);
     lock.unlock();
-    end_following(old);
+    end_following(*shared, old);
     if (!fresh) return;
 
     // The library may destroy this function under its own locks, where it must not destroy the setting.
@@ -188,7 +196,8 @@ void confman_setting_free(confman_setting* setting) {
   const std::shared_ptr<confman_setting> last = std::move(setting->self);
   const std::shared_ptr<confman_setting::follower> old = std::move(setting->following);
   lock.unlock();
-  end_following(old);
+  setting->gate->close();
+  end_following(*setting, old);
 }
 
 confman_settings* confman_settings_new() {

@@ -158,11 +158,11 @@ void check_versions_of(const Struct& known, Use use) {
     return use(reinterpret_cast<const Struct*>(words.data()));
   };
   const std::size_t longer = (sizeof known + 23) / 8 * 8;
-  for (std::size_t shorter = 8; shorter <= sizeof known; shorter += 8) CHECK(with(shorter, shorter, 0));
+  for (std::size_t shorter = 16; shorter <= sizeof known; shorter += 8) CHECK(with(shorter, shorter, 0));
   CHECK(with(longer, longer, 0));
   CHECK_FALSE(with(longer, longer, 1));
   fails_with(0, 0, "upgrade the library");
-  for (const std::size_t wrong : {std::size_t{0}, std::size_t{9}, SIZE_MAX - 7}) {
+  for (const std::size_t wrong : {std::size_t{0}, sizeof(void*), std::size_t{17}, SIZE_MAX - 7}) {
     CHECK_FALSE(with(8, wrong, 0));
     fails_with(0, 0, "set that field to sizeof(confman_");
   }
@@ -174,8 +174,7 @@ TEST_CASE("C API: it accepts shorter and longer structs, unless they need a fiel
   succeeds(put_text(it.node(), "/a", "7"));
   check_versions_of(it.own.in_group, [](const confman_setting_options* options) {
     const owned_setting made(confman_declare_int("/a", 1, 0, 9, nullptr, options));
-    const bool has_group = made && options->size > offsetof(confman_setting_options, group);
-    return made && confman_read_int(made.get()) == (has_group ? 7 : 1);
+    return made && confman_read_int(made.get()) == 7;
   });
   const confman_lock_options of_lock{sizeof of_lock, "me", nullptr, nullptr, 60'000};
   check_versions_of(of_lock, [&](const confman_lock_options* options) {
@@ -207,6 +206,8 @@ TEST_CASE("C API: every code has a text, and each thread has its own last error"
     CHECK(*confman_last_error() == '\0');
     refuses_null(confman_follow(nullptr, nullptr, nullptr), "setting");
   }).join();
+  CHECK(confman_ready(nullptr) == 0);
+  CHECK(std::string(confman_last_error()).starts_with("confman_erase: "));
   refuses_null(code, "node");
 }
 

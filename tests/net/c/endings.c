@@ -18,6 +18,8 @@ static struct {
   __typeof__(confman_announce)* announce;
   __typeof__(confman_put)* put;
   __typeof__(confman_free)* free;
+  __typeof__(confman_declare_bool)* declare_bool;
+  __typeof__(confman_follow)* follow;
 } api;
 static confman_node* node;
 static const char* how;
@@ -40,7 +42,13 @@ static void change_again(void* user, const confman_batch* batch) {
   api.announce(node, "/count", &count, sizeof count, 0);
 }
 
-// It is registered first, so it runs after the library's handlers and static destructors.
+static void ignore_change(void* user, const confman_setting* setting) {
+  (void)user;
+  (void)setting;
+}
+
+// It is registered before the start, so it runs after the library's handler. Except with follow-first, it
+// also runs after the library's static destructors.
 static void at_exit(void) {
   const int before = count_calls(0);
   pause_ms(100);
@@ -54,11 +62,18 @@ static void at_exit(void) {
 }
 
 int main(int argc, char** argv) {
-  if (argc < 2 || atexit(at_exit) != 0) return 2;
+  if (argc < 2) return 2;
   how = argv[1];
+  const int follows_first = strcmp(how, "follow-first") == 0;
+  if (!follows_first && atexit(at_exit) != 0) return 2;
   void* const library = dlopen("libconfman-c.so.0", RTLD_NOW);
   if (!library || !LOAD(start) || !LOAD(watch_start) || !LOAD(announce) || !LOAD(put) || !LOAD(free))
     return 2;
+  if (follows_first) {
+    if (!LOAD(declare_bool) || !LOAD(follow)) return 2;
+    if (api.follow(api.declare_bool("/flag", 0, NULL, NULL), ignore_change, NULL) != CONFMAN_OK) return 2;
+    if (atexit(at_exit) != 0) return 2;
+  }
   confman_watch* watch = NULL;
   if (api.start("endings", &argc, argv, NULL, &node) != CONFMAN_OK) return 2;
   if (api.watch_start(node, "/count", NULL, change_again, NULL, &watch) != CONFMAN_OK) return 2;

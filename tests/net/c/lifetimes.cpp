@@ -13,6 +13,17 @@
 namespace confman::testing::c_tests {
 namespace {
 
+// Waits until the lock /locks/a has a holder and one waiter.
+bool gets_waiter(confman_node* node) {
+  return eventually([&] {
+    confman_entries* queue = nullptr;
+    const bool waits =
+        confman_list(node, "/locks/a/", CONFMAN_LINEARIZABLE, &queue) == 0 && queue->count == 2;
+    confman_entries_free(queue);
+    return waits;
+  });
+}
+
 enum class caller { log, health, setting, watch };
 
 // One callback frees every handle of a process, its own included, in an order that `rotation` selects.
@@ -167,6 +178,50 @@ TEST_CASE("C API: freeing a handle waits for its running callback") {
   });
 }
 
+TEST_CASE("C API: ending or freeing a setting waits for a callback that has ended itself") {
+  for (const bool frees : {false, true}) {
+    subject it(CONFMAN_KIND_DEVELOPMENT);
+    owned_setting setting(confman_declare_bool("/a", 0, nullptr, &it.own.in_group));
+    std::atomic<bool> has_ended{false}, has_returned{false};
+    on_setting once{[&, own = setting.get()](const confman_setting*) {
+      if (confman_read_bool(own) == 0) return;
+      CHECK(confman_follow(own, nullptr, nullptr) == CONFMAN_OK);
+      has_ended = true;
+      std::this_thread::sleep_for(100ms);
+      has_returned = true;
+    }};
+    succeeds(confman_follow(setting.get(), on_setting::call, &once));
+    it.start();
+    succeeds(put_text(it.node(), "/a", "true"));
+    CHECK(eventually([&] { return has_ended.load(); }));
+    frees ? setting.reset() : succeeds(confman_follow(setting.get(), nullptr, nullptr));
+    CHECK(has_returned);
+    it.own.free_node();
+  }
+}
+
+TEST_CASE("C API: a stop in one callback ends the call in which another callback is blocked") {
+  subject it(CONFMAN_KIND_CLIENT);
+  it.start();
+  confman_node* const node = it.node();
+  confman_lock *held = nullptr, *wanted = nullptr;
+  const confman_lock_options lasting{sizeof lasting, nullptr, nullptr, nullptr, 600'000};
+  succeeds(confman_lock_acquire(it.member.node, "/locks/a", -1, &lasting, &held));
+  std::atomic<int> code{-1};
+  on_batch blocked{
+      [&](const confman_batch*) { code = confman_lock_acquire(node, "/locks/a", 60'000, nullptr, &wanted); }};
+  confman_watch* watch = nullptr;
+  succeeds(confman_watch_start(node, "/a", nullptr, on_batch::call, &blocked, &watch));
+  succeeds(put_text(it.member.node, "/a", "1"));
+  CHECK(gets_waiter(node));
+  const owned_setting setting(confman_declare_bool("/b", 0, nullptr, &it.own.in_group));
+  on_setting stopping{[&](const confman_setting*) { confman_stop(node); }};
+  succeeds(confman_follow(setting.get(), on_setting::call, &stopping));
+  CHECK(code == CONFMAN_ERR_STOPPED);
+  confman_watch_free(watch);
+  confman_lock_release(held);
+}
+
 TEST_CASE("C API: two callbacks may free each other's settings and nodes") {
   std::array<process, 2> both;
   std::array<confman_setting*, 2> settings{};
@@ -206,13 +261,7 @@ TEST_CASE("C API: stopping a node ends the calls of other threads, even of a can
     std::thread writer([&] {
       while (wrote == CONFMAN_OK) wrote = put_text(node, "/a", "1");
     });
-    CHECK(eventually([&] {
-      confman_entries* queue = nullptr;
-      const bool waits =
-          confman_list(node, "/locks/a/", CONFMAN_LINEARIZABLE, &queue) == 0 && queue->count == 2;
-      confman_entries_free(queue);
-      return waits;
-    }));
+    CHECK(gets_waiter(node));
     CHECK(::pthread_cancel(waiter.native_handle()) == 0);
     std::thread second_stop([&] { confman_stop(node); });
     confman_stop(node);

@@ -368,9 +368,16 @@ TEST_CASE("C API: a write that fails with NO_LEADER was not applied") {
                               {"request-timeout-ms", "1000"}}));
   };
   start(one, "1");
-  fails_with(put_text(one.node, "/refused", "1"), CONFMAN_ERR_NO_LEADER, "/refused");
+  // On a busy machine, the caller's own limit may pass before the member has refused the write.
+  std::string key;
+  int code = CONFMAN_ERR_OUTCOME_UNKNOWN;
+  for (int attempt = 0; attempt < 20 && code == CONFMAN_ERR_OUTCOME_UNKNOWN; ++attempt) {
+    key = "/refused/" + std::to_string(attempt);
+    code = put_text(one.node, key.c_str(), "1");
+  }
+  fails_with(code, CONFMAN_ERR_NO_LEADER, key);
   start(two, "2");
-  CHECK(eventually([&] { return text_of(one.node, "/refused") == "(none)"; }, 60s));
+  CHECK(eventually([&] { return text_of(one.node, key.c_str()) == "(none)"; }, 60s));
 }
 
 }  // namespace

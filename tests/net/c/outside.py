@@ -203,7 +203,7 @@ def case_exit_and_dlclose():
     with tempfile.TemporaryDirectory() as work:
         program = f'{work}/endings'
         passes('gcc', '-std=c99', '-Iinclude', 'tests/net/c/endings.c', '-o', program, '-ldl', '-pthread')
-        for how in ('exit', 'exit-in-callback', 'free-at-exit', 'dlclose'):
+        for how in ('exit', 'exit-in-callback', 'free-at-exit', 'dlclose', 'follow-first'):
             assert passes(program, how, *DEVELOPMENT) == 'ended\n', how
 
 
