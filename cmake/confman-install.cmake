@@ -17,7 +17,8 @@ install(DIRECTORY include/confman compat/confman DESTINATION "${CMAKE_INSTALL_IN
 # What an older version left in the same place would be linked with this library.
 install(CODE "set(directory \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${confman_package_dir}\")")
 install(CODE [[
-  file(GLOB old "${directory}/confman-sim*.cmake" "${directory}/confman-check*.cmake"
+  file(GLOB old "${directory}/confmanConfig.cmake"
+                "${directory}/confman-sim*.cmake" "${directory}/confman-check*.cmake"
                 "${directory}/confman-files*.cmake" "${directory}/confman-tls*.cmake"
                 "${directory}/confman-node*.cmake" "${directory}/../../pkgconfig/confman-node.pc"
                 "${directory}/confman-c.cmake" "${directory}/confman-c-*.cmake"
