@@ -11,7 +11,7 @@ int main() {
                            .directory = "data",
                            .cluster = "billing",
                            .process = {.program = "billing", .closed = {"/billing/"}}});
-  const auto subscription = workers.follow([](int n) { std::cout << n << " workers" << std::endl; });
+  const auto subscription = workers.follow([](int n) { std::cout << n << " workers\n"; });
   confman::failure failed = map.attach(confman::settings::of_process());
   if (!failed) failed = map.start();
   if (!failed) failed = map.wait();

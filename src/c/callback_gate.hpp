@@ -31,7 +31,7 @@ class callback_gate : public std::enable_shared_from_this<callback_gate> {
   void close() noexcept { close(this); }
   // Waits for the calls on other threads. It does not wait for a call that is waiting, directly or through
   // others, for this thread. It returns false if such a call is still running.
-  bool wait() noexcept { return wait(this, std::nullopt); }
+  bool wait() const noexcept { return wait(this, std::nullopt); }
   bool close_and_wait() noexcept {
     close();
     return wait();
