@@ -6,7 +6,8 @@
 A block with a main() is written to DIRECTORY/NAME_N.cpp, to be compiled. In README.md any other block must be
 a part of a file that the build compiles, named in a comment before it: <!-- from: examples/quickstart.cpp -->
 In a guide it may also be the body of a function that has a `map` and `options` (all of those of one guide are
-written to one file), or a sketch, if the comment before it says so: <!-- sketch -->
+written to one file), a file without main() if it begins with #include, or a sketch, if the comment before it
+says so: <!-- sketch -->
 docs/reference/errors.md lists every errc, with its number and text as they are in the sources.
 """
 
@@ -23,6 +24,7 @@ BLOCK = re.compile(r'(?:<!--\s*(?:from:\s*(\S+)|(sketch))\s*-->\s*\n)?^```(?:cpp
 BEFORE_BODIES = '''#include <confman/client.hpp>
 #include <confman/confman.hpp>
 #include <confman/lock.hpp>
+#include <confman/partitioned_client.hpp>
 
 #include <asio.hpp>
 #include <chrono>
@@ -81,6 +83,8 @@ class Page:
                         self.finding(line, f'this block is not (or no longer) a part of {source}')
             elif re.search(r'\bint main\(', code):
                 self.write(f'#line {line} "{self.name}"\n{code}')
+            elif guide and code.startswith('#include'):
+                self.write(f'#line {line} "{self.name}"\n{code}int main() {{}}\n')
             elif guide:
                 self.bodies.append(body(len(self.bodies), line, self.name, code))
             else:
