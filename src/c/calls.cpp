@@ -163,7 +163,7 @@ void refuse_null(const char* name) {
 
 std::string_view key_argument(const char* key, const char* name) {
   const std::string_view text = required(key, name);
-  throw_if(validate_key(text));
+  throw_if_failed(validate_key(text));
   return text;
 }
 

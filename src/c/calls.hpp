@@ -10,6 +10,7 @@
 #include <system_error>
 
 #include "confman/confman.h"
+#include "confman/detail/base/throw_if_failed.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail::c_api {
@@ -75,9 +76,7 @@ void build(const char* function, Builder* builder, Change change) noexcept {
   }
 }
 
-inline void throw_if(const failure& error) {
-  if (error) throw failure_exception(error);
-}
+using detail::throw_if_failed;  // The C functions are outside confman::detail.
 
 [[noreturn]] void refuse_null(const char* name);
 

@@ -64,7 +64,7 @@ std::string ask_health(confman_health_callback health, void* user) {
 // Returns the sources of a node, whose callbacks pass `gate`.
 confman::option_sources sources_of(const confman_options& given, int* argc, char** argv,
                                    const std::shared_ptr<callback_gate>& gate) {
-  throw_if(given.mistake);
+  throw_if_failed(given.mistake);
   confman::option_sources from = given.sources;
   move_flags(from, argc, argv);
   if (given.on_log != nullptr)

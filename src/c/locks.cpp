@@ -62,7 +62,7 @@ int confman_lock_holder(confman_node* node, const char* key, confman_entry** ent
   return attempt_on(__func__, node, [&](running_node& of) {
     required(entry, "entry");
     const std::string_view name = key_argument(key);
-    throw_if(confman::detail::check_lock_key(name));
+    throw_if_failed(confman::detail::check_lock_key(name));
     // A reader may not hold the lock's keys.
     const std::optional<confman::map_entry> found =
         of.as_reader() ? of.as_reader()->client().holder(name)
@@ -77,7 +77,7 @@ int confman_announce(confman_node* node, const char* key, const void* value, siz
   return attempt_on(__func__, node, [&](running_node& of) {
     const std::string_view name = key_argument(key), bytes = value_argument(value, size);
     const std::chrono::milliseconds time_to_live = time_to_live_argument(time_to_live_ms);
-    throw_if(of.with_store([&](auto& store) { return store.announce(name, bytes, time_to_live); }));
+    throw_if_failed(of.with_store([&](auto& store) { return store.announce(name, bytes, time_to_live); }));
   });
 }
 

@@ -20,7 +20,7 @@ confman::consistency consistency_argument(std::uint64_t freshness) {
 }
 
 confman::watch_options watch_argument(std::string_view prefix, const confman_watch_options& given) {
-  if (given.exact_key == 0) throw_if(confman::detail::doubt_prefix(prefix));
+  if (given.exact_key == 0) throw_if_failed(confman::detail::doubt_prefix(prefix));
   confman::watch_options what;
   (given.exact_key != 0 ? what.keys : what.prefixes).emplace_back(prefix);
   if (given.resume != 0 || given.after != 0) what.after = given.after;
@@ -75,7 +75,7 @@ int confman_list(confman_node* node, const char* prefix, uint64_t freshness, con
     }
     std::error_code code;
     of.map()->read_barrier(consistency_argument(freshness), code);
-    throw_if({code, code.message()});
+    throw_if_failed({code, code.message()});
     const confman::map_snapshot state = of.map()->snapshot();
     *entries = new owned_entries(confman::detail::list_entries(state, wanted), state.revision());
   });
@@ -109,7 +109,7 @@ int confman_watch_start(confman_node* node, const char* prefix, const confman_wa
     };
     if (confman::client* const remote = of.as_client()) {
       made->of_client = remote->watch(what, call);
-      throw_if(made->of_client.wait_until_begun().error());  // From here on it misses no change.
+      throw_if_failed(made->of_client.wait_until_begun().error());  // From here on it misses no change.
     } else {
       made->of_map = of.map()->watch(what, call);
     }

@@ -93,8 +93,9 @@ bool running_node::ready() {
 
 void running_node::wait_until_ready(std::chrono::milliseconds limit) {
   if (node_) {
-    throw_if(node_->map().last_failure());
-    return throw_if(as_reader() ? as_reader()->wait_until_ready(limit) : map()->wait_until_ready(limit));
+    throw_if_failed(node_->map().last_failure());
+    return throw_if_failed(as_reader() ? as_reader()->wait_until_ready(limit)
+                                       : map()->wait_until_ready(limit));
   }
   const auto deadline = std::chrono::steady_clock::now() + limit;
   while (!ready()) {

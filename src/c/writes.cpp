@@ -22,7 +22,7 @@ void send_change(running_node& to, std::uint64_t* revision, Write write) {
   }
   if (error.code == confman::errc::session_expired) error.code = confman::errc::outcome_unknown;
   if (revision != nullptr && (!error || error.code == confman::errc::compare_failed)) *revision = answer;
-  throw_if(error);
+  throw_if_failed(error);
 }
 
 std::uint64_t revision_after(const confman::write_result& done, const confman::failure& error) {
@@ -30,7 +30,7 @@ std::uint64_t revision_after(const confman::write_result& done, const confman::f
 }
 
 const confman::transaction& transaction_argument(const confman_transaction* given) {
-  throw_if(required(given, "transaction")->mistake);
+  throw_if_failed(required(given, "transaction")->mistake);
   return given->items;
 }
 
@@ -141,7 +141,7 @@ int confman_validate(confman_node* node, const confman_transaction* transaction)
       fail(CONFMAN_ERR_UNSUPPORTED,
            "only a member has the catalogs: just commit the transaction, because members check the writes of "
            "readers and clients");
-    throw_if(of.map()->check(items));
+    throw_if_failed(of.map()->check(items));
   });
 }
 

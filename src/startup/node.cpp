@@ -5,6 +5,7 @@
 #include <optional>
 #include <system_error>
 
+#include "confman/detail/base/throw_if_failed.hpp"
 #include "confman/detail/features/config_map_events.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/reader/state_file.hpp"
@@ -17,10 +18,6 @@ namespace confman {
 
 namespace {
 
-void require_success(const failure& error) {
-  if (error) throw failure_exception(error);
-}
-
 // A member refuses a new directory that holds other files. A reader's state is only a cache, so a reader that
 // has become a member drops it. The lock protects a reader that is still running.
 void drop_reader_state(const std::string& directory) {
@@ -30,7 +27,7 @@ void drop_reader_state(const std::string& directory) {
     std::error_code unknown;
     if (!std::filesystem::exists(*detail::to_path(path), unknown)) continue;
     const auto lock = files.lock(directory + '/' + detail::log_format::lock_name);
-    require_success(lock ? files.remove(path) : lock.error());
+    detail::throw_if_failed(lock ? files.remove(path) : lock.error());
   }
 }
 
@@ -49,7 +46,7 @@ class node::running {
       map = &as_reader.emplace(std::move(config.reader)).as_map();
       run(*as_reader, config, attached);
     } else {
-      require_success(validate(config.member));
+      detail::throw_if_failed(validate(config.member));
       drop_reader_state(config.member.directory);
       takes_last_snapshot_ = config.member.snapshot_on_stop;
       map = &member_.emplace(std::move(config.member));
@@ -71,14 +68,14 @@ class node::running {
  private:
   template <class Map>
   void run(Map& own, const node_config& config, settings& attached) {
-    require_success(own.attach(attached, config.settings_prefix));
+    detail::throw_if_failed(own.attach(attached, config.settings_prefix));
     failure refused = own.start();
     if (kind == node_kind::member && refused.code == errc::address_in_use)
       refused.what += ". If this member is already running on this machine, set CONFMAN_KIND=reader";
-    require_success(refused);
+    detail::throw_if_failed(refused);
     if (config.ready_timeout.count() <= 0) return;
     const failure late = own.wait_until_ready(config.ready_timeout);
-    if (late.code != errc::timed_out) return require_success(late);
+    if (late.code != errc::timed_out) return detail::throw_if_failed(late);
     warn(late.what + ". The program continues, and its settings keep their stored or default values for now",
          late.code);
   }

@@ -9,6 +9,7 @@
 #include <thread>
 #include <utility>
 
+#include "confman/detail/base/throw_if_failed.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/file_paths.hpp"
 #include "confman/detail/storage/memory_directory.hpp"
@@ -78,10 +79,6 @@ class local_machine {
   asio::io_context context_;  // It never runs.
   asio::ip::tcp::acceptor reservation_{context_};
 };
-
-inline void throw_if_failed(const failure& error) {
-  if (error) throw_failure(error);
-}
 
 }  // namespace detail
 
