@@ -8,7 +8,7 @@
 
 namespace confman::detail::c_api {
 
-// One registry has the running calls of all gates, because a cycle of waiting threads can span any of them.
+// All gates record their running calls here, because a cycle of waiting threads can involve several gates.
 class callback_gate::registry {
  public:
   // It is never destroyed, because the library's threads may outlast the exit handlers.

@@ -243,8 +243,8 @@ void read_client_access(const given_options& given, client_access& clients) {
   clients.enabled = !given.is_on("no-clients");
 }
 
-// One configuration can name the members' certificates with tls-*, and a client certificate with the command
-// line's names. Each process prefers its own kind, and takes the other one rather than plain text.
+// The options tls-* name a member's certificate, and cert and key name a client's. A shared configuration may
+// have both. A process that finds only the other kind uses that, so that it never falls back to plain text.
 std::shared_ptr<security> load_certificates(const given_options& given, [[maybe_unused]] std::uint64_t id) {
   const bool for_member = given.find("tls-certificate") || given.find("tls-key");
   const bool for_client = given.find("cert") || given.find("key");

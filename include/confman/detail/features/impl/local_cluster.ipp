@@ -20,7 +20,7 @@ namespace confman {
 
 namespace detail {
 
-inline constexpr std::chrono::minutes local_patience{1};
+inline constexpr std::chrono::minutes local_timeout{1};
 inline constexpr std::size_t max_local_members = 15;
 
 // A local_machine holds what a member keeps across restarts: its options, its port and its data.
@@ -96,14 +96,14 @@ CONFMAN_DECL local_map::local_map(std::shared_ptr<detail::local_machine> machine
 CONFMAN_DECL local_map::local_map(options o)
     : local_map(std::make_shared<detail::local_machine>(std::move(o), 1)) {
   detail::throw_if_failed(start());
-  detail::throw_if_failed(wait_until_ready(detail::local_patience));
+  detail::throw_if_failed(wait_until_ready(detail::local_timeout));
 }
 
 CONFMAN_DECL local_map::local_map(settings& attached, options o, std::string_view below)
     : local_map(std::make_shared<detail::local_machine>(std::move(o), 1)) {
   detail::throw_if_failed(attach(attached, below));
   detail::throw_if_failed(start());
-  detail::throw_if_failed(wait_until_ready(detail::local_patience));
+  detail::throw_if_failed(wait_until_ready(detail::local_timeout));
 }
 
 CONFMAN_DECL const std::string& local_map::address() const noexcept {
@@ -146,7 +146,7 @@ CONFMAN_DECL std::vector<std::string> local_cluster::addresses() const {
 }
 
 CONFMAN_DECL std::uint64_t local_cluster::leader() const {
-  const auto deadline = std::chrono::steady_clock::now() + detail::local_patience;
+  const auto deadline = std::chrono::steady_clock::now() + detail::local_timeout;
   while (majority_runs() && std::chrono::steady_clock::now() < deadline) {
     // A deposed leader may not know of the newest term yet.
     node_status newest;
@@ -192,7 +192,7 @@ CONFMAN_DECL void local_cluster::launch(std::size_t index) {
 }
 
 CONFMAN_DECL void local_cluster::wait_for_members() {
-  const auto deadline = std::chrono::steady_clock::now() + detail::local_patience;
+  const auto deadline = std::chrono::steady_clock::now() + detail::local_timeout;
   for (const auto& one : members_)
     if (one)
       detail::throw_if_failed(one->wait_until_ready(
