@@ -20,6 +20,11 @@ def problems(c, check):
     return " ".join(f["text"] for f in found if f["check"] == check and f["result"] == "problem")
 
 
+def status_with(c, text):
+    shown = c("status")
+    return shown if text in shown.out else None
+
+
 def fill(c):
     c("txn", stdin="".join(f"put /k/{i} {i}\n" for i in range(40)))
     return c("export", "/k/").data
@@ -130,8 +135,10 @@ def case_a_host_is_dead(c):
     next_line(watch.stderr)
     c.kill(3)
     eventually(lambda: "host 3 has been silent" in problems(c, "hosts"), "the check")
+    # A partition that is still electing a leader does not count as under-replicated.
+    shown = eventually(lambda: status_with(c, "8 under-replicated"), "a leader of each partition")
+    shown.prints("3(silent)", "confman hosts remove 3")
     eventually(lambda: "5, 6 and 7" in problems(c, "replicas"), "under-replicated partitions")
-    shown = c("status").prints("8 under-replicated", "3(silent)", "confman hosts remove 3")
     equal(shown.rows()[3][3], "silent")
     c("check", code=1)
     c.put("/during", "1")
