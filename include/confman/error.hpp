@@ -59,7 +59,7 @@ enum class errc {
   already_a_member,  // A member already has the given id.
   last_voter,        // The change would leave no voter.
   learner_behind,    // The learner cannot be promoted until it has caught up with the leader's log.
-  change_undone,     // A failover undid the change, so it did not take effect.
+  change_undone,     // A failover or a cancellation undid the change, so it did not take effect.
   transfer_failed,   // The target did not take over in time, so the old leader continues.
   // These codes concern snapshots and backups.
   snapshot_damaged,     // A snapshot file is damaged or incomplete.

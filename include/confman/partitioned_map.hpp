@@ -489,6 +489,7 @@ class partitioned_map {
   // message. Signature: void(std::error_code). Cancellation ends the wait, not the change. Errors:
   // - Nothing has changed: bad_change, not_a_member, already_a_member, change_in_flight, last_voter,
   //   majority_at_risk, no_leader, busy, stopped.
+  // - The change had begun, but an operator or a faulty target has cancelled it: change_undone.
   // - The shard map may have the change: outcome_unknown.
   // - The shard map has the change, and replicas are still moving after partitioning.change_timeout, or
   //   cannot move because a partition has no majority or no host can replace a faulty target: timed_out. The
@@ -496,7 +497,7 @@ class partitioned_map {
   // No change places a replica on a host that is down or has a stalled disk.
 
   // Moves the replica of `partition` from the host `from` to the host `to`. It fails with
-  // std::errc::operation_canceled if the replica goes to another host or stays, because `to` has failed.
+  // change_undone if the replica goes to another host or stays, because `to` has failed.
   template <class CompletionToken>
   auto async_move(partition_id partition, std::uint64_t from, std::uint64_t to, CompletionToken&& token) {
     return call(changing(action::move, from, partition, to), std::forward<CompletionToken>(token));
@@ -518,7 +519,7 @@ class partitioned_map {
   // Moves all replicas off the host, which gets no new ones until it is resumed. It still accepts calls.
   // It fails with majority_at_risk if a partition or the directory group would lose its majority, if a
   // partition would be left with fewer live replicas than it has and should have, or if one of the host's
-  // partitions has no majority now. It fails with std::errc::operation_canceled after cancel_removal().
+  // partitions has no majority now. It fails with change_undone after cancel_removal().
   template <class CompletionToken>
   auto async_drain(std::uint64_t host_id, CompletionToken&& token) {
     return call(changing(action::drain, host_id), std::forward<CompletionToken>(token));
@@ -537,7 +538,7 @@ class partitioned_map {
     return wait_for(forcing(action::drain, host_id)).error;
   }
   // Gives a drained host its share of the replicas again. It fails with bad_change if the host is down or has
-  // a stalled disk, and with std::errc::operation_canceled if the host fails before it has a replica.
+  // a stalled disk, and with change_undone if the host fails before it has a replica.
   template <class CompletionToken>
   auto async_resume(std::uint64_t host_id, CompletionToken&& token) {
     return call(changing(action::resume, host_id), std::forward<CompletionToken>(token));

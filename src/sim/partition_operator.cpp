@@ -69,8 +69,7 @@ void cluster_operator::change_something() {
 void cluster_operator::remove(machine& on, machine& named, const shard_change& change) {
   doomed_.insert(named.id());
   ask(on, change, [this, &named](const failure& error) {
-    if (!finishing_ &&
-        (error.code == errc::majority_at_risk || error.code == std::errc::operation_canceled)) {
+    if (!finishing_ && (error.code == errc::majority_at_risk || error.code == errc::change_undone)) {
       stage_.count(error.code == errc::majority_at_risk ? "removals refused" : "removals cancelled");
       doomed_.erase(named.id());
     }

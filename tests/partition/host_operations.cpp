@@ -83,7 +83,7 @@ TEST_CASE("operations: a move whose target dies gets another one, or else stays"
     c.step(250);
     CHECK(!move.outcome);
     const failure outcome = c.await(move);
-    CHECK(outcome.code == std::errc::operation_canceled);
+    CHECK(outcome.code == errc::change_undone);
     CHECK(mentions(outcome.what,
                    hosts == 5 ? "the move to host 4 was cancelled, and partition 0 is on hosts 1, 2 and 5"
                               : "host 3 keeps the replica"));
@@ -167,7 +167,7 @@ TEST_CASE("operations: resuming a host fails if it is dead, or dies before it ha
   c.step(50);
   c.crash(4);
   const failure empty = c.await(resume);
-  CHECK(empty.code == std::errc::operation_canceled);
+  CHECK(empty.code == errc::change_undone);
   CHECK(mentions(empty.what, "host 4 is active again, but has no replicas; host 4 is down"));
 }
 
@@ -311,7 +311,7 @@ TEST_CASE("operations: a cancelled drain or removal keeps the replicas that have
     noted_change& begun = c.begin(1, change_of(what, 4));
     c.step(100);
     CHECK(!c.await(c.begin(3, change_of(operator_action::cancel, 4))));
-    CHECK(c.await(begun).code == std::errc::operation_canceled);
+    CHECK(c.await(begun).code == errc::change_undone);
     c[2].outdated = false;
     check_full_replication(c);
     CHECK(c[4]->replicas().size() == 4);

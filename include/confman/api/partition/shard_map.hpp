@@ -163,7 +163,7 @@ struct host_facts {
                                                           const host_facts& facts = {});
 // Returns whether all moves for this change have finished. The change must have begun.
 [[nodiscard]] CONFMAN_DECL bool change_is_done(const shard_map& map, const shard_change& change);
-// Returns operation_canceled if a move that is done has not brought the replica to its target.
+// Returns change_undone if a move that is done has not brought the replica to its target.
 [[nodiscard]] CONFMAN_DECL failure check_arrival(const shard_map& map, const shard_change& change);
 // Says which partitions have fewer replicas than they should, and what to do. It is empty if there is none.
 [[nodiscard]] CONFMAN_DECL std::string explain_missing_replicas(const shard_map& map);

@@ -128,7 +128,7 @@ class category_t final : public std::error_category {
       case errc::learner_behind:
         return "the learner is still behind the leader's log: wait until it has caught up, then promote it";
       case errc::change_undone:
-        return "the membership change was undone by a failover and did not take effect: retry it";
+        return "a failover or a cancellation undid the change of the cluster: repeat it if you need it";
       case errc::transfer_failed:
         return "the leadership transfer timed out: check that the target member is running and reachable, "
                "then retry";

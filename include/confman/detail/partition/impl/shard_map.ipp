@@ -208,7 +208,7 @@ CONFMAN_DECL failure check_arrival(const shard_map& map, const shard_change& cha
   for (const shard_replica& r : s.replicas)
     if (!r.leaving) holders.push_back(r.host);
   std::sort(holders.begin(), holders.end());
-  return {std::make_error_code(std::errc::operation_canceled),
+  return {errc::change_undone,
           "the move to " + host_name(change.to) + " was cancelled, and " +
               name_partitions({change.partition}) + " is on " + name_hosts(holders) +
               "; check whether the target host is down, has a stalled disk, or was removed"};

@@ -92,7 +92,7 @@ CONFMAN_DECL void shard_controller::begin_requests(shard_map& next) {
 CONFMAN_DECL failure shard_controller::cancellation_of(const request& r) const {
   using action = shard_change::action;
   const shard_change& change = r.operation->change;
-  const std::error_code code = std::make_error_code(std::errc::operation_canceled);
+  const errc code = errc::change_undone;
   const shard_host* const listed = map_.find(change.host);
   if (!listed || subject_of(map_, change) != r.subject) return {};
   if (change.what == action::move && !map_.shards[change.partition].find(change.host)->leaving)
@@ -119,9 +119,9 @@ CONFMAN_DECL failure shard_controller::conclude(const request& r) const {
       r.operation->report.what += "\nThe recovery has finished, but " + missing + ".";
   if (change.what == shard_change::action::resume && r.moves != 0 && replicas_on(map_, change.host) == 0 &&
       !facts().works(change.host))
-    return {std::make_error_code(std::errc::operation_canceled),
-            host_name(change.host) + " is active again, but has no replicas" + and_faults(facts()) +
-                ". Start or repair that host, and call rebalance()"};
+    return {errc::change_undone, host_name(change.host) + " is active again, but has no replicas" +
+                                     and_faults(facts()) +
+                                     ". Start or repair that host, and call rebalance()"};
   return check_arrival(map_, change);
 }
 
