@@ -11,6 +11,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/async/boost_clash.hpp"
 
+#include <concepts>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -100,7 +101,7 @@ class partitioned_client {
 
   // Reads the key's entry, which is std::nullopt if the key does not exist. at_least(versions) sees the
   // writes with those versions. Signature: void(std::error_code, std::optional<map_entry>). Errors: those of
-  // client::async_get().
+  // client::async_get(); bad_option for at_least() of a single version.
   template <class CompletionToken>
   auto async_get(std::string_view key, const partitioned_consistency& freshness,
                  CompletionToken&& token) const {
@@ -123,6 +124,11 @@ class partitioned_client {
   // seen. Signature: void(std::error_code, partitioned_list). Further errors: value_too_large
   // (max_result_bytes).
   template <class CompletionToken>
+  auto async_list(key_prefix prefix, const partitioned_consistency& freshness,
+                  CompletionToken&& token) const {
+    return async_list(prefix, {}, freshness, std::forward<CompletionToken>(token));
+  }
+  template <class CompletionToken>
   auto async_list(key_prefix prefix, const list_page& page, const partitioned_consistency& freshness,
                   CompletionToken&& token) const {
     return client_->start(detail::plan_partitioned_list(prefix, page, freshness),
@@ -131,6 +137,10 @@ class partitioned_client {
   [[nodiscard]] CONFMAN_DECL partitioned_list list(key_prefix prefix, const list_page& page = {},
                                                    const partitioned_consistency& freshness = linearizable,
                                                    error_out error = {}) const;
+  [[nodiscard]] partitioned_list list(key_prefix prefix, const partitioned_consistency& freshness,
+                                      error_out error = {}) const {
+    return list(prefix, {}, freshness, error);
+  }
 
   // --- watches and the cluster ---
 
@@ -138,10 +148,20 @@ class partitioned_client {
   // resyncs of single partitions, are those of partitioned_map::watch(). The watch continues on another host
   // without gaps or duplicates. The other rules are those of client::watch(), and wait_until_begun() returns
   // 0.
-  template <class OnChange>
-  [[nodiscard]] client_watch watch(partitioned_watch_options what, OnChange on_change) const {
+  template <class OnChange, std::same_as<partitioned_watch_options> What = partitioned_watch_options>
+  [[nodiscard]] client_watch watch(What what, OnChange on_change) const {
     return begin_watch(std::move(what), detail::make_delivery<partitioned_batch>(std::move(on_change),
                                                                                  client_->get_executor()));
+  }
+  // Watches `prefix` from now on, or after the given versions. To resume from stored versions, use
+  // partitioned_watch_options with their timeline, which detects a wipe.
+  template <class OnChange>
+  [[nodiscard]] client_watch watch(key_prefix prefix, OnChange on_change) const {
+    return watch(detail::watch_below(prefix, std::nullopt), std::move(on_change));
+  }
+  template <class OnChange>
+  [[nodiscard]] client_watch watch(key_prefix prefix, version_vector after, OnChange on_change) const {
+    return watch(detail::watch_below(prefix, std::move(after)), std::move(on_change));
   }
 
   // Returns partitioned_map::status() of one host, and needs no leader. The incarnations are 0 unless the

@@ -467,13 +467,13 @@ class partitioned_map {
   // before then. To miss nothing, call list() first, and watch after the list's versions.
   template <class OnChange>
   [[nodiscard]] partitioned_watch watch(key_prefix prefix, OnChange on_change) const {
-    return watch(below(prefix, std::nullopt), std::move(on_change));
+    return watch(detail::watch_below(prefix, std::nullopt), std::move(on_change));
   }
   // Watches `prefix` for the changes after the given versions. It waits for partitions that are behind them.
   // To resume from stored versions, use partitioned_watch_options with their timeline, which detects a wipe.
   template <class OnChange>
   [[nodiscard]] partitioned_watch watch(key_prefix prefix, version_vector after, OnChange on_change) const {
-    return watch(below(prefix, std::move(after)), std::move(on_change));
+    return watch(detail::watch_below(prefix, std::move(after)), std::move(on_change));
   }
   // Watches several keys and prefixes: `map.watch({.keys = {"/a", "/b"}}, f)`.
   template <class OnChange, std::same_as<partitioned_watch_options> What = partitioned_watch_options>
@@ -683,8 +683,6 @@ class partitioned_map {
   }
   [[nodiscard]] CONFMAN_DECL static request recovering(const std::vector<std::uint64_t>& lost,
                                                        lost_writes confirmation);
-  [[nodiscard]] CONFMAN_DECL static partitioned_watch_options below(std::string_view prefix,
-                                                                    std::optional<version_vector> after);
 
   template <class Result = detail::no_result, class CompletionToken>
   auto call(request&& what, CompletionToken&& token) const {

@@ -183,6 +183,33 @@ TEST_CASE("client of hosts: lists have pages, limits and levels, and large value
   CHECK(keys.get_many(std::vector<std::string>(400, "/" + std::string(400, 'k'))).entries.size() == 400);
 }
 
+TEST_CASE("client of hosts: partitioned_client lists and watches with the arguments of partitioned_map") {
+  served_hosts hosts(1, 1);
+  hosts.start_founders();
+  client c(hosts.at(1));
+  const partitioned_client keys(c);
+  const partitioned_write_result first = keys.put("/k/old", "1");
+  failure why;
+  const partitioned_list before = keys.list("/k/", linearizable, why);
+  CHECK((before.entries.size() == 1 && !why));
+  CHECK(keys.async_list("/k/", at_least(first.versions), asio::use_future).get().entries.size() == 1);
+
+  CHECK_FALSE(keys.get("/k/old", at_least(first.at), why));
+  CHECK_ENDS(why, errc::bad_option);
+  CHECK(keys.list("/k/", at_least(first.at), why).entries.empty());
+  CHECK_HAS(why.what, "a single version");
+
+  keys.put("/k/between", "2");
+  const told resumed, fresh;
+  const client_watch after_list = keys.watch("/k/", before.versions, resumed.function());
+  const client_watch from_now = keys.watch("", fresh.function());
+  REQUIRE_GOOD(from_now.wait_until_begun().error());
+  keys.put("/k/new", "3");
+  REQUIRE(resumed.reaches(2));
+  CHECK((resumed.values().contains("/k/between") && !resumed.values().contains("/k/old")));
+  CHECK(eventually([&] { return fresh.values().contains("/k/new"); }));
+}
+
 TEST_CASE("client of hosts: an administrator sees the cluster's health, and begins changes") {
   served_hosts hosts(3, 2);
   hosts.start_founders();

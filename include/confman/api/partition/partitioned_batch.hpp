@@ -3,6 +3,8 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "confman/api/core/ids.hpp"
@@ -53,4 +55,12 @@ struct partitioned_batch {
   timeline_id timeline{};
 };
 
+namespace detail {
+
+[[nodiscard]] inline partitioned_watch_options watch_below(std::string_view prefix,
+                                                           std::optional<version_vector> after) {
+  return {{}, {std::string(prefix.empty() ? "/" : prefix)}, std::move(after)};
+}
+
+}  // namespace detail
 }  // namespace confman

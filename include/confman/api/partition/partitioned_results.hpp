@@ -98,6 +98,17 @@ struct partitioned_consistency {
   return freshness;
 }
 
+namespace detail {
+
+[[nodiscard]] inline failure check_freshness(const partitioned_consistency& freshness) {
+  if (freshness.versions || !freshness.wait_for || freshness.wait_for == read_mode::read_index) return {};
+  return {errc::bad_option,
+          "at_least() needs a version for each partition, but was given a single version: pass the "
+          "`versions` field from the result of an earlier call instead"};
+}
+
+}  // namespace detail
+
 // A partition_status describes one partition, as this host sees it.
 struct partition_status {
   bool here = false;  // This is true if a local replica serves reads. If not, the other fields are empty.

@@ -49,7 +49,10 @@ static void use_both_spaces(confman::partitioned_map& map, const std::vector<std
   remote.addresses = at;
   confman::client client(remote);
   for (int i = 0; i < 20; ++i) client.put("/k/" + std::to_string(i), "v");
-  const confman::partitioned_list all = confman::partitioned_client(client).list("/k/");
+  const confman::partitioned_client keys(client);
+  const confman::partitioned_list all = keys.list("/k/", confman::linearizable);
+  const auto watch = keys.watch("/k/", all.versions, [](const confman::partitioned_batch&) {});
+  job::expect(static_cast<bool>(watch.wait_until_begun()), "a client watches after a list");
   job::expect(all.entries.size() == 20 && map.get("/k/19", confman::at_least(all.versions)),
               "a client writes partitioned keys");
   remote.config_space = true;

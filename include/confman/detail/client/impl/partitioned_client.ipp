@@ -42,13 +42,12 @@ CONFMAN_DECL client_plan<partitioned_commit_result> plan_partitioned_commit(cons
       });
 }
 
-// A read with at_least() of a single version is linearizable, because that version names no partition.
 [[nodiscard]] inline consistency level_of(const partitioned_consistency& freshness) noexcept {
   return freshness.wait_for && !freshness.versions ? linearizable : local;
 }
 
 [[nodiscard]] inline failure check_versions(const partitioned_consistency& freshness) {
-  return freshness.versions ? protocol::check_versions(*freshness.versions) : failure();
+  return freshness.versions ? protocol::check_versions(*freshness.versions) : check_freshness(freshness);
 }
 
 CONFMAN_DECL entry_plan plan_partitioned_get(std::string_view key, const partitioned_consistency& freshness) {

@@ -60,9 +60,7 @@ CONFMAN_DECL partitioned_request request_read(route_kind kind, std::string_view 
     r.route.freshness = route_freshness::at_least;
     r.route.versions = *std::move(freshness.versions);
   } else if (freshness.wait_for) {
-    r.refused = {errc::bad_option,
-                 "at_least() needs a version for each partition, but was given a single version: pass the "
-                 "`versions` field from the result of an earlier call instead"};
+    r.refused = check_freshness(freshness);
   }
   return r;
 }

@@ -243,11 +243,6 @@ CONFMAN_DECL result<backup_result> partitioned_map::backup(const std::string& pa
 
 // --- watches ---
 
-CONFMAN_DECL partitioned_watch_options partitioned_map::below(std::string_view prefix,
-                                                              std::optional<version_vector> after) {
-  return {{}, {std::string(prefix.empty() ? "/" : prefix)}, std::move(after)};
-}
-
 CONFMAN_DECL partitioned_watch
 partitioned_map::begin_watch(partitioned_watch_options what,
                              std::unique_ptr<detail::watch_delivery<partitioned_batch>> delivery) const {
