@@ -393,6 +393,9 @@ class partitioned_map {
   [[nodiscard]] partitioned_values get_many(std::vector<std::string> keys, std::error_code& error) const {
     return block<partitioned_values>(detail::request_many(std::move(keys)), &error);
   }
+  [[nodiscard]] partitioned_values get_many(std::vector<std::string> keys, failure& error) const {
+    return block<partitioned_values>(detail::request_many(std::move(keys)), &error);
+  }
   [[nodiscard]] partitioned_values get_many(std::vector<std::string> keys) const {
     return block<partitioned_values>(detail::request_many(std::move(keys)), nullptr);
   }

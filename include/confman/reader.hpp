@@ -158,6 +158,9 @@ class reader : private any_config_map {
   using any_config_map::read_barrier;
   using any_config_map::snapshot;
 
+  // The timeline is that of the replica's state, so it changes when the reader follows a restored cluster.
+  using any_config_map::timeline;
+
   // These operations use past revisions, which the reader keeps up to reader_options.history_bytes.
   using any_config_map::at;
   using any_config_map::diff;

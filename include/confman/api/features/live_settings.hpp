@@ -81,7 +81,7 @@ class live_settings {
   // Signature of the asynchronous forms: void(std::error_code, write_result).
   // Errors: Those of any_config_map::async_update(), bad_value (the setting's rules reject the value, or T's
   // serialize() throws), and bad_option (the setting is not attached to this map). A blocking form without
-  // `error` throws failure_exception, which includes a message.
+  // `error` throws failure_exception. That and a `failure` include a message.
 
   // Sets a setting to `value` on all members. An old list element without a clear match in `value` is
   // replaced, together with its fields that this program does not know.
@@ -93,6 +93,11 @@ class live_settings {
   template <class T>
   apply_result put(const setting<T>& which, std::type_identity_t<T> value, std::error_code& error) {
     return with_error_code(error, [&](failure& why) { return write_now(plan_put(which, value), why); });
+  }
+  template <class T>
+  apply_result put(const setting<T>& which, std::type_identity_t<T> value, failure& error) {
+    error = {};
+    return write_now(plan_put(which, value), error);
   }
   template <class T>
   apply_result put(const setting<T>& which, std::type_identity_t<T> value) {
@@ -115,6 +120,11 @@ class live_settings {
   apply_result update(const setting<T>& which, Change change, std::error_code& error) {
     return with_error_code(
         error, [&](failure& why) { return write_now(plan_update(which, std::move(change)), why); });
+  }
+  template <class T, class Change>
+  apply_result update(const setting<T>& which, Change change, failure& error) {
+    error = {};
+    return write_now(plan_update(which, std::move(change)), error);
   }
   template <class T, class Change>
   apply_result update(const setting<T>& which, Change change) {

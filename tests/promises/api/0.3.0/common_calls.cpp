@@ -5,6 +5,7 @@
 #include <confman/partitioned_map.hpp>
 #include <confman/reader.hpp>
 #include <confman/scope.hpp>
+#include <confman/setting.hpp>
 
 #include <asio/use_future.hpp>
 #include <atomic>
@@ -125,6 +126,22 @@ static void map_and_scope(confman::config_map& map) {
               "lock() does not explain its error");
 }
 
+static void setting_writes(confman::config_map& map) {
+  confman::settings all;
+  const confman::setting<int> workers{all, "/workers", 4, {.min = 1}};
+  job::expect(!map.attach(all), "the settings are not attached");
+  confman::failure why;
+  map.put(workers, 0, why);
+  job::expect(explains(why, errc::bad_value, "/workers"), "put() of a setting does not explain its error");
+  job::expect(map.put(workers, 2, why).revision != 0 && !why,
+              "put() of a setting does not clear the failure");
+  const auto halve = [](int& now) { now /= 2; };
+  why = confman::failure(errc::busy);
+  job::expect(map.update(workers, halve, why).existed && !why, "update() of a setting keeps the failure");
+  map.update(workers, halve, why);
+  job::expect(explains(why, errc::bad_value, "/workers"), "update() of a setting does not explain its error");
+}
+
 static void stopped_map(confman::config_map& map) {
   map.stop();
   job::expect(!map.wait(), "the map does not stop");
@@ -168,6 +185,8 @@ static void partitions() {
               "edit::keep() writes");
 
   confman::failure why;
+  job::expect(map.get_many({"/count", "count"}, why).entries.empty() && explains(why, errc::key_not_a_path),
+              "get_many() does not explain its error");
   job::expect(map.list("/", {.limit = 1}, linearizable).more, "list() ignores the page");
   job::expect(map.list("/", {.start_after = "/count"}, linearizable, why).entries.size() == 1 && !why,
               "list() with a failure ignores the page");
@@ -184,6 +203,7 @@ int main() {
   const confman::map_scope scope = member.map().scope("/prod");
   common_calls(scope, "scope");
   map_and_scope(member.map());
+  setting_writes(member.map());
   {
     confman::client_options o;
     o.addresses = {member.options.members[1]};
@@ -199,6 +219,8 @@ int main() {
     confman::reader reader(reading);
     job::expect(!reader.start() && !reader.wait_until_ready(60s), "the reader does not start");
     common_calls(reader, "reader");
+    job::wait_for("the reader has another timeline than the member",
+                  [&] { return reader.timeline() == member.map().timeline(); });
   }
   stopped_map(member.map());
   partitions();
