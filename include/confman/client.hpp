@@ -382,10 +382,10 @@ class client {
   // administer. Signature: void(std::error_code, std::vector<lease_info>). Further errors: key_*,
   // format_unsupported, value_too_large (max_result_bytes).
   template <class CompletionToken>
-  auto async_leases(std::string_view prefix, CompletionToken&& token) {
+  auto async_leases(key_prefix prefix, CompletionToken&& token) {
     return start(detail::plan_leases(prefix), std::forward<CompletionToken>(token));
   }
-  [[nodiscard]] CONFMAN_DECL result<std::vector<lease_info>> leases(std::string_view prefix = "/");
+  [[nodiscard]] CONFMAN_DECL result<std::vector<lease_info>> leases(key_prefix prefix = "/");
   // Revokes the lease of the lock's holder, if the holder has the fencing token `fence`. The lock passes on
   // when the holder has given it up or the lease has expired, so it never has two holders. All other keys of
   // that lease go with it. The client must be allowed to administer. Signature: void(std::error_code).
@@ -394,7 +394,7 @@ class client {
   auto async_revoke(std::string_view lock_key, std::uint64_t fence, CompletionToken&& token) {
     return start(detail::plan_revoke(lock_key, fence), std::forward<CompletionToken>(token));
   }
-  CONFMAN_DECL failure revoke(std::string_view lock_key, std::uint64_t fence);
+  [[nodiscard]] CONFMAN_DECL failure revoke(std::string_view lock_key, std::uint64_t fence);
 
   // --- the cluster ---
 

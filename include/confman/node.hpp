@@ -32,12 +32,14 @@ class reader;          // Callers of node::as_reader() must include confman/read
 // been moved from may only be destroyed or assigned to.
 class node {
  public:
-  // Starts the node of `program` with options from the environment.
-  explicit node(std::string program) : node(option_sources{.process = {.program = std::move(program)}}) {}
+  // Starts the node of `program` with options from the environment. Name the node, because a temporary stops
+  // at once.
+  [[nodiscard]] explicit node(std::string program)
+      : node(option_sources{.process = {.program = std::move(program)}}) {}
   // Starts the node of `program` with options from the environment and from flags, which take_flags() removes
   // from the arguments of main().
   template <class Char>
-  node(std::string program, int& argc, Char** argv)
+  [[nodiscard]] node(std::string program, int& argc, Char** argv)
       : node(option_sources{.process = {.program = std::move(program)}, .flags = take_flags(argc, argv)}) {}
   // Starts a node with the options that read_node_config() finds in `from`.
   explicit node(const option_sources& from) : node(*read_node_config(from)) {}

@@ -172,7 +172,7 @@ setting(settings&, const setting_key&, const char*, const setting_rules<std::str
 // different `settings` objects may come from different revisions. Any thread may call it. Unlike `*setting`,
 // it takes a lock that all settings share. Throws std::bad_alloc, or what copying a value throws.
 template <class... Values>
-std::tuple<Values...> read_together(const setting<Values>&... which) {
+[[nodiscard]] std::tuple<Values...> read_together(const setting<Values>&... which) {
   const std::array<const detail::setting_value*, sizeof...(Values)> values{&which.value()...};
   std::array<detail::setting_value::content, sizeof...(Values)> read;
   detail::read_together(values, read);

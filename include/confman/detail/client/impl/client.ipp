@@ -246,7 +246,7 @@ CONFMAN_DECL void client::withdraw(std::string_view key) {
   if (const failure wrong = locks_->withdraw(key)) locks_->report(wrong);
 }
 
-CONFMAN_DECL result<std::vector<lease_info>> client::leases(std::string_view prefix) {
+CONFMAN_DECL result<std::vector<lease_info>> client::leases(key_prefix prefix) {
   return detail::blocking(engine_, detail::plan_leases(prefix));
 }
 
