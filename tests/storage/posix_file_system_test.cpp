@@ -362,7 +362,7 @@ int write_without_descriptors(const std::string& path) {
   if (fs.sync_directory(path)) return 4;  // needs none
   if (fs.open_file(path + "/identity", open_mode::existing)) return 5;
   int waits = 0;
-  const confman::descriptor_timeout::waiting wait = [&](const failure& why) {
+  const confman::detail::descriptor_timeout::waiting wait = [&](const failure& why) {
     if (why.what.find("ulimit -n") == std::string::npos) return false;
     if (++waits == 3)
       for (int i = 0; i < 2; ++i) {
@@ -371,7 +371,7 @@ int write_without_descriptors(const std::string& path) {
       }
     return true;
   };
-  const confman::descriptor_timeout patient(wait);
+  const confman::detail::descriptor_timeout patient(wait);
   for (int i = 0; i < 20; ++i)
     if (log->append(model.batch({std::string(1000, 'a')})) || log->sync()) return 6;
   return waits == 3 && log->segment_count() > 3 ? 0 : 7;

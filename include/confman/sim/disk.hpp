@@ -137,12 +137,12 @@ class disk {
   // Simulates a full disk: the next `refusals` calls that create a file or write past its end fail. Existing
   // data can still be overwritten.
   void fill_up(std::uint64_t refusals) noexcept { full_left_ = refusals; }
-  // Simulates a disk that fills up: from now on, the files may together grow by only `bytes`. Removing or
-  // truncating a file frees its space.
+  // This function and the next are internal. It simulates a disk that fills up: from now on, the files may
+  // together grow by only `bytes`. Removing or truncating a file frees its space.
   void leave_room(std::uint64_t bytes) noexcept { capacity_ = used() + bytes; }
   // Removes the limit of leave_room().
   void make_room() noexcept { capacity_ = unlimited; }
-  // Cancels the pending failures of fail_after(), fail_calls(), fill_up() and leave_room().
+  // Cancels the pending failures of fail_after(), fail_calls() and fill_up(), and removes any size limit.
   void stop_failing() noexcept {
     error_armed_ = false;
     bad_left_ = full_left_ = 0;

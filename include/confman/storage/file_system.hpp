@@ -67,6 +67,8 @@ concept file_system =
   { fs.sync(file) } -> std::same_as<failure>;
 };
 
+namespace detail {
+
 // While this guard lives, opening a file on this thread waits for a free descriptor instead of failing, so
 // that a temporary shortage does not count as a disk failure. Threads and lifetime: Destroy guards on the
 // thread that created them, in reverse order.
@@ -91,6 +93,8 @@ class descriptor_timeout {
   }
   const waiting* before_;
 };
+
+}  // namespace detail
 
 #if defined(_WIN32)
 

@@ -73,6 +73,8 @@ class secure_channel {
   // Announces the end of this side's data, unless it has already done so.
   virtual void end(std::string& to_send) noexcept = 0;
 
+  // The next two functions are internal.
+
   // Returns whether this side has loaded another certificate than the one that this channel presented.
   [[nodiscard]] virtual bool certificate_replaced() const { return false; }
   // Returns whether a certificate of the handshake has another CA than this side's current certificate.
@@ -107,6 +109,9 @@ class security {
   [[nodiscard]] virtual tls_stage stage() const noexcept = 0;
   // Returns when the certificates that are now in use expire.
   [[nodiscard]] virtual expiry_times expiry() const = 0;
+
+  // The next three functions are internal: `confman check` uses them.
+
   // These return when this side's current certificate, and the CA that expiry() refers to, became valid. The
   // result is in seconds since 1970, or 0 if it is unknown.
   [[nodiscard]] virtual std::int64_t valid_from() const { return 0; }

@@ -109,7 +109,7 @@ struct cluster_health : cluster_summary {
   // `confman hosts can-stop` has reserved the next stop for this host. The id is 0 again once that host has
   // restarted, or after a minute.
   node_id reserved_stop;
-  // The key that stores the reservation has this revision in the config space, or 0 if it does not exist.
+  // This field is internal. The key that stores the reservation has this revision, or 0 if it does not exist.
   std::uint64_t reservation_revision = 0;
 
   // Returns true if all hosts and groups are known to be healthy, and no move is stalled.

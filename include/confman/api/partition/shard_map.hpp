@@ -67,7 +67,8 @@ struct shard {
   bool moving = false;                  // This is true until the group is known to have these members.
   // A recovery is restarting the group from the only replica that is not leaving. This implies `moving`.
   bool restarting = false;
-  // While a restarted group is refilled, this is the generation of its first replica. Otherwise it is 0.
+  // This field is internal. While a restarted group is refilled, it is the generation of its first replica.
+  // Otherwise it is 0.
   std::uint32_t restarted_as = 0;
 
   // Returns the replica on `host`, or null. The pointer is valid until the shard changes.
