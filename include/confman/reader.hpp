@@ -159,6 +159,7 @@ class reader : private any_config_map {
   using any_config_map::snapshot;
 
   // The timeline is that of the replica's state, so it changes when the reader follows a restored cluster.
+  // Call timeline() before the read whose revision you store with it.
   using any_config_map::timeline;
 
   // These operations use past revisions, which the reader keeps up to reader_options.history_bytes.
