@@ -3,6 +3,7 @@
 
 // This header must precede Asio's headers.
 #include "confman/config.hpp"
+#include "confman/detail/transport/boost_clash.hpp"
 
 #include <asio/any_io_executor.hpp>
 #include <chrono>

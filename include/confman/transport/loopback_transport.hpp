@@ -1,6 +1,8 @@
 // The loopback transport carries messages within one process, without sockets, for tests and examples.
 #pragma once
 
+#include "confman/detail/transport/boost_clash.hpp"
+
 #include <asio/any_io_executor.hpp>
 #include <cstddef>
 #include <map>

@@ -1,6 +1,8 @@
 // The default transport carries messages over TCP.
 #pragma once
 
+#include "confman/detail/transport/boost_clash.hpp"
+
 #include <asio/any_io_executor.hpp>
 #include <atomic>
 #include <cstddef>

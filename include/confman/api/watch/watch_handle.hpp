@@ -1,6 +1,8 @@
 // This header declares watch_handle, which owns a watch that has a callback.
 #pragma once
 
+#include "confman/detail/transport/boost_clash.hpp"
+
 #include <cstdint>
 #include <functional>
 #include <memory>

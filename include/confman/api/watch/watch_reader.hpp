@@ -1,6 +1,8 @@
 // A watch_reader is a watch from which you request each batch instead of receiving callbacks.
 #pragma once
 
+#include "confman/detail/transport/boost_clash.hpp"
+
 #include <asio/any_io_executor.hpp>
 #include <cstdint>
 #include <memory>

@@ -5,6 +5,8 @@
 // that keeps the key writes nothing, so it needs a linearizable read to confirm what the function has seen.
 #pragma once
 
+#include "confman/detail/transport/boost_clash.hpp"
+
 #include <asio/compose.hpp>
 #include <asio/error.hpp>
 #include <asio/post.hpp>

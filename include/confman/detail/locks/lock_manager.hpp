@@ -1,6 +1,8 @@
 // A lock_manager lets any thread use a lock_backend that runs on an event loop.
 #pragma once
 
+#include "confman/detail/transport/boost_clash.hpp"
+
 #include <asio/any_io_executor.hpp>
 #include <atomic>
 #include <chrono>
