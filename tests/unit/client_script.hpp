@@ -193,7 +193,7 @@ class network final : public confman_test::manual_loop {
       reply(w);
     } else if (std::holds_alternative<protocol::ping>(r.body)) {
       reply(protocol::pong{w.leader, m.revision, w.ready, protocol::incarnations_of(w.members), w.timeline,
-                           false, m.members_at, r.on->old_on_member, m.partitions});
+                           m.members_at, r.on->old_on_member, m.partitions});
     } else if (std::holds_alternative<protocol::status>(r.body)) {
       ++m.statuses;
       protocol::status_answer told;

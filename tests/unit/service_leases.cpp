@@ -29,7 +29,6 @@ TEST_CASE("service: version 2 tells the timeline, the predecessor and the leases
   CHECK(welcome.version == 2);
   CHECK(welcome.timeline == timeline_id(7));
   CHECK(welcome.replaces == "old");
-  CHECK(welcome.offers_leases);
   test_peer& peer = w.peers.back();
   const p::status_answer status = peer.must(p::status{});
   CHECK(status.timeline == timeline_id(7));
@@ -44,7 +43,6 @@ TEST_CASE("service: version 2 tells the timeline, the predecessor and the leases
   const p::pong pong = peer.must(p::ping{});
   CHECK(pong.members_at == log_index(8));
   CHECK(pong.timeline == timeline_id(7));
-  CHECK(pong.offers_leases);
 
   const auto error_of = [&](const p::hello& hello) { return w.dial(hello).await(0).value().error.code; };
   CHECK_FALSE(error_of({2, 1, "old", false, false, true}));
@@ -80,8 +78,8 @@ TEST_CASE("service: a pong of version 2 tells whether the member has replaced th
 
   // The fields of version 2 have the documented order.
   std::string bytes;
-  p::append_answer(bytes, {1, true, {}, p::pong{{}, 0, true, {}, timeline_id(7), false, log_index(5), true}});
-  CHECK(bytes.ends_with(std::string("\x07\0\0\0\0\0\0\0\0\x05\0\0\0\0\0\0\0\x01\0\0\0\0", 22)));
+  p::append_answer(bytes, {1, true, {}, p::pong{{}, 0, true, {}, timeline_id(7), log_index(5), true}});
+  CHECK(bytes.ends_with(std::string("\x07\0\0\0\0\0\0\0\x05\0\0\0\0\0\0\0\x01\0\0\0\0", 21)));
 }
 
 TEST_CASE("service: a watch keeps the client's timeline until it has a position in the member's") {
@@ -156,7 +154,6 @@ TEST_CASE("service: a connection of version 1 refuses what version 2 adds") {
       const p::welcome welcome = peer.next<p::welcome>(0);
       CHECK(welcome.version == 1);
       CHECK_FALSE(welcome.timeline);
-      CHECK_FALSE(welcome.offers_leases);
       CHECK(peer.must(p::get{"/large"}).entry.value().size() == 70'000);
       peer.send(asked);
       CHECK(peer.await(0).value().error.code == errc::bad_frame);

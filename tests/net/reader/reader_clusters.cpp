@@ -75,7 +75,7 @@ TEST_CASE("client: it reads the welcome of a member of 0.2.0, which has no clust
   std::string bytes;
   protocol::append_answer(bytes, {0, true, {}, protocol::welcome{.idle_timeout_ms = 9, .id = cluster_id(7)}});
   const std::string_view body = std::string_view(bytes).substr(frame_header_bytes);
-  constexpr std::size_t of_version_2 = 8 + 4 + 1 + 1 + 4;  // the fields from timeline to partitions
+  constexpr std::size_t of_version_2 = 8 + 4 + 1 + 4;  // the fields from timeline to partitions
   for (const std::size_t cut : {of_version_2, of_version_2 + 8}) {
     const auto read = protocol::decode_answer({frame_kind::message, body.substr(0, body.size() - cut), {}});
     REQUIRE(read);

@@ -99,7 +99,6 @@ struct welcome {
   // Version 2 adds these fields.
   timeline_id timeline{};
   std::string replaces{};        // The cluster was restored as the successor of the one with this name.
-  bool offers_leases = false;    // No member is known to be too old for clients' leases.
   bool partitioned = false;      // The member is a host of a partitioned cluster.
   std::uint32_t partitions = 0;  // A host that does not know their number yet is not ready.
 };
@@ -121,7 +120,6 @@ struct pong {
   std::vector<std::uint64_t> incarnations{};
   // Version 2 adds these fields.
   timeline_id timeline{};
-  bool offers_leases = false;
   log_index members_at{};             // The membership last changed at this index, or earlier.
   bool certificate_replaced = false;  // The member has loaded another certificate since the handshake.
   std::uint32_t partitions = 0;

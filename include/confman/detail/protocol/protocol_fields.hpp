@@ -122,12 +122,12 @@ void fields(auto& a, welcome& x) {
   if constexpr (requires { a.state(); })
     if (a.state().remaining() < sizeof(std::uint64_t)) return;  // the welcome of 0.2.0 ends here
   a(x.id);
-  if (!ends_here(a)) a(x.timeline, x.replaces, x.offers_leases, x.partitioned, x.partitions);
+  if (!ends_here(a)) a(x.timeline, x.replaces, x.partitioned, x.partitions);
   a.require(x.partitions <= max_partitions, "it has too many partitions");
 }
 void fields(auto& a, pong& x) {
   a(x.leader, x.revision, x.ready, x.incarnations);
-  if (!ends_here(a)) a(x.timeline, x.offers_leases, x.members_at, x.certificate_replaced, x.partitions);
+  if (!ends_here(a)) a(x.timeline, x.members_at, x.certificate_replaced, x.partitions);
   a.require(x.partitions <= max_partitions, "it has too many partitions");
 }
 void fields(auto& a, value_answer& x) {

@@ -46,7 +46,6 @@ CONFMAN_DECL result<protocol::welcome> make_welcome(server& home, const caller& 
     w.partitions = partitions_of(home);
     w.timeline = home.source.timeline();
     w.replaces = home.source.replaces();
-    w.offers_leases = !home.is_relay() && home.map().offers_leases();
   }
   const bool accepted =
       hello.cluster.empty() || hello.cluster == o.cluster || (hello.follows && hello.cluster == w.replaces);
@@ -150,7 +149,6 @@ inline void handle(const request_context& o, protocol::ping&&) {
   protocol::pong told{now.leader, home.source.state().revision(), is_ready(home)};
   if (o.client.speaks() >= 2) {
     told.timeline = home.source.timeline();
-    told.offers_leases = !home.is_relay() && home.map().offers_leases();
     told.partitions = partitions_of(home);
     told.members_at = home.members_at(now);
     told.certificate_replaced = o.client.certificate_replaced();
