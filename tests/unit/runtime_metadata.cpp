@@ -342,6 +342,21 @@ TEST_CASE("member formats: a member that was away during an upgrade does not spr
   CHECK(c[2]->offers_leases());
 }
 
+TEST_CASE("metadata file: a later release may append fields, but another version is ignored") {
+  const incarnation_id own(11);
+  const cluster_metadata known{true, timeline_id(12), "billing", {{node_id(1), 3, 4}}};
+  const auto decode = [own](std::string bytes) {
+    bounded_writer out(bytes);
+    out(crc32c(bytes));
+    return decode_metadata(bytes, own);
+  };
+  std::string fields = encode_metadata(known, own);
+  fields.resize(fields.size() - 4);
+  CHECK((decode(fields + "later") == known));
+  fields[0] = 2;
+  CHECK_FALSE(decode(fields).has_value());
+}
+
 TEST_CASE("metadata file: it is read back, unless it is damaged or belongs to another data directory") {
   small_file_system fs;
   REQUIRE_FALSE(fs.make_directory("data"));

@@ -24,17 +24,18 @@ CONFMAN_DECL std::string encode_metadata(const cluster_metadata& known, incarnat
 
 CONFMAN_DECL std::optional<cluster_metadata> decode_metadata(std::string_view bytes,
                                                              incarnation_id directory) {
-  bounded_reader in(bytes);
+  if (bytes.size() < sizeof(std::uint32_t)) return std::nullopt;
+  const std::string_view fields = bytes.substr(0, bytes.size() - sizeof(std::uint32_t));
+  if (load_integer<std::uint32_t>(bytes.data() + fields.size()) != crc32c(fields)) return std::nullopt;
+  bounded_reader in(fields);
   std::uint8_t file_version = 0, flags = 0;
   incarnation_id written_in;
   cluster_metadata known;
   in(file_version, written_in, flags, known.timeline, known.replaces, known.formats);
   known.founder = (flags & metadata_founder_flag) != 0;
   known.joining = (flags & metadata_joining_flag) != 0;
-  const std::uint32_t expected = crc32c(bytes.substr(0, in.position()));
-  std::uint32_t checksum = 0;
-  in(checksum);
-  if (!in.complete() || checksum != expected || file_version != metadata_file_version) return std::nullopt;
+  // A later release may append fields. A member that is downgraded to this one must keep its timeline.
+  if (!in.ok() || file_version != metadata_file_version) return std::nullopt;
   if (written_in != directory || known.replaces.size() > max_replaces_bytes) return std::nullopt;
   return known;
 }
