@@ -254,6 +254,34 @@ TEST_CASE("auto_join: without a majority of the directories nothing changes, and
   }
 }
 
+TEST_CASE("auto_join: members that have lost their disks say why they wait for one that lacks the option") {
+  auto_joined c(3, [](driven& d) {
+    if (d.options.raft.self == node_id(1)) d.options.join = {};
+  });
+  for (const std::uint64_t id : {2U, 3U}) c.replace_disk(id);
+  c.tick(400);
+  CHECK_FALSE(c.has_log(2));
+  CHECK(c.says(2, "one exists on node 1"));
+  CHECK(c.says(3, "recover_lost_majority()"));
+}
+
+TEST_CASE("auto_join: a founder reads the list in an answer as specified, and skips unknown words") {
+  for (const auto& [list, agrees] :
+       {std::pair("1,2", true), std::pair("1,2,empty", true), std::pair("1,2,3,empty", true),
+        std::pair("1,2,later=3", true), std::pair("1,2,3,empty,later", true), std::pair("1,2,3", false),
+        std::pair("1,22", false), std::pair("1,22,empty", false), std::pair("1,2,3,emptyish", false)}) {
+    const std::string sent = list;
+    CAPTURE(sent);
+    auto_joining_cluster c;
+    c.start(1, 2);
+    c.deliver({cluster_id(7), group_id(1), node_id(2), node_id(1), incarnation_id(99), term_t(),
+               join_response{join_status::not_leader, 0, {}, sent}});
+    const failure why = c[1]->problem();
+    CHECK(!why == agrees);
+    CHECK((why.what.find("options.members differs") == std::string::npos) == agrees);
+  }
+}
+
 TEST_CASE("auto_join: a second process with a running member's id is refused") {
   auto_joined c(3);
   const configuration before = c.members();

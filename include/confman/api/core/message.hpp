@@ -106,7 +106,8 @@ struct snapshot_piece_response {
   bool installed = false;
 };
 
-// The sender asks any member to add it to the cluster.
+// The sender asks any member to add it to the cluster. A transport must pass the addresses of this message
+// and its response unchanged, because they can hold other text (docs/format/protocol.md#automatic-joining).
 struct join_request {
   std::string address;
   bool as_learner = false;  // If this is false, the sender is promoted once it has caught up.

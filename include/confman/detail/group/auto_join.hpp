@@ -16,7 +16,8 @@
 
 namespace confman::detail {
 
-// A founder's answer ends with this if none of the members that it lists has data.
+// A founder's answer has this word after its list if none of the listed members has data. The list travels in
+// join_response::leader_address; docs/format/protocol.md#automatic-joining says why.
 inline constexpr std::string_view all_founders_empty = ",empty";
 // A join_response must hold the ids of a list, and an id has up to 20 digits.
 inline constexpr std::size_t max_auto_join_members = (max_address_bytes - all_founders_empty.size()) / 21;

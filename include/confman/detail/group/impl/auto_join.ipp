@@ -23,15 +23,18 @@ namespace confman::detail {
   return response.code == static_cast<std::uint16_t>(errc::no_leader);
 }
 
-// A peer without options.auto_join sends no list. As without this option, only its vote decides.
+// A peer without options.auto_join sends no list. As without this option, only its vote decides. Words follow
+// the ids, and later releases may add some.
 inline bool auto_join::allows_bootstrap(const join_response& response) const {
   if (response.leader || reports_data(response)) return false;
-  if (response.leader_address.empty() || response.leader_address == founder_ids(core_.members())) return true;
-  if (!response.leader_address.ends_with(all_founders_empty)) return false;
+  if (response.leader_address.empty()) return true;
   const std::string theirs = "," + response.leader_address + ",";
+  const std::string their_ids = theirs.substr(0, theirs.find_first_not_of("0123456789,"));
+  if (their_ids == "," + founder_ids(core_.members()) + ",") return true;
+  if (theirs.find(std::string(all_founders_empty) + ",") == std::string::npos) return false;
   const std::vector<member>& ours = core_.members().incoming;
-  return std::all_of(ours.begin(), ours.end(), [&theirs](const member& m) {
-    return theirs.find("," + std::to_string(m.id.value()) + ",") != std::string::npos;
+  return std::all_of(ours.begin(), ours.end(), [&their_ids](const member& m) {
+    return their_ids.find("," + std::to_string(m.id.value()) + ",") != std::string::npos;
   });
 }
 
@@ -65,7 +68,7 @@ CONFMAN_DECL void auto_join::answered(const message& m, const join_response& res
 
 CONFMAN_DECL failure auto_join::explain_wait(tick_count now) const {
   node_id leader = core_.leader();
-  std::vector<member> silent, with_data, with_other_list;
+  std::vector<member> silent, with_data, with_other_list, without_list;
   for (const member& m : core_.members().incoming) {
     if (m.id == core_.options().self) continue;
     const auto found = answers_.find(m.id);
@@ -75,24 +78,33 @@ CONFMAN_DECL failure auto_join::explain_wait(tick_count now) const {
       leader = leader ? leader : said.leader;
     else if (!allows_bootstrap(said))
       (reports_data(said) ? with_data : with_other_list).push_back(m);
+    else if (said.leader_address.empty())
+      without_list.push_back(m);
   }
   if (leader)
     return {errc::no_leader, "this member has no data yet, and has asked the leader, node " +
                                  std::to_string(leader.value()) +
                                  ", to add it. If this lasts, check that the two can reach each other"};
   if (id_refused_) return id_refused_;
+  const std::string remedy =
+      "It joins when that cluster has a leader: start a majority of the voters with their data directories. "
+      "If those are permanently lost, recover_lost_majority() (confman/restore.hpp) creates a new cluster "
+      "from a surviving directory";
   if (!with_data.empty())
     return {errc::no_leader,
             "no leader: this member has no data, and will not bootstrap a cluster, because one exists on " +
-                names_of(with_data) +
-                ". It joins when that cluster has a leader: start a majority of the voters with their data "
-                "directories. If those are permanently lost, recover_lost_majority() (confman/restore.hpp) "
-                "creates a new cluster from a surviving directory"};
+                names_of(with_data) + ". " + remedy};
   if (!with_other_list.empty())
     return {errc::no_leader,
             "no leader: this member cannot bootstrap the cluster, because options.members differs on " +
                 names_of(with_other_list) + ". Give all members the same list, and start them all"};
-  if (silent.empty()) return {};
+  if (silent.empty() && without_list.empty()) return {};
+  // Such a peer does not say whether it has data. If it had none, the election would succeed.
+  if (silent.empty())
+    return {errc::no_leader,
+            "no leader: this member has no data, and has not bootstrapped a cluster, probably because one "
+            "exists on " +
+                names_of(without_list) + ". " + remedy};
   return {errc::no_leader,
           "no leader: this member has no data. It joins a running cluster, or bootstraps one when every "
           "member runs, but " +
