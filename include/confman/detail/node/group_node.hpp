@@ -195,6 +195,8 @@ class group_node : public Base, protected request_receiver, private upload_port 
     const raft_core& core = g.core();
     const member* const listed = core.members().find_member(self());
     const bool accepted = listed && listed->incarnation == core.options().incarnation;
+    // Until the configuration has this node and its leader, a peer that it lacks may be needed to catch up.
+    if (accepted && core.members().contains(core.leader())) node().runtime_.release_contacts();
     const std::lock_guard lock(status_mutex_);
     status_.role = core.role();
     status_.leader = core.leader();

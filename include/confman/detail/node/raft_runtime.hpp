@@ -8,7 +8,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -23,6 +22,7 @@
 #include "confman/detail/node/asio_batching_queue.hpp"
 #include "confman/detail/node/node_base.hpp"
 #include "confman/detail/node/node_options.hpp"
+#include "confman/detail/node/peer_tracker.hpp"
 #include "confman/detail/node/tick_clock.hpp"
 #include "confman/detail/platform/timer_step.hpp"
 #include "confman/detail/transport/optional_transport.hpp"
@@ -45,34 +45,6 @@ inline void set_identity(raft_options& raft, incarnation_id incarnation, std::ui
   const auto since = std::chrono::system_clock::now().time_since_epoch();
   return std::chrono::duration_cast<std::chrono::microseconds>(since).count();
 }
-
-// This class decides when to disconnect removed members. It waits, so that they can learn of their removal.
-class peer_tracker {
- public:
-  void set_members(const std::vector<node_id>& ids) {
-    for (const node_id id : members_) removed_.emplace(id, 0);
-    for (const node_id id : ids) removed_.erase(id);
-    members_ = ids;
-  }
-  // Calls disconnect(id) for each removed member whose grace period has ended.
-  template <class Disconnect>
-  void tick(tick_count passed, Disconnect disconnect) {
-    for (auto it = removed_.begin(); it != removed_.end();) {
-      if ((it->second += passed) < grace_ticks) {
-        ++it;
-        continue;
-      }
-      disconnect(it->first);
-      it = removed_.erase(it);
-    }
-  }
-
- private:
-  static constexpr tick_count grace_ticks = 200;
-
-  std::vector<node_id> members_;
-  std::map<node_id, tick_count> removed_;  // It holds the ticks since each removal.
-};
 
 // This class schedules disk maintenance, which is due when the disk has become idle after a write.
 class maintenance_timer {
@@ -234,7 +206,9 @@ class raft_runtime {
     owner_.machine()->tick(passed);
     owner_.reclaim_memory();
     peers_.tick(passed, [this](node_id peer) {
-      if (!owner_.is_member(peer)) detail::remove_peer(*transport_, peer);
+      if (owner_.is_member(peer)) return false;
+      detail::remove_peer(*transport_, peer);
+      return true;
     });
     if constexpr (Owner::maintains_disk) maintain_disk(passed);
   }
@@ -275,15 +249,16 @@ class raft_runtime {
     peers_.set_members(ids);
     for (const node_id id : ids) {
       const member& peer = *members.find_member(id);
-      if (!peer.address.empty()) add_peer(id, peer.address);
+      if (!peer.address.empty()) connect(id, peer.address);
       if (transport_) detail::bind_peer(*transport_, id, peer.incarnation);
     }
   }
+  // Connects to a peer that may be no member. Such a peer is disconnected some time after release_contacts().
   void add_peer(node_id peer, const std::string& address) {
-    if (peer == options_.group.raft.self || !transport_) return;
-    if (const failure bad = detail::add_peer(*transport_, peer, address))
-      base().report_failure(event_source::transport, bad);
+    peers_.add_contact(peer);
+    connect(peer, address);
   }
+  void release_contacts() { peers_.release_contacts(); }
 
   // --- stopping
 
@@ -328,6 +303,12 @@ class raft_runtime {
   [[nodiscard]] auto queue() const noexcept { return base().queue(); }
   [[nodiscard]] bool running() const noexcept { return base().running(); }
   [[nodiscard]] std::size_t waiting_writes() const noexcept { return owner_.waiting_writes(); }
+
+  void connect(node_id peer, const std::string& address) {
+    if (peer == options_.group.raft.self || !transport_) return;
+    if (const failure bad = detail::add_peer(*transport_, peer, address))
+      base().report_failure(event_source::transport, bad);
+  }
 
   // Submits the queued requests, unless they should wait for a larger batch.
   void drain() {
