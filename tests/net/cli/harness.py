@@ -146,6 +146,11 @@ class Cluster:
             file.write(content if isinstance(content, bytes) else content.encode())
         return name
 
+    def make_certificates(self, folder, *who):
+        """Makes a CA of the cluster `shop` in the folder, and certificates for these members and roles."""
+        command = ["tools/make-certificates.sh", self.path(folder), "shop", *who]
+        subprocess.run(command, check=True, capture_output=True, timeout=PATIENCE)
+
     def read(self, name):
         if not os.path.exists(self.path(name)):
             return b""

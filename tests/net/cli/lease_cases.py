@@ -108,8 +108,7 @@ def case_check_follows_a_ca_rotation(c):
     if "without TLS" in c("--version").out:
         return
     for folder in ("old", "new"):
-        command = ["tools/make-certificates.sh", c.path(folder), "shop", "1", "admin"]
-        subprocess.run(command, check=True, capture_output=True, timeout=PATIENCE)
+        c.make_certificates(folder, "1", "admin")
     both = c.read("old/ca.crt") + c.read("new/ca.crt")
 
     def flags(folder):

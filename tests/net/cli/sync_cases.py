@@ -368,8 +368,7 @@ def case_sync_with_roles_and_renewed_certificates(c):
     if "without TLS" in c("--version").out:
         return
     for folder in ("old", "new"):
-        command = ["tools/make-certificates.sh", c.path(folder), "shop", "1", "billing"]
-        subprocess.run(command, check=True, capture_output=True, timeout=PATIENCE)
+        c.make_certificates(folder, "1", "billing")
     files = {
         "CONFMAN_CA": "ca.crt",
         "CONFMAN_CERT": "client-billing.crt",
