@@ -112,7 +112,8 @@ run_all() {  # prefix confmand
   for version in "${versions[@]}"; do
     if has_clients "$version"; then only=(); else only=(custom_transport); fi
     timeout -k 5 900 python3 -B "$kit/mixed/main.py" "${only[@]}" --new "$1" "$work/today/peer/peer" \
-      --old "$work/$version/prefix" "$work/$version/peer/peer" > "$work/$version/mixed.log" 2>&1
+      --old "$work/$version/prefix" "$work/$version/peer/peer" \
+      --confmand "$work/$version/confmand" "$2" > "$work/$version/mixed.log" 2>&1
     count "$version" "$work/$version/mixed.log" $?
   done
 }

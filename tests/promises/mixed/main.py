@@ -9,6 +9,7 @@ import tempfile
 import time
 import traceback
 
+import auto_join
 import command_line
 import config_space
 import custom_transport
@@ -73,6 +74,9 @@ def main():
             type=os.path.abspath,
             help="an installation, and peer.cpp as built against it; the other programs are beside it",
         )
+    parser.add_argument(
+        "--confmand", nargs=2, metavar=("OLD", "NEW"), type=os.path.abspath, help="the two versions' daemons"
+    )
     parser.add_argument("--jobs", type=int, default=6, help="the number of scenarios that run at once")
     parser.add_argument("only", nargs="*", help="selects scenarios by a part of their names")
     given = parser.parse_args()
@@ -80,6 +84,9 @@ def main():
     plan = [(scenario, (old, new)) for scenario in UPGRADES]
     if not leases.with_leases(old):
         plan += [(scenario, (old, new)) for scenario in BEFORE_LEASES]
+        if given.confmand:
+            daemons = tuple(map(auto_join.Release, ("old", "new"), given.confmand))
+            plan.insert(0, (auto_join.wipe_and_scale_up_during_an_upgrade, daemons))
     plan += [(scenario, builds) for scenario in PAIRINGS for builds in ((old, new), (new, old))]
 
     directory = tempfile.mkdtemp(prefix="confman-mixed-")
