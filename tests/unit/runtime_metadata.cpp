@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "confman/detail/node/metadata_file.hpp"
+#include "confman/detail/wire/archive.hpp"
+#include "confman/detail/wire/crc32c.hpp"
 #include "confman/transaction.hpp"
 #include "unit/runtime_mixed_cluster.hpp"
 #include "unit/runtime_snapshots.hpp"
