@@ -3,7 +3,6 @@
 import json
 import os
 import signal
-import subprocess
 
 from harness import PATIENCE, equal, eventually, next_line, require
 from lock_cases import hold
