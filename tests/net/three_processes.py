@@ -19,6 +19,8 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1] / 'lib'))
+sys.path.append(str(Path(__file__).resolve().parent / 'faults'))
+from place import place
 from ports import free_ports
 
 PATIENCE = 60  # seconds for each step
@@ -75,6 +77,9 @@ class Cluster:
 
         return self.wait_until(f'confman {" ".join(words)}', attempt)
 
+    def leader(self):
+        return self.wait_until('a leader', lambda: self.command('status')['leader'])
+
     def expect(self, workers):
         def printed(member):
             return re.search(rf'\b{workers} workers\b', self.log(member).read_text(errors='replace'))
@@ -98,7 +103,7 @@ def exercise(cluster, program):
         cluster.start(program, member)
     cluster.expect(4)
     cluster.change(16)
-    cluster.end(cluster.command('leader')['id'], signal.SIGKILL)
+    cluster.end(cluster.leader(), signal.SIGKILL)
     cluster.change(9)
     for member in list(cluster.running):
         if (status := cluster.end(member, signal.SIGTERM)) not in (0, -signal.SIGTERM):
@@ -109,7 +114,7 @@ def main():
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit('error: terminated'))  # The members must end too.
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory(dir=place()) as folder:
         cluster = Cluster(sys.argv[1], Path(folder))
         try:
             exercise(cluster, sys.argv[2])

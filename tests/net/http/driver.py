@@ -25,6 +25,8 @@ from cluster import (MAX_VALUE_BYTES, MAX_WATCHES, NODES, Cluster, Wrong, equal,
                      require)
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "faults"))
+from place import place  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 CASES = []
@@ -432,7 +434,7 @@ def main():
     cases = (CASES + page_cases.CASES + cluster_cases.CASES + stream_cases.CASES + connection_cases.CASES +
              guard_cases.CASES + start_cases.CASES + setting_cases.CASES)
     cases = [case for case in cases if case.__name__ in sys.argv[2:] or len(sys.argv) == 2]
-    directory = tempfile.mkdtemp(prefix="confman-http-")
+    directory = tempfile.mkdtemp(prefix="confman-http-", dir=place())
     passed, failed = run(sys.argv[1], directory, cases)
     if failed:
         print(f"logs and data are kept in {directory}")

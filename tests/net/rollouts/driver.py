@@ -14,6 +14,9 @@ import traceback
 import cases
 from fleet import Fleet
 
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "faults"))
+from place import place
+
 
 def plan(thorough):
     """Returns the cases of each fleet by their names."""
@@ -72,7 +75,7 @@ def main():
         {name: case for name, case in chosen.items() if any(word in name for word in given.only or [""])}
         for chosen in plan(given.thorough)
     ]
-    directory = tempfile.mkdtemp(prefix="confman-rollouts-")
+    directory = tempfile.mkdtemp(prefix="confman-rollouts-", dir=place())
     with concurrent.futures.ThreadPoolExecutor(1 if given.thorough else len(fleets)) as pool:
         passed = list(itertools.chain(*pool.map(lambda chosen: run(given, directory, chosen), fleets)))
     if all(passed):
