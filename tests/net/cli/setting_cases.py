@@ -10,7 +10,7 @@ import socketserver
 import subprocess
 import threading
 
-from fleets import BILLING, catalog_file, reader, users, wait_for_fleet
+from fleets import BILLING, catalog_file, reader, wait_for_anonymous_reader, wait_for_fleet, wait_for_users
 from harness import PATIENCE, equal, eventually, free_port, require
 
 OPTIONS = BILLING
@@ -98,12 +98,12 @@ def case_wait_says_who_uses_the_value(c):
         reader(c, "anonymous", program=""),
     ):
         wait_for_fleet(c, 5)
-        eventually(lambda: c("fleet", "--json").json()["unreported"] == 1, "the anonymous reader is known")
+        wait_for_anonymous_reader(c)
         for _ in range(2):
             c("put", "/billing/timeout", "5s", "--wait").prints(
                 "4 processes use it, 1 takes it from its environment, 1 cannot say\n"
             )
-        equal(users(c), {"key": 4, "environment": 1})
+        wait_for_users(c, {"key": 4, "environment": 1})
         rows = c("fleet", "/billing/timeout", "--all").rows()
         equal([(r[0], r[7]) for r in rows[1:3]], [("fixed", "environment"), ("node-1", "key")])
         c("fleet", "--all").prints("zone=us", "/billing/timeout: environment")
@@ -127,7 +127,7 @@ def case_check_finds_what_was_forced(c):
     c("put", "/billing/timeout", "5oo", "--force", "--wait", code=1).prints("refuse").says("was written")
     require("forced" in c("get", "/billing/timeout", "--json").json()["comment"])
     c("put", "/billing/timeuot", "5s", "--force")
-    eventually(lambda: users(c) == {"refused": 3}, "all refuse")
+    wait_for_users(c, {"refused": 3})
     c("fleet", "/billing/timeout").prints("refused", str(good), "400ms")
     found = problems(c)
     require("refused the value of /billing/timeout" in found and "strays: " in found, found)
@@ -172,8 +172,10 @@ def case_a_deployment_that_tightens_a_limit(c):
         eventually(lambda: "splits: the fleet is split" in problems(c), "the versions disagree")
         # A refusal is reported before the catalog of its process is stored.
         eventually(lambda: "2.0" in c("settings", "catalogs").out, "the new catalog is stored")
+        wait_for_fleet(c, 4)
         require("forget" not in c("put", "/billing/timeout", "6s", code=1).says("billing 2.0").err)
     remedy = "no process runs billing 2.0. If none will, run `confman settings forget billing 2.0`"
+    wait_for_fleet(c, 3)
     eventually(lambda: remedy in c("put", "/billing/timeout", "6s", code=1).err, "the reader has left")
     c("settings", "forget", "billing", "2.0")
     c.wait_healthy()

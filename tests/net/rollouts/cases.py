@@ -137,11 +137,14 @@ def restarted_processes_agree_after_a_forced_value(fleet):
         equal((name, fleet.restart(name)), (name, f"{mode} 8"))
     fleet.agree(mode, 8)
     fleet.settle()
-    usage = confman("fleet", "/shop/limit", "--json").json()["keys"][0]
-    groups = [
-        (g["source"], g["value"], g["processes"]) for g in usage["groups"] if g["source"] != "unreachable"
-    ]
-    equal((usage["split"], groups), (False, [("refused", "8", len(fleet.names))]))
+
+    def all_refuse():
+        usage = confman("fleet", "/shop/limit", "--json").json()["keys"][0]
+        live = [group for group in usage["groups"] if group["source"] != "unreachable"]
+        groups = [(group["source"], group.get("value"), group["processes"]) for group in live]
+        return (usage["split"], groups) == (False, [("refused", "8", len(fleet.names))])
+
+    eventually(all_refuse, "all processes report the refusal, and use the value 8")
     confman("check", "--skip", "disk", code=1).prints("values", "/shop/limit")
     confman("put", "/shop/limit", 5, "--wait")
 
