@@ -10,6 +10,7 @@ import subprocess
 import time
 
 from harness import PATIENCE, equal, eventually, free_port, next_line, require
+from waits import until_it_says
 
 
 def problems(c, check):
@@ -122,7 +123,7 @@ def case_a_member_that_is_cut_off_gives_no_backup(c):
 def case_a_leader_without_a_majority_gives_no_backup(c):
     with c.another("alone", [1, 2], election_ms=2000).start().wait_healthy("disk,spare") as pair:
         pair.kill(pair.followers()[0])  # for two seconds the other one still believes that it leads
-        pair("backup", "b", "--timeout", "1s", code=3).says("could miss recent writes", "--stale")
+        until_it_says(pair, ("backup", "b", "--timeout", "1s"), "could miss recent writes", "--stale", code=3)
 
 
 def case_revisions_that_are_not_there(c):
@@ -179,11 +180,11 @@ def case_members_fail(c):
     eventually(lambda: "1 of 3 voters answer, and 2 are needed" in problems(c, "leader"), "no leader")
     asking.type("y\n").expect("Nothing was changed").end(3)
     c("put", "/f/never", "1", "--timeout", "1s", code=3)
-    c("get", "/f/after", "--timeout", "1s", code=3).says("--stale")
+    until_it_says(c, ("get", "/f/after", "--timeout", "1s"), "--stale", code=3)
     equal(c("get", "/f/after", "--stale").out, "2")
     c("leader", code=1)
     c("members").says("out of date")
-    c("backup", "old", "--timeout", "1s", code=3).says("could miss recent writes", "--stale")
+    until_it_says(c, ("backup", "old", "--timeout", "1s"), "could miss recent writes", "--stale", code=3)
     c("backup", "old", "--stale")
     c.kill(leader)
     c("status", "--timeout", "1s", code=3).says(c.addresses[1])

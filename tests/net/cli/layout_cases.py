@@ -5,6 +5,7 @@ import subprocess
 
 from file_cases import load, same, typed, values
 from harness import PATIENCE, equal, eventually, next_line, require
+from waits import until_it_prints
 
 ROOT = "/.confman-layout"
 APP = {"version": "1.10", "limits": {}, "db": {"port": "5432", "password": None}, "tags": {"a.b/c": 1}}
@@ -44,7 +45,8 @@ def case_layouts_are_hidden(c):
             ("erase", "/", "-n"),
         ):
             require(ROOT[1:] not in h(*words).prints("app/").out, words)
-        require(ROOT not in h("__complete", "get", "/").prints("/app/").out)
+        # On a busy machine the completion may give up before the member answers.
+        require(ROOT not in until_it_prints(h, ("__complete", "get", "/"), "/app/").out)
         equal(h("rollback", "/", start, "-n").out.count("\n"), 4)
         equal(sorted(load(h, "/plain/", {"a": 1, "b": "c"}, "--json").json()), ["changes", "revision"])
         equal(records(h, "/plain/"), {})
