@@ -105,6 +105,7 @@ def administration(site, confman, build):
     wanted = status["leader"] % 3 + 1
     confman("leader", wanted)
     eventually(lambda: confman.leader() == wanted, "the status names the new leader")
+    confman("get", "/shop/rate")  # A leader of 0.2.0 refuses a change of members before its first commit.
     confman("members", "priority", wanted, 7)
     founders = [(i, site.address(i), True, 7 if i == wanted else 1) for i in (1, 2, 3)]
     site.node("member", 4, 4, join=1).start(build).ready()
