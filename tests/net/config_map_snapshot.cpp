@@ -145,7 +145,7 @@ TEST_CASE("a member that was down for long gets the snapshot, while the leader i
   CHECK_FALSE(error);
   CHECK(c[victim].list("/k/").size() == 5000);
   CHECK_FALSE(c[victim].get("/before/7"));
-  CHECK(c[victim].status().snapshot.value() > 1000);
+  CHECK(eventually([&] { return c[victim].status().snapshot.value() > 1000; }));
   stop = true;
   writing.join();
   CHECK(errors == 0);

@@ -42,8 +42,9 @@ file_sizes log_file_sizes(const std::string& directory) {
   file_sizes sizes;
   for (const auto& file : std::filesystem::directory_iterator(directory)) {
     const std::string name = file.path().filename().string();
+    std::error_code renamed;  // The size is then wrong, and the caller looks again.
     if (name.starts_with("log-") || name.starts_with("spare-"))
-      sizes.push_back(std::filesystem::file_size(file.path()));
+      sizes.push_back(std::filesystem::file_size(file.path(), renamed));
   }
   std::sort(sizes.begin(), sizes.end());
   return sizes;

@@ -165,7 +165,9 @@ TEST_CASE("safe changes: a rollout survives the stop of its leader") {
   billing_cluster c;
   c.start_all();
   REQUIRE(c.all_show([](const metrics& m) { return m.live_processes == 3 && m.catalogs == 1; }));
-  const std::uint64_t leader = c.maps[1]->status().leader.value(), other = leader % 3 + 1;
+  std::uint64_t leader = 0;
+  REQUIRE(eventually([&] { return (leader = c.maps[1]->status().leader.value()) != 0; }));
+  const std::uint64_t other = leader % 3 + 1;
   client through(c.at(other));
   transaction t;
   t.note("ann", "more workers").put("/billing/workers", "8");

@@ -170,6 +170,11 @@ TEST_CASE("client of hosts: a partition without a majority does not stop the oth
   };
   REQUIRE(eventually([&] { return writes(key_on(1)); }));
   hosts.destroy(3);
+  // A write that host 1 has sent before it notices the loss would be in doubt.
+  REQUIRE(eventually([&] {
+    const cluster_health health = hosts[1].status().health;
+    return health.find(node_id(3)) && health.find(node_id(3))->liveness == host_liveness::silent;
+  }));
   failure why;
   c.put(key_on(3), "1", why);
   CHECK_ENDS(why, errc::no_leader);
@@ -179,7 +184,7 @@ TEST_CASE("client of hosts: a partition without a majority does not stop the oth
   REQUIRE(eventually([&] { return !hosts[1].config().status().leader; }));
   CHECK(eventually([&] { return writes(key_on(1)); }));
   o.connect_timeout = 1s;
-  CHECK(value_of(client(o).get(key_on(1))) == "1");
+  CHECK(eventually([&] { return value_of(client(o).get(key_on(1), why)) == "1"; }));
 }
 
 TEST_CASE("client of hosts: it follows a restore into other partitions, but not into a config_map") {

@@ -133,7 +133,7 @@ TEST_CASE("config(): hosts that name their program validate writes, and finish a
   const rollout::plan stages{.stages = {{rollout::stage_kind::count, 1}}, .bake_ms = 1000};
   rollout::plan forcing = stages;
   forcing.forced = true;
-  const std::uint64_t leader = shop.hosts[1].config().status().leader.value(), other = leader % 3 + 1;
+  const std::uint64_t leader = shop.hosts.config_leader(), other = leader % 3 + 1;
   REQUIRE(eventually([&] { return shop.ask(other, control::summarize_fleet{})->complete; }));
   transaction reserved = putting("/shop/workers", "8");
   why = shop.ask(other, control::start_rollout{reserved.put("/shards", "x").encoded(), forcing, 76}).error();
@@ -178,8 +178,7 @@ TEST_CASE("config(): locks, elections, history, readers and rollouts outlast the
   shop_hosts shop(as_shop);
   socket_hosts& hosts = shop.hosts;
   REQUIRE(shop.all_show([](const metrics& m) { return m.live_processes == 3 && m.catalogs == 1; }));
-  const std::uint64_t old = hosts[1].config().status().leader.value(), other = old % 3 + 1;
-  REQUIRE(old != 0);
+  const std::uint64_t old = hosts.config_leader(), other = old % 3 + 1;
   const std::uint64_t good = hosts[old].config().put("/shop/workers", "5").revision;
   hosts[old].config().put("/shop/workers", "6");
   reader copy({.addresses = {hosts.address(old)}, .cluster = "test"});

@@ -19,11 +19,6 @@ bool all_hosts_rest(socket_hosts& hosts, std::uint64_t count) {
   });
 }
 
-std::uint64_t config_leader(socket_hosts& hosts) {
-  REQUIRE(eventually([&] { return hosts[1].config().status().leader != node_id(); }));
-  return hosts[1].config().status().leader.value();
-}
-
 TEST_CASE("config(): every host reads and writes one space, apart from the partitioned keys") {
   socket_hosts hosts;
   hosts.change = [](options& o) { o.history_bytes = 1 << 20; };
@@ -82,7 +77,7 @@ TEST_CASE("config(): settings and data survive a failover, a restart, and a snap
   hosts[1].config().put("/zone", "after the shard map's key");
   const timeline_id timeline = hosts[1].config().timeline();
 
-  const std::uint64_t leader = config_leader(hosts), other = leader % 3 + 1;
+  const std::uint64_t leader = hosts.config_leader(), other = leader % 3 + 1;
   hosts.destroy(leader);
   hosts[other].config().put("/app/workers", "6");
   hosts.start(leader);
@@ -90,11 +85,11 @@ TEST_CASE("config(): settings and data survive a failover, a restart, and a snap
     hosts.wait_until_ready(id);
     const result<version> taken = hosts[id].config().take_snapshot();
     REQUIRE_GOOD(taken.error());
-    CHECK(hosts[id].config().status().snapshot >= taken->index);
+    CHECK(eventually([&] { return hosts[id].config().status().snapshot >= taken->index; }));
   }
   for (std::uint64_t id = 1; id <= 3; ++id) hosts.destroy(id);
   hosts.start_founders();
-  REQUIRE(eventually([&] { return hosts[config_leader(hosts)].config().status().first > log_index(2); }));
+  REQUIRE(eventually([&] { return hosts[hosts.config_leader()].config().status().first > log_index(2); }));
 
   hosts.before_start = [&](std::uint64_t, partitioned_map& map) { REQUIRE_GOOD(map.config().attach(all)); };
   hosts.start(4);
@@ -121,9 +116,12 @@ TEST_CASE("config(): settings and data survive a failover, a restart, and a snap
 
 TEST_CASE("config(): a lock survives a rolling restart of the other hosts, and ends with its own host") {
   socket_hosts hosts;
+  // A host that stops has one election timeout to end its leases.
+  hosts.change = [](options& o) { o.election_timeout += 400ms; };
   hosts.start_founders();
   held_lock held = hosts[1].config().lock("/locks/job", {.time_to_live = 60s, .who = "one"});
   REQUIRE_GOOD(hosts[1].config().announce("/services/one", "here", 60s));
+  REQUIRE(eventually([&] { return hosts[1].config().get("/services/one").has_value(); }));
   for (const std::uint64_t id : {2u, 3u}) {
     hosts.destroy(id);
     hosts.start(id);

@@ -77,6 +77,12 @@ class socket_hosts {
   [[nodiscard]] std::size_t led_by(std::uint64_t id) {
     return count(id, [](const partition_status& p) { return p.role == role::leader; });
   }
+  // Returns the leader of the config space. The short timeouts can cause an election at any time.
+  [[nodiscard]] std::uint64_t config_leader() {
+    std::uint64_t leader = 0;
+    REQUIRE(eventually([&] { return (leader = (*this)[1].config().status().leader.value()) != 0; }, 60s));
+    return leader;
+  }
   // Whether any host's on_log has got these words; or gets them soon.
   [[nodiscard]] bool has_logged(const std::string& part) {
     const std::lock_guard lock(mutex_);

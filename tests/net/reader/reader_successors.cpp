@@ -20,11 +20,10 @@ TEST_CASE("readers: they survive the replacement of all members, and their own r
 
   REQUIRE_GOOD(cluster.start(cluster.joining_options(2, 1)));
   REQUIRE_GOOD(cluster[2].wait_until_ready(60s));
-  REQUIRE(eventually(
-      [&] {
-        return !cluster[1].change_members({{member_change::action::remove, {node_id(1), {}, {}, 1}}});
-      },
-      60s));
+  // Only the leader accepts the change, and a busy machine may have caused an election.
+  const member_change removal{member_change::action::remove, {node_id(1), {}, {}, 1}};
+  const auto removes = [&](std::uint64_t id) { return !cluster[id].change_members({removal}); };
+  REQUIRE(eventually([&] { return removes(1) || removes(2); }, 60s));
   REQUIRE(eventually([&] { return cluster[2].status().leader == node_id(2); }, 60s));
   cluster[2].put("/rate", "1");
   for (const reader& each : running) CHECK(gets(each, "/rate", "1"));
