@@ -307,6 +307,24 @@ TEST_CASE_FIXTURE(two_lockers, "lock_core: a thread that waits for its own lock 
   CHECK(a.events[0].code == errc::would_deadlock);
 }
 
+TEST_CASE_FIXTURE(two_lockers, "lock_core: a holder that ignores the loss of its lock is reported once") {
+  take(a, "/ignored");
+  take(a, "/guarded", {.at_risk = [] {}});
+  const lock_outcome& noticed = take(a, "/noticed");
+  a.core->lock(100, {"/election", {}, lock_use::election, 0, [](const failure&, const lock_grant&) {}});
+  loop.run();
+  loop.pass(19s);  // The leases expire after 10 s.
+  a.core->release(noticed.number);
+  CHECK(a.events.empty());
+  loop.pass(1h);
+  REQUIRE(a.events.size() == 2);
+  for (const std::string start :
+       {"lock('/ignored'): the lock was lost", "elected('/election'): the leadership"})
+    CHECK(std::any_of(a.events.begin(), a.events.end(), [&](const failure& event) {
+      return event.code == errc::session_expired && event.what.starts_with(start);
+    }));
+}
+
 TEST_CASE_FIXTURE(two_lockers, "lock_core: stop() answers waiters, and keeps only leases that are in use") {
   const lock_outcome& working = take(a, "/working", {.time_to_live = 20s});
   working.grant.lease->begin_work();

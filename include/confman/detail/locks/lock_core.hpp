@@ -104,7 +104,7 @@ class lock_core final : public lock_backend, public std::enable_shared_from_this
     std::shared_ptr<void> turn{};
     retry_state retry{};
     timer_ptr deadline{};
-    timer_ptr deadlock{};
+    timer_ptr misuse{};  // It reports a deadlock while the request waits, and later an ignored loss.
   };
   // This is what the core knows about an announced key under one lease.
   struct ephemeral_key {
@@ -170,6 +170,7 @@ class lock_core final : public lock_backend, public std::enable_shared_from_this
   CONFMAN_DECL void take_turn(request& r, const lock_turns::answer& answer);
   CONFMAN_DECL void grant(request& r, lease& l);
   CONFMAN_DECL void warn(request& r);
+  CONFMAN_DECL void lose(request& r, boot_time time_to_live);
   CONFMAN_DECL void leave_queue(request& r);
   CONFMAN_DECL void try_again(request& r, const failure& why);
   CONFMAN_DECL void end_patience(request& r);

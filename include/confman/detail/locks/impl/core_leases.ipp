@@ -136,7 +136,7 @@ CONFMAN_DECL void lock_core::close(lease& ended, const failure& error) {
     request* const r = find_in(requests_, number);
     if (!r) continue;
     if (r->held)
-      warn(*r);
+      lose(*r, l.state->time_to_live());
     else if (error)
       try_again(*r, error);
     else

@@ -29,7 +29,7 @@ CONFMAN_DECL void lock_core::lock(std::uint64_t number, wanted_lock asked) {
       report_(of_call("lock", still.asked.key, why));
     };
     const boot_time own = r.asked.how.time_to_live;
-    r.deadlock = after(own.count() != 0 ? own : held->time_to_live(), with_request(r, tell));
+    r.misuse = after(own.count() != 0 ? own : held->time_to_live(), with_request(r, tell));
   }
   join(r);
 }
@@ -123,7 +123,7 @@ CONFMAN_DECL void lock_core::take_turn(request& r, const lock_turns::answer& ans
 CONFMAN_DECL void lock_core::grant(request& r, lease& l) {
   r.held = true;
   r.deadline.reset();
-  r.deadlock.reset();
+  r.misuse.reset();
   if (r.asked.thread != 0) taken_[r.asked.key] = r.number;
   if (r.asked.how.at_risk) {
     l.guarded.insert(r.number);
@@ -136,6 +136,23 @@ CONFMAN_DECL void lock_core::warn(request& r) {
   if (!r.asked.how.at_risk || std::exchange(r.warned, true)) return;
   const std::function<void()> at_risk = r.asked.how.at_risk;  // It may release the lock.
   at_risk();
+}
+
+// A holder without at_risk learns of the loss only if it asks. If it keeps the lock for another time to live,
+// it probably has not asked, and works at the same time as the next holder.
+CONFMAN_DECL void lock_core::lose(request& r, boot_time time_to_live) {
+  if (r.asked.how.at_risk) return warn(r);
+  const auto tell = [this](const request& still) {
+    const bool is_election = still.asked.use == lock_use::election;
+    const char* const why =
+        is_election
+            ? "the leadership has ended, but `work` is still running, so two processes may act as the "
+              "leader: make `work` return when office.wait_for() or still_held() returns false"
+            : "the lock was lost, but its holder has not released it, so two processes may act as the "
+              "holder: check still_held(), or set lock_options.at_risk";
+    report_(of_call(is_election ? "elected" : "lock", still.asked.key, {errc::session_expired, why}));
+  };
+  r.misuse = after(time_to_live, with_request(r, tell));
 }
 
 // If the put of the place is still under way, its handler erases the place.
