@@ -68,6 +68,32 @@ TEST_CASE("service: clients get their share of a core, and the small one only wh
   CHECK(share_of_core(w, 1s) == doctest::Approx(0.5).epsilon(0.05).scale(0));
 }
 
+TEST_CASE("service: lasting throttling causes a warning that names the option, once in ten minutes") {
+  served_world w;
+  const std::vector<event>& events = w.backend.events;
+  w.backend.write_cost = 50ms;
+  test_peer& peer = flood(w, put_of("/a"), 4);
+  w.loop.run_for(2s);
+  const auto keep_flooding = std::exchange(peer.on_answer, nullptr);
+  w.loop.run_for(30s);
+  CHECK(events.empty());
+
+  std::string option = "options.clients.time_percent is 50";
+  SUBCASE("while no host writes") {}
+  SUBCASE("while hosts write") {
+    w.backend.busy = true;
+    option = "options.clients.busy_time_percent is 4";
+  }
+  peer.on_answer = keep_flooding;
+  for (int i = 0; i < 4; ++i) peer.send(put_of("/a"));
+  w.loop.run_for(9min);
+  REQUIRE(events.size() == 1);
+  CHECK((events[0].severity == severity::warning && events[0].kind == event_kind::bound));
+  CHECK_MESSAGE(events[0].what.find(option) != std::string::npos, events[0].what);
+  w.loop.run_for(2min);
+  CHECK(events.size() == 2);
+}
+
 TEST_CASE("service: small writes are not throttled while no host writes, and share their system calls") {
   served_world w;
   const test_peer& peer = flood(w, put_of("/a"), 64);

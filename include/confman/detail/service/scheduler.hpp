@@ -8,6 +8,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <utility>
 
 #include "confman/config.hpp"
 #include "confman/detail/transport/event_loop.hpp"
@@ -79,6 +80,11 @@ class scheduler {
   // at a fixed rate. If it throws std::bad_alloc, the job does not run.
   CONFMAN_DECL void defer(work_class kind, std::function<void()> job);
 
+  // Returns how long ordinary work has been paused since the previous call.
+  [[nodiscard]] duration take_paused_time() noexcept { return std::exchange(paused_, {}); }
+  // Returns whether `busy_percent` is the limit now.
+  [[nodiscard]] bool limited_by_hosts() const noexcept { return percent_now() < percent_; }
+
   // Stops pausing.
   void lift_limits() noexcept { unlimited_ = true; }
   // Runs all deferred jobs at once, and sets no timer afterwards.
@@ -111,6 +117,7 @@ class scheduler {
   work_class current_ = work_class::urgent;
   loop_time settled_at_;
   duration settled_use_;
+  duration paused_{};
   loop_time favored_until_;
   unsigned unsettled_steps_ = 0;
   unsigned urgent_jobs_left_ = 0;  // So many deferred urgent jobs may run before the next pause.

@@ -141,6 +141,7 @@ class server {
   CONFMAN_DECL void drop_arrivals(loop_time until);
   CONFMAN_DECL void plan_round(bool needed = false);
   CONFMAN_DECL void make_round();
+  CONFMAN_DECL void report_throttling(loop_time now);
 
   served_map* const map_;
   std::vector<char> scratch_;
@@ -155,6 +156,8 @@ class server {
   configuration members_;
   log_index members_at_;
   const std::unique_ptr<loop_timer> timer_;
+  loop_time pauses_counted_from_ = loop.now();
+  loop_time throttling_reported_at_ = loop_time::min();
   std::uint64_t last_connection_ = 0;
   bool handshake_planned_ = false;
   bool round_planned_ = false;

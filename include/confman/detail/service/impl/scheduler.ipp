@@ -105,6 +105,7 @@ CONFMAN_DECL void scheduler::plan(work_class kind) {
   const duration rest = pause(kind);
   if (rest != duration() || !loop_.post([this, kind] { run(kind); })) waiting.timer->set(loop_.now() + rest);
   waiting.planned = true;
+  if (kind == work_class::ordinary) paused_ += rest;
 }
 
 CONFMAN_DECL void scheduler::run(work_class kind) {

@@ -214,8 +214,25 @@ CONFMAN_DECL void server::make_round() {
     const std::shared_ptr<connection> client = (next++)->second;  // It may remove itself.
     client->look(now, running);
   }
+  report_throttling(now);
   plan_handshake();
   leave_handler();
+}
+
+// Throttled requests succeed, only later, so nothing else tells the operator which option limits them.
+CONFMAN_DECL void server::report_throttling(loop_time now) {
+  const loop_time::duration period = now - pauses_counted_from_;
+  if (period < std::chrono::seconds(10)) return;
+  pauses_counted_from_ = now;
+  const bool lasts = share.take_paused_time() > period / 4;
+  if (!lasts || now < throttling_reported_at_ + std::chrono::minutes(10)) return;
+  throttling_reported_at_ = now;
+  const std::string limit = share.limited_by_hosts()
+                                ? "busy_time_percent is " + std::to_string(settings.clients.busy_time_percent)
+                                : "time_percent is " + std::to_string(settings.clients.time_percent);
+  report(severity::warning, event_kind::bound, {},
+         "clients' requests are delayed, because they have used up their share of a core (options.clients." +
+             limit + "): reduce their load, or raise that option");
 }
 
 }  // namespace confman::detail::service
