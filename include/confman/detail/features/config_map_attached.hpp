@@ -159,6 +159,7 @@ class attached_settings final : public map_source, public std::enable_shared_fro
   [[nodiscard]] callback_clock* clock() const noexcept override {
     return node_->forked() ? nullptr : &clock_;
   }
+  [[nodiscard]] bool forked() const noexcept override { return node_->forked(); }
   void count_refusal(bool begins) const noexcept override { begins ? ++*refused_ : --*refused_; }
   void changed() const noexcept override {
     if (const auto agent = node_->forked() ? nullptr : agent_.lock()) agent->on_settings_change();

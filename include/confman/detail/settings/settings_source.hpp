@@ -101,6 +101,8 @@ class settings_source {
   virtual void tell(const std::string& problem) const = 0;
   // Without a clock, updates do not wait for callbacks, and no callback counts as hung.
   [[nodiscard]] virtual callback_clock* clock() const noexcept { return nullptr; }
+  // Returns whether the source runs only in the parent of this forked process.
+  [[nodiscard]] virtual bool forked() const noexcept { return false; }
 
   // The registry calls these under its lock, so they must not call the settings.
 

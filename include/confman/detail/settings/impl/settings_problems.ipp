@@ -209,6 +209,10 @@ CONFMAN_DECL std::vector<std::string> settings_registry::problems() const {
     for (ignored_part& part : ignored_by(*now, *value)) all.push_back(std::move(part.message));
     if (is_forgotten()) all.push_back(unattached_message(*value));
   }
+  if (source_ != nullptr && source_->forked())
+    all.emplace_back(
+        "the settings no longer change in this process, because their map was started before a fork(): start "
+        "it after the last fork() or daemon(), or give each worker a reader of its own");
   for (const key_record* const idle : idle_)
     if (!idle->refusal.empty() && read_input(*now, idle->key, idle->takes_keys).stamp == idle->refused_stamp)
       all.push_back(idle->refusal);
