@@ -4,9 +4,11 @@
 #include "confman/detail/platform/process_barrier.hpp"
 #include "confman/detail/platform/this_thread.hpp"
 #include "confman/detail/platform/time_since_boot.hpp"
+#include "confman/detail/platform/volatile_storage.hpp"
 
 #include "confman/detail/platform/impl/futex.ipp"
 #include "confman/detail/platform/impl/lost_threads.ipp"
 #include "confman/detail/platform/impl/process_barrier.ipp"
 #include "confman/detail/platform/impl/this_thread.ipp"
 #include "confman/detail/platform/impl/time_since_boot.ipp"
+#include "confman/detail/platform/impl/volatile_storage.ipp"

@@ -34,6 +34,7 @@
 #include "confman/detail/node/metadata_file.hpp"
 #include "confman/detail/node/node_options.hpp"
 #include "confman/detail/node/raft_runtime.hpp"
+#include "confman/detail/node/setup_warnings.hpp"
 #include "confman/storage/storage_traits.hpp"
 
 namespace confman::detail {
@@ -106,6 +107,8 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     auto opened = storage_.open(options_.directory, options_.log, log);
     if (!opened) return opened;
     remember_cluster(options_, storage_);
+    if constexpr (std::same_as<typename traits::file_system, native_file_system>)
+      if (auto warning = warn_of_volatile_directory(options_)) base::report(*std::move(warning));
     files_ = storage_.make_file_system();
     recovered_.metadata = detail::load_metadata(*files_, options_.directory, log.incarnation);
     auto store = worker::open(files_, options_.directory, options_.snapshots, cancelled);
@@ -235,12 +238,24 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     update_status();
     if (joins_automatically()) base::publish_problem(group_->problem());
     base::publish_to_control(*group_);
-    if (ready_.ready() && !std::exchange(members_compared_, true)) report_missing_members();
+    if (ready_.ready() && std::exchange(members_changed_, false)) compare_members();
   }
   void update_status() {
     if (group_) base::publish_status(*group_, group_->hosts_write());
   }
   void log_group_event(event what) { base::report(std::move(what)); }
+  // Reports where the options differ from the cluster's configuration.
+  void compare_members() {
+    const configuration& members = group_->core().members();
+    if (auto warning = warn_of_unlisted_voters(options_, members);
+        warning && warning->what != unlisted_voters_) {
+      unlisted_voters_ = warning->what;
+      base::report(*std::move(warning));
+    }
+    if (std::exchange(members_compared_, true)) return;
+    if (auto warning = warn_of_ignored_priority(options_, members)) base::report(*std::move(warning));
+    report_missing_members();
+  }
   // The options may name members that were removed, or that the cluster was bootstrapped without.
   void report_missing_members() {
     std::string missing;
@@ -432,6 +447,13 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
                        [this](const failure& error) { group_->snapshot_settled(error); });
   }
   void copy(version at, std::string path, std::function<void(result<version>)> done) override {
+    if (!ready_.ready() || !group_->core().leader())
+      base::report(
+          {severity::warning,
+           event_kind::snapshot,
+           {},
+           "the backup may lack recent writes, because this member has no leader or has not caught up: "
+           "take it on a member that is up to date, or keep your previous backup too"});
     if (!on_snapshot_thread([at, path = std::move(path)](worker& w) { return w.copy(at, path); }, done))
       done(failure(errc::stopped, "the map is shutting down: the backup was not written"));
   }
@@ -457,7 +479,10 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   void on_snapshot(const snapshot_meta&) override { update_status(); }
   void on_control(node_id from, const shared_bytes& bytes) override { bridge_.on_peer(from, bytes); }
   void on_contact(node_id peer, const std::string& address) override { runtime_.add_peer(peer, address); }
-  void on_members(const configuration& members) override { base::publish_members(members); }
+  void on_members(const configuration& members) override {
+    members_changed_ = true;
+    base::publish_members(members);
+  }
   void on_refused(node_id by) override {
     on_event({errc::wrong_incarnation,
               "node " + std::to_string(self().value()) + ", directory '" + options_.directory + "': node " +
@@ -483,9 +508,11 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   std::vector<message> commit_notices_;
   notice_pacing notices_;
   std::optional<asio::steady_timer> notice_timer_;
+  std::string unlisted_voters_;  // This warning was given last.
   bool notice_timer_set_ = false;
   bool collecting_ = false;  // The map is still freeing old versions.
   bool members_compared_ = false;
+  bool members_changed_ = true;  // The configuration has changed since compare_members().
   bool transfer_started_ = false;
   // A storage that does not block writes inside group::pump(). work() reports the result afterwards.
   std::optional<write_seq> written_;

@@ -6,6 +6,7 @@
 
 #include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/node/host/host_node.hpp"
+#include "confman/detail/node/setup_warnings.hpp"
 #include "confman/detail/partition/shard_stop.hpp"
 
 namespace confman::detail {
@@ -172,6 +173,7 @@ CONFMAN_DECL result<std::unique_ptr<host_node::disk>> host_node::recover() {
   opened_disk_ = made->get();
   recovered_metadata_ = load_metadata(*files_, options_.directory, recovered_.incarnation);
   remember_cluster<storage_on_disk>(options_);
+  if (auto warning = warn_of_volatile_directory(options_)) report(*std::move(warning));
   return made;
 }
 
