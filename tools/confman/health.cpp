@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iterator>
 #include <map>
+#include <set>
 #include <tuple>
 
 #include "amounts.hpp"
@@ -88,6 +89,24 @@ std::string reach_in_words(const survey& all) {
   return fmt::format("this machine can't reach {}, but {}", listed(distant),
                      all.leader() ? fmt::format("the leader, {}, hears from {}", witness, them)
                                   : fmt::format("{} is connected to {}", witness, them));
+}
+
+// Returns a warning if the members have different quotas, and otherwise "". They differ during
+// the rolling restart that changes it, so this is no reason for `check` to fail.
+std::string different_quotas(const survey& all) {
+  std::set<std::uint64_t> values;
+  std::map<std::string, std::vector<std::string>> by_value;
+  for (const node_id id : all.members().ids()) {
+    const member_report* const r = all.answer_of(id);
+    if (!r) continue;
+    const std::uint64_t bytes = r->figures.queue(queue_kind::state).bound;
+    values.insert(bytes);
+    by_value[bytes == 0 ? "no limit" : size_in_words(bytes)].push_back(node(id));
+  }
+  if (values.size() < 2) return {};
+  return fmt::format("{} differs: {}. The quota changes with the leader: give all members the same value",
+                     all.is_partitioned() ? "partitioning.max_config_bytes" : "max_state_bytes",
+                     groups(by_value));
 }
 
 class examination {
@@ -536,6 +555,7 @@ std::vector<std::string> warnings(const survey& all) {
   std::vector<std::string> found;
   if (const std::string reach = reach_in_words(all); !reach.empty() && !all.is_partitioned())
     found.push_back(fmt::format("{}; the table shows what {} knows", reach, node(all.best().node.id)));
+  if (std::string quotas = different_quotas(all); !quotas.empty()) found.push_back(std::move(quotas));
   if (exposed.empty()) return found;
   found.push_back(
       fmt::format("{} {} clients without TLS on a non-loopback address: values travel unencrypted, and "

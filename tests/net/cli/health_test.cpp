@@ -332,5 +332,21 @@ TEST_CASE("status warns of members without TLS beyond loopback, and calls the cl
   CHECK(c.said().empty());
 }
 
+TEST_CASE("status warns of quotas that differ, which is no problem during a rolling restart") {
+  made_up c;
+  const auto set_quota = [&c](std::size_t id, std::uint64_t bytes) {
+    c.of(id).figures.queues[static_cast<std::size_t>(queue_kind::state)].bound = bytes;
+  };
+  set_quota(1, 1 << 20);
+  set_quota(3, 1 << 20);
+  REQUIRE(warnings(c).size() == 1);
+  CHECK(warnings(c)[0].starts_with("max_state_bytes differs: node 1 and node 3 have 1.0 MiB; node 2 has no"));
+  CHECK(c.said().empty());
+  set_quota(2, (1 << 20) + 1);
+  CHECK(warnings(c).size() == 1);
+  set_quota(2, 1 << 20);
+  CHECK(warnings(c).empty());
+}
+
 }  // namespace
 }  // namespace confman::cli
