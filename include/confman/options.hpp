@@ -46,7 +46,8 @@ struct options {
   // Each member id has a leadership priority, by default 1. Use the same values on all members. Leadership
   // moves to an up-to-date voter with the highest priority. A member with priority 0 starts an election only
   // after two election timeouts without a leader, or in some cases one. The values apply at bootstrap or when
-  // a member joins. Change them later with async_change_members().
+  // a member joins. Change them later with async_change_members(); on_log warns if a member's own value has
+  // no effect.
   std::map<std::uint64_t, std::uint8_t> priorities{};
   // If this is true, a majority may bootstrap the cluster. By default the first election needs every member,
   // so that a wiped data directory cannot pass for a new one. Read docs/operate/membership.md before you set

@@ -72,7 +72,8 @@ class settings {
 
   // Returns one message for each current problem, with the file and line of the declaration. Problems include
   // a rejected value, a setting that can never receive a value, a misspelt field, an ignored key below a
-  // setting's key, a hung callback, and conflicting declarations. The result is empty in a healthy program.
+  // setting's key, a hung callback, conflicting declarations, and a map that runs only in the parent of this
+  // forked process. The result is empty in a healthy program.
   [[nodiscard]] CONFMAN_DECL std::vector<std::string> problems() const;
 
   // Returns the catalog of the current settings as JSON, for `confman settings check` in a build pipeline. It

@@ -48,9 +48,11 @@ class term_of_office {
 // An `elected` is a candidate in a leader election. It runs `work` in one process of the cluster at a time.
 // `work` runs on a dedicated thread, and may continue for as long as the leadership lasts. No other process
 // is elected until `work` has returned or this process's lease has expired. One second after `work` returns,
-// this process becomes a candidate again. Exceptions from `work` go to on_event, or to a client's on_log.
-// holder() and watch_holder() tell who leads. Thread safety: any thread may call in_office(). Lifetime: the
-// map, client or reader must outlive this object.
+// this process becomes a candidate again. Exceptions from `work` go to on_event, or to a client's on_log. So
+// does a warning if `work` outlasts its leadership by the time to live. holder() and watch_holder() tell who
+// leads.
+// Thread safety: any thread may call in_office().
+// Lifetime: the map, client or reader must outlive this object.
 class elected {
  public:
   using work_function = std::function<void(const term_of_office&)>;

@@ -18,9 +18,10 @@ class lock_of_client;
 }  // namespace detail
 
 // A held_lock owns a distributed lock until that lock is released, destroyed or lost. It is lost when its
-// lease expires. Waiters, including threads of one process, acquire a lock in the order of their requests.
-// Locks are not recursive: a thread that requests a lock twice deadlocks, and on_event reports that after the
-// time to live.
+// lease expires. Without lock_options::at_risk, on_event reports a lost lock that is not released within
+// another time to live. Waiters, including threads of one process, acquire a lock in the order of their
+// requests. Locks are not recursive: a thread that requests a lock twice deadlocks, and on_event reports that
+// after the time to live.
 //
 // No other process can acquire the lock before still_held() is false here. But a thread can be paused for any
 // time after the check, so protect a resource with the fencing token too, or with a transaction that expects
