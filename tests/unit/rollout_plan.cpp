@@ -20,6 +20,7 @@ TEST_CASE("rollout plan: stages are read and printed") {
   CHECK(read_back(".05%,7.500%,50.%,100.00%") == "0.05%,7.5%,50%,100%");
   CHECK(read_back("load=50%,a=b=c,canary=") == "load=50%,a=b=c,canary=,100%");
   CHECK(read_back("100%") == "100%");
+  CHECK(read_back("10,100,100%") == "10,100,100%");
   CHECK(stages_text(default_stages()) == "1,1%,10%,100%");
 }
 
@@ -38,6 +39,8 @@ TEST_CASE("rollout plan: a refusal names its cause") {
       {"0", "selects no process"},
       {"0%", "selects no process"},
       {"99999999999999999999", "at most 1000"},
+      {"10,50,100", "a percentage or a number"},
+      {"zone=eu,100", "a percentage or a number"},
       {"=eu", "without a name"},
       {"10%,5%", "increasing order"},
       {"3,1%,3", "increasing order"},

@@ -95,6 +95,9 @@ TEST_CASE("rollout store: a start is refused with its cause") {
   CHECK(mentions(refusal_of(w, put_of("/a", "1"), plan_of("1,zone=ue")), "has the label zone=ue"));
   w.begin("/a", "2", plan_of("1"));
   CHECK(mentions(refusal_of(w, put_of("/a", "3")), "confman rollout abort 1"));
+  transaction revert;
+  revert.erase("/a");  // The key is absent already, but the first rollout would create it.
+  CHECK(mentions(refusal_of(w, revert), "confman rollout abort 1"));
 }
 
 TEST_CASE("rollout store: without a safe canary, only a forced rollout starts, at 100%") {

@@ -190,6 +190,8 @@ void run_rollback(const invocation& asked) {
   invocation explained = asked;
   explained.flags.emplace("comment", fmt::format("rollback to revision {}", revision));
   writer out(in, explained);
+  out.checks().guard_against_rollouts(
+      [&](const std::string& other) { return key.ends_with('/') ? other.starts_with(key) : other == key; });
   plan changes = plan_rollback_to(in, key, revision);
   if (changes.empty() && !key.ends_with('/') && !in.get(key))
     throw command_error(

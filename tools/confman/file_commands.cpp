@@ -288,10 +288,15 @@ void run_import(const invocation& asked) {
   leave_out_records(file.document);
   if (asked.has("no-layout")) file.types = layouts();
   if (is_store(layout.format) && asked.arguments.size() == 1) narrow_to_keys(tree, layout);
-  std::vector<item> current = read_keys(in, tree.prefix).items;
-  mention_config_space(in, asked, tree.prefix);
   const std::vector<std::string> nulls = nulls_of(file.document);
   const bool prune = asked.has("prune");
+  out.checks().guard_against_rollouts([&, &wanted = file.document.tree](const std::string& key) {
+    return prune ? key.starts_with(wanted.prefix)
+                 : std::ranges::binary_search(wanted.entries, key, {}, &files::file_entry::key) ||
+                       std::ranges::binary_search(nulls, key);
+  });
+  std::vector<item> current = read_keys(in, tree.prefix).items;
+  mention_config_space(in, asked, tree.prefix);
   // A failed command or template leaves such a file. Comments and {} are the ways to say "no keys".
   if (prune && tree.entries.empty() && (file.blank || !nulls.empty()) && !asked.has("allow-empty") &&
       !std::ranges::all_of(current, &item::owned))

@@ -187,6 +187,7 @@ void gate::check(const plan& changes) {
     return refuse_settings(to_, asked_, keys);
   }
   if (!has_catalogs()) return;
+  refuse_rivals(changes);
   std::vector<transaction> parts;
   // Expectations do not affect the verdict, and would need the permission to read.
   for (const std::span<const key_change> part : parts_of(changes, max_transaction_bytes)) {
@@ -230,6 +231,33 @@ void gate::check_parts(const std::vector<transaction>& parts) {
     // A dry run does not test the expectations.
     if (why && why.code != errc::compare_failed)
       throw command_error(start_exit_code(why), "the rollout would not start: " + without_period(why.what));
+  }
+}
+
+void gate::guard_against_rollouts(const std::function<bool(const std::string&)>& covers) {
+  if (to_.on_partitions() || !to_.is_upgraded()) return;
+  const result<control::rollout_list> list = to_.ask(control::list_rollouts{});
+  if (!list) return;
+  for (const rollout::status& one : list->rollouts) {
+    if (rollout::has_ended(one.state) || one.planned.trial_only) continue;
+    const auto covered = std::ranges::find_if(one.changes, covers, &rollout::key_change::key);
+    if (covered != one.changes.end()) rivals_.emplace_back(covered->key, one);
+  }
+}
+
+void gate::refuse_rivals(const plan& changes) const {
+  const auto is_written = [&](const rollout::key_change& c) {
+    return std::ranges::binary_search(changes, c.key, {}, &key_change::key);
+  };
+  for (const auto& [key, one] : rivals_) {
+    if (std::ranges::any_of(one.changes, is_written)) continue;  // That write aborts the rollout.
+    const std::string text = fmt::format(
+        "{0} is as this command wants it, but rollout {1} is changing it. To stop that, run `confman rollout "
+        "abort {1}`",
+        word(key), one.id);
+    if (!asked_.has("force"))
+      throw command_error(exit_code::no, text + ". Nothing was changed; --force leaves the rollout running");
+    tell("confman: warning: " + text);
   }
 }
 

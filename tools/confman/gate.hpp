@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cluster.hpp"
@@ -25,6 +26,11 @@ class gate {
   // and throws at a refusal. It also throws if the cluster cannot obey --wait or --stages.
   void check(const transaction& t);
   void check(const plan& changes);
+
+  // A plan omits the keys that have their wanted state already, so it would not stop a rollout from changing
+  // them. Call this before reading the keys; check() then refuses such a plan. covers(key) returns whether
+  // the command decides that key's state.
+  void guard_against_rollouts(const std::function<bool(const std::string&)>& covers);
 
   [[nodiscard]] bool rolls_out() const noexcept { return planned_.has_value(); }
   // Starts the rollout of --stages, watches it unless --detach is given, and prints its result. Calls
@@ -44,6 +50,7 @@ class gate {
   [[nodiscard]] bool has_catalogs();
   void check_parts(const std::vector<transaction>& parts);
   [[noreturn]] void refuse(const std::vector<transaction>& parts, std::size_t refusals);
+  void refuse_rivals(const plan& changes) const;
   void mention_rollouts(const std::vector<transaction>& parts);
   // `changed` has the settings that any branch of `t` would change.
   void note_awaited(const transaction& t, const std::vector<std::string>& changed);
@@ -58,6 +65,7 @@ class gate {
   const std::optional<rollout::plan> planned_;
   const std::chrono::milliseconds wait_limit_;
   std::vector<std::set<std::string>> awaited_;  // --wait asks about these keys of each branch.
+  std::vector<std::pair<std::string, rollout::status>> rivals_;  // Each rollout changes that covered key.
 };
 
 // The member validates each write again, possibly with a newer catalog. This reports its refusal as check()

@@ -192,6 +192,9 @@ void run_erase(const invocation& asked) {
     wrong_usage("--if-revision 0 requires that the key doesn't exist, so there would be nothing to erase");
   cluster in(asked);
   if (!directory && !asked.has("dry-run")) return write_and_print(in, asked, key, std::nullopt);
+  writer out(in, asked);
+  if (directory)
+    out.checks().guard_against_rollouts([&](const std::string& other) { return other.starts_with(key); });
   std::vector<item> found;
   if (directory)
     found = in.list({key}).items;
@@ -210,7 +213,7 @@ void run_erase(const invocation& asked) {
     tell(
         fmt::format("confman: leaving out {}: locks and ephemeral keys are erased only when their lease ends",
                     counted(found.size() - changes.size(), "key")));
-  writer(in, asked).propose(std::move(changes), directory ? &update : nullptr);
+  out.propose(std::move(changes), directory ? &update : nullptr);
 }
 
 void run_ls(const invocation& asked) {

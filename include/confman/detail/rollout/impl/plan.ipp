@@ -111,6 +111,12 @@ CONFMAN_DECL result<std::vector<stage>> parse_stages(std::string_view text) {
     more = comma != std::string_view::npos;
     if (more) text.remove_prefix(comma + 1);
   }
+  // Other tools write percentages so. As counts, 10,50,100 would begin with all of a small fleet.
+  const auto is_share = [](const stage& one) { return one.kind == stage_kind::share; };
+  if (stages.back() == stage{stage_kind::count, 100} && std::none_of(stages.begin(), stages.end(), is_share))
+    return failure(errc::bad_option,
+                   "the stages end with 100, which may be a percentage or a number of processes. Write "
+                   "percentages as 10%,50%,100%, or numbers as 10,50,100,100%");
   return complete_stages(std::move(stages));
 }
 

@@ -46,11 +46,12 @@ class starter {
     const bool trial = shown_.planned.trial_only;
     list_changes();
     if (payload_.candidates.empty() && trial) return finish(phase::accepted, "");
+    if (failure bad = trial ? failure() : check_rivals()) return bad;
     if (payload_.candidates.empty() && payload_.undeclared.empty()) {
       add_expectations(write_, payload_);
       return finish(phase::promoted, "the keys have these values already");
     }
-    if (failure bad = check_others()) return bad;
+    if (failure bad = check_room()) return bad;
     if (trial && at_.cluster.complete) {
       const choice first = choose_cohort(at_, made_, 0, {});
       if (first.available + first.returning == 0) return finish(phase::accepted, unchecked_text);
@@ -186,20 +187,27 @@ class starter {
       }
   }
 
-  [[nodiscard]] failure check_others() const {
-    const bool trial = shown_.planned.trial_only;
-    const std::set<std::string_view> keys = changing_keys();
-    std::size_t running = 0;
+  // The keys that are left out count too, because the other rollout would take their wanted values away.
+  [[nodiscard]] failure check_rivals() const {
+    std::set<std::string_view> keys = changing_keys();
+    for (const stored_change& one : left_out_) keys.insert(one.key);
     for (const running_rollout& other : load_all_running(at_.view)) {
-      if (other.stored.shown.planned.trial_only != trial) continue;
-      ++running;
+      if (other.stored.shown.planned.trial_only) continue;
       const std::string id = std::to_string(other.stored.shown.id);
       for (const auto* const changes : {&other.payload.candidates, &other.payload.undeclared})
         for (const stored_change& one : *changes)
-          if (!trial && keys.contains(one.key))
+          if (keys.contains(one.key))
             return refusal(name(one.key) + " is in rollout " + id +
                            ". Wait for its end, or run: confman rollout abort " + id);
     }
+    return {};
+  }
+
+  [[nodiscard]] failure check_room() const {
+    const bool trial = shown_.planned.trial_only;
+    std::size_t running = 0;
+    for (const running_rollout& other : load_all_running(at_.view))
+      if (other.stored.shown.planned.trial_only == trial) ++running;
     if (running < max_running) return {};
     // A client would repeat a request that is `busy` until its deadline. Only trials end that soon.
     return {trial ? errc::busy : errc::bad_option,
