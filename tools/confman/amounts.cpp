@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "confman/detail/platform/utc.hpp"
+#include "confman/detail/settings/value_spellings.hpp"
 #include "confman/detail/wire/number_text.hpp"
 
 namespace confman::cli {
@@ -82,8 +83,10 @@ std::optional<std::uint64_t> parse_number(std::string_view text) {
   return number;
 }
 
-std::optional<std::chrono::milliseconds> parse_time(std::string_view text) {
-  if (text == "0") return std::chrono::milliseconds(0);
+namespace {
+
+// Unlike the parser of settings, this one accepts any number of decimals, as scripts compute them.
+std::optional<double> inexact_milliseconds(std::string_view text) {
   constexpr std::pair<std::string_view, double> units[] = {
       {"ms", 1}, {"min", 60e3}, {"s", 1e3}, {"m", 60e3}, {"h", 3600e3}};
   double total = 0;
@@ -100,8 +103,18 @@ std::optional<std::chrono::milliseconds> parse_time(std::string_view text) {
     text.remove_prefix(unit->first.size());
     total += number * unit->second;
   } while (!text.empty());
-  if (total > 366 * 24 * 3600e3) return std::nullopt;
-  return std::chrono::milliseconds(std::llround(total));
+  return total;
+}
+
+}  // namespace
+
+std::optional<std::chrono::milliseconds> parse_time(std::string_view text) {
+  std::optional<double> total = inexact_milliseconds(text);
+  std::int64_t exact = 0;
+  std::string why;
+  if (!total && detail::read_duration(text, 1, 1000, exact, why)) total = static_cast<double>(exact);
+  if (!total || *total < 0 || *total > 366 * 24 * 3600e3) return std::nullopt;
+  return std::chrono::milliseconds(std::llround(*total));
 }
 
 std::string progress_line(std::string_view label, std::uint64_t done, std::uint64_t total, bool bytes,

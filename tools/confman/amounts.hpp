@@ -38,7 +38,7 @@ struct resume_point {
 
 // Decimal digits and nothing else.
 [[nodiscard]] std::optional<std::uint64_t> parse_number(std::string_view text);
-// "500ms", "1.5s", "2m", "2min", "1h", "1m30s", and "0". Other numbers need a unit. At most a year.
+// Accepts what a duration setting accepts, such as "500ms", "1m30s", "2 days" and "0", up to a year.
 [[nodiscard]] std::optional<std::chrono::milliseconds> parse_time(std::string_view text);
 
 // "backup [#####     ]  50%  1.0 MiB of 2.0 MiB", for a line of `columns`. Without a total: no bar.

@@ -8,6 +8,7 @@
 #include <CLI/Formatter.hpp>
 #include <algorithm>
 
+#include "confman/detail/settings/value_spellings.hpp"
 #include "exit_code.hpp"
 #include "invocation.hpp"
 #include "spaces.hpp"
@@ -146,7 +147,9 @@ invocation parse_arguments(const std::vector<std::string>& words, const environm
   const bool names_space = asked.has("space");
   for (const flag_usage* f : command.all_flags()) {
     const char* const value = f->variable.empty() ? nullptr : variable(std::string(f->variable).c_str());
-    if (value && *value) asked.flags.emplace(f->name, value);  // doesn't replace a flag that was given
+    // A file of variables may leave line ends in them. Programs that read the same variables drop them too.
+    const std::string_view bare = detail::strip_spaces(value ? value : "");
+    if (!bare.empty()) asked.flags.emplace(f->name, bare);  // doesn't replace a flag that was given
   }
   if (!found.command || asked.has("help")) return asked;
   check_count(command, asked.arguments);

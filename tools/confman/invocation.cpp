@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <cctype>
 #include <utility>
 
 #include "amounts.hpp"
@@ -33,6 +35,19 @@ const command_usage* first_command(const std::vector<std::string>& words) {
   return nullptr;
 }
 
+// Programs read CONFMAN_ADDRESS too, and take a host alone for one with the default port.
+std::string with_default_port(std::string_view address) {
+  const auto fits_name = [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '-' || c == '.' || c == '_';
+  };
+  const bool is_name =
+      std::ranges::all_of(address, fits_name) && address.find_first_not_of("0123456789") != address.npos;
+  const bool is_ipv6 =
+      address.starts_with("[") && address.ends_with(']') && std::ranges::count(address, ':') >= 2;
+  return fmt::format("{}{}", address,
+                     is_name || is_ipv6 ? default_address.substr(default_address.rfind(':')) : "");
+}
+
 }  // namespace
 
 std::string invocation::text(std::string_view flag) const {
@@ -55,14 +70,16 @@ std::optional<std::chrono::milliseconds> invocation::time(std::string_view flag)
 }
 
 std::vector<std::string> invocation::addresses() const {
-  const std::string given = has("address") ? text("address") : std::string(default_address);
+  std::string given = has("address") ? text("address") : std::string(default_address);
+  std::ranges::replace_if(
+      given, [](char c) { return c == '\n' || c == '\r' || c == '\t'; }, ' ');
   std::vector<std::string> all;
   for (const std::string_view part : split(given, ',')) {
     for (std::string_view one : split(part, ' ')) {
       // Servers are often given their members as 1=host:port,2=host:port.
       if (const std::size_t sign = one.find('='); sign != one.npos && parse_number(one.substr(0, sign)))
         one.remove_prefix(sign + 1);
-      all.push_back(checked_address(one));
+      all.push_back(checked_address(with_default_port(one)));
     }
   }
   if (all.empty()) wrong_usage("--address is empty: specify a member's address, such as 10.0.0.1:7401");

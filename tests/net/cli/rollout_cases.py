@@ -86,6 +86,30 @@ def case_a_write_says_that_it_aborts_a_rollout(c):
     eventually(lambda: state(c, started)["state"] == "aborted", "the rollout ends")
 
 
+def case_a_revert_does_not_overlook_a_rollout(c):
+    wait_for_fleet(c, 3)
+    c("erase", "/billing/mode", code=None)
+    stable = c.put("/billing/timeout", "1s")
+    change = "put /billing/timeout 2s\nput /billing/mode new\n"
+    started = c("txn", "--stages", "--bake", "1d", "--detach", "--json", stdin=change).json()["id"]
+    eventually(lambda: "rollout" in users(c), "a process has the candidate")
+    old = "import", c.file("old.yaml", "timeout: 1s"), "/billing/", "--yes"
+    for words in (
+        old,
+        (*old, "--stages"),
+        ("import", c.file("null.yaml", "mode: null"), "/billing/", "--yes"),
+        ("rollback", "/billing/timeout", stable, "--yes"),
+        ("rollback", "/billing/", stable, "--yes"),
+        ("put", "/billing/timeout", "1s", "--stages"),
+    ):
+        c(*words, code=1).says(f"confman rollout abort {started}")
+    c(*old, "--force").says("warning", f"rollout {started}")
+    c("import", "old.yaml", "/elsewhere/", "--yes")
+    equal(state(c, started)["state"], "running")
+    c("import", c.file("other.yaml", "timeout: 3s"), "/billing/", "--yes").says(f"aborts rollout {started}")
+    eventually(lambda: state(c, started)["state"] == "aborted", "the rollout ends")
+
+
 def case_a_rollout_outlives_its_command(c):
     wait_for_fleet(c, 3)
     command = c.spawn("put", "/billing/timeout", "6s", "--stages", "--bake", "1h")

@@ -91,7 +91,9 @@ TEST_CASE("cli: amounts in words") {
   CHECK(parse_time("1m30s").value().count() == 90'000);
   CHECK(parse_time("0.5 s").value().count() == 500);
   CHECK(parse_time("2min").value().count() == 120'000);
-  for (const char* wrong : {"", "5", "-1s", "s", "nans", "infs", "1e3s", "1sx", "99999h"})
+  CHECK(parse_time("0.30000000000000004s").value().count() == 300);
+  for (const char* day : {"1d", "24 hours", "P1D", "24:00:00"}) CHECK(parse_time(day) == 24h);
+  for (const char* wrong : {"", "5", "-1s", "s", "nans", "infs", "5M", "1sx", "99999h", "53w"})
     CHECK(!parse_time(wrong));
   for (const char* wrong : {"", "-1", "1.0", "1 ", "18446744073709551616"}) CHECK(!parse_number(wrong));
   CHECK(progress_line("backup", 1024, 2048, true, 80) ==
@@ -123,6 +125,16 @@ TEST_CASE("cli: flags stand anywhere, and win over variables") {
   CHECK(parsed({"help", "put"}).has("help"));
 }
 
+TEST_CASE("cli: variables are read as the programs read them") {
+  CHECK(parsed({"ls"}, "db-1.eu,\n2=[::1]\t10.0.0.3:1\r\n").addresses() ==
+        words{"db-1.eu:7401", "[::1]:7401", "10.0.0.3:1"});
+  const invocation padded = parse_arguments({"ls"}, [](const char* name) {
+    return name == std::string_view("CONFMAN_CLUSTER") ? " shop\r" : "\n";
+  });
+  CHECK(padded.text("cluster") == "shop");
+  CHECK(!padded.has("timeout"));
+}
+
 TEST_CASE("cli: a mistake gets a sentence that says what to type") {
   check_has(refusal_of({"delete", "/a"}), "Did you mean `erase`?");
   check_has(refusal_of({"GET", "/a"}), "Did you mean `get`?");
@@ -135,7 +147,7 @@ TEST_CASE("cli: a mistake gets a sentence that says what to type") {
   check_has(refusal_of({"rollback", "/a"}), "REVISION is missing");
   check_has(refusal_of({"get", "/a", "--revision"}), "--revision needs a value");
   check_has(refusal_of({"erase", "/a/", "--yes=no"}), "--yes takes no value");
-  for (const char* address : {"host", "host:", ":1", "host:70000", "::1:7401"})
+  for (const char* address : {"7401", "[host]", "host:", ":1", "host:70000", "::1:7401"})
     check_has(refusal_of({"ls", "-a", address}), "HOST:PORT");
 }
 
