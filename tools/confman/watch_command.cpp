@@ -35,11 +35,17 @@ class watch_printer {
   void on_changes(const std::vector<key_change>& changes, timeline_id timeline) {
     guarded([&] {
       std::string lines;
-      for (auto c = changes.begin(); c != changes.end() && left_ != 0; ++c, --left_) {
+      auto c = changes.begin();
+      for (; c != changes.end() && left_ != 0; ++c, --left_) {
         lines += event_view(secrets.marked({*c}).front(), timeline, values_, json_);
         last_ = {std::max(last_.revision, c->made.revision), timeline};
       }
       print(lines);
+      if (c != changes.end() && c->made.revision == last_.revision)
+        tell(fmt::format(
+            "confman: --count has ended the watch before the last change of revision {}. To miss none, "
+            "resume with --after {}",
+            last_.revision, resume_text({last_.revision - 1, timeline})));
     });
   }
   void on_partition(const partition_changes& batch) {

@@ -127,6 +127,13 @@ def case_watch(c):
         equal(piped.returncode, -signal.SIGPIPE)
 
 
+def case_watch_says_that_it_ends_within_a_transaction(c):
+    revision = c("txn", "--json", stdin="put /cut/a 1\nput /cut/b 2\n").json()["revision"]
+    watch = "watch", "/cut/", "--after", revision - 1, "--count"
+    c(*watch, 1).says(f"resume with --after {revision - 1}@")
+    require("resume" not in c(*watch, 2).err)
+
+
 def case_txn(c):
     revision = c.put("/x/rate", "3")
     text = f'# rates\r\nexpect /x/rate revision {revision}\r\nput /x/rate 5\r\nput /x/raw "\\x00\\xff\\n"\r\n'
