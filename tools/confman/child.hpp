@@ -16,6 +16,9 @@ void hold_signals();
 // the command and its descendants, which would otherwise run without the lock. On Windows the job object does
 // that.
 void guard_command();
+// From now on the signals that ask a service to reload do not interrupt this process: SIGUSR1, SIGUSR2, and
+// SIGHUP unless a standard stream is a terminal.
+void ignore_reload_signals();
 struct interrupted {
   int signal;
 };

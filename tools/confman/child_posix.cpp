@@ -1,9 +1,11 @@
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
@@ -13,6 +15,7 @@
 #include "child.hpp"
 #include "exit_code.hpp"
 #include "processes.hpp"
+#include "system.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
 
@@ -44,7 +47,12 @@ std::vector<std::string> environment_with(std::vector<std::string> added) {
 // Runs between fork() and exec(). The new session is also a process group, which one signal reaches.
 void detach_child() noexcept {
   ::setsid();
-  if (const int empty = ::open("/dev/null", O_RDONLY | O_CLOEXEC); empty >= 0) ::dup2(empty, STDIN_FILENO);
+  if (const int empty = ::open("/dev/null", O_RDWR | O_CLOEXEC); empty >= 0) {
+    ::dup2(empty, STDIN_FILENO);
+    // If the log's reader has gone or hangs, the command would die or block at its first output.
+    pollfd log{STDERR_FILENO, POLLOUT, 0};
+    if (::poll(&log, 1, 0) == 0 || (log.revents & (POLLERR | POLLHUP)) != 0) ::dup2(empty, STDERR_FILENO);
+  }
   ::dup2(STDERR_FILENO, STDOUT_FILENO);
 }
 
@@ -74,8 +82,12 @@ pid_t start(const std::vector<std::string>& command, const std::vector<std::stri
     ::_exit(reason == ENOENT ? 127 : 126);
   }
   ::close(report[1]);
-  if (::read(report[0], &reason, sizeof reason) > 0)
-    tell(fmt::format("confman: can't run {}: {}", word(command[0]), std::strerror(reason)));
+  if (::read(report[0], &reason, sizeof reason) > 0) {
+    const bool is_line = reason == ENOENT && command[0].find(' ') != std::string::npos;
+    tell(fmt::format(
+        "confman: can't run {}: {}{}", word(command[0]), std::strerror(reason),
+        is_line ? ". Commands run without a shell: remove the quotes, or put `sh -c` before them" : ""));
+  }
   ::close(report[0]);
   return child;
 }
@@ -83,6 +95,15 @@ pid_t start(const std::vector<std::string>& command, const std::vector<std::stri
 constexpr int most_kills = 500;  // a process that survives SIGKILL for 10 s is not ours to end
 
 pid_t guard = 0;  // see guard_command()
+
+// ignore_reload_signals() sets these. SIG_IGN would be inherited by the commands.
+bool ignores_user_signals = false, ignores_hangup = false;
+
+bool is_interruption(int signal) {
+  if (signal == SIGHUP) return !ignores_hangup;
+  if (signal == SIGUSR1 || signal == SIGUSR2) return !ignores_user_signals;
+  return signal != 0 && signal != SIGCHLD;
+}
 
 int status_of(int how) {
   return WIFSIGNALED(how) ? 128 + WTERMSIG(how) : WEXITSTATUS(how);
@@ -161,9 +182,18 @@ void guard_command() {
   guard = self;
 }
 
+void ignore_reload_signals() {
+  ignores_user_signals = true;
+  ignores_hangup =
+      std::ranges::none_of(std::array{standard::input, standard::output, standard::error}, is_terminal);
+}
+
 void throw_if_interrupted() {
   const int signal = guard_was_killed() ? SIGKILL : next_signal(0ms).number;
-  if (signal != 0 && signal != SIGCHLD) throw interrupted{signal};
+  if (is_interruption(signal)) throw interrupted{signal};
+  // The first process of a container inherits the servers that its commands have started.
+  std::optional<int> unused;
+  if (signal == SIGCHLD) (void)collect_children(0, unused);
 }
 
 child_end run_child(const std::vector<std::string>& command, const std::vector<std::string>& variables,
@@ -223,7 +253,7 @@ child_end run_with_timeout(const std::vector<std::string>& command, std::chrono:
   std::optional<int> how;
   while (collect_children(child, how) && !how) {
     const int signal = next_signal(20ms).number;
-    if (signal != 0 && signal != SIGCHLD) {
+    if (is_interruption(signal)) {
       end_group(child);  // Forwarding would not do, because a script's background jobs ignore SIGINT.
       throw interrupted{signal};
     }

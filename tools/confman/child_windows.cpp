@@ -138,6 +138,9 @@ calls::handle start(std::vector<std::string> command, const std::string& program
     tell(fmt::format("confman: can't run {}: {}", word(name), why));
     return nullptr;
   };
+  if (program.empty() && name.find(' ') != std::string::npos)
+    return refuse(
+        "there is no such program. Commands run without a shell: give each argument as its own word");
   if (program.empty())
     return refuse(
         "there is no such .exe, .com, .bat or .cmd file. For a program in the current folder, write .\\NAME; "
@@ -202,6 +205,8 @@ void hold_signals() {
 }
 
 void guard_command() {}
+
+void ignore_reload_signals() {}
 
 void throw_if_interrupted() {
   if (interruption) throw interrupted{SIGINT};

@@ -162,6 +162,7 @@ bool await_release(cluster& in, const leased_key& holder, std::chrono::milliseco
 int run_announce(const invocation& asked) {
   const std::string key = checked_key(asked.arguments[0]);
   const std::vector<std::string> command = command_to_announce(asked);
+  treat_output_as_log();
   hold_signals();
   if (!command.empty()) guard_command();
   cluster in(asked);

@@ -54,6 +54,7 @@ int run_lock(const invocation& asked) {
   if (asked.dashes != 1u || asked.arguments.size() == 1)
     wrong_usage(fmt::format("put the command after --, as in: confman lock {} -- ./job --all", word(key)));
   const std::string who = fmt::format("{} (process {})", actor_of(asked), process_id());
+  treat_output_as_log();
   hold_signals();
   guard_command();
   cluster in(asked);

@@ -21,6 +21,7 @@
 #include "space_hints.hpp"
 #include "sync_schedule.hpp"
 #include "synced_file.hpp"
+#include "system.hpp"
 #include "terminal.hpp"
 #include "text.hpp"
 #include "txn_text.hpp"
@@ -56,6 +57,11 @@ sync_request sync_request_of(const invocation& asked) {
   wanted.format = format_of_export(asked, wanted.path);
   wanted.reload.assign(words.begin() + 2, words.end());
   if (asked.has("check")) wanted.check = command_words_of(asked.text("check"), "--check");
+  if (std::ranges::count(wanted.check, wanted.path) != 0)
+    tell(fmt::format(
+        "confman: warning: --check names {}, which still has the old content during the check. Leave it out: "
+        "confman adds the path of the new content as the last argument",
+        word(wanted.path)));
   wanted.settle = asked.time("settle").value_or(200ms);
   wanted.command_timeout = asked.time("command-timeout").value_or(1min);
   if (wanted.command_timeout == 0ms) wrong_usage("--command-timeout must be more than 0, such as 30s or 1h");
@@ -210,9 +216,15 @@ class file_sync {
     const bool differs = !file_.holds(wanted.text);
     if (differs) {
       if (!wanted_.check.empty()) file_.with_candidate(wanted.text, [&](const auto& path) { check(path); });
+      const bool is_new = detail::kind_of_file(wanted_.path) == detail::file_kind::missing;
       file_.replace(wanted.text, !wanted_.reload.empty());
       if (hash == last_hash_)
         tell(fmt::format("confman: restored {}, which another program had changed or removed", wanted_.path));
+      if (is_new)
+        tell(fmt::format(
+            "confman: created {}, which only this user can read. If the program runs as another user, change "
+            "the file's owner or mode; sync keeps both",
+            wanted_.path));
     }
     if (differs || !last_hash_) print_file(wanted, differs);
     last_hash_ = hash;
@@ -300,9 +312,11 @@ class file_sync {
 
 void run_sync(const invocation& asked) {
   const sync_request wanted = sync_request_of(asked);
+  treat_output_as_log();
   hold_signals();
   file_sync work(asked, wanted);
   if (asked.has("once")) return work.run_once();
+  ignore_reload_signals();
   try {
     work.run_until_interrupted();
   } catch (const interrupted&) {

@@ -77,6 +77,10 @@ bool synced_file::was_edited() {
 void synced_file::with_candidate(std::string_view text,
                                  const std::function<void(const std::string&)>& check) const {
   detail::remove_tree(candidate_);  // replace_file() would follow a link, and keep a file's mode.
+  // A check may run as the program's user, or inspect the mode. replace_file() replaces this hard link, and
+  // keeps its owner, mode and ACL. If no link can be made, the candidate is private.
+  std::error_code ignored;
+  std::filesystem::create_hard_link(link_target(path_), value_of(detail::to_path(candidate_)), ignored);
   try {
     require_success(files::replace_file(candidate_, text));
     check(candidate_);

@@ -31,7 +31,7 @@ class synced_file {
   // replace().
   [[nodiscard]] bool was_edited();
 
-  // Calls check(path) while a private file at that path has this content.
+  // Calls check(path) while a file at that path has this content, and the permissions of the synced file.
   void with_candidate(std::string_view text, const std::function<void(const std::string&)>& check) const;
   void replace(std::string_view text, bool owes_reload);
 

@@ -32,6 +32,9 @@ enum class standard { input, output, error };
 [[nodiscard]] bool is_terminal(standard stream);
 // A pipe that nobody reads any more ends the process without a message.
 std::error_code write_all(standard stream, std::string_view bytes);
+// From now on write_all() returns an error for such a pipe, and on POSIX also for one that stays full. The
+// work of a service must not stop when its logger ends or hangs.
+void treat_output_as_log();
 // Ends the process as write_all() would. Windows tells of a closed pipe only when it is written to.
 void end_if_output_is_closed();
 

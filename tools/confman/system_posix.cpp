@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <climits>
 #include <clocale>
 #include <csignal>
 #include <cstdio>
@@ -41,6 +42,16 @@ void write_last_words(int signal) {
   }
   std::signal(signal, SIG_DFL);
   std::raise(signal);
+}
+
+std::atomic<bool> output_is_log{false}, log_was_full{false};
+
+// Only the first of several lost lines waits.
+bool log_has_room(int descriptor) {
+  pollfd room{descriptor, POLLOUT, 0};
+  const bool is_full = ::poll(&room, 1, log_was_full ? 0 : 200) == 0;
+  log_was_full = is_full;
+  return !is_full;
 }
 
 bool is_open_at(int descriptor, const std::string& path) {
@@ -101,7 +112,10 @@ bool is_terminal(standard stream) {
 std::error_code write_all(standard stream, std::string_view bytes) {
   const int descriptor = descriptor_of(stream);
   while (!bytes.empty()) {
-    const ssize_t written = ::write(descriptor, bytes.data(), bytes.size());
+    if (output_is_log && !log_has_room(descriptor)) return std::make_error_code(std::errc::timed_out);
+    // A pipe that has any room takes PIPE_BUF bytes without blocking.
+    const std::string_view part = output_is_log ? bytes.substr(0, PIPE_BUF) : bytes;
+    const ssize_t written = ::write(descriptor, part.data(), part.size());
     if (written >= 0) {
       bytes.remove_prefix(static_cast<std::size_t>(written));
     } else if (errno == EAGAIN) {  // another program has made the pipe non-blocking
@@ -112,6 +126,11 @@ std::error_code write_all(standard stream, std::string_view bytes) {
     }
   }
   return {};
+}
+
+void treat_output_as_log() {
+  output_is_log = true;
+  std::signal(SIGPIPE, [](int) {});  // Unlike SIG_IGN, a handler is not inherited by the commands.
 }
 
 void end_if_output_is_closed() {

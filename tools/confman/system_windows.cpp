@@ -26,6 +26,8 @@ HANDLE handle_of(standard stream) {
                                                      : STD_ERROR_HANDLE);
 }
 
+bool ends_at_closed_pipe = true;
+
 // As a signal would: no destructor runs under the other threads.
 void end_at_once(UINT status) {
   ::TerminateProcess(::GetCurrentProcess(), status);
@@ -123,12 +125,17 @@ std::error_code write_all(standard stream, std::string_view bytes) {
     const DWORD error =
         calls::error_unless(::WriteFile(handle_of(stream), bytes.data(), most, &count, nullptr));
     // The status is what shells report for SIGPIPE.
-    if (error == ERROR_NO_DATA || error == ERROR_BROKEN_PIPE || error == ERROR_PIPE_NOT_CONNECTED)
+    if (ends_at_closed_pipe &&
+        (error == ERROR_NO_DATA || error == ERROR_BROKEN_PIPE || error == ERROR_PIPE_NOT_CONNECTED))
       end_at_once(141);
     if (error != 0) return code_of_windows(error);
     if (count == 0) ::Sleep(1);  // another program has made the pipe non-blocking
   }
   return {};
+}
+
+void treat_output_as_log() {
+  ends_at_closed_pipe = false;
 }
 
 void end_if_output_is_closed() {}

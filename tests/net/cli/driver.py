@@ -21,6 +21,7 @@ import lock_cases
 import network_cases
 import partition_cases
 import rollout_cases
+import service_cases
 import setting_cases
 import shell_cases
 import sync_cases
@@ -54,11 +55,11 @@ def run_file(module, build, directory, wanted):
 def main():
     build, wanted = os.path.abspath(sys.argv[1]), sys.argv[2:]
     directory = tempfile.mkdtemp(prefix="confman-cli-")
-    with concurrent.futures.ThreadPoolExecutor(14) as pool:
+    with concurrent.futures.ThreadPoolExecutor(15) as pool:
         results = pool.map(lambda m: run_file(m, build, directory, wanted),
                            (key_cases, cluster_cases, lock_cases, lease_cases, network_cases, shell_cases,
                             file_cases, layout_cases, setting_cases, rollout_cases, upgrade_cases,
-                            partition_cases, host_cases, sync_cases))
+                            partition_cases, host_cases, sync_cases, service_cases))
         passed = [one for some in results for one in some]
     if all(passed):
         shutil.rmtree(directory)
