@@ -27,7 +27,9 @@ struct raft_options {
   // In one ready. Between two of them the node reads messages and takes new writes, so that callers, disk and
   // wire have work while the rest is applied.
   std::size_t max_apply_entries = 128;
-  std::uint64_t promotion_lag = 256;  // entries that a learner may be behind and still become a voter
+  // A learner may lack this many entries and still become a voter. Under heavier load it may lack more, if
+  // it keeps up: it has all that was committed an election timeout earlier (progress::keeps_up).
+  std::uint64_t promotion_lag = 256;
   // A leader looks this often, and not before it has led so long, for a voter of a higher priority to hand
   // over to; rounded up to whole election_ticks. 0: never.
   std::uint32_t priority_check_ticks = 300;
