@@ -1,6 +1,8 @@
 // These tests check what a host does while partitions have no majority.
 #include "hosts.hpp"
 
+#include "confman/lock.hpp"
+
 using namespace confman;
 using namespace confman::detail;
 using namespace confman::testing;
@@ -45,4 +47,13 @@ TEST_CASE("wait_until_ready() names the partitions without a majority, and its r
   CHECK(says(why(), "start them, or use move() to reassign"));
   for (const partition_id p : lost) hosts[1].async_move(p, 1, 3, [](std::error_code) {});
   hosts.wait_until_ready(1);
+}
+
+TEST_CASE("the timeouts of a host's config space ask for voters, because not every host is one") {
+  socket_hosts hosts(3);
+  hosts.start(1);
+  failure why;
+  (void)hosts[1].config().lock("/lock", {.wait = 20ms}, why);
+  CHECK(says(why.what, "a majority of the voters"));
+  CHECK(says(hosts[1].config().wait_until_ready(1ms).what, "a majority of the voters"));
 }

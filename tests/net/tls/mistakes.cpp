@@ -267,7 +267,7 @@ TEST_CASE("mistake: a lock is asked for while only one of three members runs") {
   tcp_cluster cluster(3);
   REQUIRE_FALSE(cluster.start(1));
   says(thrown_by([&] { (void)cluster[1].lock("/locks/a", {.wait = 100ms}); }), errc::no_leader,
-       {"lock('/locks/a')", "a majority of the members must run"});
+       {"lock('/locks/a')", "a majority of the voters must run"});
 }
 
 TEST_CASE("mistake: a cluster's first lock is asked for while a member is down") {

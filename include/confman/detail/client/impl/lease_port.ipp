@@ -152,7 +152,7 @@ CONFMAN_DECL failure lease_port::explain_timeout(std::string_view, std::string_v
   if (pending && !pending->ended && !pending->link) return core_->why_unserved(*pending, loop_.now());
   if (!core_->main_link()) return core_->why_no_member();
   return {errc::timed_out, "the cluster didn't answer" + wait_text(wait) +
-                               ": check that a majority of the members is running, or wait longer "
+                               ": check that a majority of the voters is running, or wait longer "
                                "(lock_options.wait)"};
 }
 

@@ -383,7 +383,7 @@ CONFMAN_DECL failure member_roster::explain() const {
   if (leaderless)
     return {
         errc::no_leader,
-        "no reachable member has a known leader: a majority of the members must be running and able to reach "
+        "no reachable member has a known leader: a majority of the voters must be running and able to reach "
         "each other" +
             each};
   return {errc::unreachable,

@@ -199,7 +199,7 @@ CONFMAN_DECL failure any_config_map::wait_until_ready(std::chrono::milliseconds 
                : now.leader
                    ? "it is catching up with the leader, node " + std::to_string(now.leader.value()) +
                          "; wait longer"
-                   : "no leader is known; check that a majority of the members are running "
+                   : "no leader is known; check that a majority of the voters are running "
                      "and can reach each other (to bootstrap a new cluster, all members must be running)")};
 }
 

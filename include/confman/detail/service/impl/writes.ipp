@@ -259,7 +259,7 @@ void submit_write(const call_pointer& waiting, Write r) {
         return refuse_write(*waiting,
                             {errc::no_leader,
                              "this member has not caught up with a leader since its start, so it cannot "
-                             "validate the write: check that a majority of the members is running"});
+                             "validate the write: check that a majority of the voters is running"});
       propose_if_valid(waiting, std::move(asked));
     });
   });

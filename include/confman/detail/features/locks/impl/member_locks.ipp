@@ -75,7 +75,8 @@ class member_port final : public lock_port {
     const std::optional<map_entry> holder = holders_.of(map_.snapshot(), lock);
     if (holder && holder->key() != place)
       return lock_was_taken(wait, holder->value(), fmt::format(" at node {}", holder->author().value()));
-    if (!map_.status().leader) return failure(errc::no_leader);
+    if (!map_.status().leader)
+      return {errc::no_leader, "no leader is known: a majority of the voters must run and reach each other"};
     return {errc::timed_out, "nobody holds the lock, but the cluster didn't answer" + wait_text(wait) +
                                  ": wait longer (lock_options.wait). If this is the cluster's first lock, "
                                  "all members must be running"};
