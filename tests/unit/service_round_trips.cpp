@@ -219,4 +219,17 @@ TEST_CASE_FIXTURE(distant_world,
 }
 
 }  // namespace
+TEST_CASE("service: a client whose member stops is told to use another one") {
+  served_world w;
+  test_peer& peer = w.connect();
+  const std::uint64_t id = peer.send(p::watch{{{"/a"}}});
+  (void)peer.next<p::watch_answer>(id);
+  peer.send(id, p::more{});
+  w.backend.map.watches().close();
+  const auto last = peer.await(id);
+  REQUIRE(last);
+  CHECK(last->error.code == errc::stopped);
+  CHECK(last->error.what == "this member has stopped: use another member");
+}
+
 }  // namespace service_test
