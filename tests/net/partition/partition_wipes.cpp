@@ -45,7 +45,7 @@ TEST_CASE("partitions: a stored position survives a restart, and is refused afte
     CHECK(seen->values().empty());
     CHECK(seen->timeline() == stored.timeline);
   }
-  CHECK(hosts.logs("another timeline"));
+  CHECK(hosts.logs("another timeline: the cluster was restored or bootstrapped again"));
 
   // Without the timeline, nothing tells the consumer that its old key is gone.
   stored.timeline = {};

@@ -34,8 +34,8 @@ CONFMAN_DECL void watch_merger::make_streams(std::uint64_t id, watched& w, time 
     return end(id,
                {errc::compacted,
                 "the watch can't resume, because its versions belong to another timeline: the cluster was "
-                "bootstrapped again. Discard the watched keys, call list(), and start a new watch from "
-                "the versions in its result, with the map's timeline()"});
+                "restored or bootstrapped again. Discard the watched keys, call list(), and start a new "
+                "watch from the versions in its result, with the map's timeline()"});
   w.what.timeline = timeline;
   for (const std::string& key : w.what.keys) w.streams[partition_of(key, count)];
   for (const std::string& prefix : w.what.prefixes) {
