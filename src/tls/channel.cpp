@@ -240,8 +240,8 @@ class channel final : public secure_channel {
     }
     end(to_send);
     broken_ = {errc::bad_certificate,
-               "the connection was closed, and the peer must reconnect with a valid certificate. Its current "
-               "certificate " +
+               "the connection was closed, and the peer must reconnect, which it does by itself if it has a "
+               "newer certificate by now. This connection's certificate " +
                    found.error().what};
     return false;
   }

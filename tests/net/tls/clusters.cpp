@@ -196,7 +196,7 @@ TEST_CASE("a cluster changes its certificates and its authority under writes, wi
   CHECK(log.with("must reconnect").empty());
   on_each([&](const std::string& id) { replace_file(ca / ("trusted-" + id), text_in(next / "ca.crt")); });
   writer.check_nothing_lost();
-  CHECK(log.comes("must reconnect"));
+  CHECK(log.comes("must reconnect, which it does by itself"));
   CHECK(eventually([&] { return log.with("the certificate is valid until").size() == 9; }));
 
   replace_file(ca / "member-1.key", "rubbish");
