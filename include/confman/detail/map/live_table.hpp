@@ -31,6 +31,8 @@ struct live_session_row {
   std::uint64_t time_to_live_ms = 0;
   bool revoked = false;  // its owner is told nothing good any more, so that it runs out
 
+  // Returns whether a restore has copied this lease from another cluster; see forget_incarnations().
+  [[nodiscard]] bool is_from_backup() const noexcept { return !incarnation; }
   [[nodiscard]] bool is_of_client() const noexcept { return !member && incarnation.value() % 2 == 0; }
   // Returns whether this is a client's lease that was opened with `verifier`.
   [[nodiscard]] bool is_verified_by(std::uint64_t verifier) const noexcept {
@@ -141,6 +143,8 @@ class live_table {
   CONFMAN_DECL void close(const std::set<std::uint64_t>& ids);
   // Precondition: there is such a session.
   CONFMAN_DECL void revoke(std::uint64_t id);
+  // Sets every session's incarnation to 0, which no process has.
+  CONFMAN_DECL void forget_incarnations();
 
   // The keys that a session owns: nobody's, when it has none.
   [[nodiscard]] CONFMAN_DECL const keys& keys_of(std::uint64_t id) const noexcept;

@@ -201,6 +201,8 @@ class map_state : public map_reader {
   // at the new revision; watches that may have missed a change end with errc::compacted. Preconditions:
   // everything applied is published, and the new state isn't older. Throws std::bad_alloc.
   CONFMAN_DECL void adopt(loaded_map&& loaded);
+  // Adopts the state of another cluster, and marks its leases; see live_session_row::is_from_backup().
+  CONFMAN_DECL void adopt_backup(loaded_map&& loaded);
 
   // Writer of a map that is being restored: continues at a later revision, without moving timestamps or
   // fencing tokens. Precondition: everything applied is published.

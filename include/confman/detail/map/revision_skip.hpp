@@ -28,10 +28,10 @@ inline constexpr std::uint64_t restored_revision_limit = std::uint64_t{1} << 52;
 
 // Returns the fencing token of a lock's place in the state at revision `now`, or 0 if its lease is from
 // before a restore. A state has only one fence base, and a restore replaces it, so that token cannot be
-// computed.
+// computed. A lease that is known to be from a backup has the base 0.
 [[nodiscard]] constexpr std::uint64_t known_fence(std::uint64_t fence_base, std::uint64_t lease,
                                                   std::uint64_t place_revision, std::uint64_t now) noexcept {
-  return now - lease >= least_restore_skip ? 0 : fence_base + place_revision;
+  return fence_base == 0 || now - lease >= least_restore_skip ? 0 : fence_base + place_revision;
 }
 
 // Returns the first revision of `cluster`, or nothing if that would reach the limit. Every member must

@@ -427,8 +427,8 @@ class client_service final : public member_service,
     const live_session_row* const row = all.rows().find(id);
     if (!row) return failure(errc::session_expired);
     return service::lease_row{row->is_of_client() ? row->incarnation.value() : 0,
-                              std::chrono::milliseconds(row->time_to_live_ms), all.fence_base(),
-                              row->revoked};
+                              std::chrono::milliseconds(row->time_to_live_ms),
+                              row->is_from_backup() ? 0 : all.fence_base(), row->revoked};
   }
   failure check_time_to_live(std::chrono::milliseconds time_to_live) const override {
     return map_.check_time_to_live(time_to_live);

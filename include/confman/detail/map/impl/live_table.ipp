@@ -123,6 +123,18 @@ CONFMAN_DECL void live_table::revoke(std::uint64_t id) {
   hash_ += hash_of(*find(id));
 }
 
+CONFMAN_DECL void live_table::forget_incarnations() {
+  const shared_piece<rows> before = std::exchange(rows_, {});
+  (void)rows_.own();
+  of_members_.clear();
+  for (live_session_row s : *before) {
+    hash_ -= hash_of(s);
+    bytes_ -= sizeof s;
+    s.incarnation = {};
+    open(s);
+  }
+}
+
 CONFMAN_DECL const live_table::keys& live_table::keys_of(std::uint64_t id) const noexcept {
   static const keys none;
   const auto at = keys_.find(id);

@@ -448,6 +448,12 @@ CONFMAN_DECL void map_state::adopt(loaded_map&& loaded) {
   detail::clear_batch(watches_.forgotten());
 }
 
+CONFMAN_DECL void map_state::adopt_backup(loaded_map&& loaded) {
+  CONFMAN_ASSERT(loaded.state_ != nullptr, "a loaded state is adopted once");
+  loaded.state_->live.forget_incarnations();
+  adopt(std::move(loaded));
+}
+
 CONFMAN_DECL void map_state::skip_to(log_index revision) {
   CONFMAN_ASSERT(!changed_ && revision > next_.at.index, "a published state moves to a later revision");
   if (extra_.stamps.started()) {
