@@ -90,7 +90,7 @@ client_options options_of(const invocation& asked, const std::function<void()>& 
 
 template <class WatchOptions>
 bool hides_records(const WatchOptions& what) {
-  const auto names_records = [](const std::string& name) { return name.starts_with(layout_root); };
+  const auto names_records = [](const std::string& name) { return is_hidden(name, "/"); };
   return std::ranges::none_of(what.prefixes, names_records) && std::ranges::none_of(what.keys, names_records);
 }
 
@@ -134,6 +134,18 @@ auto at_revision(client& through, std::uint64_t revision, const Read& read) {
     throw command_error(exit_code::no, fmt::format("there is no revision {}: the newest is {}", revision,
                                                    now->node.applied.value()));
   }
+}
+
+// A watch would silently skip all changes up to a revision in the future. `now` has the watched partitions.
+void require_past_position(const version_vector& after, const version_vector& now, std::uint32_t partitions) {
+  for (const auto& [partition, revision] : after.entries())
+    if (const std::uint64_t newest = now.changes_of(partition);
+        partition >= partitions || (newest != 0 && revision > newest))
+      throw command_error(
+          exit_code::no,
+          fmt::format("this cluster has never had revision {} in partition {}: run `confman ls "
+                      "--json`, and start a new watch with its `position` as --after",
+                      revision, partition));
 }
 
 }  // namespace
@@ -371,10 +383,11 @@ resume_point cluster::watch(watch_options what, watch_listener listener) {
 partition_position cluster::watch(partitioned_watch_options what, watch_listener listener) {
   const partitioned_client keys(state_->through);
   version_vector now;
-  if (!what.after) {  // These reads find the current position and the timeline.
+  if (!what.after || !what.timeline) {  // These reads find the current position and the timeline.
     for (const std::string& prefix : what.prefixes) now.merge(keys.list(prefix, {.limit = 1}).versions);
     if (!what.keys.empty()) now.merge(keys.get_many(what.keys).versions);
     what.timeline = keys.timeline();
+    if (what.after) require_past_position(*what.after, now, state_->partitions());
   }
   partition_position after{what.after.value_or(now), what.timeline};
   what.after = after.versions;

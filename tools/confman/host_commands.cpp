@@ -70,27 +70,33 @@ std::optional<host_clock::time_point> deadline_of_wait(const invocation& asked) 
 // A move_follower waits until a change of the shard map has finished, and reports the progress.
 class move_follower {
  public:
-  move_follower(cluster& in, const invocation& asked, shard_change change)
-      : in_(in), change_(std::move(change)), deadline_(deadline_of_wait(asked)) {}
+  // `observer` is a report from before the change.
+  move_follower(cluster& in, const invocation& asked, const member_report& observer, shard_change change)
+      : in_(in),
+        change_(std::move(change)),
+        deadline_(deadline_of_wait(asked)),
+        timeline_(observer.timeline) {}
 
   // Returns the view after the change.
   std::shared_ptr<const host_view> run() {
-    constexpr std::string_view continues = "the replicas continue to move: `confman hosts wait` follows them";
     const tell_if_interrupted note(continues);
     // A host shows a new shard map a moment after it has applied it, so one look is not enough.
     for (int done = 0;; std::this_thread::sleep_for(host_poll)) {
-      const result<member_report> seen = attempt([this] { return look(); });
-      if (!seen) throw command_error(exit_code::unknown, fmt::format("{}; {}", seen.error().what, continues));
-      done = is_done(*seen) ? done + 1 : 0;
-      if (done == 2) return seen->host;
+      const std::optional<member_report> seen = look_despite_outage();
+      if (seen) require_same_cluster(*seen);
+      done = seen && is_done(*seen) ? done + 1 : 0;
+      if (seen && done == 2) return seen->host;
       if (done != 0) continue;
-      report(seen->host->health);
+      if (seen) report(seen->host->health);
       if (deadline_ && host_clock::now() >= *deadline_)
         throw command_error(exit_code::unknown, fmt::format("--wait has expired, and {}", continues));
     }
   }
 
  private:
+  static constexpr std::string_view continues =
+      "the replicas continue to move: `confman hosts wait` follows them";
+
   [[nodiscard]] bool is_leaving(node_id id) const {
     return change_.what == host_action::remove && id == change_.host;
   }
@@ -107,6 +113,33 @@ class move_follower {
       std::erase_if(all.reports, [&](const member_report& r) { return !stays(r); });
     address_ = best_observer(all).address;
     return best_observer(all);
+  }
+
+  // The moves outlast a restart of all hosts, so the wait does too. Returns nothing during an outage.
+  std::optional<member_report> look_despite_outage() {
+    constexpr auto longest_outage = 10min;
+    try {
+      member_report seen = look();
+      outage_began_.reset();
+      return seen;
+    } catch (const command_error& error) {
+      if (error.code() != exit_code::not_done ||
+          (outage_began_ && host_clock::now() - *outage_began_ > longest_outage))
+        throw command_error(exit_code::unknown, fmt::format("{}\n{}", error.what(), continues));
+      if (outage_began_) return std::nullopt;
+      outage_began_ = host_clock::now();
+      tell(fmt::format("confman: waiting for the cluster: {}", error.what()));
+      return std::nullopt;
+    }
+  }
+
+  // The shard map of another cluster says nothing about the change.
+  void require_same_cluster(const member_report& seen) {
+    if (!timeline_) timeline_ = seen.timeline;
+    if (seen.timeline && seen.timeline != timeline_)
+      throw command_error(exit_code::unknown,
+                          "the cluster was restored or bootstrapped again, so the old cluster's moves have "
+                          "ended: `confman hosts` shows the hosts of the new one");
   }
 
   [[nodiscard]] bool is_done(const member_report& seen) const {
@@ -130,6 +163,8 @@ class move_follower {
   cluster& in_;
   const shard_change change_;
   const std::optional<host_clock::time_point> deadline_;
+  timeline_id timeline_;
+  std::optional<host_clock::time_point> outage_began_;
   std::string address_, last_line_;
   log_index needed_;  // A host that has applied this much of the directory group's log knows the change.
   host_clock::time_point next_line_{};
@@ -238,13 +273,15 @@ void change_hosts(cluster& in, const invocation& asked) {
     tell(fmt::format("confman: no drain or removal of host {} was seen, so there was nothing to cancel",
                      change.host.value()));
   if (asked.has("detach")) return print_host_outcome(asked, false, std::string(has_begun));
-  print_host_outcome(asked, true, outcome_of_change(change, *move_follower(in, asked, change).run()));
+  print_host_outcome(asked, true,
+                     outcome_of_change(change, *move_follower(in, asked, observer, change).run()));
 }
 
 void recover_hosts(cluster& in, const invocation& asked) {
   shard_change change{.what = host_action::recover};
   for (const std::string& id : asked.arguments) change.lost.push_back(checked_host(id));
-  require_changeable(observe_hosts(in));
+  const member_report observer = observe_hosts(in);
+  require_changeable(observer);
   const auto show = [&](const host_recovery_report& report) {
     print(asked.has("json") ? recovery_json(report)
                             : report.what + (report.what.ends_with('\n') ? "" : "\n"));
@@ -261,7 +298,7 @@ void recover_hosts(cluster& in, const invocation& asked) {
   show(begin_host_change(in, asked, change));
   if (asked.has("detach")) return tell(has_begun);
   const std::string missing =
-      detail::explain_missing_replicas(move_follower(in, asked, change).run()->shards);
+      detail::explain_missing_replicas(move_follower(in, asked, observer, change).run()->shards);
   tell("the recovery has finished" + (missing.empty() ? "" : ", but " + missing));
 }
 
@@ -364,8 +401,7 @@ void run_hosts(const invocation& asked) {
   if (asked.is("hosts can-stop")) return can_stop_host(in, asked);
   if (asked.is("hosts recover")) return recover_hosts(in, asked);
   if (!asked.is("hosts wait")) return change_hosts(in, asked);
-  (void)observe_hosts(in);
-  (void)move_follower(in, asked, {.what = host_action::rebalance}).run();
+  (void)move_follower(in, asked, observe_hosts(in), {.what = host_action::rebalance}).run();
   print_host_outcome(asked, true, "no replica is moving");
 }
 

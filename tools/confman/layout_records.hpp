@@ -10,6 +10,7 @@
 
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/map/layout_keys.hpp"
+#include "confman/detail/partition/health_text.hpp"
 #include "layouts.hpp"
 #include "model.hpp"
 #include "plan.hpp"
@@ -23,8 +24,10 @@ inline constexpr std::size_t usual_record_bytes = std::size_t{64} << 10;
 
 // Returns the directory that holds the records of `directory` and of all directories below it.
 [[nodiscard]] std::string records_directory(std::string_view directory);
-// Records are left out of a result, unless the command asked for a prefix within layout_root.
+// confman's own keys are left out of a result, unless the command asked for them. They are the records, and
+// the reservation of `hosts can-stop`, which would otherwise get into exports and synced files.
 [[nodiscard]] inline bool is_hidden(std::string_view key, std::string_view prefix) {
+  if (key == detail::stop_reservation_key) return prefix != key;
   return key.starts_with(layout_root) && !prefix.starts_with(layout_root);
 }
 

@@ -93,6 +93,7 @@ rollout::status watch_rollout(cluster& in, const invocation& asked, rollout::sta
   auto answered = std::chrono::steady_clock::now(), told = answered;
   std::string shown;
   bool new_stage = true, in_outage = false;
+  auto may_exist = answered;  // Since this time, the cluster has only said that there is no such rollout.
   while (!rollout::has_ended(one.state)) {
     // The counts of a large cohort change all the time.
     if (std::string line = rollout_progress(one); line != shown && (new_stage || answered - told >= 2s)) {
@@ -102,9 +103,19 @@ rollout::status watch_rollout(cluster& in, const invocation& asked, rollout::sta
     std::this_thread::sleep_for(one.stage_index == 0 ? 25ms : 200ms);
     result<rollout::status> next = only_rollout(in.ask(control::list_rollouts{one.id}));
     const auto now = std::chrono::steady_clock::now();
+    const bool is_unknown = next.error().code == errc::bad_option;
+    if (!is_unknown) may_exist = now;
+    // A new cluster gives out the same ids again.
+    if (next ? next->started_at != one.started_at : now - may_exist > asked.time("timeout").value_or(10s))
+      throw command_error(exit_code::unknown,
+                          fmt::format("the cluster no longer knows rollout {}, probably because it was "
+                                      "restored or bootstrapped again. Read the keys, and repeat the change "
+                                      "if they lack it",
+                                      one.id));
     if (!next && (!may_pass(next.error()) || now - answered > longest_outage))
       throw command_error(exit_code::unknown, fmt::format("can't watch rollout {} any longer: {}. {}", one.id,
                                                           next.error().what, commands));
+    if (is_unknown) continue;
     if (!next && !in_outage) tell("confman: waiting for the cluster: " + next.error().what);
     in_outage = !next;
     if (!next) continue;

@@ -1,7 +1,10 @@
 """The hosts of a partitioned cluster: health, changes, failures, backups and roles."""
 
+import shutil
+import signal
 import subprocess
 
+from fleets import BILLING, wait_for_fleet
 from harness import PATIENCE, equal, eventually, free_port, next_line, require
 
 OPTIONS = {"partitions": 8}
@@ -36,6 +39,17 @@ def join(c, host):
     eventually(lambda: hosts(c).get(host, {}).get("replicas"), "the host gets replicas")
     c("hosts", "wait").prints("no replica is moving")
     c.wait_healthy()
+
+
+def wipe(c):
+    c.kill(*c.addresses)
+    for host in c.addresses:
+        shutil.rmtree(c.path(f"data{host}"))
+
+
+def read_until(stream, text):
+    while text not in (line := next_line(stream)):
+        require(line, "the command has ended without", repr(text))
 
 
 def case_status_of_hosts(c):
@@ -164,6 +178,48 @@ def case_only_one_of_two_operators_may_stop_a_host(c):
     c.kill(winner)
     c.start(winner)
     c("hosts", "can-stop", loser, "--wait", f"{PATIENCE}s")
+    config = "--space", "config"
+    c("get", "/.confman-stop", *config).prints(f"host {loser}")
+    c.put("/visible", "1", *config)
+    for command in ("ls", "export"):
+        require("confman-stop" not in c(command, "/", *config).prints("/visible").out, command)
+
+
+def case_a_drain_outlasts_an_outage_but_not_a_wipe(c):
+    with c.another("wiped", [1, 2, 3], partitions=3, replicas=1).start() as w:
+        w.wait_healthy("disk,spare").kill(3)
+        # The only replica of a partition is down, so the drain cannot finish.
+        drain = "hosts", "drain", 3, "--force", "--yes"
+        eventually(lambda: "--wait has expired" in w(*drain, "--wait", "1ms", code=None).err, "the drain")
+        waiting = w.spawn(*drain, "--timeout", "5s")
+        read_until(waiting.stderr, "moves: ")
+        wipe(w)
+        read_until(waiting.stderr, "waiting for the cluster")
+        w.start()
+        read_until(waiting.stderr, "restored or bootstrapped again")
+        equal(waiting.wait(PATIENCE), 4)
+
+
+def case_a_rollout_is_not_followed_into_a_new_cluster(c):
+    with c.another("forgetful", [1], partitions=1, **BILLING).start() as w:
+        stages = "--space", "config", "--stages", "100%", "--bake", "1h", "--detach", "--json"
+
+        def start_rollout():
+            wait_for_fleet(w, 1)
+            return w("put", "/billing/timeout", "6s", *stages).json()["id"]
+
+        old = start_rollout()
+        watching, suspended = (w.spawn("rollout", old, "--watch", "--timeout", "5s") for _ in range(2))
+        for command in (watching, suspended):
+            read_until(command.stderr, "stage 1")
+        suspended.send_signal(signal.SIGSTOP)
+        wipe(w)
+        w.start()
+        read_until(watching.stderr, f"no longer knows rollout {old}")
+        equal(start_rollout(), old)
+        suspended.send_signal(signal.SIGCONT)
+        read_until(suspended.stderr, f"no longer knows rollout {old}")
+        equal((watching.wait(PATIENCE), suspended.wait(PATIENCE)), (4, 4))
 
 
 def case_most_hosts_are_dead(c):

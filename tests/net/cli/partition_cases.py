@@ -142,6 +142,9 @@ def case_a_watch_of_partitions_resumes(c):
     c("erase", "/w/first")
     equal(c("watch", "/w/", "--after", listed, "--count", 1).rows()[0][3:], ["erase", "/w/first"])
     c("watch", "/w/", "--after", listed.split("@")[0] + "@" + "1" * 16, code=1)
+    c("watch", "/w/", "--after", listed.split("@")[0], "--count", 1).prints("erase")
+    for future in ("0:999999", "99:1"):
+        c("watch", "/w/", "--after", future, code=1).says("has never had revision")
     c("watch", "/w/", "--after", listed, *CONFIG, code=2).says("without --space config")
 
 
