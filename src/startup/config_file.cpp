@@ -49,8 +49,7 @@ class flattener {
         found.push_back({"role", item.name + "=" + text_of(item, true), place_of(item), option_layer::file});
         continue;
       }
-      std::string name = before + item.name;
-      std::replace(name.begin(), name.end(), '_', '-');
+      const std::string name = with_dashes(before + item.name);
       const auto same = [&name](const given_option& other) { return other.name == name; };
       if (found.size() > 1000)
         refuse(place_of(item) + "the file has more entries than there are options: is this the right file?");

@@ -122,19 +122,6 @@ std::string meant_by(std::string_view name, program_kind program) {
   return nearest.name();
 }
 
-std::string lowered(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = in_lower_case(c);
-  return lower;
-}
-
-// Programs that use gflags or Abseil write '_' in flags.
-std::string with_dashes(std::string_view name) {
-  std::string dashed(name);
-  std::replace(dashed.begin(), dashed.end(), '_', '-');
-  return dashed;
-}
-
 std::string_view without_blanks(std::string_view text) {
   constexpr std::string_view blanks = " \t\r\n";
   text.remove_prefix(std::min(text.size(), text.find_first_not_of(blanks)));
@@ -149,6 +136,18 @@ std::optional<std::uint64_t> whole_number(std::string_view text) {
 }
 
 }  // namespace
+
+std::string lowered(std::string_view text) {
+  std::string lower(text);
+  for (char& c : lower) c = in_lower_case(c);
+  return lower;
+}
+
+std::string with_dashes(std::string_view name) {
+  std::string dashed(name);
+  std::replace(dashed.begin(), dashed.end(), '_', '-');
+  return dashed;
+}
 
 std::vector<std::string> take_flags(int& argc, const char** argv) {
   std::vector<std::string> taken;
@@ -209,7 +208,7 @@ given_options::given_options(const option_sources& from, program_kind program) :
     const std::string name = with_dashes(written);
     const known_option* const known = find_known(name);
     if (!known || !known->serves(program)) refuse_name("the program's defaults: ", "", written);
-    add({name, value, "the program's default for " + name, option_layer::defaults});
+    add_unrepeatable({name, value, "the program's default for " + name, option_layer::defaults});
   }
   add_flags(from.flags);
   for (const given_option& config : all("config"))
@@ -228,6 +227,15 @@ void given_options::add(given_option one) {
     return other.name == one.name && other.layer < one.layer;
   });
   options_.push_back(std::move(one));
+}
+
+// A variable or a default can't be repeated, so semicolons separate the roles.
+void given_options::add_unrepeatable(const given_option& one) {
+  const std::string& value = one.value;
+  for (std::size_t begin = 0, end = 0; begin == 0 || begin < value.size(); begin = end + 1) {
+    end = std::min(one.name == "role" ? value.find(';', begin) : std::string::npos, value.size());
+    add({one.name, value.substr(begin, end - begin), one.source, one.layer});
+  }
 }
 
 void given_options::add_flags(const std::vector<std::string>& words) {
@@ -292,11 +300,7 @@ void given_options::add_environment(const std::map<std::string, std::string>& va
     }
     if (value.size() >= 2 && value.front() == value.back() && (value.front() == '"' || value.front() == '\''))
       refuse(variable + " has quotes as part of its value: remove them, because only a shell does that");
-    // A variable can't be repeated, so semicolons separate the roles.
-    for (std::size_t begin = 0, end = 0; begin == 0 || begin < value.size(); begin = end + 1) {
-      end = std::min(name == "role" ? value.find(';', begin) : std::string::npos, value.size());
-      add({name, value.substr(begin, end - begin), variable, option_layer::environment});
-    }
+    add_unrepeatable({name, value, variable, option_layer::environment});
   }
 }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <sstream>
 
-#include "confman/detail/settings/value_spellings.hpp"
 #include "confman/transport/address.hpp"
 #include "confman/transport/host_addresses.hpp"
 #include "confman/transport/security.hpp"
@@ -22,7 +21,8 @@ std::string with_port(const given_option& list, const std::string& address) {
   const bool has_colon = address.find(':') != std::string::npos;
   // With the quote or bracket of a list in its entry, a member would not find itself, and become a reader.
   const auto fits_name = [](char c) { return is_of_name(c) || c == '-' || c == '.'; };
-  if (address.find_first_not_of("0123456789") == std::string::npos ||
+  constexpr std::size_t max_bytes = 260;  // DNS allows 253 bytes, and a dot and a port may follow.
+  if (address.size() > max_bytes || address.find_first_not_of("0123456789") == std::string::npos ||
       (!has_colon && !std::all_of(address.begin(), address.end(), fits_name)))
     list.refuse(address, "a host: write HOST or HOST:PORT, such as 10.0.0.1:7401, with commas between them");
   const bool has_port = has_colon && !address.ends_with(']');
@@ -35,9 +35,8 @@ std::string with_port(const given_option& list, const std::string& address) {
 std::string canonical_host(std::string host) {
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
   if (const auto ip = numeric_address(host)) return ip->to_string();
-  for (char& c : host) c = in_lower_case(c);
   if (host.ends_with('.')) host.pop_back();
-  return host;
+  return lowered(host);
 }
 
 // "billing-0" and "billing-0.billing" are names of one machine, but "billing-0.eu" and "billing-0.us" are

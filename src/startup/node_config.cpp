@@ -63,7 +63,15 @@ const given_option* contacts_of(const given_options& given) {
   return !address || (members && members->layer > address->layer) ? members : address;
 }
 
+// An unset shell variable gives an empty list. Precondition: contacts_of() is not null.
+void require_contacts(const given_options& given) {
+  const given_option& contacts = *contacts_of(given);
+  if (read_addresses(given, contacts.name).empty())
+    refuse(contacts.source + " is empty: list the members, such as 10.0.0.1,10.0.0.2,10.0.0.3");
+}
+
 std::vector<std::string> contact_addresses(const given_options& given) {
+  require_contacts(given);
   std::vector<std::string> all;
   for (auto& [id, address] : read_addresses(given, contacts_of(given)->name))
     all.push_back(std::move(address));
@@ -103,6 +111,7 @@ node_kind choose_kind(const option_sources& from, const given_options& given, co
     refuse((from.process.program.empty() ? "this program" : from.process.program) +
            " has no cluster: set CONFMAN_MEMBERS=HOST1,HOST2,HOST3 and CONFMAN_DIRECTORY=PATH to form one, "
            "CONFMAN_ADDRESS=HOST to read from one, or CONFMAN_DEV=1 for development");
+  require_contacts(given);
   if (kind == "reader") return node_kind::reader;
   if (kind == "member" || given.find("id") || own_entry(given, host) != 0) return node_kind::member;
   const std::string why = given.find("members") ? not_listed(given, host) : "CONFMAN_MEMBERS is not set";

@@ -137,6 +137,11 @@ TEST_CASE_FIXTURE(option_reading, "options: an error names its source, its cause
   check_says(refusal({{"CONFMAN_MEMBERS", "a,,c"}}), "one of its entries is empty");
   check_says(refusal({{"CONFMAN_MEMBERS", "1=a,1=b"}}), "list each id once");
   check_says(refusal({{"CONFMAN_MEMBERS", "7401"}}), "is not a host");
+  check_says(refusal({{"CONFMAN_MEMBERS", std::string(1000, 'a')}}), "is not a host");
+  check_says(refusal({}, {"--confman-members="}), "--confman-members is empty");
+  check_says(read_client_options(sources({}, {"--confman-address="})).error().what,
+             "--confman-address is empty");
+  check_says(refusal({{"CONFMAN_KIND", "reader"}, {"CONFMAN_ADVERTISE", "a:1"}}), "but CONFMAN_RELAY is not");
   check_says(refusal({{"CONFMAN_MEMBERS", "http://a"}}), "a URL is not accepted");
   check_says(refusal({{"CONFMAN_MEMBERS", "fd00::1"}}), "needs brackets");
   check_says(refusal({{"CONFMAN_READY_TIMEOUT", "10"}}), "with its unit");
@@ -145,6 +150,16 @@ TEST_CASE_FIXTURE(option_reading, "options: an error names its source, its cause
   check_says(refusal({{"CONFMAN_KIND", "reader"}, {"CONFMAN_PREFIX", "billing"}}),
              "CONFMAN_PREFIX is 'billing'");
   check_says(read_node_config({.defaults = {{"directroy", "a"}}}).error().what, "did you mean directory?");
+}
+
+TEST_CASE("options: a program's default separates roles as a variable does") {
+  const startup::given_options given(
+      {.defaults = {{"role", "a=read:/a;b=write:/b"}}, .environment = variables()},
+      startup::program_kind::host);
+  client_access clients;
+  startup::read_client_access(given, clients);
+  CHECK(clients.roles["a"].read == std::vector<std::string>{"/a"});
+  CHECK(clients.roles["b"].write == std::vector<std::string>{"/b"});
 }
 
 TEST_CASE_FIXTURE(option_reading, "options: quotes, brackets and line ends never change what a process is") {

@@ -33,6 +33,11 @@ struct given_option {
 
 [[noreturn]] void refuse(std::string what);
 
+// Returns the text with its ASCII letters in lower case.
+[[nodiscard]] std::string lowered(std::string_view text);
+// Returns the name with '-' for each '_', which TOML files, gflags and Abseil often have.
+[[nodiscard]] std::string with_dashes(std::string_view name);
+
 // It merges the layers, and knows which names exist. Reading the file is its only I/O.
 class given_options {
  public:
@@ -68,6 +73,7 @@ class given_options {
 
  private:
   void add(given_option one);
+  void add_unrepeatable(const given_option& one);
   void add_flags(const std::vector<std::string>& words);
   void add_environment(const std::map<std::string, std::string>& variables);
   void add_file(const given_option& config);

@@ -66,8 +66,8 @@ namespace detail {
   if (o.listen.empty())
     return o.advertise.empty() ? failure()
                                : failure(errc::bad_option,
-                                         "reader_options.advertise is set, but listen is not: set both for "
-                                         "a relay, or neither");
+                                         "reader_options.advertise is set, but reader_options.listen is not: "
+                                         "set both for a relay, or neither");
   const std::string& told = o.advertise.empty() ? o.listen : o.advertise;
   const std::string field = o.advertise.empty() ? "reader_options.listen" : "reader_options.advertise";
   if (const result<host_port> parsed = parse_address(o.listen); !parsed)
