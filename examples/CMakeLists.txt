@@ -77,6 +77,10 @@ if(CONFMAN_BUILD_TESTS)
                          FIXTURES_REQUIRED new_directories)
   endfunction()
   run_endless_example(adopt "4 workers" --confman-dev)
+  # CTest fails a program that aborts, whatever it prints.
+  add_test(NAME example_adopt_mistake COMMAND adopt --confman-nonsense)
+  set_tests_properties(example_adopt_mistake PROPERTIES LABELS program
+                                                        PASS_REGULAR_EXPRESSION "^there is no flag")
   run_endless_example(live_settings "in eu-2" 1 2 3)
   run_endless_example(elected "round 3 is done" 1 2 3)
   run_endless_example(services "3 serve billing" 1 2 3)

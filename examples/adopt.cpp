@@ -9,8 +9,11 @@
 
 confman::setting<int> workers{"/billing/workers", 4, {.min = 1}};
 
-int main(int argc, char** argv) {
+int main(int argc, char** argv) try {
   const confman::node node("billing", argc, argv);
   [[maybe_unused]] const auto subscription = workers.follow([](int n) { std::cerr << n << " workers\n"; });
   for (;;) std::this_thread::sleep_for(std::chrono::hours(1));  // The server's own work goes here.
+} catch (const std::exception& error) {  // Without this, a mistake in the options would abort the process.
+  std::cerr << error.what() << '\n';
+  return 1;
 }
