@@ -185,7 +185,8 @@ typedef void (*confman_change_callback)(void* user, const confman_setting* setti
 // replaces the setting's earlier callback as freeing the setting would, and null only ends that one.
 // Ownership: `user` must be valid until then. Threads: Any. Errors: SYSTEM if the first call throws.
 CONFMAN_API int confman_follow(confman_setting* setting, confman_change_callback on_change, void* user);
-// Ends the setting's callback. Ownership: It frees the handle. Threads: Any. Errors: None.
+// Ends the setting's callback. Its key stays in the catalog if a node has supplied the setting.
+// Ownership: It frees the handle. Threads: Any. Errors: None.
 CONFMAN_API void confman_setting_free(confman_setting* setting);
 
 // Creates an empty group. Ownership: Free it with confman_settings_free(). Threads: Any.

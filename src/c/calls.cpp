@@ -34,6 +34,9 @@ constexpr startup::term c_terms[] = {
     {"lock_options.time_to_live", "time_to_live_ms"},
     {"client_options.request_timeout", "CONFMAN_TIMEOUT"},
     {"reader_options.request_timeout", "CONFMAN_TIMEOUT"},
+    {"options.process.program", "`program`"},
+    {"options.process.version", "the version"},
+    {"options.process.closed", "confman_options_close_directory()"},
     {"config_map::attach():", "CONFMAN_SETTINGS_PREFIX:"},
     {"change. revert() and import_transaction() return an empty transaction when nothing differs, so check "
      "size() before you commit",
@@ -101,6 +104,11 @@ std::string in_c_terms(std::string_view message) {
 
 std::string message_of(const failure& error) {
   const int code = code_of(error.code);
+  // A write reports its exception without a text, because that would need memory.
+  if (code == CONFMAN_ERR_OUTCOME_UNKNOWN && error.what.empty())
+    return "the write was interrupted, probably because memory ran out, and may have been applied: read the "
+           "key "
+           "with CONFMAN_LINEARIZABLE before you retry";
   const bool is_replaced =
       code == CONFMAN_ERR_STOPPED || code == CONFMAN_ERR_WOULD_DEADLOCK || code == CONFMAN_ERR_PROCESS_FORKED;
   return is_replaced || error.what.empty() ? confman_error_text(code) : in_c_terms(error.what);

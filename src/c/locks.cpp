@@ -63,10 +63,7 @@ int confman_lock_holder(confman_node* node, const char* key, confman_entry** ent
     required(entry, "entry");
     const std::string_view name = key_argument(key);
     throw_if_failed(confman::detail::check_lock_key(name));
-    // A reader may not hold the lock's keys.
-    const std::optional<confman::map_entry> found =
-        of.as_reader() ? of.as_reader()->client().holder(name)
-                       : of.with_store([&](auto& store) { return store.holder(name); });
+    const std::optional<confman::map_entry> found = of.holder(name);
     if (!found) fail(CONFMAN_ERR_NOT_FOUND, "nobody holds the lock " + confman::detail::quoted(name));
     *entry = new owned_entry(*found);
   });

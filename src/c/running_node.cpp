@@ -65,6 +65,7 @@ void running_node::end() noexcept {
   } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): the calls end at their deadlines
   }
   std::unique_lock lock(mutex_);
+  for (const std::uint64_t number : holder_calls_) command_line::cancel(as_reader()->client(), number);
   changed_.wait(lock, [this] { return uses_ == 0; });
   lock.unlock();
   node_.reset();
@@ -109,6 +110,23 @@ void running_node::wait_until_ready(std::chrono::milliseconds limit) {
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
+}
+
+std::optional<map_entry> running_node::holder(std::string_view key) {
+  if (as_reader() == nullptr) return with_store([&](auto& store) { return store.holder(key); });
+  client& members = as_reader()->client();  // The reader may not hold the lock's keys.
+  std::list<std::uint64_t> own(1);          // Once the call has started, nothing may throw.
+  const auto entry = own.begin();
+  auto found = command_line::holder(members, key, [&](std::uint64_t number) {
+    *entry = number;
+    const std::lock_guard lock(mutex_);
+    holder_calls_.splice(holder_calls_.end(), own);
+    if (stopping_) command_line::cancel(members, number);
+  });
+  const std::lock_guard lock(mutex_);
+  holder_calls_.erase(entry);
+  throw_if_failed(found.error && stopping_ ? failure(errc::stopped) : found.error);
+  return std::move(found.value);
 }
 
 void running_node::require_in_reach(std::string_view key, bool is_prefix) const {

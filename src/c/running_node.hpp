@@ -5,7 +5,9 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -58,6 +60,9 @@ class running_node : public std::enable_shared_from_this<running_node> {
     return node_ ? call(node_->map()) : call(*client_);
   }
 
+  // Returns the entry of a lock's holder. Throws failure_exception.
+  [[nodiscard]] std::optional<map_entry> holder(std::string_view key);
+
   // Throws if this is a reader that can never hold the key, or any key with the prefix. It would otherwise
   // answer that there is none.
   void require_in_reach(std::string_view key, bool is_prefix = false) const;
@@ -100,6 +105,8 @@ class running_node : public std::enable_shared_from_this<running_node> {
   std::mutex mutex_;
   std::condition_variable changed_;  // It is notified when the last use ends after stop(), and with ended_.
   bool ended_ = false;
+  // A reader's client outlasts the reader's stop, so end() cancels the calls with these numbers.
+  std::list<std::uint64_t> holder_calls_;
 };
 
 }  // namespace confman::detail::c_api

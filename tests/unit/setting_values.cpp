@@ -229,6 +229,17 @@ TEST_CASE("a key that can't exist, or a default that its rules refuse, is found 
   CHECK(names(s.problems(), "the default of '/low', 3, is refused by the setting's own rules"));
 }
 
+TEST_CASE("a process's setting that the C API has declared frees its value when it ends") {
+  std::weak_ptr<const std::string> value;
+  {
+    const setting<std::string> of_c{confman::detail::declared_key::of("/setting_values/of_c", "a C function"),
+                                    "text"};
+    value = of_c.share();
+    CHECK_FALSE(value.expired());
+  }
+  CHECK(value.expired());
+}
+
 TEST_CASE("keys of the run live as long as they are used, those of the program longer") {
   settings s;
   for (int i = 0; i < 3; ++i) {

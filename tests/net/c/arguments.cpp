@@ -133,6 +133,16 @@ TEST_CASE("C API: the start reports a null argument of its options") {
   }
 }
 
+TEST_CASE("C API: the start names a wrong version or closed directory in the terms of C") {
+  process of_version, of_directory;
+  confman_options_set_version(of_version.options, "\n");
+  fails_with(of_version.try_start({{"dev", "1"}, {"listen", free_address()}}), CONFMAN_ERR_BAD_OPTION,
+             "the version '");
+  confman_options_close_directory(of_directory.options, "billing");
+  fails_with(of_directory.try_start({{"dev", "1"}, {"listen", free_address()}}), CONFMAN_ERR_BAD_OPTION,
+             "confman_options_close_directory(): 'billing'");
+}
+
 TEST_CASE("C API: a setting needs a key, and reads as 0 through the function of another type") {
   CHECK(confman_declare_int(nullptr, 1, 0, 9, nullptr, nullptr) == nullptr);
   CHECK(confman_declare_double(nullptr, 1, 0, 9, nullptr, nullptr) == nullptr);

@@ -272,6 +272,26 @@ TEST_CASE("C API: stopping a node ends the calls of other threads, even of a can
   });
 }
 
+TEST_CASE("C API: stopping a reader ends a query of a lock's holder that no member answers") {
+  // The kernel accepts the connections, and nobody reads from them.
+  asio::io_context io;
+  asio::ip::tcp::acceptor silent(io, {asio::ip::address_v4::loopback(), 0});
+  process reader;
+  succeeds(reader.try_start({{"address", "127.0.0.1:" + std::to_string(silent.local_endpoint().port())},
+                             {"timeout", "1h"},
+                             {"ready-timeout", "0"}}));
+  int code = CONFMAN_OK;
+  std::thread asker([&] {
+    confman_entry* holder = nullptr;
+    code = confman_lock_holder(reader.node, "/locks/a", &holder);
+  });
+  // The reader and its client each connect.
+  const asio::ip::tcp::socket first = silent.accept(), second = silent.accept();
+  confman_stop(reader.node);
+  asker.join();
+  CHECK(code == CONFMAN_ERR_STOPPED);
+}
+
 TEST_CASE("C API: a callback's exception stays inside, and its blocking call fails or works at once") {
   for_each_kind([](subject& it) {
     it.own.on_line = [](int) { throw 1; };

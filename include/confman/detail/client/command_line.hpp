@@ -1,10 +1,11 @@
-// The command line uses these functions of a client, which are not public.
+// The command line and the C API use these functions of a client, which are not public.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 
@@ -35,6 +36,20 @@ struct command_line {
   static failure list_pages(client& through, const list_options& what, const page_function& on_page) {
     return list_in_pages(through.engine_, what, on_page);
   }
+
+  // Works like client::holder(). Before it blocks, it passes the call's number to on_start(), which must not
+  // throw.
+  template <class OnStart>
+  static call_outcome<std::optional<map_entry>> holder(client& through, std::string_view key,
+                                                       OnStart on_start) {
+    const auto call = make_blocking<blocking_completion<completion<std::optional<map_entry>>>>();
+    const std::uint64_t number = through.engine_->next_number();
+    plan_holder(key).start(*through.engine_, number, *call);
+    on_start(number);
+    return call->wait();
+  }
+  // Fails that call with operation_aborted, unless it has ended.
+  static void cancel(client& through, std::uint64_t number) noexcept { through.engine_->cancel(number); }
 
   // Fails the calls that other threads wait in, and all later ones. Call it at most once.
   static void close(client& through) { through.engine_->close(); }

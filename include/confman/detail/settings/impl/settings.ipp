@@ -102,7 +102,8 @@ CONFMAN_DECL setting_value& settings_registry::declare(const setting_key& key, c
   const std::shared_ptr<key_record> record = record_of(key.text());
   record->secret = record->secret || what.secret;
   const std::string_view variable = what.environment ? what.environment : "";
-  const bool lasting = lasting_ && key.is_literal();
+  // A declaration without a line comes from the C API, whose settings are never read after they are freed.
+  const bool lasting = lasting_ && key.is_literal() && key.line() != 0;
   record->remembers = record->remembers || !lasting;
   if (what.secret) record->refusal.clear();
   if (lasting_ && is_forgotten())
