@@ -83,7 +83,7 @@ groups:
           summary: "a rollout of {{ $labels.job }} waits for processes that do not answer"
 
       - alert: ConfmanRolledBack
-        expr: max by (job) (increase(confman_rollbacks_total[15m])) > 0
+        expr: max by (job) (increase(confman_rollouts_rolled_back_total[15m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "a rollout of {{ $labels.job }} was rolled back: confman rollout says why"

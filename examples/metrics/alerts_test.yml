@@ -111,8 +111,8 @@ tests:
       - {series: 'confman_split_keys{job="good"}', values: 1 1 0x28}
       - {series: 'confman_rollouts{job="bad",kind="holding"}', values: 1x30}
       - {series: 'confman_rollouts{job="good",kind="running"}', values: 1x30}
-      - {series: 'confman_rollbacks_total{job="bad"}', values: 0 0 1x28}
-      - {series: 'confman_rollbacks_total{job="good"}', values: 3x30}
+      - {series: 'confman_rollouts_rolled_back_total{job="bad"}', values: 0 0 1x28}
+      - {series: 'confman_rollouts_rolled_back_total{job="good"}', values: 3x30}
     alert_rule_test:
       - {eval_time: 4m, alertname: ConfmanValueRefused}
       - eval_time: 5m

@@ -85,6 +85,7 @@ TEST_CASE("health: the metrics name a host that is down, unless the observer is 
   health.hosts[2] = {
       .id = node_id(3), .liveness = host_liveness::silent, .silence = 4s, .replicas_behind = 2};
   health.partition_counts = {.under_replicated = 8};
+  health.move_counts = {.moving = 3, .stalled = 1};
   health.usage = {.largest_partition_bytes = 95, .partition_limit_bytes = 100};
   const std::string text = scrape_of(health);
   for (const char* const line :
@@ -93,6 +94,7 @@ TEST_CASE("health: the metrics name a host that is down, unless the observer is 
         R"(confman_host_replicas_behind{host="a",peer="3"} 2)", R"(confman_hosts{host="a",kind="silent"} 1)",
         R"(confman_hosts{host="a",kind="unknown"} 0)",
         R"(confman_partitions{host="a",kind="under_replicated"} 8)",
+        R"(confman_moves{host="a",kind="moving"} 2)", R"(confman_moves{host="a",kind="stalled"} 1)",
         R"(confman_queue_used_ratio{host="a",queue="state"} 0.95)",
         R"(confman_space_used_ratio{host="a",kind="config"} 0.1)"})
     CHECK_MESSAGE(scrape_has(text, std::string(line) + "\n"), std::string(line));

@@ -156,9 +156,9 @@ TEST_CASE("metrics: the text has the format, refusals, processes and rollouts") 
   m.rollbacks = 8;
   const std::string text = to_prometheus(m);
   for (const char* line :
-       {"confman_format 3", "confman_refused_settings 1", "confman_refused_writes_total 2",
+       {"confman_format 3", "confman_refused_settings 1", "confman_writes_refused_total 2",
         R"(confman_processes{kind="lost"} 4)", "confman_refusing_processes 5", "confman_split_keys 6",
-        R"(confman_rollouts{kind="holding"} 7)", "confman_rollbacks_total 8"})
+        R"(confman_rollouts{kind="holding"} 7)", "confman_rollouts_rolled_back_total 8"})
     CHECK_MESSAGE(has_line(text, line), std::string(line));
 }
 

@@ -186,7 +186,7 @@ inline void add_fleet_families(family_list& f, const metrics& m) {
       .add(m.awaits_upgrade);
   f.gauge("confman_refused_settings", "Settings of this process that refuse their key's value.")
       .add(m.refused_settings);
-  f.counter("confman_refused_writes_total", "Writes of clients that validation has refused.")
+  f.counter("confman_writes_refused_total", "Writes of clients that validation has refused.")
       .add(m.refused_writes);
   f.gauge("confman_processes", "Processes in the fleet that name their program.")
       .add(m.live_processes, {{"kind", "live"}})
@@ -201,7 +201,7 @@ inline void add_fleet_families(family_list& f, const metrics& m) {
   f.gauge("confman_rollouts", "Rollouts that have not ended.")
       .add(m.running_rollouts, {{"kind", "running"}})
       .add(m.holding_rollouts, {{"kind", "holding"}});
-  f.counter("confman_rollbacks_total", "Rollouts that this member has seen being rolled back.")
+  f.counter("confman_rollouts_rolled_back_total", "Rollouts that this member has seen being rolled back.")
       .add(m.rollbacks);
 }
 
@@ -249,8 +249,9 @@ inline void add_partition_families(family_list& f, const metrics& m) {
       .add_if(judges, c.partition_counts.under_replicated, {{"kind", "under_replicated"}})
       .add_if(judges, c.partition_counts.no_leader, {{"kind", "no_leader"}})
       .add_if(judges, c.partition_counts.no_majority, {{"kind", "no_majority"}});
-  f.gauge("confman_moves", "Partition moves that are unfinished, stalled, or finished in the current batch.")
-      .add_if(judges, c.move_counts.moving, {{"kind", "moving"}})
+  f.gauge("confman_moves", "Partition moves of the current batch, by state.")
+      .add_if(judges, c.move_counts.moving - std::min(c.move_counts.stalled, c.move_counts.moving),
+              {{"kind", "moving"}})
       .add_if(judges, c.move_counts.stalled, {{"kind", "stalled"}})
       .add_if(judges, c.move_counts.finished, {{"kind", "finished"}});
   f.gauge("confman_move_remaining_bytes", "Snapshot bytes that the running moves have yet to send.")
