@@ -38,7 +38,7 @@ std::string add_listed_change(confman::transaction& t, const rapidjson::Value& c
   if (!change.IsObject()) throw bad_change_list("a change is not a JSON object");
   std::optional<std::string> key, value;
   std::optional<std::uint64_t> revision;
-  bool erases = false;
+  std::optional<bool> erases;
   for (auto field = change.MemberBegin(); field != change.MemberEnd(); ++field) {
     const std::string_view name(field->name.GetString(), field->name.GetStringLength());
     if (!key && (name == "key" || name == "key_base64"))
@@ -47,13 +47,13 @@ std::string add_listed_change(confman::transaction& t, const rapidjson::Value& c
       value = bytes_in(name, field->value);
     else if (!revision && name == "revision" && field->value.IsUint64())
       revision = field->value.GetUint64();
-    else if (name == "erase" && field->value.IsBool())
+    else if (!erases && name == "erase" && field->value.IsBool())
       erases = field->value.GetBool();
     else
       throw bad_change_list("the field '" + std::string(name.substr(0, 64)) +
                             "' of a change is unknown, repeated or of the wrong type");
   }
-  if (!key || erases == value.has_value())
+  if (!key || erases.value_or(false) == value.has_value())
     throw bad_change_list("each change needs a key, and either a value or erase");
   check_key(*key);
   if (revision) t.expect(*key, *revision);
@@ -67,6 +67,8 @@ confman::transaction parse_change_list(std::string_view body) {
   if (body.size() > max_change_list_bytes)
     throw problem_of_status(413, "the list of changes is larger than 2 MiB: split it into several requests");
   if (body.empty()) throw bad_change_list("the body is empty");
+  // The parser would take a NUL for the end, and ignore the rest.
+  if (body.find('\0') != std::string_view::npos) throw bad_change_list("the body has a NUL byte");
   rapidjson::Document document;
   document.Parse<rapidjson::kParseIterativeFlag | rapidjson::kParseValidateEncodingFlag>(body.data(),
                                                                                          body.size());

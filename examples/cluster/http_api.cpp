@@ -130,8 +130,8 @@ void http_api::handle(const call& c) {
   if (r.what == resource::none && !file)
     throw problem_of_status(404,
                             "unknown path; see /, /v1/kv, /v1/tree, /v1/watch, /v1/history, /v1/diff, "
-                            "/v1/rollback, /v1/settings, /v1/schema, /v1/fleet, /v1/processes, "
-                            "/v1/rollouts, /v1/status, /v1/lag, /v1/members, /v1/leader, /v1/snapshot, "
+                            "/v1/rollback, /v1/settings, /v1/fleet, /v1/rollouts, /v1/status, "
+                            "/v1/lag, /v1/members, /v1/leader, /v1/snapshot, "
                             "/v1/backup, /v1/sessions, /healthz, /readyz, /metrics");
   const std::string methods = methods_for(r.what);
   if (req.method == "OPTIONS" || !contains_word(methods, req.method)) {
@@ -168,12 +168,8 @@ void http_api::dispatch(const route& r, const call& c) {
       return rollback(c);
     case resource::settings:
       return list_settings(c);
-    case resource::schema:
-      return schema(c);
     case resource::fleet:
       return summarize_fleet(c);
-    case resource::processes:
-      return list_processes(c);
     case resource::rollouts:
       return c->req.reads() ? list_rollouts(c) : start_rollout(c);
     case resource::rollout:

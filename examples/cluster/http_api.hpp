@@ -105,9 +105,7 @@ class http_api final : private http_handler {
 
   // --- http_settings.cpp ---
   void list_settings(const call& c);
-  void schema(const call& c);
   void summarize_fleet(const call& c);
-  void list_processes(const call& c);
 
   // --- http_rollouts.cpp ---
   void list_rollouts(const call& c);

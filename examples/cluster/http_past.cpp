@@ -158,7 +158,7 @@ void http_api::history(const route& r, const call& c) {
       json_writer json;
       origin_in_json(json.number("revision", last).string("kind", put ? "put" : "erase"), one);
       if (put && !confman::detail::value_is_kept(one))
-        json.boolean("kept", false);
+        json.boolean("value_kept", false);
       else if (put && truncate && !keys_only)
         truncated_in_json(json, one.entry.value(), std::min<std::uint64_t>(*truncate, largest_value_in_json));
       else if (put)

@@ -49,8 +49,7 @@ constexpr named_path paths[] = {
     {"/v1/rollback", resource::rollback}, {"/v1/lag", resource::lag},
     {"/metrics", resource::metrics},      {"/healthz", resource::healthz},
     {"/readyz", resource::readyz},        {"/v1/settings", resource::settings},
-    {"/v1/schema", resource::schema},     {"/v1/fleet", resource::fleet},
-    {"/v1/rollouts", resource::rollouts}, {"/v1/processes", resource::processes},
+    {"/v1/fleet", resource::fleet},       {"/v1/rollouts", resource::rollouts},
 };
 
 bool take_prefix(std::string_view& path, std::string_view prefix) {

@@ -29,7 +29,7 @@ rollout::plan wanted_plan(const request& req) {
     std::chrono::milliseconds bake{};
     std::string why = "it is negative";
     if (!confman::detail::read_text(*text, bake, why) || bake.count() < 0)
-      throw bad_request("bake='" + *text + "' is not a duration such as 30s or 5m: " + why);
+      throw bad_request("bake='" + *text + "': " + why);
     planned.bake_ms = static_cast<std::uint64_t>(bake.count());
   }
   planned.forced = flag_parameter(req, "force");
@@ -57,8 +57,7 @@ json_writer& rollout_in_json(json_writer& json, const rollout::status& one) {
     changes.raw({},
                 (change.value ? item.bytes("value", *change.value) : item.boolean("erase", true)).finish());
   }
-  // The id is text, because a number of 64 bits doesn't survive every JSON reader.
-  return json.string("id", std::to_string(one.id))
+  return json.number("id", one.id)
       .string("state", rollout::phase_name(one.state))
       .boolean("ended", has_ended(one.state))
       .string("reason", one.reason)
@@ -71,7 +70,7 @@ json_writer& rollout_in_json(json_writer& json, const rollout::status& one) {
       .number("bake_ms", one.planned.bake_ms)
       .string("tolerate", rollout::share_text(one.planned.tolerance))
       .boolean("forced", one.planned.forced)
-      .number("revision", one.revision)
+      .number("revision", one.state == rollout::phase::promoted ? one.revision : 0)
       .number("started_us", one.started_at)
       .number("changed_us", one.changed_at)
       .raw("cohort", cohort_json(one.cohort));
@@ -147,8 +146,11 @@ void http_api::use_rollout(const route& r, const call& c) {
   reads ? allow_parameters(c->req, {}) : allow_parameters(c->req, {"actor"});
   if (r.id == 0) throw no_such_rollout(r.id);
   if (!reads) require_condition(c->req, false);
+  const std::string actor = parameter(c->req, "actor").value_or("");
+  if (const char* const wrong = actor.empty() ? nullptr : confman::detail::wrong_note(actor, ""))
+    throw bad_request(wrong);
   require_ready();
-  const auto end = [this, c, promotes, actor = parameter(c->req, "actor").value_or("")](std::uint64_t id) {
+  const auto end = [this, c, promotes, actor](std::uint64_t id) {
     ask(c, control::end_rollout{id, promotes, actor}, [c, promotes](const control::rollout_list& ended) {
       const rollout::status& one = ended.rollouts.at(0);
       if (one.state != (promotes ? rollout::phase::promoted : rollout::phase::aborted))

@@ -3,15 +3,12 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/catalog/json_schema.hpp"
 #include "confman/detail/map/system_state.hpp"
 #include "http_api.hpp"
 
 namespace demo {
 
 namespace {
-
-namespace fleet = confman::detail::fleet;
 
 constexpr std::size_t default_settings = 1000, listed_value_bytes = 256;
 constexpr std::uint64_t most_counted_fields = 1000;
@@ -70,23 +67,13 @@ std::string setting_json(const catalog::catalog_set& catalogs, std::string_view 
   return json.raw("declarations", declarations_json(declared, secret)).finish();
 }
 
-const char* name_of(control::value_source source) {
-  constexpr const char* names[] = {"key",        "pending", "candidate", "refused",    "environment",
-                                   "overridden", "failed",  "unlisted",  "unreachable"};
+// `confman fleet` has the same names.
+const char* source_name(const control::process_group& group) {
+  constexpr const char* names[] = {"key",        "pending", "rollout",  "refused",    "environment",
+                                   "overridden", "failed",  "unlisted", "unreachable"};
   static_assert(std::size(names) == confman::detail::last_enumerator<control::value_source> + 1);
-  return names[static_cast<std::size_t>(source)];
-}
-
-const char* name_of(fleet::presence state) {
-  constexpr const char* names[] = {"live", "left", "lost", "unknown"};
-  static_assert(std::size(names) == confman::detail::last_enumerator<fleet::presence> + 1);
-  return names[static_cast<std::size_t>(state)];
-}
-
-json_writer& group_in_json(json_writer& json, const control::process_group& group) {
-  json.string("source", name_of(group.source)).number("revision", group.revision);
-  if (group.value) json.bytes("value", *group.value);
-  return json.string("reason", group.reason);
+  if (group.source == control::value_source::key && group.revision == 0) return "default";
+  return names[static_cast<std::size_t>(group.source)];
 }
 
 std::string strings_json(const std::vector<std::string>& all) {
@@ -99,7 +86,9 @@ std::string usage_json(const control::key_usage& usage) {
   json_writer groups('['), json;
   for (const control::process_group& group : usage.groups) {
     json_writer item;
-    group_in_json(item, group).number("processes", std::uint64_t{group.processes});
+    item.string("source", source_name(group)).number("revision", group.revision);
+    if (group.value) item.bytes("value", *group.value);
+    item.string("reason", group.reason).number("processes", std::uint64_t{group.processes});
     groups.raw({}, item.raw("names", strings_json(group.names)).finish());
   }
   return json.bytes("key", usage.key).boolean("split", usage.split).raw("groups", groups.finish()).finish();
@@ -118,23 +107,6 @@ void set_fleet(response& res, const control::fleet_summary& summary) {
   json.raw("problems", strings_json(summary.problems)).boolean("more", summary.truncated);
   if (summary.truncated && !summary.keys.empty()) json.bytes("next_start_after", summary.keys.back().key);
   set_json(res, json.raw("keys", keys.finish()));
-}
-
-std::string process_json(const control::listed_process& one) {
-  const fleet::process_row& row = one.status.row;
-  json_writer labels, json;
-  for (const fleet::label& label : row.labels) labels.string(label.name, label.value);
-  json.string("id", std::to_string(row.id))
-      .string("name", row.name)
-      .string("program", one.program)
-      .string("program_version", one.version)
-      .number("member", row.member)
-      .raw("labels", labels.finish())
-      .string("state", name_of(one.status.state))
-      .number("absent_ms", one.status.absent_ms)
-      .string("unhealthy", row.unhealthy);
-  if (json_writer usage; one.usage) json.raw("usage", group_in_json(usage, *one.usage).finish());
-  return json.finish();
 }
 
 // Returns ?key=, or "" if it is absent.
@@ -171,16 +143,6 @@ void http_api::list_settings(const call& c) {
   });
 }
 
-void http_api::schema(const call& c) {
-  allow_parameters(c->req, {"prefix"});
-  require_ready();
-  answer_by_worker(c, [this, c] {
-    c->res.set_content(
-        piece_of(catalog::json_schema(*checks_.catalogs(), directory_parameter(c->req)) + "\n"),
-        "application/schema+json");
-  });
-}
-
 void http_api::summarize_fleet(const call& c) {
   allow_parameters(c->req, {"prefix", "key", "start_after"});
   control::summarize_fleet asked{.start_after = parameter(c->req, "start_after").value_or("")};
@@ -191,22 +153,6 @@ void http_api::summarize_fleet(const call& c) {
   require_ready();
   ask(c, std::move(asked), [this, c](const control::fleet_summary& summary) {
     answer_by_worker(c, [c, summary] { set_fleet(c->res, summary); });
-  });
-}
-
-void http_api::list_processes(const call& c) {
-  allow_parameters(c->req, {"key", "start_after"});
-  control::list_processes asked{optional_key(c->req), number_parameter(c->req, "start_after").value_or(0)};
-  require_ready();
-  ask(c, std::move(asked), [this, c](const control::process_page& page) {
-    answer_by_worker(c, [c, page] {
-      json_writer list('['), json;
-      for (const control::listed_process& one : page.processes) list.raw({}, process_json(one));
-      json.boolean("complete", page.complete).boolean("more", page.truncated);
-      if (page.truncated && !page.processes.empty())
-        json.string("next_start_after", std::to_string(page.processes.back().status.row.id));
-      set_json(c->res, json.raw("processes", list.finish()));
-    });
   });
 }
 

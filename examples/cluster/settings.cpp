@@ -81,6 +81,12 @@ void read_restore(const given_options& given, settings& s) {
     startup::refuse(
         "--replaces, --revisions-above and --keep-revisions are valid only with --restore or "
         "--recover-from: remove them, because the data directory remembers their effect");
+  // The restore would find these too, but --check does not get there.
+  if (s.successor.keep_revisions && (!s.successor.replaces.empty() || s.successor.above != 0))
+    startup::refuse(
+        "--keep-revisions can't be combined with --replaces or --revisions-above: remove one of them");
+  if (!s.successor.replaces.empty() && s.successor.replaces == given.text("cluster"))
+    startup::refuse("--replaces equals --cluster: name the old cluster, and give the new one another name");
 }
 
 constexpr const char* usage_text = R"(usage: confmand --id N --members 1=HOST:PORT,... --http HOST:PORT

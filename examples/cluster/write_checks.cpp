@@ -40,7 +40,7 @@ std::string findings_json(const std::vector<catalog::finding>& all) {
   for (const catalog::finding& one : all) {
     json_writer json;
     if (!one.key.empty()) json.bytes("key", one.key);
-    list.raw({}, json.string("kind", name_of(one.kind)).string("message", one.message).finish());
+    list.raw({}, json.string("kind", name_of(one.kind)).string("text", one.message).finish());
   }
   return list.finish();
 }

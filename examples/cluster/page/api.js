@@ -92,7 +92,7 @@ export async function history(key, limit) {
       ...changeIn(change),
       start: valueIn(change),
       orEarlier: change.orEarlier,
-      kept: change.kept ?? true,
+      kept: change.value_kept ?? true,
       readAt: until >= page.oldest_revision ? until : change.revision,
       newest: !i,
     };

@@ -34,7 +34,7 @@ function showVerdict(tone, messages) {
   if (tone !== 'bad') byId('edit-force').checked = false;
 }
 
-const messagesOf = findings => findings.map(finding => finding.message);
+const messagesOf = findings => findings.map(finding => finding.text);
 
 async function check() {
   const q = question,

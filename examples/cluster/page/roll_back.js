@@ -23,7 +23,7 @@ function wordsFor(error) {
       'Nothing was rolled back, because no process has checked the value in time. ' +
       'Try again, or use Edit to enter the value and skip the checks.'
     );
-  return `Nothing was rolled back. ${error.refusals?.map(one => one.message).join('; ') ?? error.message}`;
+  return `Nothing was rolled back. ${error.refusals?.map(one => one.text).join('; ') ?? error.message}`;
 }
 
 async function onSubmit(event) {

@@ -56,8 +56,9 @@ function shownValue(setting) {
 // For each source: its tone, its word in the summary, and its words in the table.
 const sources = {
   key: ['good', 'up to date', 'Up to date'],
+  default: ['good', 'up to date', 'Up to date'],
   pending: ['active', 'pending', 'Has not applied the last change'],
-  candidate: ['active', 'in a rollout', 'Uses the value of a rollout'],
+  rollout: ['active', 'in a rollout', 'Uses the value of a rollout'],
   refused: ['bad', 'refused', 'Has refused the value'],
   environment: ['unknown', 'from the environment', 'Takes it from the environment'],
   overridden: ['unknown', 'overridden', 'Overrides it in its code'],
@@ -144,7 +145,7 @@ function shownGroup(group) {
   const value = group.value ? [shownShort(group.value)] : [];
   if (group.revision) value.push(' ', quiet(`revision ${group.revision}`));
   else if (!value.length)
-    value.push(quiet(['key', 'refused'].includes(group.source) ? 'default' : 'not known'));
+    value.push(quiet(['default', 'refused'].includes(group.source) ? 'default' : 'not known'));
   return element(
     'tr',
     {},

@@ -222,7 +222,8 @@ class Cluster:
 
             def known(i):
                 keys = self.ask(i, "GET", "/v1/fleet?key=/shop/timeout").json()["keys"]
-                return [(g["source"], g["processes"]) for key in keys for g in key["groups"]] == [("key", 3)]
+                groups = [(g["source"], g["processes"]) for key in keys for g in key["groups"]]
+                return groups in ([("key", 3)], [("default", 3)])
             eventually(lambda: all(map(known, NODES)), "all members know the shops")
             yield
 

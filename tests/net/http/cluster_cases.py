@@ -170,6 +170,9 @@ def a_backup_begins_a_new_cluster(c):
             "a restore over a directory in use")
     c.refused(5, "--restore", file, cluster="http-test", **new)  # the name that the backup's cluster has
     c.refused(5, "--restore", os.path.join(c.directory, "node1.log"), cluster="other", **new)
+    for flags in (("--replaces", "other"), ("--keep-revisions", "--revisions-above", "5")):
+        said = c.refused(5, "--restore", file, *flags, "--check", cluster="other", **new)
+        require(flags[0] in said, "a check of", flags, "gives", said)
     c.start(5, "--restore", file, cluster="other", **new)
     c.wait_ready(5)
     equal(c.ask(5, "GET", "/v1/kv/backup").expect(200).body, b"kept", "a value from the backup")

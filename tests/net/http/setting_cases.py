@@ -17,7 +17,7 @@ def case(function):
 def refusal(answer):
     """The kind and the message of the first refusal."""
     first = answer.expect_problem(422, "bad_value")["refusals"][0]
-    return first["kind"], first["message"]
+    return first["kind"], first["text"]
 
 
 def stored(c, key):
@@ -68,9 +68,6 @@ def settings_are_listed_and_writes_are_validated(c):
             (["/shop/password", "/shop/quota"], True, "/shop/quota"),
             "a page of settings",
         )
-        schema = c.ask(1, "GET", "/v1/schema?prefix=/shop/")
-        schema.expect(200, Content_Type="application/schema+json")
-        require("timeout" in json.loads(schema.body)["properties"], "the schema is", schema.body)
 
         good = c.ask(1, "PUT", "/v1/kv/shop/timeout", b"5s").json()["revision"]
         session = c.ask(1, "POST", "/v1/sessions").json()["session"]
@@ -106,12 +103,8 @@ def settings_are_listed_and_writes_are_validated(c):
             return [(g["source"], g["processes"], g["revision"], g.get("value")) for g in usage["groups"]]
 
         eventually(lambda: groups() == [("refused", 3, good, "5s")], "all processes refuse the value")
-        processes = c.ask(1, "GET", "/v1/processes?key=/shop/timeout").expect(200).json()["processes"]
-        equal(
-            sorted((p["name"], p["usage"]["source"]) for p in processes if p["state"] == "live"),
-            [(f"host-{n}", "refused") for n in (1, 2, 3)],
-            "the processes",
-        )
+        group = c.ask(1, "GET", "/v1/fleet?key=/shop/timeout").json()["keys"][0]["groups"][0]
+        equal(sorted(group["names"]), ["host-1", "host-2", "host-3"], "the processes")
         back = "/v1/rollback?key=/shop/timeout&actor=ann&to="
         c.ask(1, "POST", f"{back}{good}&dry_run=1", If_Match=f'"{bad["revision"]}"').expect(200)
         done = c.ask(1, "POST", f"{back}{good}", If_Match=f'"{bad["revision"]}"').expect(200).json()
@@ -148,15 +141,15 @@ def settings_are_listed_and_writes_are_validated(c):
         started.expect(201)
         for target in (
             "settings",
-            "schema",
             "fleet",
-            "processes?key=/shop/password",
             "rollouts",
             "history/shop/password",
             "history/shop/password?truncate=100",
         ):
             body = c.ask(1, "GET", "/v1/" + target).expect(200).body
             require(b"-secret" not in body + started.body, target, "shows a secret:", body)
+        versions = c.ask(1, "GET", "/v1/history/shop/password").json()["changes"]
+        equal(versions[-1]["value_kept"], False, "a secret's history")
         c.ask(1, "POST", started.headers["Location"] + "/abort").expect(200)
         equal(stored(c, "/shop/password"), "second-secret", "a read of the key")
 
@@ -167,6 +160,7 @@ def rollouts_end_by_themselves_or_by_request(c):
         quota = {"key": "/shop/quota", "value": '{"rate": 13}'}
         outcome = reaches(c, start(c, "actor=ann&stages=1&bake=1m", quota), "rolled_back")
         require("over 5% errors" in outcome["reason"] and outcome["stage"] == 1, outcome)
+        equal((type(outcome["id"]), outcome["revision"]), (int, 0), "the id, and the revision of a promotion")
         equal(stored(c, "/shop/quota"), None, "after a rollback")
         refusal(start(c, "actor=ann", {"key": "/shop/quota", "value": "{"}))
         refusal(start(c, "actor=ann&dry_run=1", {"key": "/shop/quota", "value": '{"burst": 1}'}))
@@ -199,6 +193,7 @@ def rollouts_end_by_themselves_or_by_request(c):
             started = start(c, "actor=ann&bake=1h", erase, i=2).expect(201)
             target = started.headers["Location"]
             c.ask(3, "POST", f"{target}/{action}", Origin="http://example.org").expect(403)
+            c.ask(3, "POST", f"{target}/{action}?actor={'x' * 300}").expect_problem(400, "bad_request")
             for _ in range(2):
                 c.ask(3, "POST", f"{target}/{action}?actor=bob").expect(200)
             c.ask(3, "POST", f"{target}/{other}").expect_problem(409, "rollout_ended")
@@ -220,7 +215,9 @@ def rollouts_end_by_themselves_or_by_request(c):
         ({"key": "/a", "value_base64": "!"},),
     ):
         start(c, "actor=a", *changes).expect_problem(400, "bad_request")
-    for body in (b"", b"[" * 1000000, b'{"changes": "\xff"}'):
+    repeated = b'{"changes": [{"key": "/a", "value": "1", "erase": true, "erase": false}]}'
+    with_nul = json.dumps({"changes": [quota]}).encode() + b"\0more"
+    for body in (b"", b"[" * 1000000, b'{"changes": "\xff"}', repeated, with_nul):
         c.ask(1, "POST", "/v1/rollouts?actor=a", body).expect_problem(400, "bad_request")
 
 
@@ -250,7 +247,7 @@ def a_new_cluster_has_durable_history_unless_it_keeps_the_format(c):
 @case
 def a_restarted_member_says_when_it_knows_the_whole_fleet(c):
     def complete():
-        return [c.ask(LONE, "GET", "/v1/" + route).json().get("complete") for route in ("fleet", "processes")]
+        return c.ask(LONE, "GET", "/v1/fleet").json().get("complete")
 
     with c.alone() as restart:
         eventually(lambda: c.ask(LONE, "GET", "/v1/settings").json()["upgraded"], "the format is raised")
@@ -259,8 +256,8 @@ def a_restarted_member_says_when_it_knows_the_whole_fleet(c):
         at_first = complete()
         # On a busy machine the member's wait may be over. A rollout gets 503 for as long as it lasts.
         if start(c, "actor=a&dry_run=1", {"key": "/a", "value": "1"}, i=LONE).status == 503:
-            equal(at_first, [False, False], "after the start")
-        eventually(lambda: complete() == [True, True], "the member has waited for all processes")
+            equal(at_first, False, "after the start")
+        eventually(complete, "the member has waited for all processes")
 
 
 @case
@@ -269,8 +266,7 @@ def only_a_role_that_may_declare_binds_writes(c):
         with c.alone("--plain-clients", rights), c.shop(LONE):
 
             def has_catalog():
-                listed = c.ask(LONE, "GET", "/v1/processes").json()["processes"]
-                return any(process["program"] == "shop" for process in listed)
+                return b"\nconfman_catalogs 2\n" in c.ask(LONE, "GET", "/metrics").body  # One is confmand's.
 
             eventually(has_catalog, "the catalog is stored")
             c.ask(LONE, "PUT", "/v1/kv/shop/timeout", b"5oo").expect(status)
