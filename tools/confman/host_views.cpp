@@ -67,7 +67,7 @@ void add_hosts(json_line& json, const survey& all) {
     row.version().empty() ? json.number("version", std::nullopt) : json.text("version", row.version());
     if (row.answer) {
       const host_usage& usage = row.answer->host->health.usage;
-      json.number("led_keys", usage.led_keys).number("bytes", usage.bytes);
+      json.number("led_keys", usage.led_keys).number("map_bytes", usage.bytes);
     }
     json.end();
   }
@@ -223,7 +223,7 @@ void add_hosts_status(json_line& json, const survey& all) {
   const queue_use size = best.figures.queue(queue_kind::state);
   json.end().object("config").text("condition", to_string(view.health.directory.condition));
   json.number("revision", best.node.applied.value()).number("keys", best.figures.keys);
-  json.number("bytes", size.used).number("limit_bytes", size.bound).end();
+  json.number("map_bytes", size.used).number("limit_bytes", size.bound).end();
 }
 
 std::vector<partition_id> select_partitions(const host_view& view, node_id host, bool only_problems) {

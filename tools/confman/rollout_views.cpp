@@ -42,6 +42,11 @@ std::string stage_cell(const rollout::status& one) {
   return fmt::format("{}/{}", one.stage_index, one.planned.stages.size() - 1);
 }
 
+// A member lists only the first changes.
+std::uint64_t changed_keys(const rollout::status& one) {
+  return one.changes.size() + one.more_changes;
+}
+
 std::string cohort_in_words(const rollout::cohort_counts& cohort) {
   std::string text = fmt::format("in use by {} of {}", with_commas(cohort.in_use),
                                  counted(cohort.size, "process", "processes"));
@@ -74,8 +79,7 @@ std::optional<rollout::plan> rollout_plan_of(const invocation& asked) {
 
 void add_rollout(json_line& json, const rollout::status& one) {
   std::vector<std::string> stages;
-  for (const rollout::stage& each : one.planned.stages)
-    if (each.kind != rollout::stage_kind::trial) stages.push_back(rollout::stage_text(each));
+  for (const rollout::stage& each : one.planned.stages) stages.push_back(rollout::stage_text(each));
   json.number("id", one.id).text("state", rollout::phase_name(one.state)).text("reason", one.reason);
   json.number("revision", one.state == phase::promoted ? std::optional(one.revision) : std::nullopt);
   json.number("stage", one.stage_index).texts("stages", stages).number("bake_ms", one.planned.bake_ms);
@@ -88,7 +92,7 @@ void add_rollout(json_line& json, const rollout::status& one) {
   json.number("unknown", cohort.unknown).number("left", cohort.left).end().array("changes");
   for (const rollout::key_change& c : one.changes)
     json.object().bytes("key", c.key).bytes("value", c.value).number("base_revision", c.base_revision).end();
-  json.end();
+  json.end().number("more_changes", one.more_changes);
 }
 
 std::string rollouts_view(const std::vector<rollout::status>& all, bool json) {
@@ -101,7 +105,7 @@ std::string rollouts_view(const std::vector<rollout::status>& all, bool json) {
   table rows{{"ID", "STATE", "STAGE", "STARTED", "ACTOR", "KEYS", "REASON"}};
   for (const rollout::status& one : all) {
     std::string keys = one.changes.empty() ? "" : one.changes[0].key;
-    if (one.changes.size() > 1) keys += fmt::format(",+{}", one.changes.size() - 1);
+    if (changed_keys(one) > 1) keys += fmt::format(",+{}", changed_keys(one) - 1);
     rows.push_back({std::to_string(one.id), std::string(rollout::phase_name(one.state)), stage_cell(one),
                     utc_time(one.started_at), word_or_nothing(one.actor), word_or_nothing(keys),
                     phrase_or_nothing(one.reason)});
@@ -129,6 +133,7 @@ std::string rollout_view(const rollout::status& one, bool json) {
       {"comment", phrase_or_nothing(one.comment)}};
   for (const rollout::key_change& c : one.changes)
     rows.push_back({c.value ? "put" : "erase", word(c.key) + (c.value ? ' ' + phrase(*c.value) : "")});
+  if (one.more_changes != 0) rows.push_back({"and", counted(one.more_changes, "more key")});
   return aligned(rows);
 }
 
@@ -143,7 +148,7 @@ std::string rollout_progress(const rollout::status& one) {
 }
 
 std::string rollout_outcome(const rollout::status& one) {
-  const bool several = one.changes.size() > 1;
+  const bool several = changed_keys(one) > 1;
   if (one.state == phase::promoted)
     return fmt::format("rollout {} promoted{}: revision {}", one.id,
                        one.reason.empty() ? "" : " (" + printable(one.reason) + ')', one.revision);

@@ -16,6 +16,7 @@ namespace confman::cli {
 namespace {
 
 catalog::entry read_catalog_file(const std::string& path) {
+  if (path.empty()) wrong_usage("the name of the catalog file is empty");
   // A file that somebody has formatted is longer than the limit of a catalog, which the parser reports.
   const std::string text = read_input(path, 16 * detail::max_catalog_bytes);
   result<catalog::entry> parsed = catalog::parse_entry(without_mark(text));
@@ -37,6 +38,9 @@ std::string prefix_argument(const invocation& asked) {
 void list_settings(const invocation& asked) {
   const std::string prefix = asked.has("schema") ? asked.directory(0) : prefix_argument(asked);
   const std::string program = asked.text("program");
+  // An unset shell variable must not select all programs.
+  if (asked.has("program") && program.empty())
+    wrong_usage("--program is empty: name one, or leave the flag out");
   std::optional<cluster> in;
   std::vector<catalog::entry> catalogs;
   if (asked.has("catalog")) {
@@ -132,7 +136,7 @@ void forget_settings(const invocation& asked) {
   // An unset shell variable must not select all versions.
   if (std::ranges::any_of(asked.arguments, &std::string::empty)) wrong_usage("PROGRAM or VERSION is empty");
   const std::string title =
-      word(request.program) + (request.version.empty() ? "" : ' ' + word(request.version));
+      short_word(request.program) + (request.version.empty() ? "" : ' ' + short_word(request.version));
   cluster in(asked);
   require_upgrade(in, "`confman settings forget`");
   const result<control::done> done = in.ask(request);

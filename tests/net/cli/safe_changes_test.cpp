@@ -147,7 +147,11 @@ TEST_CASE("cli: the outcome of a rollout") {
         "rollout 1207 rolled back in stage 2: 4 of 310 unhealthy (host-7: over 5% errors). The key was not "
         "changed");
   CHECK(rollout_exit_code(one) == exit_code::no);
-  check_contains(rollout_view(one, true), R"("revision":null,"stage":2,"stages":["1","100%"])");
+  check_contains(rollout_view(one, true), R"("revision":null,"stage":2,"stages":["trial","1","100%"])");
+  one.more_changes = 7;
+  check_contains(rollout_view(one, true), R"("more_changes":7)");
+  check_contains(rollout_view(one, false), "7 more keys");
+  check_contains(rollouts_view({one}, false), "/a,+7");
   one.state = rollout::phase::unanswered;
   CHECK(rollout_exit_code(one) == exit_code::not_done);
   one.state = rollout::phase::promoted;
