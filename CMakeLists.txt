@@ -32,6 +32,8 @@ option(CONFMAN_CCACHE "Compile through ccache where it is installed" OFF)
 option(CONFMAN_LIBRARY_BATCHES "Compile the library in two pieces: less in all, more after a change" OFF)
 option(CONFMAN_PCH "Compile tests, examples and tools with one precompiled header" OFF)
 option(CONFMAN_OPTIMISE_LOOPS "In an unoptimised build, optimise the code that the tests spend time in" OFF)
+# These two only speed up confman's own tests, and may change in any release.
+mark_as_advanced(CONFMAN_PCH CONFMAN_OPTIMISE_LOOPS)
 option(CONFMAN_FUZZ "Build the fuzz targets with libFuzzer (clang only)" OFF)
 set(CONFMAN_SANITIZE "" CACHE STRING "Sanitizers for confman's own build: address,undefined or thread")
 
