@@ -43,8 +43,8 @@ struct restore_options {
 // Errors: Nothing has changed after bad_option or bad_address (validate() fails, o.join is set, o.cluster is
 // empty or the backup's, `how` is invalid, or the first revision would reach 2^52), snapshot_damaged,
 // format_unsupported, directory_not_empty, or storage_failed while reading the file. After sync_failed, or
-// storage_failed while writing (a full disk, for example), o.directory may hold partial data. Remove it and
-// call restore() again.
+// storage_failed while writing (a full disk, for example), the call removes the files that it has written, so
+// you can repeat it. If that fails too, or the process is killed, empty o.directory first.
 [[nodiscard]] CONFMAN_DECL failure restore(const std::string& backup, const options& o,
                                            const restore_options& how = {});
 
@@ -96,7 +96,8 @@ struct partitioned_recovery_report : recovery_report {
 // o.self is the new voter's id, which may be the old one, and o.members must list only that voter.
 // o.directory must be missing or empty, and o.cluster must be a new name. For the name and `how`, see
 // restore(). The call copies the survivor's files to o.directory + ".recovery", and removes that copy at the
-// end. It blocks, and any thread may call it.
+// end. If it cannot create that directory, it uses the system's temporary directory. `survivor` may be on a
+// read-only file system, except on Windows. The call blocks, and any thread may call it.
 //
 // If `survivor` belongs to a partitioned_map, the call acts like the overload below with that one directory
 // and the old cluster's numbers of partitions and replicas. A host may have only some of the partitions. The
@@ -105,7 +106,7 @@ struct partitioned_recovery_report : recovery_report {
 // Errors: Nothing has changed after bad_option (also if `survivor` is not a data directory, or holds no
 // data), bad_address, directory_not_empty, directory_in_use (the survivor is running), log_damaged,
 // snapshot_damaged, format_unsupported, or storage_failed while reading. After sync_failed, or storage_failed
-// while writing, o.directory may hold partial data.
+// while writing, the call removes its files as restore() does.
 [[nodiscard]] CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& survivor,
                                                                          const options& o,
                                                                          lost_writes confirmation,

@@ -267,6 +267,22 @@ TEST_CASE_FIXTURE(with_backup,
   CHECK_FALSE(std::filesystem::exists(alone().directory));
 }
 
+TEST_CASE_FIXTURE(with_backup,
+                  "a recovery replaces the copy of one that was killed, but not of a running one") {
+  const std::string left = alone().directory + ".recovery";
+  std::filesystem::create_directories(left + "/copy");
+  std::ofstream(left + "/copy/identity") << "half";
+  {
+    native_file_system fs;
+    const auto running = fs.lock(left + "/confman-recovery.lock");
+    REQUIRE(running);
+    CHECK(recover_lost_majority(c.directory(1), alone(), confirmed).error().code == errc::directory_in_use);
+  }
+  const auto made = recover_lost_majority(c.directory(1), alone(), confirmed);
+  CHECK_MESSAGE(made, made.error().what);
+  CHECK_FALSE(std::filesystem::exists(left));
+}
+
 TEST_CASE("a survivor whose log is damaged is refused") {
   temporary_directory directory;
   options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "1");

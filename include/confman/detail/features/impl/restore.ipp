@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <atomic>
+#include <filesystem>
 #include <memory>
 #include <optional>
+#include <random>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -16,6 +18,7 @@
 #include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/partition/backup_file.hpp"
+#include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/restore.hpp"
 
@@ -79,30 +82,47 @@ inline failure same_cluster(const std::string& where, const options& o) {
                   o.cluster, where)};
 }
 
+// Empties a new directory after a disk error, so that the call can be repeated and no member starts from
+// half of its files. Returns `outcome`.
+inline failure undo_after_disk_error(const std::string& directory, failure outcome) {
+  if (outcome.code != errc::storage_failed && outcome.code != errc::sync_failed) return outcome;
+  native_file_system fs;
+  const std::string lock = directory + '/' + log_format::lock_name;
+  if (name_is_taken(lock) && fs.lock(lock).error().code == errc::directory_in_use) return outcome;
+  // Without this file a member refuses the others, so the removal may be interrupted.
+  (void)fs.remove(directory + '/' + log_format::identity_name);
+  if (const auto names = fs.list_directory(directory))
+    for (const std::string& name : *names)
+      if (!made_by_the_system(name)) (void)fs.remove(directory + '/' + name);
+  return outcome;
+}
+
 // A temporary copy of a data directory. The destructor removes it if copy_from() has created it.
 class scratch_directory {
  public:
-  explicit scratch_directory(std::string path) : path_(std::move(path)) {}
+  explicit scratch_directory(const std::string& new_directory)
+      : root_(without_slashes(new_directory) + ".recovery") {}
   scratch_directory(const scratch_directory&) = delete;
   scratch_directory& operator=(const scratch_directory&) = delete;
   ~scratch_directory() {
-    if (made_) remove_tree(path_);
+    if (!lock_) return;
+    lock_.reset();
+    remove_tree(root_);
   }
-  [[nodiscard]] const std::string& path() const noexcept { return path_; }
+  [[nodiscard]] std::string path() const { return root_ + "/copy"; }
 
   // Copies the files of the data directory `from`, except its lock file.
   [[nodiscard]] failure copy_from(const std::string& from) {
-    if (failure f = check_directory_is_new(path_)) return f;
-    native_file_system fs;
-    if (failure f = fs.make_directory(path_)) return broken(f.what);
-    made_ = true;
-    const result<std::vector<std::string>> names = fs.list_directory(from);
+    if (failure f = claim()) return f;
+    remove_tree(path());  // An interrupted recovery may have left its copy.
+    if (failure f = fs_.make_directory(path())) return broken(f.what);
+    const result<std::vector<std::string>> names = fs_.list_directory(from);
     if (!names) return broken(names.error().what);
     for (const std::string& name : *names) {
       const std::string file = from + '/' + name;
       const file_kind kind = kind_of_file(file);
       if (name == log_format::lock_name || kind == file_kind::directory || kind == file_kind::other) continue;
-      const std::string why = copy_to_new_file(file, path_ + '/' + name);
+      const std::string why = copy_to_new_file(file, path() + '/' + name);
       if (!why.empty()) return broken(fmt::format("copy '{}': {}", file, why));
     }
     return {};
@@ -112,8 +132,35 @@ class scratch_directory {
   [[nodiscard]] static failure broken(const std::string& what) {
     return {errc::storage_failed, fmt::format("recovery: can't {}; nothing was changed", what)};
   }
-  std::string path_;
-  bool made_ = false;
+
+  // The new directory may be a mounted volume whose parent is not writable, as in a container.
+  [[nodiscard]] failure make_root() {
+    const failure beside = fs_.make_directory(root_);
+    if (!beside) return {};
+    std::error_code unusable;
+    const std::string temporary = from_path(std::filesystem::temp_directory_path(unusable));
+    std::random_device random;
+    root_ = fmt::format("{}/confman-{:08x}{:08x}.recovery", without_slashes(temporary), random(), random());
+    if (!unusable && !name_is_taken(root_) && !fs_.make_directory(root_)) return {};
+    return broken(beside.what + ". Alternatively, make the system's temporary directory (TMPDIR) writable");
+  }
+
+  // The lock file tells a directory that a recovery has left from one of the user's.
+  [[nodiscard]] failure claim() {
+    if (!name_is_taken(root_))
+      if (failure f = make_root()) return f;
+    const std::string mark = root_ + "/confman-recovery.lock";
+    if (!name_is_taken(mark))
+      if (failure f = check_directory_is_new(root_)) return f;
+    result<native_file_system::file> locked = fs_.lock(mark);
+    if (!locked) return locked.error();
+    lock_ = *std::move(locked);
+    return {};
+  }
+
+  std::string root_;
+  native_file_system fs_;
+  std::optional<native_file_system::file> lock_;
 };
 
 inline result<log_format::identity> read_identity(const std::string& directory) {
@@ -313,12 +360,10 @@ inline failure write_replaces(const std::string& directory, const restore_option
 inline failure create_member(const std::string& file, const std::string& directory, const node_options& n,
                              const restore_options& how) {
   native_file_system fs;
-  if (how.keep_revisions) {
-    const auto made = import_snapshot(fs, file, directory, n.log, n.members);
-    return made ? failure{} : made.error();
-  }
-  if (failure f = import_with_skip(file, directory, n, how.above)) return f;
-  return write_replaces(directory, how);
+  const failure f = how.keep_revisions
+                        ? failure(import_snapshot(fs, file, directory, n.log, n.members).error())
+                        : import_with_skip(file, directory, n, how.above);
+  return undo_after_disk_error(directory, f ? f : write_replaces(directory, how));
 }
 
 // The file system's own error would blame the data directory.
@@ -403,7 +448,7 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
     return detail::same_cluster("'" + survivor + "'", o);
   const auto lock = fs.lock(survivor + '/' + detail::log_format::lock_name);
   if (!lock) return lock.error();
-  detail::scratch_directory scratch(detail::without_slashes(o.directory) + ".recovery");
+  detail::scratch_directory scratch(o.directory);
   if (failure f = scratch.copy_from(survivor)) return f;
   const auto state = detail::load_survivor(survivor, scratch.path(), *who, n->members);
   if (!state) return state.error();

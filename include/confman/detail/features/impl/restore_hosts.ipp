@@ -53,15 +53,14 @@ inline failure create_founder(const result<restored_founder>& founder, const opt
   disk.log = n.log;
   disk.log.cluster = of_other_kind(cluster_of_name(o.cluster));
   disk.snapshots = n.snapshots;
-  if (failure f = write_founder(std::make_shared<native_file_system>(), o.directory, disk, *founder))
-    return f;
-  return write_replaces(o.directory, how);
+  const failure f = write_founder(std::make_shared<native_file_system>(), o.directory, disk, *founder);
+  return undo_after_disk_error(o.directory, f ? f : write_replaces(o.directory, how));
 }
 
 // Opening a data directory modifies it, so this function reads a copy.
 inline failure add_survivor(survivor_choice& choice, const std::string& survivor,
-                            const log_format::identity& who, const std::string& copy) {
-  scratch_directory scratch(copy);
+                            const log_format::identity& who, const std::string& new_directory) {
+  scratch_directory scratch(new_directory);
   if (failure f = scratch.copy_from(survivor)) return f;
   host_disk_options disk;
   disk.log.cluster = who.cluster;
@@ -74,8 +73,8 @@ inline failure add_survivor(survivor_choice& choice, const std::string& survivor
   };
   const std::atomic<bool> never{false};
   recovered_host found;
-  const auto opened =
-      host_disk<native_file_system>::open(std::make_shared<native_file_system>(), copy, disk, never, found);
+  const auto opened = host_disk<native_file_system>::open(std::make_shared<native_file_system>(),
+                                                          scratch.path(), disk, never, found);
   const failure f = opened ? choice.add(who.node, std::move(found)) : opened.error();
   return f ? failure(f.code, fmt::format("recovery: in the copy of '{}': {}", survivor, f.what)) : f;
 }
@@ -108,8 +107,7 @@ inline result<survived_cluster> load_survivors(const std::vector<std::string>& s
   }
   survivor_choice choice;
   for (std::size_t i = 0; i < all.size(); ++i)
-    if (failure f = add_survivor(choice, survivors[i], all[i], without_slashes(o.directory) + ".recovery"))
-      return f;
+    if (failure f = add_survivor(choice, survivors[i], all[i], o.directory)) return f;
   return choice.finish();
 }
 

@@ -266,6 +266,9 @@ CONFMAN_DECL result<posix_file_system::file> posix_file_system::lock(const std::
   const auto directory = std::make_shared<file>(held, parent);
   // In that directory, whatever the path leads to by now.
   int descriptor = detail::open_with_retry("open", path, held, name, O_RDWR);
+  // A recovery only reads its survivor, which the kernel may have remounted read-only after a disk error.
+  if (descriptor < 0 && errno == EROFS)
+    descriptor = detail::open_with_retry("open", path, held, name, O_RDONLY);
   const bool made = descriptor < 0 && errno == ENOENT;
   if (made) descriptor = detail::open_with_retry("open", path, held, name, O_RDWR | O_CREAT);
   if (descriptor < 0) return detail::disk_failure("open", path, errno);
