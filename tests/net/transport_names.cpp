@@ -154,6 +154,10 @@ TEST_CASE("where a name stood is remembered while the name server is away") {
 TEST_CASE("an own name that isn't known yet is listened at when it is") {
   asio::io_context io;
   const auto names = std::make_shared<name_server>();
+  SUBCASE("it has no address") {}
+  SUBCASE("it still has the machine's previous address") {
+    names->set("me.example", {ip("192.0.2.1")});
+  }
   named_node b(io, 2, names);
   tcp_options options;
   {

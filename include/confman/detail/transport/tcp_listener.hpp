@@ -5,6 +5,7 @@
 #include <asio/io_context.hpp>
 #include <asio/ip/tcp.hpp>
 #include <asio/steady_timer.hpp>
+#include <chrono>
 #include <cstdint>
 #include <list>
 #include <memory>
@@ -25,7 +26,7 @@ namespace confman::detail {
                                                                    const security* tls);
 
 // The listen address may be a name: then it is looked up, which nobody waits for longer than a moment, and
-// the port is taken as soon as the name is known.
+// the port is taken as soon as the name is known. It is looked up again if the machine loses that address.
 //
 // With clients or TLS, the tcp_acceptor has its own thread. Accepts and handshakes then take no time from the
 // transport's executor, and no member's message waits behind them.
@@ -64,6 +65,9 @@ class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
   [[nodiscard]] failure open_any(const host_addresses& found);
   [[nodiscard]] failure open_at(const asio::ip::tcp::endpoint& endpoint);
   [[nodiscard]] bool own_name() const;
+  [[nodiscard]] bool is_local(const asio::ip::address& ip) const;
+  void follow_name();
+  void follow_name_after(std::chrono::milliseconds pause);
   void look_up();
   void look_up_later(const failure& why);
   void open_tcp_acceptor();

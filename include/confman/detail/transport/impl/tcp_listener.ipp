@@ -76,6 +76,15 @@ CONFMAN_DECL failure tcp_listener::make_tcp_acceptor() try {
   return {error.code(), "can't start the thread that accepts connections: " + with_advice(error.code())};
 }
 
+// Returns false only if it is certain that no interface of this machine has the address.
+CONFMAN_DECL bool tcp_listener::is_local(const asio::ip::address& ip) const {
+  const asio::ip::tcp::endpoint any_port(ip, 0);
+  tcp_socket probe(context_->executor);
+  std::error_code error = open_socket(probe, any_port.protocol());
+  if (!error) probe.bind(any_port, error);
+  return !foreign_address(error);
+}
+
 CONFMAN_DECL failure tcp_listener::begin() {
   const tcp_options& options = context_->options;
   const result<host_port> address = parse_address(options.listen);
@@ -85,7 +94,12 @@ CONFMAN_DECL failure tcp_listener::begin() {
   if (const auto ip = numeric_address(wanted_.host)) return open_at({*ip, wanted_.port});
   const std::optional<result<host_addresses>> found =
       context_->names->ask_briefly(wanted_.host, own_name_timeout);
-  if (found && *found) return open_any(**found);
+  if (found && *found) {
+    // After a move, the name server may still have this machine's previous address.
+    const auto local = [this](const asio::ip::address& ip) { return ip.is_loopback() || is_local(ip); };
+    return own_name() && std::none_of((*found)->begin(), (*found)->end(), local) ? failure()
+                                                                                 : open_any(**found);
+  }
   // An own name may become known yet, as a container's does; another one is a slip.
   if (!found || own_name()) return {};
   return {errc::bad_address,
@@ -136,7 +150,7 @@ CONFMAN_DECL void tcp_listener::start(tcp_acceptor::member_handler accepted) {
   port_acceptor_->hand_members_to(std::move(accepted));
   if (loop_) expecting_ = asio::prefer(context_->executor, asio::execution::outstanding_work.tracked);
   open_tcp_acceptor();
-  if (places_.empty()) look_up();
+  if (!numeric_address(wanted_.host)) follow_name();
 }
 
 // It looks at the bound addresses, since a name may stand for loopback, or be resolved after the start.
@@ -175,10 +189,27 @@ CONFMAN_DECL void tcp_listener::stop() {
   expecting_.reset();
 }
 
+// The machine may lose its address while the member runs, for example to a new DHCP lease.
+CONFMAN_DECL void tcp_listener::follow_name() {
+  for (const asio::ip::tcp::endpoint& place : places_) {
+    if (place.address().is_loopback()) return;
+    if (is_local(place.address())) return follow_name_after(std::chrono::seconds(2));
+  }
+  look_up();
+}
+
+CONFMAN_DECL void tcp_listener::follow_name_after(std::chrono::milliseconds pause) {
+  timer_.expires_after(pause);
+  timer_.async_wait([self = shared_from_this()](std::error_code error) {
+    if (!error && !self->stopped_) self->follow_name();
+  });
+}
+
 CONFMAN_DECL void tcp_listener::look_up() {
   context_->names->ask(wanted_.host, weak_from_this(), [this](const result<host_addresses>& found) {
     if (stopped_) return;
-    if (const failure error = found ? open_any(*found) : found.error()) look_up_later(error);
+    if (const failure error = found ? open_any(*found) : found.error()) return look_up_later(error);
+    follow_name_after(std::chrono::seconds(2));
   });
 }
 
@@ -188,10 +219,7 @@ CONFMAN_DECL void tcp_listener::look_up_later(const failure& why) {
        "node " + std::to_string(context_->options.self.value()) + " can't accept connections at '" +
            context_->options.listen + "' yet, so no peer can reach it: " + why.what +
            ". The member keeps retrying; to avoid the name lookup, set options.listen to 0.0.0.0:PORT"});
-  timer_.expires_after(std::chrono::milliseconds(500));
-  timer_.async_wait([self = shared_from_this()](std::error_code error) {
-    if (!error && !self->stopped_) self->look_up();
-  });
+  follow_name_after(std::chrono::milliseconds(500));
 }
 
 CONFMAN_DECL std::optional<asio::ip::address> tcp_listener::only_loopback() const {
