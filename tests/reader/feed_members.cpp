@@ -115,6 +115,21 @@ TEST_CASE("members: a remembered address that has passed to another cluster is n
   CHECK(r.core->cluster().name == "test");
 }
 
+TEST_CASE("members: a reader behind a load balancer leaves one that is cut off") {
+  world w;
+  process& first = w.add_member("balancer");
+  w.put("/k", "1");
+  process& r = w.add_reader("r", from({"balancer"}));
+  REQUIRE(w.within(5s, [&] { return r.value("/k") == "1"; }));
+  first.cut_off = true;
+  w.put("/k", "2");
+  w.run(60s);
+  CHECK(r.value("/k") == "1");
+  CHECK(r.dials < 30);
+  w.add_member("balancer");  // New connections reach this one.
+  CHECK(w.within(15s, [&] { return r.value("/k") == "2"; }));
+}
+
 TEST_CASE("members: a reader returns to them, however many stale relays answer") {
   world w;
   process& m = w.add_member("m");

@@ -77,6 +77,35 @@ TEST_CASE("client: with wait_for_cluster its calls and watches wait for a cluste
   CHECK(written.get().revision > *watch.wait_until_begun());
 }
 
+TEST_CASE("client: it reconnects while the name server is away, but not to a name that was withdrawn") {
+  served_cluster cluster(1);
+  faulty_relay proxy(cluster.address(1));
+  client_options o = patient({"member.test:" + std::to_string(parse_address(proxy.address())->port)});
+  o.learn_members = false;
+  enum class server : std::uint8_t { answers, refuses, hangs, denies };
+  const auto state = std::make_shared<std::atomic<server>>(server::answers);  // Lookups outlive the client.
+  o.look_up = [state](const std::string&) -> result<host_addresses> {
+    while (*state == server::hangs) std::this_thread::sleep_for(5ms);
+    if (*state == server::refuses)
+      return failure(std::make_error_code(std::errc::resource_unavailable_try_again), "no name server");
+    if (*state == server::denies) return failure(errc::bad_address, "no such name");
+    return host_addresses{asio::ip::address_v4::loopback()};
+  };
+  client c(o);
+  c.put("/k", "1");
+  const auto read_after = [&](server next) {
+    *state = next;
+    proxy.cut();
+    failure why;
+    (void)c.get("/k", why);
+    return why;
+  };
+  CHECK_ENDS(read_after(server::refuses), std::error_code());
+  CHECK_ENDS(read_after(server::hangs), std::error_code());
+  *state = server::denies;
+  CHECK(eventually([&] { return read_after(server::denies).code == errc::unreachable; }));
+}
+
 #if !defined(__APPLE__)  // macOS has no loopback address but 127.0.0.1
 TEST_CASE("client: an address of a name that hangs does not hide the others") {
   served_cluster cluster(1);
@@ -94,6 +123,30 @@ TEST_CASE("client: an address of a name that hangs does not hide the others") {
   CHECK(client(o).put("/large", std::string(100'000, 'v')).revision != 0);
 }
 #endif
+
+TEST_CASE("client: behind a load balancer it leaves a member that has no leader") {
+  served_cluster cluster;
+  const std::uint64_t removed = cluster.follower();
+  const std::uint64_t other = removed % 3 + 1;
+  faulty_relay balancer(cluster.address(removed));
+  client_options o = behind(balancer);
+  o.silence_timeout = 2s;
+  collected<std::string> values;
+  client c(o);
+  const client_watch watch = c.watch("/k", [&](const change_batch& b) {
+    for (const change& one : b.changes) values.add(std::string(one.entry.value()));
+  });
+  REQUIRE(watch.wait_until_begun());
+  balancer.lead_to(cluster.address(other));
+  client admin(patient({cluster.address(other)}));
+  REQUIRE(eventually([&] {
+    (void)admin.change_members({{member_change::action::remove, {node_id(removed), {}, {}, 1}}});
+    return !cluster[other].members().contains(node_id(removed));
+  }));
+  REQUIRE(eventually([&] { return !cluster[removed].status().leader; }));
+  admin.put("/k", "1");
+  CHECK(values.reaches(1));
+}
 
 }  // namespace
 }  // namespace confman::testing

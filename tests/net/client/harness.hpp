@@ -108,7 +108,7 @@ class faulty_relay {
   };
 
   explicit faulty_relay(const std::string& member, mode first = mode::pass)
-      : to_(asio::ip::address_v4::loopback(), parse_address(member)->port), mode_(first) {
+      : to_(parse_address(member)->port), mode_(first) {
     accept();
   }
   ~faulty_relay() {
@@ -125,6 +125,8 @@ class faulty_relay {
   void cut_after(std::size_t bytes) { cut_at_ = answered_ + bytes; }
   // Returns whether cut_after() has ended a connection.
   [[nodiscard]] bool has_cut() const { return cut_at_ == 0; }
+  // New connections go to this member, as behind a load balancer.
+  void lead_to(const std::string& member) { to_ = parse_address(member)->port; }
   // Ends the connections that there are; new ones get `next`.
   void cut(mode next = mode::pass) {
     std::promise<void> done;
@@ -160,12 +162,13 @@ class faulty_relay {
       pair->sockets[0].set_option(tcp::no_delay(true), error);
       if (mode_ != mode::pass && mode_ != mode::lose_answers && mode_ != mode::only_welcome)
         return pump(pair, 0);
-      pair->sockets[1].async_connect(to_, [this, pair](std::error_code failed) {
-        if (failed) return pair->close();
-        pair->sockets[1].set_option(tcp::no_delay(true), failed);
-        pump(pair, 0);
-        pump(pair, 1);
-      });
+      pair->sockets[1].async_connect({asio::ip::address_v4::loopback(), to_.load()},
+                                     [this, pair](std::error_code failed) {
+                                       if (failed) return pair->close();
+                                       pair->sockets[1].set_option(tcp::no_delay(true), failed);
+                                       pump(pair, 0);
+                                       pump(pair, 1);
+                                     });
     });
   }
   void pump(const std::shared_ptr<joined>& pair, std::size_t from) {
@@ -198,7 +201,7 @@ class faulty_relay {
   running_context loop_;
   tcp::acceptor entrance_{loop_.io(), {asio::ip::address_v4::loopback(), 0}};
   const std::uint16_t port_ = entrance_.local_endpoint().port();
-  const tcp::endpoint to_;
+  std::atomic<std::uint16_t> to_;  // a port of 127.0.0.1
   std::atomic<mode> mode_;
   std::atomic<unsigned> connections_{0};
   std::atomic<std::size_t> answered_{0};

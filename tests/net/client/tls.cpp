@@ -79,6 +79,36 @@ TEST_CASE(
   CHECK(!plain[1].get("/billing/refused"));
 }
 
+TEST_CASE("client: its watch waits while certificates are refused, and resumes after their renewal") {
+  const certificates old("1 billing"), next("1 billing");
+  const std::shared_ptr<security> of_member = old.of("member-1"), of_client = old.of("client-billing");
+  served_cluster cluster(1, [&](options& o) {
+    o.tls = of_member;
+    o.clients.roles["billing"] = {.read = {"/"}};
+  });
+  const auto renew = [&](const std::string& stem, security& loaded) {
+    for (const std::string& name : {stem + ".crt", stem + ".key", std::string("ca.crt")})
+      std::ofstream(old.path(name), std::ios::binary)
+          << std::ifstream(next.path(name), std::ios::binary).rdbuf();
+    REQUIRE_GOOD(loaded.reload());
+  };
+  client_options o = patient({cluster.address(1)});
+  o.tls = of_client;
+  collected<std::string> values;
+  client c(o);
+  const client_watch watch = c.watch("/k", [&](const change_batch& b) {
+    for (const change& one : b.changes) values.add(std::string(one.entry.value()));
+    if (b.error) values.add(b.error.what);
+  });
+  REQUIRE(watch.wait_until_begun());
+  renew("member-1", *of_member);
+  REQUIRE(eventually([&] { return c.status().error().code == errc::bad_certificate; }));
+  cluster[1].put("/k", "1");
+  renew("client-billing", *of_client);
+  REQUIRE(values.reaches(1));
+  CHECK(values.all() == std::vector<std::string>{"1"});
+}
+
 #if !defined(_WIN32)  // where links need a privilege, and mingw-w64 makes none
 TEST_CASE("client: its watch and lock go on while the authority changes, in files swapped by a link") {
   namespace fs = std::filesystem;

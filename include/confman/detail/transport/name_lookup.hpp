@@ -43,6 +43,9 @@ class name_lookup : public std::enable_shared_from_this<name_lookup> {
                                                                std::chrono::milliseconds timeout);
   // What the last successful look-up found; empty if there was none.
   [[nodiscard]] CONFMAN_DECL host_addresses last_good(const std::string& host) const;
+  // Returns last_good(), unless the name server has since said that the name does not exist. Its address may
+  // then belong to somebody else.
+  [[nodiscard]] CONFMAN_DECL host_addresses still_good(const std::string& host) const;
   CONFMAN_DECL void stop();
 
  private:
@@ -58,6 +61,7 @@ class name_lookup : public std::enable_shared_from_this<name_lookup> {
   };
   struct name {
     bool under_way = false;
+    bool withdrawn = false;  // The name server's last answer had no address.
     host_addresses good;
     std::vector<waiter> waiting;
   };

@@ -103,6 +103,9 @@ CONFMAN_DECL bool client_core::gives_up(client_call& call, turn_state& look) {
   const bool waits = call.record.in_doubt || (look.now < call.waits_until && roster_.met_any()) ||
                      (options_.wait_for_cluster && !closes_at_);
   if (!*look.given_up || (waits && !needs_operator(look.given_up->code))) return false;
+  // An expired certificate can be renewed without a restart, so an established watch waits for that.
+  const bool watches = call.record.kind == call_kind::watch && call.waits_until == client_time::max();
+  if (watches && look.given_up->code == errc::bad_certificate) return false;
   fail(call, *look.given_up);
   return true;
 }

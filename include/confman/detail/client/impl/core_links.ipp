@@ -113,6 +113,13 @@ CONFMAN_DECL void client_core::dial_bulk(client_link& beside, client_time now) {
                    {.cluster = beside.welcome().cluster, .bulk = true, .skipped = skipped});
 }
 
+// Returns whether the address of a link is not its member's own, so that it may lead to other members too.
+[[nodiscard]] inline bool may_be_load_balancer(const client_link& link) {
+  const configuration& members = link.welcome().members;
+  const member* const reached = members.find_member(link.member.id);
+  return members.ids().size() > 1 && (!reached || reached->address != link.member.address);
+}
+
 // Dials a member if the calls, the leases or the knowledge of the membership need one.
 CONFMAN_DECL void client_core::find_members(turn_state& look) {
   if (look.wants_members && !find(learning_))
@@ -130,6 +137,12 @@ CONFMAN_DECL void client_core::find_members(turn_state& look) {
   if (look.wants_member) {
     if (std::none_of(links_.begin(), links_.end(), [](const link_pointer& link) { return link->welcomed(); }))
       for (const std::string& address : heard_of_) roster_.hear_of(address);
+    // The members' own addresses may be unreachable from here. Another connection may get a better member.
+    for (const link_pointer& link : links_)
+      if (options_.addresses.size() == 1 && link->welcomed() && !link->member.turn &&
+          link->member.from == known_member::origin::given && roster_.cut_off(link->member, look.now) &&
+          may_be_load_balancer(*link))
+        roster_.stands_for(link->member, link->welcome().members.ids().size());
   } else if (look.lacks_standby) {
     except = serves->id;
   } else if (keeps_track && !serves) {

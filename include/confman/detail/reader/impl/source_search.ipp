@@ -95,7 +95,10 @@ CONFMAN_DECL bool reader_core::ask_another(bool nobody_pending, instant now) {
   wanted.members_first = needy && 2 * search_.asked >= asks_in_a_round();
   wanted.needs_room = !needy;
   if (search_.why == reason::deep) wanted.deepest = static_cast<std::uint32_t>(news_.path.size() - 1);
-  if (source_) wanted.but.push_back(source_->address);
+  // The only configured address may be a load balancer's, and lead to a better source next time.
+  const bool asks_again = source_ && search_.why == reason::stale && search_.rounds != 0 &&
+                          options_.sources.size() == 1 && options_.sources.front() == source_->address;
+  if (source_ && !asks_again) wanted.but.push_back(source_->address);
   if (relay_) wanted.but.push_back(options_.address);
   for (const link& c : candidates_) wanted.but.push_back(c.address);
 

@@ -62,17 +62,25 @@ class asio_loop::socket_stream final : public byte_stream {
       return connect_next();
     }
     if (!loop_.names_) loop_.names_ = std::make_shared<name_lookup>(loop_.executor_, loop_.look_up_);
-    loop_.names_->ask(to.host, call_, [this, port = to.port, first](const name_lookup::answer& found) {
-      // A name may appear together with its member, as in a container.
-      if (!found) return std::exchange(call_, nullptr)->done({errc::unreachable, found.error().what});
-      // A name server may shuffle its answers, but successive values of `first` must reach every address.
-      host_addresses all = *found;
-      if (first != 0) std::sort(all.begin(), all.end());
-      address_count_ = all.size();
-      for (std::size_t i = 0; i < all.size(); ++i)
-        call_->endpoints.emplace_back(all[(first + i) % all.size()], port);
-      connect_next();
-    });
+    // An outage of the name server must not cost the connections to members whose addresses are known.
+    name_lookup* const names = loop_.names_.get();
+    names->ask(to.host, call_,
+               [this, asking = call_.get(), names, to, first](const name_lookup::answer& found) {
+                 if (asking->resolved) return;
+                 const host_addresses all = found ? *found : names->still_good(to.host);
+                 // A name may appear together with its member, as in a container.
+                 if (all.empty())
+                   return std::exchange(call_, nullptr)->done({errc::unreachable, found.error().what});
+                 connect_to(all, to.port, first);
+               });
+    const host_addresses known = names->still_good(to.host);
+    if (known.empty()) return;
+    call_->slow_lookup =
+        std::make_unique<asio::steady_timer>(loop_.executor_, std::chrono::milliseconds(500));
+    call_->slow_lookup->async_wait(
+        [this, weak = std::weak_ptr(call_), known, port = to.port, first](std::error_code) {
+          if (const auto asking = weak.lock(); asking && !asking->resolved) connect_to(known, port, first);
+        });
   }
   [[nodiscard]] std::size_t address_count() const noexcept override { return address_count_; }
   void async_accept(std::shared_ptr<security> tls, open_handler done) override {
@@ -135,7 +143,19 @@ class asio_loop::socket_stream final : public byte_stream {
     std::shared_ptr<security> tls;
     open_handler done;
     std::deque<asio::ip::tcp::endpoint> endpoints;  // These are still to be tried.
+    bool resolved = false;                          // Until then, only call_ owns this object.
+    std::unique_ptr<asio::steady_timer> slow_lookup{};
   };
+
+  void connect_to(host_addresses all, std::uint16_t port, std::size_t first) {
+    call_->resolved = true;
+    // A name server may shuffle its answers, but successive values of `first` must reach every address.
+    if (first != 0) std::sort(all.begin(), all.end());
+    address_count_ = all.size();
+    for (std::size_t i = 0; i < all.size(); ++i)
+      call_->endpoints.emplace_back(all[(first + i) % all.size()], port);
+    connect_next();
+  }
 
   void connect_next() {
     const asio::ip::tcp::endpoint to = call_->endpoints.front();

@@ -44,6 +44,11 @@ CONFMAN_DECL host_addresses name_lookup::last_good(const std::string& host) cons
   return found == names_.end() ? host_addresses{} : found->second.good;
 }
 
+CONFMAN_DECL host_addresses name_lookup::still_good(const std::string& host) const {
+  const auto found = names_.find(host);
+  return found == names_.end() || found->second.withdrawn ? host_addresses{} : found->second.good;
+}
+
 CONFMAN_DECL void name_lookup::stop() {
   {
     const std::lock_guard lock(box_->mutex);
@@ -106,10 +111,15 @@ CONFMAN_DECL void name_lookup::deliver() {
     const std::lock_guard lock(box_->mutex);
     answers.swap(box_->answers);
   }
-  for (const auto& [host, found] : answers) {
+  for (auto& [host, found] : answers) {
     name& asked = names_[host];
     asked.under_way = false;
     if (found) asked.good = *found;
+    // This code means that no name server has answered. Users get one code for both kinds of failure.
+    if (found.error().code == std::errc::resource_unavailable_try_again)
+      found = failure(errc::bad_address, found.error().what);
+    else
+      asked.withdrawn = !found;
     for (const waiter& one : std::exchange(asked.waiting, {}))
       if (const auto alive = one.owner.lock()) one.then(found);
   }

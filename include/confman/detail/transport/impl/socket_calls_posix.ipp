@@ -172,6 +172,8 @@ CONFMAN_DECL result<host_addresses> ask_system_for(const std::string& host) {
     const std::error_code code(errno, std::generic_category());
     return failure(code, code.message());
   }
+  if (error == EAI_AGAIN)
+    return failure(std::make_error_code(std::errc::resource_unavailable_try_again), ::gai_strerror(error));
   if (error != 0) return failure(errc::bad_address, ::gai_strerror(error));
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(list, ::freeaddrinfo);
   host_addresses found;

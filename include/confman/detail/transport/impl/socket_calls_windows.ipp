@@ -161,6 +161,9 @@ CONFMAN_DECL result<host_addresses> ask_system_for(const std::string& host) {
   ADDRINFOW* list = nullptr;
   const int error =
       winsock.error() != 0 ? winsock.error() : ::GetAddrInfoW(name->c_str(), nullptr, &wanted, &list);
+  if (error == WSATRY_AGAIN)
+    return failure(std::make_error_code(std::errc::resource_unavailable_try_again),
+                   socket_error_text(socket_error(error)));
   if (error != 0) return failure(errc::bad_address, socket_error_text(socket_error(error)));
   const std::unique_ptr<ADDRINFOW, decltype(&::FreeAddrInfoW)> owned(list, ::FreeAddrInfoW);
   host_addresses found;
