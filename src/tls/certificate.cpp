@@ -147,6 +147,23 @@ std::string why_not(X509_STORE_CTX* check) {
   }
 }
 
+// A CA that was renewed with its old key may be trusted twice. OpenSSL takes the first valid copy, but the
+// chain stays valid as long as the last one.
+validity validity_of_root(X509_STORE_CTX* check, X509* root, X509* issued) {
+  validity longest = validity_of(root);
+  STACK_OF(X509)* const namesakes = X509_STORE_CTX_get1_certs(check, X509_get_subject_name(root));
+  for (int i = 0; i < sk_X509_num(namesakes); ++i) {
+    X509* const other = sk_X509_value(namesakes, i);
+    const validity its = validity_of(other);
+    if (its.until > longest.until && its.from <= std::time(nullptr) && X509_check_ca(other) != 0 &&
+        X509_check_issued(other, issued) == X509_V_OK &&
+        EVP_PKEY_eq(X509_get0_pubkey(other), X509_get0_pubkey(root)) == 1)
+      longest = its;
+  }
+  sk_X509_pop_free(namesakes, X509_free);
+  return longest;
+}
+
 }  // namespace
 
 result<verified> verify(X509_STORE_CTX* check) {
@@ -160,11 +177,14 @@ result<verified> verify(X509_STORE_CTX* check) {
     return who.error();
   }
   STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(check);
-  X509* const root = sk_X509_value(chain, sk_X509_num(chain) - 1);
-  verified found{*who, validity_of(certificate), validity_of(root)};
+  const int last = sk_X509_num(chain) - 1;
+  X509* const root = sk_X509_value(chain, last);
+  verified found{
+      *who, validity_of(certificate),
+      last == 0 ? validity_of(root) : validity_of_root(check, root, sk_X509_value(chain, last - 1))};
   if (unsigned char digest[EVP_MAX_MD_SIZE]; X509_pubkey_digest(root, EVP_sha256(), digest, nullptr) == 1)
     for (int i = 0; i < 8; ++i) found.root = found.root << 8 | digest[i];
-  for (int i = 1; i < sk_X509_num(chain); ++i)
+  for (int i = 1; i < last; ++i)
     if (const validity one = validity_of(sk_X509_value(chain, i)); one.until < found.authority.until)
       found.authority = one;
   return found;

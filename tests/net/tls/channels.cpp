@@ -246,6 +246,20 @@ TEST_CASE("an authority that expires ends the connections of its certificates") 
   CHECK(std::time(nullptr) >= one->expiry().authority);
 }
 
+TEST_CASE("an authority that was renewed with its key lasts as long as its latest certificate") {
+  const authority ca("1"), other("1");
+  const std::string renewed = text_in(ca / "ca.crt");
+  const std::int64_t end = ca.member(1)->expiry().authority;
+  ca.set_validity("ca", -3600, 3600);
+  const std::string old = text_in(ca / "ca.crt");
+  for (const std::string& both : {old + renewed, renewed + old}) {
+    replace_file(ca / "ca.crt", both);
+    CHECK(ca.member(1)->expiry().authority == end);
+  }
+  replace_file(ca / "ca.crt", old + text_in(other / "ca.crt"));
+  CHECK(ca.member(1)->expiry().authority <= std::time(nullptr) + 3600);
+}
+
 TEST_CASE("open connections outlive a renewal and a new authority, but not the withdrawal of theirs") {
   const authority old("1 2"), fresh("1 2");
   const auto one = old.member(1), two = old.member(2);
