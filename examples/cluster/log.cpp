@@ -5,10 +5,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <cstdio>
 #include <cstdlib>
 #include <ctime>
+#include <utility>
 
+#include "confman/detail/platform/log_line.hpp"
 #include "wording.hpp"
 
 namespace demo {
@@ -67,7 +68,7 @@ void logger::operator()(confman::severity how, confman::event_kind kind, const s
   line += time_now() + " " + std::string(to_string(how)) + " " + std::string(to_string(kind));
   line += " node " + std::to_string(node_) + ": ";
   line += printable(in_terms_of_flags(what)) + '\n';
-  std::fwrite(line.data(), 1, line.size(), stderr);
+  confman::detail::write_log_line(std::move(line));  // This thread also serves HTTP and handles signals.
 }
 
 }  // namespace demo

@@ -7,6 +7,7 @@ import signal
 import socket
 import ssl
 import subprocess
+import tempfile
 
 from cluster import equal, eventually, require
 
@@ -210,6 +211,98 @@ def a_port_beyond_loopback_is_warned_of(c):
         return eventually(lambda: "has no TLS and no roles" in c.log_of(5), "the warning")
     finally:
         c.kill(5)
+
+
+MACHINE = r"""
+set -e
+cd "$1"
+confmand=$2
+address=127.0.0.1
+ip link set lo up
+fails() { ! "$@"; }
+member() { "$confmand" --id 1 --members 1=$address:7401 --http 127.0.0.1:8401 "$@"; }
+await() { for _ in $(seq 400); do "$@" && return; sleep 0.05; done; echo "not in time: $*" >&2; false; }
+listens() { (exec 3<>/dev/tcp/$1/$2) 2>/dev/null; }
+ready() (
+  exec 2>/dev/null 3<>/dev/tcp/127.0.0.1/8401
+  printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3 && grep -q '^HTTP/1.. 200 ' <&3
+)
+start() {
+  "$confmand" --id 1 --members 1=$address:7401 --http 127.0.0.1:8401 "$@" &
+  await ready
+}
+stop() { kill $!; wait $!; }
+volume() { mkdir -p "$1"; mount -t tmpfs -o size=$2 tmpfs "$1"; }
+"""
+
+
+def on_own_machine(c, script):
+    """Runs a bash script with a network, mounts and processes of its own."""
+    isolated = ["unshare", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child"]
+    if not shutil.which("ip") or run(*isolated, "mount", "-t", "tmpfs", "tmpfs", c.directory).returncode != 0:
+        return print("no namespaces here: the case is not checked")
+    said = run(*isolated, "bash", "-c", MACHINE + script, "-", tempfile.mkdtemp(dir=c.directory),
+               os.path.abspath(c.confmand))
+    return require(said.returncode == 0, said.stderr[-500:])
+
+
+@case
+def a_member_follows_its_name_to_a_new_address(c):
+    on_own_machine(c, """
+        echo 192.0.2.1 me.test >hosts && mount --bind hosts /etc/hosts
+        ip address add 192.0.2.1/32 dev lo
+        address=me.test
+        start --directory data
+        listens 192.0.2.1 7401
+        echo 192.0.2.2 me.test >hosts
+        ip address add 192.0.2.2/32 dev lo
+        ip address del 192.0.2.1/32 dev lo
+        await listens 192.0.2.2 7401
+        stop""")
+
+
+@case
+def a_recovery_copes_with_read_only_and_full_disks(c):
+    on_own_machine(c, """
+        volume old 32m
+        start --directory old --cluster old
+        stop
+        volume root 1m
+        volume root/data 1m
+        mount -o remount,bind,ro old
+        mount -o remount,bind,ro root
+        mkdir temporary
+        export TMPDIR=$PWD/temporary
+        recovery='--directory root/data --cluster new --recover-from old --acknowledged-writes-may-be-lost'
+        fails member $recovery 2>said
+        grep 'root/data/.*No space left' said || { cat said >&2; false; }
+        test -z "$(find root/data temporary -mindepth 1)"
+        volume root/data 32m
+        start $recovery
+        stop""")
+
+
+@case
+def a_log_that_nobody_reads_holds_nothing_up(c):
+    reading, writing = os.pipe()
+    os.set_blocking(reading, False)
+    os.set_blocking(writing, False)
+    with contextlib.suppress(BlockingIOError):
+        while True:
+            os.write(writing, b"\n" * 512)
+    os.set_blocking(writing, True)
+    saved(c, "node5.log", "")
+    command = [c.confmand, "--config", saved(c, "unread.toml", settings(c, "unread"))]
+    c.processes[5] = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *command], stderr=writing)
+    os.close(writing)
+    with open(reading, "rb") as log:
+        try:
+            c.wait_ready(5)
+            log.read()
+            equal(c.stop(5), 0, "the exit status")
+            require(b"earlier log lines dropped" in log.read(), "the loss is not reported")
+        finally:
+            c.kill(5)
 
 
 @case
