@@ -7,7 +7,7 @@
 
 // This header must be included before Asio: see config_map.hpp.
 #include "confman/config.hpp"
-#include "confman/detail/async/boost_clash.hpp"
+#include "confman/detail/transport/boost_clash.hpp"
 
 #include <asio/any_io_executor.hpp>
 #include <asio/associated_executor.hpp>

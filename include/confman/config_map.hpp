@@ -4,7 +4,7 @@
 // This comes before Asio. Asio 1.22 allocates differently if no standard header precedes it, and a program
 // must not mix the two variants.
 #include "confman/config.hpp"
-#include "confman/detail/async/boost_clash.hpp"
+#include "confman/detail/transport/boost_clash.hpp"
 
 #include <algorithm>
 #include <asio/async_result.hpp>

@@ -11,7 +11,7 @@
 #pragma once
 
 // This header must be included before Asio.
-#include "confman/detail/async/boost_clash.hpp"
+#include "confman/detail/transport/boost_clash.hpp"
 
 #include <asio/associated_executor.hpp>
 #include <asio/async_result.hpp>

@@ -9,7 +9,7 @@
 
 // This header must come before Asio's, because it configures them.
 #include "confman/config.hpp"
-#include "confman/detail/async/boost_clash.hpp"
+#include "confman/detail/transport/boost_clash.hpp"
 
 #include <concepts>
 #include <cstdint>

@@ -3,7 +3,7 @@
 
 // This header must come before Asio's, because it configures them.
 #include "confman/config.hpp"
-#include "confman/detail/async/boost_clash.hpp"
+#include "confman/detail/transport/boost_clash.hpp"
 
 #include <asio/async_result.hpp>
 #include <asio/execution_context.hpp>

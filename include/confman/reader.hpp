@@ -8,7 +8,7 @@
 
 // This header must be included before Asio; config_map.hpp explains why.
 #include "confman/config.hpp"
-#include "confman/detail/async/boost_clash.hpp"
+#include "confman/detail/transport/boost_clash.hpp"
 
 #include <asio/async_result.hpp>
 #include <asio/execution_context.hpp>

@@ -7,7 +7,7 @@
 #pragma once
 
 // This header must be included before Asio.
-#include "confman/detail/async/boost_clash.hpp"
+#include "confman/detail/transport/boost_clash.hpp"
 
 #include <concepts>
 #include <cstddef>

@@ -72,7 +72,7 @@ void read_place(const given_options& given, const host_identity& host, options& 
   o.listen = given.text("listen");
   given.read("id", 1, ~std::uint64_t{0}, o.self);
   if (o.self == 0) {
-    o.self = own_entry(given, host);
+    o.self = own_entry(o.members, given, host);
     if (o.self == 0)
       refuse(given.spelled("id") + " is missing: specify this member's id" +
              (o.members.empty() ? "" : ", or list this machine. " + not_listed(given, host)));
@@ -181,8 +181,8 @@ std::map<std::uint64_t, std::string> read_addresses(const given_options& given, 
   return listed;
 }
 
-std::uint64_t own_entry(const given_options& given, const host_identity& host) {
-  const std::map<std::uint64_t, std::string> members = read_addresses(given, "members");
+std::uint64_t own_entry(const std::map<std::uint64_t, std::string>& members, const given_options& given,
+                        const host_identity& host) {
   std::uint64_t own = 0;
   for (const auto& [id, address] : members) {
     if (!is_this_machine(canonical_host(parse_address(address)->host), given, host)) continue;

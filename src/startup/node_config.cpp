@@ -113,7 +113,8 @@ node_kind choose_kind(const option_sources& from, const given_options& given, co
            "CONFMAN_ADDRESS=HOST to read from one, or CONFMAN_DEV=1 for development");
   require_contacts(given);
   if (kind == "reader") return node_kind::reader;
-  if (kind == "member" || given.find("id") || own_entry(given, host) != 0) return node_kind::member;
+  if (kind == "member" || given.find("id") || own_entry(read_addresses(given, "members"), given, host) != 0)
+    return node_kind::member;
   const std::string why = given.find("members") ? not_listed(given, host) : "CONFMAN_MEMBERS is not set";
   // The cluster would lose a voter, and nobody would notice.
   if (holds_member_data(directory))

@@ -20,4 +20,12 @@ TEST_CASE("partitions: new hosts that outnumber a running cluster do not found a
   CHECK(hosts.served_by(1) == socket_hosts::partitions);
 }
 
+TEST_CASE("partitions: a host that joins makes nobody ask the operator to add it") {
+  socket_hosts hosts(1, 1);
+  hosts.start_founders();
+  hosts.start(2);
+  hosts.wait_until_ready(2);
+  CHECK_FALSE(hosts.has_logged("is not in the member list"));
+}
+
 }  // namespace confman::testing

@@ -28,7 +28,8 @@ struct host_identity {
                                                                   std::string_view name);
 
 // Returns the id of the entry of `members` that is this machine, or 0.
-[[nodiscard]] std::uint64_t own_entry(const given_options& given, const host_identity& host);
+[[nodiscard]] std::uint64_t own_entry(const std::map<std::uint64_t, std::string>& members,
+                                      const given_options& given, const host_identity& host);
 // Returns a sentence that says that own_entry() has found none.
 [[nodiscard]] std::string not_listed(const given_options& given, const host_identity& host);
 

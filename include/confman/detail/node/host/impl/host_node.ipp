@@ -193,6 +193,8 @@ CONFMAN_DECL void host_node::create_host() {
   monitor_.set_time(std::chrono::steady_clock::now());
   monitor_.started(directory(), options_.directory, {});
   runtime_.start(o.group.raft, std::move(handlers));
+  // The transport must know of the request before its first hello, or peers would refuse it.
+  if (!o.group.join.contacts.empty()) host_->wake_directory().ask_to_join();
   update_status();  // The caller of start() may ask for the status at once.
   report({severity::info,
           event_kind::life,
