@@ -28,6 +28,11 @@ import sync_cases
 import upgrade_cases
 from harness import Cluster, Wrong
 
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "faults"))
+from place import place
+
+tempfile.tempdir = place(for_programs=True)  # A disk that stalls would cause elections.
+
 
 def run_file(module, build, directory, wanted):
     """For each case that it ran, whether it passed."""

@@ -6,6 +6,7 @@ import subprocess
 
 from fleets import BILLING, wait_for_fleet
 from harness import PATIENCE, equal, eventually, free_port, next_line, require
+from waits import until_it_prints, until_it_says
 
 OPTIONS = {"partitions": 8}
 
@@ -23,9 +24,15 @@ def problems(c, check):
     return " ".join(f["text"] for f in found if f["check"] == check and f["result"] == "problem")
 
 
-def status_with(c, text):
-    shown = c("status")
-    return shown if text in shown.out else None
+def settle(c):
+    """A healthy cluster may still move leaderships to their preferred hosts, and is unhealthy meanwhile."""
+
+    def has_settled(one):
+        moves = one["moving"] or any(replica["leaving"] for replica in one["replicas"])
+        return one["condition"] == "healthy" and one["leader"] == one["preferred"] and not moves
+
+    eventually(lambda: all(map(has_settled, partitions(c))), "each partition has its preferred leader")
+    return c.wait_healthy()
 
 
 def fill(c):
@@ -53,6 +60,7 @@ def read_until(stream, text):
 
 
 def case_status_of_hosts(c):
+    settle(c)
     shown = c("status").prints(
         "partitioned keys: 8 partitions with 3 replicas each; 8 healthy", "config space (--space config): "
     )
@@ -124,7 +132,7 @@ def case_replicas_move(c):
     equal((hosts(c)[4]["state"], partitions(c, 4)), ("drained", []))
     c("hosts", "resume", 4, "--detach").prints("hosts wait")
     c("hosts", "wait", "--wait", f"{PATIENCE}s")
-    require(partitions(c, 4))
+    require(partitions(settle(c), 4))
     one = partitions(c, 1)[0]
     free = ({1, 2, 3, 4} - {replica["host"] for replica in one["replicas"]}).pop()
     equal(c("hosts", "move", one["partition"], 1, free, "--json").json()["finished"], True)
@@ -150,8 +158,7 @@ def case_a_host_is_dead(c):
     c.kill(3)
     eventually(lambda: "host 3 has been silent" in problems(c, "hosts"), "the check")
     # A partition that is still electing a leader does not count as under-replicated.
-    shown = eventually(lambda: status_with(c, "8 under-replicated"), "a leader of each partition")
-    shown.prints("3(silent)", "confman hosts remove 3")
+    shown = until_it_prints(c, ("status",), "8 under-replicated", "3(silent)", "confman hosts remove 3")
     eventually(lambda: "5, 6 and 7" in problems(c, "replicas"), "under-replicated partitions")
     equal(shown.rows()[3][3], "silent")
     c("check", code=1)
@@ -166,7 +173,7 @@ def case_a_host_is_dead(c):
 
 
 def case_only_one_of_two_operators_may_stop_a_host(c):
-    c.wait_healthy()
+    settle(c)
     for host in (1, 2, 3):
         c("hosts", "can-stop", host, "--dry-run", "--wait", f"{PATIENCE}s")
     asking = {host: c.spawn("hosts", "can-stop", host) for host in (2, 3)}
@@ -229,7 +236,7 @@ def case_most_hosts_are_dead(c):
     eventually(lambda: "recover offline" in problems(c, "leader"), "the check")
     require("confman hosts" not in problems(c, "hosts") + problems(c, "partitions"))
     equal(c("get", "/before", "--stale").out, "1")
-    c("hosts").says("hears only a minority")
+    until_it_says(c, ("hosts",), "hears only a minority", code=0)
     for words in (("recover", 2, 3, "-y"), ("remove", 2, "--force", "-y")):
         c("hosts", *words, code=3).says("nothing was changed")
     c.start(2, 3).wait_healthy()
@@ -245,10 +252,13 @@ def case_recovery_from_lost_hosts(c):
         pairs = ([replica["host"] for replica in one["replicas"]][:2] for one in partitions(five))
         lost = next(pair for pair in pairs if 2 * len(voters - set(pair)) > len(voters))
         keys = five.wait_healthy()("export", "/k/").data
+        for host in set(five.addresses) - set(lost):  # A recovery keeps only what the survivors have.
+            copy = "export", "/k/", "--stale", "-a", five.addresses[host]
+            eventually(lambda copy=copy: five(*copy, code=None).data == keys, "a survivor has every write")
         five.kill(*lost)
         eventually(lambda: "hosts recover" in problems(five, "partitions"), "the check")
-        five("status").prints("without a majority", "no_majority")
-        five("backup", "b", "--timeout", "1s", code=3).says("need a majority")
+        until_it_prints(five, ("status",), "without a majority", "no_majority")
+        until_it_says(five, ("backup", "b", "--timeout", "1s"), "need a majority", code=3)
         # Without a majority this drain cannot finish.
         drain = "hosts", "drain", lost[0], "--force", "--yes"
         eventually(lambda: "--wait has expired" in five(*drain, "--wait", "1s", code=None).err, "the drain")

@@ -96,7 +96,8 @@ def case_leases_survive_a_rolling_restart(c):
     for node in 1, 2, 3:
         c.restart(node)("check", "--skip", "disk", "--wait", "40s").prints("clients hold 2 leases")
     # The check does not wait for so few connections.
-    eventually(lambda: "renew each through two members" in c("check", "--skip", "disk").out, "the standbys")
+    check = "check", "--skip", "disk", "--wait", "40s"
+    eventually(lambda: "renew each through two members" in c(*check).out, "the standbys")
     equal((listed(c, "/r/"), before[0]["fence"], job.poll()), (before, int(fence), None))
     for process, code in (job, 128 + signal.SIGTERM), (service, 0):
         process.terminate()

@@ -2,7 +2,7 @@
 
 import signal
 
-from fleets import BILLING, reader, users, wait_for_fleet
+from fleets import BILLING, reader, users, wait_for_anonymous_reader, wait_for_fleet
 from harness import PATIENCE, equal, eventually, next_line, require
 
 OPTIONS = BILLING
@@ -16,7 +16,7 @@ def state(c, rollout):
 def case_a_good_value_is_promoted(c):
     with reader(c, "europe", zone="eu"), reader(c, "anonymous", program=""):
         wait_for_fleet(c, 4)
-        eventually(lambda: c("fleet", "--json").json()["unreported"] == 1, "the anonymous reader is known")
+        wait_for_anonymous_reader(c)
         plan = ("--stages", "zone=eu,100%", "--bake", "1s")
         done = c("put", "/billing/quota", '{"rate": 9}', *plan, "--wait", "-m", "ticket 7")
         done.prints("promoted: revision", "4 processes use it").says("stage 1 of 2 (zone=eu", "stage 2 of 2")

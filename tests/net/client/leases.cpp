@@ -61,7 +61,9 @@ TEST_CASE("client: its lock outlasts the replacement of the only member that it 
   REQUIRE(eventually([&] { return cluster[1].members().is_voter(node_id(2)); }, 60s));
   CHECK((is_renewed(mine) && is_renewed(mine)));
   const member_change removal{member_change::action::remove, {node_id(1), {}, ""}};
-  REQUIRE(eventually([&] { return !cluster[1].change_members({removal}); }));
+  // Only the leader accepts the change, and a busy machine may have caused an election.
+  const auto removes = [&](std::uint64_t id) { return !cluster[id].change_members({removal}); };
+  REQUIRE(eventually([&] { return removes(1) || removes(2); }));
   REQUIRE(eventually([&] { return cluster[2].status().role == role::leader; }, 60s));
   cluster.destroy(1);
   CHECK((is_renewed(mine) && c.holder("/lock")->key() == mine.key()));

@@ -20,6 +20,9 @@ import readers
 import safe_changes
 from peers import Build, Site
 
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "net", "faults"))
+from place import place
+
 # These start with the release. The longest come first.
 UPGRADES = (
     members.rolling_upgrade_and_downgrade,
@@ -89,7 +92,7 @@ def main():
             plan.insert(0, (auto_join.wipe_and_scale_up_during_an_upgrade, daemons))
     plan += [(scenario, builds) for scenario in PAIRINGS for builds in ((old, new), (new, old))]
 
-    directory = tempfile.mkdtemp(prefix="confman-mixed-")
+    directory = tempfile.mkdtemp(prefix="confman-mixed-", dir=place())
     with concurrent.futures.ThreadPoolExecutor(given.jobs) as pool:
         running = []
         for scenario, builds in plan:
