@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 #include <optional>
 #include <utility>
 
@@ -128,6 +129,21 @@ std::string_view without_blanks(std::string_view text) {
   return text.substr(0, text.find_last_not_of(blanks) + 1);
 }
 
+// Returns whether the path has a part such as ~ or ${HOME} that is not the name of an existing file.
+bool needs_a_shell(const std::string& path) {
+  const result<std::filesystem::path> whole = to_path(path);
+  std::filesystem::path place;
+  for (const std::filesystem::path& part : whole ? *whole : std::filesystem::path()) {
+    place /= part;
+    const std::string name = from_path(part);
+    const bool is_reference =
+        name.starts_with('$') || name.find("${") != std::string::npos || name.find("$(") != std::string::npos;
+    std::error_code unknown;
+    if ((name == "~" || is_reference) && !std::filesystem::exists(place, unknown)) return true;
+  }
+  return false;
+}
+
 std::optional<std::uint64_t> whole_number(std::string_view text) {
   std::uint64_t value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
@@ -165,8 +181,8 @@ std::vector<std::string> take_flags(int& argc, const char** argv) {
     const known_option* const known = find_known(std::string_view(word).substr(host_prefix.size()));
     if (!known || i + 1 == argc) continue;
     // add_flags() refuses `--confman-dev false`, which would otherwise turn the switch on.
-    const std::string next = lowered(argv[i + 1]);
-    if (known->has(is_switch) ? next == "true" || next == "false" : !next.starts_with('-'))
+    const std::string_view next = argv[i + 1];
+    if (known->has(is_switch) ? is_one_of_words(next, "true false 0 no off") : !next.starts_with('-'))
       taken.emplace_back(argv[++i]);
   }
   if (kept != argc) argv[kept] = nullptr;
@@ -219,6 +235,13 @@ given_options::given_options(const option_sources& from, program_kind program) :
   for (const given_option& one : options_)
     if (one.value.empty() && find_known(one.name)->has(is_secure))
       refuse(one.source + " is empty: give it a value, or leave it out");
+  for (const given_option& one : options_) {
+    if (!find_known(one.name)->has(is_path) || !needs_a_shell(one.value)) continue;
+    std::string text = one.source + ": " + detail::quoted(one.value, 256) +
+                       " has a ~ or a variable, which only a shell expands: write the full path";
+    if (program == program_kind::host) refuse(std::move(text));
+    warnings_.push_back(std::move(text));  // confmand 0.2.0 took such a path literally.
+  }
 }
 
 void given_options::add(given_option one) {
@@ -314,6 +337,11 @@ void given_options::add_file(const given_option& config) {
       refuse(one.source + " belongs on the command line: take it out of the file");
     if (known->has(is_path) && !one.value.empty())
       one.value = from_path(to_path(config.value)->parent_path() / *to_path(one.value));
+    // Entries without ids are numbered from 1, so they can't continue the list of an earlier file.
+    if ((one.name == "members" || one.name == "address") && one.value.find('=') == std::string::npos)
+      std::erase_if(options_, [&one](const given_option& other) {
+        return other.name == one.name && other.layer == one.layer;
+      });
     add(std::move(one));
   }
 }

@@ -1,4 +1,5 @@
 // Reading options with an injected environment and host. Only the tests of files use the disk.
+#include <filesystem>
 #include <fstream>
 
 #include "confman/detail/startup/member_options.hpp"
@@ -170,9 +171,21 @@ TEST_CASE_FIXTURE(option_reading, "options: quotes, brackets and line ends never
   check_says(refusal({{"CONFMAN_DIRECTORY", "\"/data\""}}), "CONFMAN_DIRECTORY has quotes");
   for (const char* const list : {"[billing-1,a]", "billing-1;a", "1='billing-1'", "$(POD),a"})
     check_says(refusal({{"CONFMAN_MEMBERS", list}}), "is not a host");
-  std::vector<const char*> words{"billing", "--confman-dev", "false", nullptr};
-  int count = 3;
-  check_says(refusal({}, take_flags(count, words.data())), "takes no separate value");
+  for (const char* const off : {"false", "0", "no", "OFF"}) {
+    std::vector<const char*> words{"billing", "--confman-dev", off, nullptr};
+    int count = 3;
+    check_says(refusal({}, take_flags(count, words.data())), "takes no separate value");
+  }
+}
+
+TEST_CASE_FIXTURE(option_reading, "options: a path that needs a shell is not taken literally") {
+  for (const char* const path : {"~/data", "$HOME/data", "/var/lib/${NAME}", "/data/pod-$(POD)"})
+    check_says(refusal({{"CONFMAN_DIRECTORY", path}}), "only a shell expands");
+  const temporary_directory place;
+  std::filesystem::create_directory(*to_path(place / "~"));
+  CHECK(read(with(stateful_set, {{"CONFMAN_DIRECTORY", place / "~/data~"}})));
+  const option_sources from{.flags = {"--directory=~/data"}, .environment = variables{}};
+  CHECK(startup::given_options(from, startup::program_kind::confmand).warnings().size() == 1);
 }
 
 TEST_CASE("options: no variable changes a command with which confmand 0.2.0 started") {
@@ -254,6 +267,9 @@ TEST_CASE_FIXTURE(option_reading, "options: a program shares a file with confman
   CHECK(config.member.max_state_bytes == 1 << 20);
   CHECK(config.member.snapshot_on_stop);
   CHECK(config.member.process.labels.at("zone") == "eu");
+  std::ofstream(*to_path(place / "b.toml")) << "members = ['billing-1']\n";
+  CHECK(read({}, {"--confman-config", place / "a.toml", "--confman-config", place / "b.toml"})
+            ->member.members == member_list{{1, "billing-1:7401"}});
   check_says(read(saved("id = 1\nmembrs = 'a'\n")).error().what,
              "a.toml, line 2: there is no option 'membrs': did you mean members?");
   check_says(read(saved("members = 'a'\n\nid = 'x'\n")).error().what, "line 3: id: 'x' is not a number");
