@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "confman/detail/platform/log_line.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/startup/member_options.hpp"
 #include "confman/detail/storage/log_format.hpp"
@@ -25,8 +26,7 @@ log_function make_log(const option_sources& from, const given_options& given, se
     if (!own && e.severity < least) return;
     e.what = one_line(reworded(e.what, program_kind::host));
     if (own) return own(e);
-    const std::string line = "confman: " + std::string(to_string(e.severity)) + ": " + e.what + "\n";
-    std::fwrite(line.data(), 1, line.size(), stderr);
+    write_log_line("confman: " + std::string(to_string(e.severity)) + ": " + e.what + "\n");
   };
 }
 
