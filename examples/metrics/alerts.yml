@@ -3,9 +3,12 @@
 groups:
   - name: confman
     rules:
-      # A map can end while its host goes on answering scrapes.
+      # A map can end while its host goes on answering scrapes. A partition host that hears most hosts, but
+      # not the leader, has a broken link. It still serves partitions, and ConfmanHostDown reports the link.
       - alert: ConfmanUnavailable
-        expr: confman_running == 0 or confman_has_leader == 0
+        expr: |
+          confman_running == 0
+            or (confman_has_leader == 0 unless (confman_cut_off == 0 and on (job) confman_is_leader == 1))
         for: 1m
         labels: {severity: critical}
         annotations:

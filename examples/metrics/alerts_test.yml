@@ -228,6 +228,28 @@ tests:
       - {eval_time: 10m, alertname: ConfmanPartitionsUnavailable}
       - {eval_time: 10m, alertname: ConfmanMoveStalled}
 
+  # In `good` only the link between host b and the leader is broken. In `bad`, b is cut off. The directory
+  # group of `worse` has no leader at all.
+  - interval: 1m
+    input_series:
+      - {series: 'confman_is_leader{job="good",instance="a"}', values: 1x5}
+      - {series: 'confman_has_leader{job="good",instance="b"}', values: 0x5}
+      - {series: 'confman_cut_off{job="good",instance="b"}', values: 0x5}
+      - {series: 'confman_is_leader{job="bad",instance="a"}', values: 1x5}
+      - {series: 'confman_has_leader{job="bad",instance="b"}', values: 0x5}
+      - {series: 'confman_cut_off{job="bad",instance="b"}', values: 1x5}
+      - {series: 'confman_is_leader{job="worse",instance="b"}', values: 0x5}
+      - {series: 'confman_has_leader{job="worse",instance="b"}', values: 0x5}
+      - {series: 'confman_cut_off{job="worse",instance="b"}', values: 0x5}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: ConfmanUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: bad, instance: b}
+            exp_annotations: {summary: "b has ended or knows no leader: its log says why"}
+          - exp_labels: {severity: critical, job: worse, instance: b}
+            exp_annotations: {summary: "b has ended or knows no leader: its log says why"}
+
   # Host c does not hear the directory's leader, and so does not know of the move.
   - interval: 1m
     input_series:

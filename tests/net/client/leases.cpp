@@ -2,6 +2,7 @@
 #include "net/client/harness.hpp"
 
 #include "confman/lock.hpp"
+#include "confman/restore.hpp"
 
 namespace confman::testing {
 namespace {
@@ -105,6 +106,33 @@ TEST_CASE("client: a revoked lock passes on, and the holder's other locks stay")
   admin.async_revoke("/locks/a", stuck.fence(), asio::use_future).get();
   const client_lock next = admin.lock("/locks/a");
   CHECK((!stuck.still_held() && next.fence() > stuck.fence() && is_renewed(other)));
+}
+
+TEST_CASE("client: a lock from before a restore has no known token, even if the revisions are kept") {
+  const lock_options lasting{.time_to_live = 10min};
+  const temporary_directory files;
+  {
+    served_cluster cluster(1);
+    client c(patient({cluster.address(1)}));
+    const client_lock of_client = c.lock("/old/client", lasting);
+    const held_lock of_member = cluster[1].lock("/old/member", lasting);
+    REQUIRE_GOOD(c.backup(files / "backup"));
+  }
+  for (const bool keep : {true, false}) {
+    CAPTURE(keep);
+    const std::string address = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
+    options o = quick_options(1, {{1, address}}, files / (keep ? "kept" : "skipped"));
+    o.cluster = "restored";
+    REQUIRE_GOOD(restore(files / "backup", o, {.keep_revisions = keep}));
+    config_map map(o);
+    REQUIRE_GOOD(map.start());
+    client c(patient({address}));
+    const client_lock fresh = c.lock("/new", lasting);
+    const std::vector<lease_info> listed = c.async_leases("/", asio::use_future).get();
+    REQUIRE(listed.size() == 3);
+    CHECK((listed[0].fence == fresh.fence() && listed[1].fence == 0 && listed[2].fence == 0));
+    CHECK_FALSE(c.revoke("/old/client", 0));
+  }
 }
 
 TEST_CASE("client: a list of leases has all of its pages") {

@@ -302,14 +302,15 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
   return out;
 }
 
-// Does what import_snapshot() does, in the same order, but moves the state to a later revision.
-inline failure import_with_skip(const std::string& file, const std::string& directory, const node_options& n,
-                                std::uint64_t above) {
+// Does what import_snapshot() does, in the same order, but marks the old leases. Unless `keep_revisions` is
+// set, it also moves the state to a later revision.
+inline failure import_backup(const std::string& file, const std::string& directory, const node_options& n,
+                             bool keep_revisions, std::uint64_t above) {
   const auto fs = std::make_shared<native_file_system>();
   auto from = snapshot_reader<native_file_system>::open(*fs, file);
   if (!from) return from.error();
   const std::optional<std::uint64_t> first = restored_revision(from->meta(), n.log.cluster, above);
-  if (!first)
+  if (!first && !keep_revisions)
     return {
         errc::bad_option,
         fmt::format("the new cluster can't skip revisions after revision {}, because it would begin at 2^52 "
@@ -319,8 +320,8 @@ inline failure import_with_skip(const std::string& file, const std::string& dire
   result<loaded_map> state = load_state(*from, [] { return failure(); });
   if (!state) return state.error();
   map_state map;
-  map.adopt(std::move(*state));
-  map.skip_to(log_index(*first));
+  map.adopt_backup(std::move(*state));
+  if (first && !keep_revisions) map.skip_to(log_index(*first));
   const snapshot_meta meta{map.applied(), from->meta().hash, n.members, {}};
   log_options identity = n.log;
   identity.begin_at = log_place{meta.at, meta.hash};
@@ -359,10 +360,7 @@ inline failure write_replaces(const std::string& directory, const restore_option
 // Creates the data directory of a new cluster's member from a snapshot file.
 inline failure create_member(const std::string& file, const std::string& directory, const node_options& n,
                              const restore_options& how) {
-  native_file_system fs;
-  const failure f = how.keep_revisions
-                        ? failure(import_snapshot(fs, file, directory, n.log, n.members).error())
-                        : import_with_skip(file, directory, n, how.above);
+  const failure f = import_backup(file, directory, n, how.keep_revisions, how.above);
   return undo_after_disk_error(directory, f ? f : write_replaces(directory, how));
 }
 
