@@ -253,8 +253,7 @@ TEST_CASE("a backup may be read-only, a file of a locked directory may not") {
     auto store = *confman::detail::snapshot_store<posix_file_system>::open(fs, path, sample_options());
     const std::string backup = store.begin(sample_meta(5))->commit()->path;
     if (::chmod(backup.c_str(), 0400) != 0) return 1;
-    if (!confman::detail::import_snapshot(fs, backup, path + "/new", small_options(), sample_meta(5).members))
-      return 2;
+    if (!import_snapshot(fs, backup, path + "/new", small_options(), sample_meta(5).members)) return 2;
     const auto asks_for_rights = [](const failure& f) {
       return f.what.find("read and write permission") != std::string::npos;
     };

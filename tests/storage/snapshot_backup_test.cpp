@@ -74,8 +74,7 @@ TEST_CASE("a damaged snapshot is not backed up") {
 
 TEST_CASE("a restored directory begins with the snapshot, under a new cluster id and with new members") {
   crash_file_system fs = exported();
-  const auto made =
-      confman::detail::import_snapshot(fs, "safe/backup", "restored", new_identity(), new_members());
+  const auto made = import_snapshot(fs, "safe/backup", "restored", new_identity(), new_members());
   REQUIRE_MESSAGE(made, (made ? "" : made.error().what));
   fs.lose_power([] { return false; });
   recovered_log found;
@@ -106,8 +105,7 @@ TEST_CASE("restoring over anything is refused and changes nothing") {
   REQUIRE(test_log::open(fs, "live", small_options(), found));
   const disk_image before = fs.image();
   for (const char* directory : {"live", "safe", "data"}) {
-    const auto made =
-        confman::detail::import_snapshot(fs, "safe/backup", directory, new_identity(), new_members());
+    const auto made = import_snapshot(fs, "safe/backup", directory, new_identity(), new_members());
     REQUIRE_FALSE(made);
     CHECK(made.error().code == make_error_code(errc::directory_not_empty));
     CHECK(mentions(made.error(), directory));
@@ -122,15 +120,14 @@ TEST_CASE("restoring a damaged backup, or with impossible options, leaves nothin
     disk_image image = good;
     image["safe/backup"][at] = static_cast<char>(bytes[at] ^ 4);
     crash_file_system fs(image);
-    const auto made =
-        confman::detail::import_snapshot(fs, "safe/backup", "restored", new_identity(), new_members());
+    const auto made = import_snapshot(fs, "safe/backup", "restored", new_identity(), new_members());
     REQUIRE_FALSE(made);
     REQUIRE(made.error().code == make_error_code(errc::snapshot_damaged));
     REQUIRE(fs.image() == image);
   }
   crash_file_system fs(good);
   const auto refused = [&](confman::log_options identity, const confman::configuration& members) {
-    const auto made = confman::detail::import_snapshot(fs, "safe/backup", "restored", identity, members);
+    const auto made = import_snapshot(fs, "safe/backup", "restored", identity, members);
     CHECK(fs.image() == good);
     return !made && made.error().code == make_error_code(errc::bad_option);
   };
@@ -151,7 +148,7 @@ TEST_CASE(
     "snapshot") {
   crash_file_system whole = exported();
   const std::uint64_t before = whole.effects;
-  REQUIRE(confman::detail::import_snapshot(whole, "safe/backup", "restored", new_identity(), new_members()));
+  REQUIRE(import_snapshot(whole, "safe/backup", "restored", new_identity(), new_members()));
   const std::uint64_t steps = whole.effects - before;
   snapshot_options options = sample_options();
   options.cluster = confman::cluster_id(1000);
@@ -160,7 +157,7 @@ TEST_CASE(
     for (unsigned survivors = 0; survivors < 4; ++survivors) {
       crash_file_system fs = exported();
       fs.dies_at = fs.effects + step;
-      (void)confman::detail::import_snapshot(fs, "safe/backup", "restored", new_identity(), new_members());
+      (void)import_snapshot(fs, "safe/backup", "restored", new_identity(), new_members());
       unsigned at = survivors;
       fs.lose_power([&] { return survivors != 0 && (survivors == 3 || at++ % 2 == 1); });
       const bool nothing = names_with(fs, "restored/").empty();

@@ -94,4 +94,39 @@ inline std::vector<std::string> names_with(const crash_file_system& fs, std::str
   return found;
 }
 
+// Restores a backup with arbitrary blocks. restore() differs only in that it interprets them as a map.
+template <class FileSystem>
+confman::result<snapshot_info> import_snapshot(FileSystem& fs, const std::string& file,
+                                               const std::string& directory,
+                                               const confman::log_options& identity,
+                                               const confman::configuration& members) {
+  namespace detail = confman::detail;
+  auto from = detail::snapshot_reader<FileSystem>::open(fs, file);
+  if (!from) return from.error();
+  if (confman::failure f = from->verify()) return f;
+  snapshot_meta meta = from->meta();
+  meta.members = members;
+  meta.members_at = {};
+  snapshot_info written;
+  const auto copy = [&](snapshot_options options) -> confman::result<std::string> {
+    options.compress = from->header().compressed == detail::snapshot_format::compression::zstd;
+    auto store = detail::snapshot_store<FileSystem>::open(fs, directory, options);
+    if (!store) return store.error();
+    auto to = store->begin(meta);
+    if (!to) return to.error();
+    for (std::string block;;) {
+      const confman::result<bool> more = from->next_block(block);
+      if (!more) return more.error();
+      if (!*more) break;
+      if (confman::failure f = to->write(block)) return f;
+    }
+    confman::result<snapshot_info> made = to->commit();
+    if (!made) return made.error();
+    written = *made;
+    return written.path;
+  };
+  if (confman::failure f = detail::create_data_directory(fs, directory, identity, meta, copy)) return f;
+  return written;
+}
+
 }  // namespace confman_test

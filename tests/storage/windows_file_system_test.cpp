@@ -107,8 +107,7 @@ TEST_CASE("a backup may be read-only") {
   auto store = *confman::detail::snapshot_store<windows_file_system>::open(fs, dir.path(), sample_options());
   const std::string backup = store.begin(sample_meta(5))->commit()->path;
   REQUIRE(::SetFileAttributesW(extended_path(backup)->c_str(), FILE_ATTRIBUTE_READONLY));
-  const auto made =
-      confman::detail::import_snapshot(fs, backup, dir / "new", small_options(), sample_meta(5).members);
+  const auto made = import_snapshot(fs, backup, dir / "new", small_options(), sample_meta(5).members);
   CHECK(made.error().what == "");
   REQUIRE(::SetFileAttributesW(extended_path(backup)->c_str(), FILE_ATTRIBUTE_NORMAL));
 }

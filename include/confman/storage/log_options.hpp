@@ -19,7 +19,7 @@ struct log_options {
   // A new directory gets this incarnation, which is drawn at random. An existing directory keeps its own.
   incarnation_id fresh_incarnation;
   // A new log begins after this position. The snapshot of the earlier entries must already be in the
-  // directory (import_snapshot()). An existing log ignores this field.
+  // directory. An existing log ignores this field.
   std::optional<log_place> begin_at{};
   // A segment file has this size, from 1 KiB to 1 GiB. A larger batch gets a segment of its own size.
   std::uint64_t segment_bytes = std::uint64_t{16} << 20;

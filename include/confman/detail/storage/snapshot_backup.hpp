@@ -48,7 +48,7 @@ template <file_system FileSystem, class CheckCancelled>
 }
 
 // Copies the snapshot at `at`, verified, to `path`: aside, synced, renamed. The file is all that
-// import_snapshot() needs. One thread, the store's. Errors: bad_option (there is a file already),
+// a restore needs. One thread, the store's. Errors: bad_option (there is a file already),
 // snapshot_damaged, storage_failed, and what check_cancelled() returns, which is asked before each block;
 // then there is no file at `path`.
 template <file_system FileSystem, class CheckCancelled>
@@ -67,55 +67,34 @@ template <file_system FileSystem>
   return export_snapshot(store, at, path, [] { return failure(); });
 }
 
-// Makes a new data directory that begins with the snapshot in `file`: of the cluster, group and node in
-// `identity`, with the log's base at the snapshot, and with `members`. Every member of the new cluster is
-// made in this way, from the same file with the same cluster id and members; the cluster id must be a new
-// one. The file is verified completely before anything is created. A crash leaves a directory that open
-// refuses or that is complete; after one, or an error, remove the directory and import again. Errors:
-// snapshot_damaged, format_unsupported, directory_not_empty (nothing was changed); bad_option,
-// value_too_large (members), storage_failed.
-template <file_system FileSystem>
-[[nodiscard]] result<snapshot_info> import_snapshot(FileSystem& fs, const std::string& file,
-                                                    const std::string& directory, log_options identity,
-                                                    const configuration& members) {
-  result<snapshot_reader<FileSystem>> from = snapshot_reader<FileSystem>::open(fs, file);
-  if (!from) return from.error();
-  if (failure f = from->verify()) return f;
-  snapshot_meta meta = from->meta();
+// Creates a data directory for the cluster, group and node in `identity`, whose log begins after a snapshot.
+// `write_snapshot(snapshot_options)` stores the snapshot that `meta` describes, and returns its path as a
+// result. A crash leaves a directory that is complete or that log::open() refuses. Errors:
+// directory_not_empty (nothing was changed), bad_option, value_too_large (members), storage_failed.
+template <file_system FileSystem, class WriteSnapshot>
+[[nodiscard]] failure create_data_directory(FileSystem& fs, const std::string& directory,
+                                            log_options identity, const snapshot_meta& meta,
+                                            WriteSnapshot&& write_snapshot) {
   identity.begin_at = log_place{meta.at, meta.hash};
-  meta.members = members;
-  meta.members_at = {};
   if (failure f = detail::check_import(identity, meta)) return f;
   if (failure f = fs.make_directory(directory)) return f;
   const result<std::vector<std::string>> names = fs.list_directory(directory);
   if (!names) return names.error();
   for (const std::string& name : *names)
     if (!detail::made_by_the_system(name))
-      return failure(errc::directory_not_empty, directory + " is not empty (it contains " + name +
-                                                    "); nothing was changed: restore into a new directory");
+      return {errc::directory_not_empty, directory + " is not empty (it contains " + name +
+                                             "); nothing was changed: restore into a new directory"};
   snapshot_options options;
   options.cluster = identity.cluster;
   options.group = identity.group;
-  options.compress = from->header().compressed == snapshot_format::compression::zstd;
-  auto store = snapshot_store<FileSystem>::open(fs, directory, options);
-  if (!store) return store.error();
-  auto to = store->begin(meta);
-  if (!to) return to.error();
-  std::string block;
-  for (;;) {
-    const result<bool> more = from->next_block(block);
-    if (!more) return more.error();
-    if (!*more) break;
-    if (failure f = to->write(block)) return f;
-  }
-  result<snapshot_info> made = to->commit();
-  if (!made) return made;
+  const result<std::string> made = write_snapshot(options);
+  if (!made) return made.error();
   recovered_log found;
   const result<log<FileSystem>> created = log<FileSystem>::open(fs, directory, identity, found);
-  if (created) return made;
+  if (created) return {};
   // With bad_option nothing was made yet; later on the snapshot has to stay with what was made.
   if (created.error().code == make_error_code(errc::bad_option))
-    if (failure ignored = fs.remove(made->path)) ignored.what.clear();
+    if (failure ignored = fs.remove(*made)) ignored.what.clear();
   return created.error();
 }
 

@@ -302,8 +302,7 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
   return out;
 }
 
-// Does what import_snapshot() does, in the same order, but marks the old leases. Unless `keep_revisions` is
-// set, it also moves the state to a later revision.
+// Marks the old leases. Unless `keep_revisions` is set, it also moves the state to a later revision.
 inline failure import_backup(const std::string& file, const std::string& directory, const node_options& n,
                              bool keep_revisions, std::uint64_t above) {
   const auto fs = std::make_shared<native_file_system>();
@@ -323,22 +322,15 @@ inline failure import_backup(const std::string& file, const std::string& directo
   map.adopt_backup(std::move(*state));
   if (first && !keep_revisions) map.skip_to(log_index(*first));
   const snapshot_meta meta{map.applied(), from->meta().hash, n.members, {}};
-  log_options identity = n.log;
-  identity.begin_at = log_place{meta.at, meta.hash};
-  if (failure f = check_import(identity, meta)) return f;
-  if (failure f = check_directory_is_new(directory)) return f;  // Loading may have taken long.
-  if (failure f = fs->make_directory(directory)) return f;
-  snapshot_options kept;
-  kept.cluster = identity.cluster;
-  kept.group = identity.group;
-  kept.compress = from->header().compressed == snapshot_format::compression::zstd;
-  const std::atomic<bool> never{false};
-  auto snapshots = snapshot_worker<native_file_system>::open(fs, directory, kept, never);
-  if (!snapshots) return snapshots.error();
-  if (const auto made = (*snapshots)->take(map.capture(), meta); !made) return made.error();
-  recovered_log found;
-  const auto created = log<native_file_system>::open(*fs, directory, identity, found);
-  return created ? failure{} : created.error();
+  return create_data_directory(
+      *fs, directory, n.log, meta, [&](snapshot_options kept) -> result<std::string> {
+        kept.compress = from->header().compressed == snapshot_format::compression::zstd;
+        const std::atomic<bool> never{false};
+        auto snapshots = snapshot_worker<native_file_system>::open(fs, directory, kept, never);
+        if (!snapshots) return snapshots.error();
+        if (const auto made = (*snapshots)->take(map.capture(), meta); !made) return made.error();
+        return (*snapshots)->store().newest()->path;
+      });
 }
 
 // This comes last, because the log refuses a new directory that holds other files.
