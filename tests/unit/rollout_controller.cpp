@@ -233,6 +233,28 @@ TEST_CASE("rollout controller: a forgotten row is no evidence, unless its depart
   }
 }
 
+TEST_CASE("rollout controller: it records departures before a quick rolling restart erases the tables") {
+  for (const bool leader_first : {false, true}) {
+    world w(3, 6);
+    const std::uint64_t id = w.begin("/a", "2", plan_of("100%"));
+    w.reach(id, 1);
+    w.tick = 50ms;
+    w.elect(1);
+    w.step();  // The controller has just written, so departures would normally wait.
+    process& reader = w.all.back();
+    process& member = w.member(leader_first ? 1 : 3);
+    w.leave(reader);
+    w.leave(member);
+    if (leader_first) w.elect(2);
+    w.step();
+    reader.forgotten = member.forgotten = true;
+    w.restart(member);
+    w.elect(3);
+    const status ended = w.finish(id);
+    CHECK_MESSAGE(ended.state == phase::promoted, ended.reason);
+  }
+}
+
 TEST_CASE("rollout controller: members that the last stage has killed roll it back when they restart") {
   for (const bool remembered : {false, true}) {
     world w(3, 0);
@@ -245,7 +267,9 @@ TEST_CASE("rollout controller: members that the last stage has killed roll it ba
       w.restart(w.member(member));
     }
     w.elect(2);
-    CHECK(w.finish(id, 1s).state == phase::rolled_back);
+    const status ended = w.finish(id, 1s);
+    CHECK(ended.state == phase::rolled_back);
+    CHECK(mentions(ended.reason, "no running member saw how it stopped") == !remembered);
     CHECK(w.reached(id) == 3);
   }
 }

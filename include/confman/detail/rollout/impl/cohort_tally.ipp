@@ -108,11 +108,15 @@ class cohort_counter {
         seen != fleet::presence::left && has_restarted(id, member, seen == fleet::presence::live);
     if (member != 0 && (restarted || seen == fleet::presence::lost))
       made_.lost_member = name_of(p, member) +
-                          (restarted ? " has restarted without a shutdown" : " is lost") +
+                          (restarted ? " has restarted without a known shutdown" : " is lost") +
                           ", and it is a member of the cluster";
     // Harm comes first, so that a process that stops because of it is not replaced by the next victim.
     if (r && r->state != state::refused && r->healthy_before && !r->reason.empty())
       return add(sum.counts.unhealthy, sum.first_unhealthy, r->reason);
+    // After all members have restarted, an orderly stop looks like a crash that the candidate has caused.
+    if (restarted && !p)
+      return add(sum.counts.lost, sum.first_lost,
+                 "it has restarted, and no running member saw how it stopped");
     if (restarted || seen == fleet::presence::lost) return add(sum.counts.lost, sum.first_lost, {});
     if (seen == fleet::presence::unknown)
       return add(sum.counts.unknown, sum.first_silent,

@@ -30,9 +30,9 @@ class controller::turn {
     if (kept_.stage_revision != one_.stage_revision)
       kept_ = {one_.stage_revision, at_.now, {}, 0, {}, {}, stored_.term != at_.cluster.term};
     if (stored_.current.groups.empty()) return begin(0, false);
+    seen_ = count_cohort(at_, one_);
     // This write fails every transaction that an earlier leader has in flight.
     if (stored_.term != at_.cluster.term) return rewrite();
-    seen_ = count_cohort(at_, one_);
     shown_.cohort = seen_.total();
     if (!in_trial()) count_ungrouped();
     if (decision over = check_failures()) return over;
@@ -315,22 +315,33 @@ class controller::turn {
     return made;
   }
 
-  // A table forgets who has left, for example when its member restarts.
+  [[nodiscard]] bool member_has_just_left() const {
+    bool found = false;
+    at_.rows.for_each([&](const fleet::known_process& p) {
+      found = p.row->member != 0 && p.state == fleet::presence::left &&
+              at_.now - p.absent_since < fleet::silent_after;
+      return !found;
+    });
+    return found;
+  }
+
+  // The record lists the cohort, so a large one is written less often. But a member that restarts forgets who
+  // has left, and a quick rolling restart makes all of them forget within that pause.
   decision record_departures() {
     if (seen_.departed.empty()) return {};
-    // The record lists the cohort, so a large one is written less often.
     const fleet::duration pause = std::chrono::milliseconds(500 + shown_.cohort.size / 4);
-    if (at_.now - kept_.proposed_at < pause) return {};
+    if (at_.now - kept_.proposed_at < pause && !member_has_just_left()) return {};
+    return rewrite();
+  }
+
+  // Every write of the record includes the departures.
+  proposal rewrite() {
     const std::set<fleet::process_id> departed(seen_.departed.begin(), seen_.departed.end());
     for (cohort_group& group : stored_.current.groups)
       group.left += static_cast<std::uint32_t>(std::erase_if(
           group.processes, [&departed](fleet::process_id id) { return departed.contains(id); }));
     std::erase_if(stored_.current.members,
                   [&departed](const cohort_member& one) { return departed.contains(one.process); });
-    return rewrite();
-  }
-
-  proposal rewrite() {
     stored_.term = at_.cluster.term;
     proposal made{shown_.id, {}, shown_.state, shown_.reason};
     const std::string key = record_key(running_prefix, shown_.id);
