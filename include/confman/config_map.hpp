@@ -172,7 +172,7 @@ class any_config_map : public past_reads<any_config_map>,
   // and takes a snapshot if options.snapshot_on_stop is set. It then fails pending operations (with
   // outcome_unknown for writes that were sent), finishes the disk write in progress, and closes. Apart from
   // the snapshot, a follower stops at once, and a leader within one election timeout. A member that names its
-  // program first waits up to 200 ms for the others to note its departure.
+  // program first waits up to 200 ms, or 1 s during a rollout, for the others to note its departure.
   // This function is not async-signal-safe: use an asio::signal_set, or sigwait() on a thread.
   void stop() { node_->stop(); }
 

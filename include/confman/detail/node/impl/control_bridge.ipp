@@ -83,12 +83,14 @@ CONFMAN_DECL void control_bridge::on_peer(node_id from, shared_bytes bytes) cons
   if (const auto listener = listener_.lock()) listener->on_peer(from, std::move(bytes));
 }
 
-// The wait is short, because a peer that is down never answers.
+// The wait is short, because a peer that is down never answers. It is longer during a rollout, which takes an
+// unreported stop for a crash, because a large value can delay the report.
 CONFMAN_DECL void control_bridge::begin_goodbye(group& raft, const map_state& map) {
   raft.hold_own_writes(false);
   const auto listener = listener_.lock();
   if (!reports_ || !listener) return;
-  if (map.format() >= system_keys_format) goodbye_until_ = raft.now() + ticks(std::chrono::milliseconds(200));
+  const std::chrono::milliseconds wait(system_hash(map.read(), key_tag::candidate) != 0 ? 1000 : 200);
+  if (map.format() >= system_keys_format) goodbye_until_ = raft.now() + ticks(wait);
   listener->on_leaving();
 }
 
