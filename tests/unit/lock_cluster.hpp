@@ -67,6 +67,7 @@ enum class fate {
   answer_lost,  // It is applied, and fails with outcome_unknown.
   late,         // It fails with outcome_unknown, and is applied by deliver().
   slow,         // It is applied and answered by deliver().
+  stopped,      // It fails with stopped.
 };
 
 // Like a client, the port knows nothing about the map except the answers to its requests.
@@ -139,6 +140,7 @@ class scripted_port final : public lock_port {
     if (what == fate::late) under_way.emplace_back([apply] { apply(); });
     cluster_.loop.post([what, apply, done, answer] {
       if (what == fate::answered) return answer();
+      if (what == fate::stopped) return done(failure(errc::stopped), {});
       if (what == fate::answer_lost) apply();
       const errc refusal = what == fate::refused ? errc::no_leader : errc::not_allowed;
       done(failure(what == fate::late || what == fate::answer_lost ? errc::outcome_unknown : refusal), {});

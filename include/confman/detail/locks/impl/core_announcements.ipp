@@ -140,6 +140,8 @@ CONFMAN_DECL void lock_core::refused(const std::string& key, announcement& a, co
   port_.on_announcement(key, {occupied ? step::occupied : otherwise, 0, why});
   if (occupied && !a.refused_since) a.refused_since = loop_.now();
   if (occupied && loop_.now() - *a.refused_since < a.excused_for) return;
+  // A member that stops ends its leases first, so the core tries to create the key again.
+  if (why.code == errc::stopped) return;
   if (!a.value || is_transient(why.code) || std::exchange(a.told, true)) return;
   const std::string what = occupied ? "the key already exists, either as another process's ephemeral key or "
                                       "as an ordinary key; erase it, or wait until it is gone"
