@@ -255,6 +255,25 @@ TEST_CASE("rollout controller: it records departures before a quick rolling rest
   }
 }
 
+TEST_CASE("rollout controller: a reader's former relay cannot declare it lost to members that just started") {
+  for (const bool listed : {false, true}) {
+    for (const bool returns : {false, true}) {
+      world w(3, 4);
+      process& reader = listed ? w.all.back() : w.add(0, 3);  // The leader lacks the third catalog.
+      const std::uint64_t id = w.begin("/a", "2", plan_of("100%"));
+      w.reach(id, 1);
+      w.cluster.complete = false;
+      reader.cut = true;
+      reader.known.state = presence::lost;
+      w.run(3s);
+      CHECK_FALSE(has_ended(w.of(id).state));
+      w.cluster.complete = true;
+      reader.cut = !returns;
+      CHECK(w.finish(id).state == (returns ? phase::promoted : phase::rolled_back));
+    }
+  }
+}
+
 TEST_CASE("rollout controller: members that the last stage has killed roll it back when they restart") {
   for (const bool remembered : {false, true}) {
     world w(3, 0);

@@ -11,6 +11,10 @@
 #include "confman/detail/rollout/records.hpp"
 #include "confman/detail/rollout/surroundings.hpp"
 
+namespace confman::detail::fleet {
+struct known_process;
+}
+
 namespace confman::detail::rollout {
 
 // Returns how many voters may fail while a majority remains.
@@ -60,6 +64,10 @@ struct tally {
 
   [[nodiscard]] CONFMAN_DECL cohort_counts total() const noexcept;
 };
+
+// Returns the process's presence, but `unknown` for a lost reader while the table is incomplete.
+[[nodiscard]] CONFMAN_DECL fleet::presence judged_presence(const surroundings& at,
+                                                           const fleet::known_process& p) noexcept;
 
 [[nodiscard]] CONFMAN_DECL tally count_cohort(const surroundings& at, const running_rollout& one);
 

@@ -8,6 +8,13 @@
 
 namespace confman::detail::rollout {
 
+// A relay reports a reader that has moved to another source as lost. Members that have just started may hear
+// that before the reader has reconnected.
+CONFMAN_DECL fleet::presence judged_presence(const surroundings& at, const fleet::known_process& p) noexcept {
+  const bool doubtful = p.state == fleet::presence::lost && p.row->member == 0 && !at.cluster.complete;
+  return doubtful ? fleet::presence::unknown : p.state;
+}
+
 class cohort_counter {
  public:
   cohort_counter(const surroundings& at, const running_rollout& one) : at_(at), one_(one) {}
@@ -96,7 +103,7 @@ class cohort_counter {
 
   void count(group_tally& sum, fleet::process_id id, std::uint64_t member) {
     const fleet::known_process* const p = at_.rows.find(id);
-    const fleet::presence seen = p ? p->state : fleet::presence::unknown;
+    const fleet::presence seen = p ? judged_presence(at_, *p) : fleet::presence::unknown;
     const fleet::candidate_report* const r = report_of(p);
     const auto add = [&](std::uint32_t& number, std::string& first, std::string_view detail) {
       ++number;

@@ -105,9 +105,9 @@ class controller::turn {
       if (!is_ungrouped_user(p)) return true;
       group_tally& sum = ungrouped_[p.row->catalog];
       ++sum.counts.size;
-      if (p.state == fleet::presence::lost) {
+      if (judged_presence(at_, p) == fleet::presence::lost) {
         if (sum.counts.lost++ == 0) sum.first_lost = p.row->name;
-      } else if (p.state == fleet::presence::unknown || p.silent) {
+      } else if (p.state != fleet::presence::live || p.silent) {
         if (sum.counts.pending++ == 0) sum.first_silent = p.row->name + ": it may be dead or reconnecting";
       }
       return true;
