@@ -130,6 +130,32 @@ TEST_CASE_FIXTURE(established,
   CHECK(new_timelines == 0);
 }
 
+TEST_CASE_FIXTURE(fixture, "client core: only a reader's client is silent about an address that is a relay") {
+  o.addresses = {"relay:1"};
+  net.members["relay"].welcome = a.welcome;
+  net.members["relay"].welcome.member = {};
+  (void)status();
+  net.pass(20s);
+  CHECK(events_with("it is a relay") != 0);
+  crash();
+
+  events.clear();
+  core().pin("shop", {});
+  core().hear_of({"a:1"});
+  a.is = state::down;
+  (void)status();
+  net.pass(20s);
+  CHECK(events_with("relay") == 0);
+  CHECK(events_with("a:1: Connection refused") != 0);
+}
+
+TEST_CASE_FIXTURE(fixture, "client core: it reports a member that stops in its own words") {
+  (void)get("/k");
+  refuse(a.take(), errc::stopped);
+  CHECK(events_with("it has stopped") == 1);
+  CHECK(events_with("start()") == 0);
+}
+
 TEST_CASE_FIXTURE(established, "client core: the timeline identifies a cluster whose members are all new") {
   o.learn_members = false;
   establish();

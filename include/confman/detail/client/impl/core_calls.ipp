@@ -345,6 +345,8 @@ CONFMAN_DECL void client_core::refused(client_call& call, protocol::answer&& ans
       }
       break;
     case next_step::elsewhere:
+      // The member's own message addresses the program that runs it.
+      if (why.code == errc::stopped) answer.error.what = "it has stopped: use another member";
       blame(from, answer.error, now);
       break;
     case next_step::new_session:

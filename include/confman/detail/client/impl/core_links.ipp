@@ -238,6 +238,10 @@ CONFMAN_DECL void client_core::blame(known_member& whom, failure why, client_tim
   const bool is_news = whom.breaker.failures() == 0 && !whom.breaker.pauses(now);
   roster_.failed(whom, std::move(why), now);
   const failure told = whom.last_failure();
+  // A reader's addresses may be relays, which serve no client. The reader reports on its sources itself.
+  const bool may_be_relay = whom.from == known_member::origin::given && !whom.met && !heard_of_.empty() &&
+                            std::find(heard_of_.begin(), heard_of_.end(), whom.address) == heard_of_.end();
+  if (may_be_relay && (told.code == errc::unreachable || told.code == errc::bad_certificate)) return;
   if (needs_operator(told.code)) {
     if (was_closed) log(severity::error, told);
   } else if (was_closed && !whom.breaker.closed()) {
