@@ -66,7 +66,7 @@ void read_restore(const given_options& given, settings& s) {
     if (given.find(name) && given.text(name).empty()) s.empty_source = given.spelled(name);
   given.read("acknowledged-writes-may-be-lost", s.may_lose_writes);
   s.successor.replaces = given.text("replaces");
-  given.read("revisions-above", 0, ~std::uint64_t{0}, s.successor.above);
+  given.read("revisions-above", 0, ~std::uint64_t{0}, s.successor.revisions_above);
   given.read("keep-revisions", s.successor.keep_revisions);
 
   if (given.is_on("join") + !s.restore.empty() + !s.recover_from.empty() > 1)
@@ -77,12 +77,13 @@ void read_restore(const given_options& given, settings& s) {
   if (s.recover_from.empty() && s.may_lose_writes)
     startup::refuse("--acknowledged-writes-may-be-lost is valid only with --recover-from");
   const bool has_source = !s.restore.empty() || !s.recover_from.empty() || !s.empty_source.empty();
-  if (!has_source && (!s.successor.replaces.empty() || s.successor.keep_revisions || s.successor.above != 0))
+  if (!has_source &&
+      (!s.successor.replaces.empty() || s.successor.keep_revisions || s.successor.revisions_above != 0))
     startup::refuse(
         "--replaces, --revisions-above and --keep-revisions are valid only with --restore or "
         "--recover-from: remove them, because the data directory remembers their effect");
   // The restore would find these too, but --check does not get there.
-  if (s.successor.keep_revisions && (!s.successor.replaces.empty() || s.successor.above != 0))
+  if (s.successor.keep_revisions && (!s.successor.replaces.empty() || s.successor.revisions_above != 0))
     startup::refuse(
         "--keep-revisions can't be combined with --replaces or --revisions-above: remove one of them");
   if (!s.successor.replaces.empty() && s.successor.replaces == given.text("cluster"))

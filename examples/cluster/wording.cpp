@@ -10,7 +10,7 @@ namespace {
 constexpr confman::detail::startup::term terms[] = {
     {"restore_options.replaces", "--replaces"},
     {"restore_options.keep_revisions", "--keep-revisions"},
-    {"restore_options.above", "--revisions-above"},
+    {"restore_options.revisions_above", "--revisions-above"},
     {"set options.clients.enabled", "leave --no-clients out"},
     {"lost_writes::i_know_that_acknowledged_writes_may_be_lost",
      "the flag --acknowledged-writes-may-be-lost"},

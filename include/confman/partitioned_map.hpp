@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "confman/api/map/key_prefix.hpp"
-#include "confman/api/partition/backup_result.hpp"
+#include "confman/api/partition/partitioned_backup_result.hpp"
 #include "confman/api/partition/recovery.hpp"
 #include "confman/api/partition/stop_verdict.hpp"
 #include "confman/config_map.hpp"
@@ -619,16 +619,17 @@ class partitioned_map {
   // continue. The backup holds every write that was acknowledged before the call, and every transaction
   // completely or not at all. restore() in restore.hpp creates a new cluster from it. The file gets its name
   // only when it is complete and synced, and is never overwritten. options.request_timeout does not apply.
-  // After an error or a cancellation there is no file. Signature: void(std::error_code, backup_result).
-  // Errors: bad_option (the file exists), busy (this host is taking two backups already), no_leader (a
-  // partition has no working majority), format_unsupported (a host runs 0.2.0), storage_failed, stopped.
+  // After an error or a cancellation there is no file. Signature: void(std::error_code,
+  // partitioned_backup_result). Errors: bad_option (the file exists), busy (this host is taking two backups
+  // already), no_leader (a partition has no working majority), format_unsupported (a host runs 0.2.0),
+  // storage_failed, stopped.
   template <class CompletionToken>
   auto async_backup(const std::string& path, CompletionToken&& token) {
-    return asio::async_initiate<CompletionToken, void(std::error_code, backup_result)>(
+    return asio::async_initiate<CompletionToken, void(std::error_code, partitioned_backup_result)>(
         detail::initiate_host_backup(node_that_calls()), token, detail::from_here(path));
   }
   // Writes a backup, and blocks until it is complete. An error's message names the partition or the hosts.
-  [[nodiscard]] CONFMAN_DECL result<backup_result> backup(const std::string& path);
+  [[nodiscard]] CONFMAN_DECL result<partitioned_backup_result> backup(const std::string& path);
 
  private:
   using write = partitioned_write_result;

@@ -24,7 +24,7 @@ struct restore_options {
   bool keep_revisions = false;
   // The skip starts at this revision if the backup's is lower. Set it to the old cluster's last known
   // revision if the backup was taken before that cluster's own restore.
-  std::uint64_t above = 0;
+  std::uint64_t revisions_above = 0;
   // When a config_map's backup is restored as a partitioned cluster, the keys that begin with one of these
   // prefixes go to the partitions. All other keys go to config(). Other restores refuse this option.
   std::vector<std::string> partitioned_prefixes{};

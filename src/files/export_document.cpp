@@ -249,8 +249,8 @@ result<exported_document> export_document(const file_tree& tree, const file_layo
   });
 }
 
-std::vector<std::string> losses_of_text(const file_tree& tree, const file_layout& layout,
-                                        file_format format) {
+std::vector<std::string> detail::losses_of_text(const file_tree& tree, const file_layout& layout,
+                                                file_format format) {
   try {
     if (detail::is_nested(format) || format == file_format::directory)
       return detail::nested_exporter(tree, layout, format).losses_without_layout();

@@ -383,7 +383,7 @@ result<file_tree> from_text(std::string_view bytes, file_format format, const re
   });
 }
 
-result<file_format> format_of_path(const std::string& path) {
+result<file_format> detail::format_of_path(const std::string& path) {
   return detail::result_of<file_format>([&] { return detail::format_of(path, std::nullopt); });
 }
 

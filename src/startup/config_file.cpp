@@ -86,7 +86,7 @@ class flattener {
   }
 
   [[nodiscard]] std::string scalar(const toml_node& value) const {
-    const bool is_string = value.is == toml_node::kind::text && value.as != files::spelling::bare;
+    const bool is_string = value.is == toml_node::kind::text && value.as != files::detail::spelling::bare;
     if (is_string || value.text == "true" || value.text == "false") return value.text;
     if (value.is == toml_node::kind::text ||
         value.text.find_first_not_of("+-0123456789") != std::string::npos)

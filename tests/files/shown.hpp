@@ -6,12 +6,16 @@
 #include <string>
 #include <string_view>
 
+#include "confman/files/file_document.hpp"
 #include "confman/files/read_file.hpp"
 #include "confman/files/write_file.hpp"
 
 namespace files_test {
 
 using namespace confman::files;
+using confman::files::detail::format_of_path;
+using confman::files::detail::losses_of_text;
+using confman::files::detail::spelling;
 
 // "a=1 b/c=2", without the '/' before each key; or the message.
 inline std::string shown(const confman::result<file_tree>& tree) {

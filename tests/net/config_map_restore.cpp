@@ -435,7 +435,8 @@ TEST_CASE_FIXTURE(with_lost_writes, "a restore skips revisions, but no timestamp
   next.put("/w/a", "new");  // The key's two revisions are now far apart.
   CHECK(next.get("/w/a")->create_revision() == kept);
 
-  CHECK(restored("third", {.above = now}).put("/other", "1").revision > now + (std::uint64_t{1} << 40));
+  CHECK(restored("third", {.revisions_above = now}).put("/other", "1").revision >
+        now + (std::uint64_t{1} << 40));
   CHECK_FALSE(image_of(directory / "third").contains("replaces"));
   CHECK(restored("fourth", {.keep_revisions = true}).put("/other", "1").revision < kept + 1000);
 }
@@ -444,9 +445,9 @@ TEST_CASE_FIXTURE(with_lost_writes, "restore_options that contradict each other 
   const std::vector<restore_options> all{{.replaces = "next"},
                                          {.replaces = std::string(1025, 'n')},
                                          {.replaces = "test", .keep_revisions = true},
-                                         {.keep_revisions = true, .above = 1},
-                                         {.above = (std::uint64_t{1} << 52) - 1},
-                                         {.above = ~std::uint64_t{0}}};
+                                         {.keep_revisions = true, .revisions_above = 1},
+                                         {.revisions_above = (std::uint64_t{1} << 52) - 1},
+                                         {.revisions_above = ~std::uint64_t{0}}};
   for (const restore_options& how : all) {
     const failure f = restore(file, named("next"), how);
     CHECK(f.code == errc::bad_option);

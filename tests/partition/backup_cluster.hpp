@@ -67,7 +67,7 @@ struct download {
   std::uint64_t stream = 0;
   std::size_t pause_at = ~std::size_t{0};
   std::string bytes;
-  backup_result summary;
+  partitioned_backup_result summary;
   std::optional<failure> outcome;
 };
 

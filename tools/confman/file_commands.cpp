@@ -116,7 +116,7 @@ std::optional<files::file_document> as_store_export(std::string_view text, files
 files::file_document read_content(const std::string& path, std::string text, bool stream,
                                   const files::document_options& how) {
   const std::optional<file_format> format = how.reading.format;
-  if (!format && (stream || !files::format_of_path(path)))
+  if (!format && (stream || !files::detail::format_of_path(path)))
     if (std::optional<files::file_document> store = as_store_export(text, how)) return *std::move(store);
   if (!stream) {
     std::string().swap(text);  // read_document() reads its own copy.
@@ -131,8 +131,8 @@ files::file_document read_content(const std::string& path, std::string text, boo
 // Returns the keys of the names that are null in the file, in ascending order.
 std::vector<std::string> nulls_of(const files::file_document& document) {
   std::vector<std::string> nulls;
-  for (const files::layout_entry& entry : document.layout.entries)
-    if (entry.as == files::spelling::null && !entry.path.empty())
+  for (const files::detail::layout_entry& entry : document.layout.entries)
+    if (entry.as == files::detail::spelling::null && !entry.path.empty())
       nulls.push_back(document.tree.prefix + entry.path);
   return nulls;
 }
@@ -188,9 +188,10 @@ void narrow_to_keys(files::file_tree& tree, files::file_layout& layout) {
     common.erase(std::ranges::mismatch(common, key).in1, common.end());
   };
   include(tree.entries.back().key);
-  for (const files::layout_entry& entry : layout.entries) include(tree.prefix + entry.path);
+  for (const files::detail::layout_entry& entry : layout.entries) include(tree.prefix + entry.path);
   common.resize(common.rfind('/') + 1);
-  for (files::layout_entry& entry : layout.entries) entry.path.erase(0, common.size() - tree.prefix.size());
+  for (files::detail::layout_entry& entry : layout.entries)
+    entry.path.erase(0, common.size() - tree.prefix.size());
   tree.prefix = std::move(common);
 }
 
@@ -224,7 +225,7 @@ std::string untyped_text(const files::file_tree& tree, const layouts& live, file
                                            ". Nothing was written: add --typed, which can write it. "
                                            "--format dump can represent any key and value");
   if (!text) refuse_file(text.error());
-  const std::vector<std::string> losses = files::losses_of_text(tree, layout, format);
+  const std::vector<std::string> losses = files::detail::losses_of_text(tree, layout, format);
   tell_some(losses, losses_shown, "", "", warn);
   if (!losses.empty()) warn("confman: this export loses types or names: add --typed to keep them");
   return *std::move(text);
@@ -332,7 +333,7 @@ std::optional<file_format> format_of_export(const invocation& asked, const std::
     return format;
   if (kind == detail::file_kind::directory || !value_of(detail::to_path(path)).has_filename())
     return file_format::directory;
-  return value_of(files::format_of_path(path));
+  return value_of(files::detail::format_of_path(path));
 }
 
 export_source read_export(cluster& in, const invocation& asked, const warning_sink& warn) {

@@ -102,7 +102,7 @@ std::vector<std::string> encode_records(std::string_view directory, const files:
   files::file_layout part = without_entries(layout);
   std::vector<std::string> values;
   std::size_t bytes = 0;
-  for (const files::layout_entry& entry : layout.entries) {
+  for (const files::detail::layout_entry& entry : layout.entries) {
     const std::size_t more = files::layout_to_text({layout.format, {}, {entry}}).size();
     if (bytes != 0 && bytes + more > record_bytes) {
       values.push_back(head + files::layout_to_text(part));
@@ -123,7 +123,7 @@ layouts layouts_that_apply(const std::vector<layout_record>& records, key_ages& 
   for (const layout_record& record : records) {
     files::file_layout part = record.layout.value_or(files::file_layout());
     const bool anchored = record.anchor.empty() || ages.oldest_below(record.anchor) <= record.revision;
-    const std::size_t removed = std::erase_if(part.entries, [&](const files::layout_entry& entry) {
+    const std::size_t removed = std::erase_if(part.entries, [&](const files::detail::layout_entry& entry) {
       return has_no_key(entry) ? !anchored : ages.created(key_of(record.directory, entry)) > record.revision;
     });
     if (!anchored || removed != 0 || is_blank(part)) outdated.insert(record.directory);
@@ -138,7 +138,7 @@ layouts layouts_that_apply(const std::vector<layout_record>& records, key_ages& 
 // Removes what cannot apply to the keys. Returns whether anything remains.
 bool fit_to_keys(const std::string& directory, files::file_layout& layout, key_ages& ages) {
   const bool has_keys = ages.oldest_below(directory) != key_ages::absent;
-  std::erase_if(layout.entries, [&](const files::layout_entry& entry) {
+  std::erase_if(layout.entries, [&](const files::detail::layout_entry& entry) {
     if (has_no_key(entry)) return entry.path.empty() && has_keys;
     return ages.created(key_of(directory, entry)) == key_ages::absent;
   });

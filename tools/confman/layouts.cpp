@@ -19,7 +19,7 @@ std::string_view directory_of(std::string_view key) {
 }
 
 // Removes the outermost part of the path, which must have at least two.
-void remove_first_part(files::layout_entry& entry) {
+void remove_first_part(files::detail::layout_entry& entry) {
   const std::size_t length = entry.path.find('/') + 1;
   // A name with a '/' is either escaped into one part, or appears as several parts.
   const bool several = !entry.names.empty() && entry.names[0].size() > length &&
@@ -35,7 +35,7 @@ void remove_first_part(files::layout_entry& entry) {
 }
 
 // Removes the outer parts of the path that the key alone restores.
-files::layout_entry shortened(files::layout_entry entry) {
+files::detail::layout_entry shortened(files::detail::layout_entry entry) {
   for (std::size_t slash = entry.path.find('/'); slash != std::string::npos; slash = entry.path.find('/')) {
     const bool renamed = !entry.names.empty() && entry.names[0] != entry.path.substr(0, slash);
     if (renamed || (!entry.bare_names.empty() && entry.bare_names[0] == 0)) break;
@@ -45,7 +45,7 @@ files::layout_entry shortened(files::layout_entry entry) {
 }
 
 // Both `path` and the entry's path are ends of the same key.
-files::layout_entry with_path(files::layout_entry entry, const std::string& path) {
+files::detail::layout_entry with_path(files::detail::layout_entry entry, const std::string& path) {
   while (entry.path.size() > path.size() && entry.path.find('/') != std::string::npos)
     remove_first_part(entry);
   std::vector<std::string> outer;
@@ -62,7 +62,7 @@ class file_names {
  public:
   explicit file_names(const layout_source& source) : names_(source.keys.begin(), source.keys.end()) {
     for (const auto& [directory, layout] : source.wanted)
-      for (const files::layout_entry& entry : layout.entries)
+      for (const files::detail::layout_entry& entry : layout.entries)
         if (has_no_key(entry) && !entry.path.empty()) keyless_.push_back(key_of(directory, entry));
     names_.insert(names_.end(), keyless_.begin(), keyless_.end());
     std::ranges::sort(names_);
@@ -86,7 +86,7 @@ class file_names {
 
 layouts merged_for_one_key(layouts stored, const layout_source& source) {
   const std::string& directory = source.directory;
-  const auto is_its_entry = [&](const files::layout_entry& entry) {
+  const auto is_its_entry = [&](const files::detail::layout_entry& entry) {
     return key_of(directory, entry) == source.only_key;
   };
   if (const auto old = stored.find(directory); old != stored.end())
@@ -102,12 +102,12 @@ layouts merged_for_one_key(layouts stored, const layout_source& source) {
 
 }  // namespace
 
-std::string key_of(std::string_view directory, const files::layout_entry& entry) {
+std::string key_of(std::string_view directory, const files::detail::layout_entry& entry) {
   return std::string(directory).append(last_part(entry.path));
 }
 
-bool has_no_key(const files::layout_entry& entry) {
-  return entry.as == files::spelling::null || entry.as == files::spelling::empty_map;
+bool has_no_key(const files::detail::layout_entry& entry) {
+  return entry.as == files::detail::spelling::null || entry.as == files::detail::spelling::empty_map;
 }
 
 files::file_layout without_entries(const files::file_layout& layout) {
@@ -120,10 +120,10 @@ bool is_blank(const files::file_layout& layout) {
 
 void sort_entries(files::file_layout& layout) {
   std::set<std::string> seen;
-  std::vector<files::layout_entry> unique;
-  for (files::layout_entry& entry : layout.entries)
+  std::vector<files::detail::layout_entry> unique;
+  for (files::detail::layout_entry& entry : layout.entries)
     if (seen.emplace(last_part(entry.path)).second) unique.push_back(std::move(entry));
-  std::ranges::sort(unique, {}, &files::layout_entry::path);
+  std::ranges::sort(unique, {}, &files::detail::layout_entry::path);
   layout.entries = std::move(unique);
 }
 
@@ -134,14 +134,14 @@ layouts layouts_of(const files::file_tree& tree, const files::file_layout& layou
   const auto of_key = [&](std::string_view key) -> files::file_layout& {
     return all.try_emplace(std::string(directory_of(key)), common).first->second;
   };
-  for (const files::layout_entry& entry : layout.entries)
+  for (const files::detail::layout_entry& entry : layout.entries)
     of_key(tree.prefix + entry.path).entries.push_back(shortened(entry));
   if (!layout.root.empty()) of_key(tree.prefix).root = layout.root;
   if (!is_blank(common))
     for (const files::file_entry& entry : tree.entries) of_key(entry.key);
   // This entry lets an export tell a file without names from a mistyped directory.
   if (all.empty() && tree.entries.empty())
-    of_key(tree.prefix).entries.push_back({"", files::spelling::empty_map});
+    of_key(tree.prefix).entries.push_back({"", files::detail::spelling::empty_map});
   for (auto& one : all) sort_entries(one.second);
   return all;
 }
@@ -155,13 +155,13 @@ files::file_layout joined(const layouts& all, const std::string& directory, file
   whole.root.clear();
   for (const auto& [name, layout] : all) {
     if (name == directory) whole.root = layout.root;
-    for (const files::layout_entry& entry : layout.entries) {
+    for (const files::detail::layout_entry& entry : layout.entries) {
       // An entry without a path describes a whole file, so it does not apply to a parent directory.
       if (entry.path.empty() && name != directory) continue;
       whole.entries.push_back(with_path(entry, key_of(name, entry).substr(directory.size())));
     }
   }
-  std::ranges::sort(whole.entries, {}, &files::layout_entry::path);
+  std::ranges::sort(whole.entries, {}, &files::detail::layout_entry::path);
   return whole;
 }
 
@@ -172,7 +172,7 @@ layouts merged(layouts stored, const layout_source& source) {
   for (auto& one : stored) {
     const std::string& directory = one.first;
     files::file_layout& layout = one.second;
-    std::erase_if(layout.entries, [&](const files::layout_entry& entry) {
+    std::erase_if(layout.entries, [&](const files::detail::layout_entry& entry) {
       const std::string key = key_of(directory, entry);
       return names.has(key) || (has_no_key(entry) && (names.has_above(key) ||
                                                       names.has_below(entry.path.empty() ? key : key + '/')));

@@ -27,9 +27,9 @@ struct layout_source {
   std::string only_key{};  // If it is set, only this key of `directory` takes its entry from `wanted`.
 };
 
-[[nodiscard]] std::string key_of(std::string_view directory, const files::layout_entry& entry);
+[[nodiscard]] std::string key_of(std::string_view directory, const files::detail::layout_entry& entry);
 // Returns whether the entry stands for a null or an empty map.
-[[nodiscard]] bool has_no_key(const files::layout_entry& entry);
+[[nodiscard]] bool has_no_key(const files::detail::layout_entry& entry);
 [[nodiscard]] files::file_layout without_entries(const files::file_layout& layout);
 // Returns whether the layout has nothing that an export could use.
 [[nodiscard]] bool is_blank(const files::file_layout& layout);

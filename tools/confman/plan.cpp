@@ -49,30 +49,30 @@ std::vector<std::string> notes_on_kept_keys(const std::vector<item>& current, co
     const auto found = first_from(key);
     return found != wanted.entries.end() && found->key == key;
   };
-  const auto is_spelled = [&](const std::string& key, files::spelling as) {
+  const auto is_spelled = [&](const std::string& key, files::detail::spelling as) {
     const std::string path = key.substr(wanted.prefix.size());
-    const auto found = std::ranges::lower_bound(layout.entries, path, {}, &files::layout_entry::path);
+    const auto found = std::ranges::lower_bound(layout.entries, path, {}, &files::detail::layout_entry::path);
     return found != layout.entries.end() && found->path == path && found->as == as;
   };
   std::vector<std::string> notes;
   std::string reported = "\n";  // No key begins with this.
   for (const item& one : current) {
     if (one.owned || one.key.starts_with(reported) || has_value(one.key) ||
-        is_spelled(one.key, files::spelling::null))
+        is_spelled(one.key, files::detail::spelling::null))
       continue;
     const auto below = first_from(one.key + '/');
     if ((below != wanted.entries.end() && below->key.starts_with(one.key + '/')) ||
-        is_spelled(one.key, files::spelling::empty_map))
+        is_spelled(one.key, files::detail::spelling::empty_map))
       notes.push_back(fmt::format(
           "{0} is a map in the file, but its old value remains: add --prune, or run `confman erase {0}`",
           word(one.key)));
     for (std::size_t slash = one.key.find('/', wanted.prefix.size()); slash != std::string::npos;
          slash = one.key.find('/', slash + 1)) {
       const std::string above = one.key.substr(0, slash);
-      const std::string_view kind = has_value(above)                                ? "a value"
-                                    : is_spelled(above, files::spelling::null)      ? "null"
-                                    : is_spelled(above, files::spelling::empty_map) ? "an empty map"
-                                                                                    : "";
+      const std::string_view kind = has_value(above)                                        ? "a value"
+                                    : is_spelled(above, files::detail::spelling::null)      ? "null"
+                                    : is_spelled(above, files::detail::spelling::empty_map) ? "an empty map"
+                                                                                            : "";
       if (kind.empty()) continue;
       reported = above + '/';
       notes.push_back(

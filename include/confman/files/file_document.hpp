@@ -46,10 +46,6 @@ struct file_document {
 [[nodiscard]] result<file_document> parse_document(std::string_view bytes, file_format format,
                                                    const document_options& options = {});
 
-// Returns the format that a file's name implies, also after a suffix such as .example or .dist. Errors:
-// errc::bad_option if it implies none. It does no I/O.
-[[nodiscard]] result<file_format> format_of_path(const std::string& path);
-
 // An exported_document is the text of a file, with what the format could not express.
 struct exported_document {
   std::string text{};                 // This is the file's content in UTF-8.
@@ -62,9 +58,16 @@ struct exported_document {
 [[nodiscard]] result<exported_document> export_document(const file_tree& tree, const file_layout& layout,
                                                         file_format format);
 
+namespace detail {
+
+// Returns the format that a file's name implies, also after a suffix such as .example or .dist. Errors:
+// errc::bad_option if it implies none. It does no I/O.
+[[nodiscard]] result<file_format> format_of_path(const std::string& path);
+
 // Returns a sentence for each key whose type or name to_text() would write differently from
 // export_document(). It does no I/O.
 [[nodiscard]] std::vector<std::string> losses_of_text(const file_tree& tree, const file_layout& layout,
                                                       file_format format);
 
+}  // namespace detail
 }  // namespace confman::files

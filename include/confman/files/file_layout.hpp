@@ -12,6 +12,8 @@
 
 namespace confman::files {
 
+namespace detail {
+
 // A spelling says how a file wrote a value. The map stores only the value's text.
 enum class spelling : std::uint8_t {
   inferred,     // The text decides: true, false, JSON numbers and JSON lists are bare, and the rest is text.
@@ -62,13 +64,16 @@ struct layout_entry {
   friend bool operator==(const layout_entry&, const layout_entry&) = default;
 };
 
-// A file_layout lists the names of a file that its keys and values alone would not restore. It has no values.
+}  // namespace detail
+
+// A file_layout records the types and names of a file that its keys and values alone would not restore. It
+// has no values. Pass it to export_document(), or store it with layout_to_text().
 struct file_layout {
-  file_format format = file_format::json;  // The file had this format.
-  std::string dialect{};                   // The file was read in this dialect; empty means the default.
-  std::vector<layout_entry> entries{};     // The entries are sorted by path.
+  file_format format = file_format::json;       // The file had this format.
+  std::string dialect{};                        // The file was read in this dialect; empty means the default.
+  std::vector<detail::layout_entry> entries{};  // This field is internal, and sorted by path.
   std::string root{};          // If the file was a list or a single value, this is the path of its only key.
-  std::string yaml_version{};  // The file began with a %YAML directive for this version, such as "1.2".
+  std::string yaml_version{};  // This field is internal. It holds the version of a %YAML directive.
 
   friend bool operator==(const file_layout&, const file_layout&) = default;
 };

@@ -43,7 +43,7 @@ TEST_CASE("config(): its callback may destroy a host that has a lock, a backup a
   const told seen;
   const partitioned_watch watching = map->watch("/", seen.function());
   const std::string path = hosts.options_of(1).directory + ".backup";
-  std::future<backup_result> backup;
+  std::future<partitioned_backup_result> backup;
   std::future<write_result> large;
   std::future<partitioned_write_result> partitioned;
   std::promise<void> returned;

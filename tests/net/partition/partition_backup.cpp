@@ -59,7 +59,7 @@ TEST_CASE("a partitioned backup under load restores into another shape, with con
   });
   CHECK(eventually([&] { return acknowledged > 3; }, 60s));
   const int least = acknowledged;
-  const result<backup_result> taken = old[2].backup(files / "backup");
+  const result<partitioned_backup_result> taken = old[2].backup(files / "backup");
   writing = false;
   writer.join();
   REQUIRE(text_of(taken.error()) == "");
@@ -115,10 +115,10 @@ TEST_CASE("a partitioned backup that is cancelled, stopped or unwritable leaves 
   for (const bool stops : {false, true}) {
     asio::cancellation_signal cancel;
     std::promise<std::error_code> ended;
-    hosts[1].async_backup(files / "backup", asio::bind_cancellation_slot(
-                                                cancel.slot(), [&](std::error_code e, const backup_result&) {
-                                                  ended.set_value(e);
-                                                }));
+    hosts[1].async_backup(
+        files / "backup",
+        asio::bind_cancellation_slot(
+            cancel.slot(), [&](std::error_code e, const partitioned_backup_result&) { ended.set_value(e); }));
     REQUIRE(eventually([&] { return files_beside(files / "backup") == 1; }));
     stops ? hosts[1].stop() : cancel.emit(asio::cancellation_type::terminal);
     CHECK(ended.get_future().get() ==

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "confman/api/map/record.hpp"
-#include "confman/api/partition/backup_result.hpp"
+#include "confman/api/partition/partitioned_backup_result.hpp"
 #include "confman/config.hpp"
 #include "confman/error.hpp"
 
@@ -46,7 +46,7 @@ struct backup_manifest {
   [[nodiscard]] std::uint32_t partitions() const noexcept {
     return static_cast<std::uint32_t>(sections.size() - 1);
   }
-  [[nodiscard]] CONFMAN_DECL backup_result summary(std::uint64_t bytes) const;
+  [[nodiscard]] CONFMAN_DECL partitioned_backup_result summary(std::uint64_t bytes) const;
 };
 
 // The encoder returns the file's bytes. Call begin(), then block() for each block of each section, and end().

@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "confman/api/partition/backup_result.hpp"
+#include "confman/api/partition/partitioned_backup_result.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {
@@ -21,8 +21,8 @@ struct backup_chunk {
   std::uint64_t offset = 0;    // The chunk begins at this offset of the file.
   std::uint64_t estimate = 0;  // The file's expected size is at least the chunk's end, and exact if `last`.
   bool last = false;
-  version config;         // The file holds the config space at this version.
-  backup_result summary;  // Only the last chunk has it.
+  version config;                     // The file holds the config space at this version.
+  partitioned_backup_result summary;  // Only the last chunk has it.
 };
 
 // Errors: busy (this host is sending too many backups), no_leader (the message names the partition or the

@@ -4,7 +4,7 @@
 #include <map>
 #include <string>
 
-#include "confman/api/partition/backup_result.hpp"
+#include "confman/api/partition/partitioned_backup_result.hpp"
 #include "confman/sim/detail/partition_judge.hpp"
 
 namespace confman::sim::detail::partitions {
@@ -12,7 +12,7 @@ namespace confman::sim::detail::partitions {
 // A completed backup, as a restore sees it.
 struct backup_picture {
   micros begun = 0;
-  backup_result summary;
+  partitioned_backup_result summary;
   std::map<std::string, seen_key> keys;  // It has the clients' keys of both spaces, and any reserved keys.
 };
 

@@ -76,7 +76,7 @@ int main() {
   job::wait_for("the cluster is healthy", [&] { return one.status().health.healthy(); });
   job::expect(!one.safe_to_stop(3).safe, "a partition with two replicas needs both");
   job::expect(!confman::to_prometheus(one.metrics()).empty(), "a host has metrics");
-  const confman::result<confman::backup_result> backup = one.backup(files / "backup");
+  const confman::result<confman::partitioned_backup_result> backup = one.backup(files / "backup");
   job::expect(backup && backup->bytes != 0, "the backup is written");
 
   hosts.erase(3);

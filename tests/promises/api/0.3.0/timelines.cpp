@@ -105,9 +105,9 @@ int main() {
   stranger.put("/shop/rate", "3", refused);
   job::expect(refused.code == errc::wrong_cluster, "a copy without `replaces` attracts no client");
 
-  restore(member, backup, "high", {.above = 64 * least_skip});
+  restore(member, backup, "high", {.revisions_above = 64 * least_skip});
   job::expect(member.map().put("/shop/other", "1").revision > 65 * least_skip,
-              "revisions begin beyond `above`");
+              "revisions begin beyond `revisions_above`");
 
   member.stop();
   confman::options recovered = member.options;

@@ -41,9 +41,10 @@ inline result<node_options> translate_new_member(const options& o, const restore
     return bad("restore_options.replaces equals options.cluster: set it to the name of the old cluster");
   if (how.replaces.size() > 1024)
     return bad("restore_options.replaces is longer than 1,024 bytes: set it to the name of the old cluster");
-  if (how.keep_revisions && (how.above != 0 || !how.replaces.empty()))
+  if (how.keep_revisions && (how.revisions_above != 0 || !how.replaces.empty()))
     return bad(
-        "restore_options.keep_revisions excludes restore_options.replaces and restore_options.above, "
+        "restore_options.keep_revisions excludes restore_options.replaces and "
+        "restore_options.revisions_above, "
         "which need revisions above the old cluster's: unset one of them");
   return n;
 }
@@ -313,7 +314,8 @@ inline failure import_backup(const std::string& file, const std::string& directo
     return {
         errc::bad_option,
         fmt::format("the new cluster can't skip revisions after revision {}, because it would begin at 2^52 "
-                    "or later, and JSON numbers lose precision soon after that. Lower restore_options.above, "
+                    "or later, and JSON numbers lose precision soon after that. Lower "
+                    "restore_options.revisions_above, "
                     "or set restore_options.keep_revisions; nothing was changed",
                     std::max(from->meta().at.index.value(), above))};
   result<loaded_map> state = load_state(*from, [] { return failure(); });
@@ -352,7 +354,7 @@ inline failure write_replaces(const std::string& directory, const restore_option
 // Creates the data directory of a new cluster's member from a snapshot file.
 inline failure create_member(const std::string& file, const std::string& directory, const node_options& n,
                              const restore_options& how) {
-  const failure f = import_backup(file, directory, n, how.keep_revisions, how.above);
+  const failure f = import_backup(file, directory, n, how.keep_revisions, how.revisions_above);
   return undo_after_disk_error(directory, f ? f : write_replaces(directory, how));
 }
 

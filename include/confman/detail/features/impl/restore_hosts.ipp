@@ -40,7 +40,7 @@ inline result<restore_plan> plan_founder(const options& o, const node_options& n
                       n.members,
                       shape.partitions,
                       shape.replicas,
-                      how.above,
+                      how.revisions_above,
                       how.partitioned_prefixes,
                       shape.max_config_bytes};
 }

@@ -21,7 +21,7 @@ namespace confman::detail {
 // Create it with std::make_shared. Requests that arrive before begin() wait for it, or for close().
 class host_backups : public std::enable_shared_from_this<host_backups> {
  public:
-  using file_handler = std::function<void(result<backup_result>)>;
+  using file_handler = std::function<void(result<partitioned_backup_result>)>;
 
   // `wake` makes the Raft thread call pump() soon. It is called on any thread, but never after close().
   explicit host_backups(std::function<void()> wake) : wake_(std::move(wake)) {}

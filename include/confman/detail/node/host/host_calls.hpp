@@ -12,7 +12,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "confman/api/partition/backup_result.hpp"
+#include "confman/api/partition/partitioned_backup_result.hpp"
 #include "confman/api/partition/partitioned_batch.hpp"
 #include "confman/api/partition/partitioned_results.hpp"
 #include "confman/api/partition/recovery.hpp"
@@ -68,7 +68,7 @@ class partitioned_call : public route_operation, public node_request {
 };
 
 // A backup's call owns itself until it is finished.
-class backup_call : public completion<backup_result> {
+class backup_call : public completion<partitioned_backup_result> {
  public:
   std::uint64_t id = 0;
 

@@ -151,7 +151,7 @@ inline void backup_coordinator::emit(std::string bytes, bool last) {
   const std::uint64_t offset = std::exchange(offset_, offset_ + bytes.size());
   ready_.emplace(backup_chunk{std::move(bytes), offset, last ? offset_ : std::max(estimate_, offset_ + 1),
                               last, manifest_.sections.front().at,
-                              last ? manifest_.summary(offset_) : backup_result()});
+                              last ? manifest_.summary(offset_) : partitioned_backup_result()});
   ended_ = last;
 }
 

@@ -36,8 +36,8 @@ inline constexpr std::size_t head_bytes = 5, checksum_bytes = 4;
 
 }  // namespace backup_format
 
-CONFMAN_DECL backup_result backup_manifest::summary(std::uint64_t bytes) const {
-  backup_result all{time, {}, sections.front().at, bytes};
+CONFMAN_DECL partitioned_backup_result backup_manifest::summary(std::uint64_t bytes) const {
+  partitioned_backup_result all{time, {}, sections.front().at, bytes};
   for (partition_id p = 0; p < partitions(); ++p) all.versions.raise(p, sections[p + 1].at.index.value());
   return all;
 }

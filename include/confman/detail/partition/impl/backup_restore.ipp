@@ -170,7 +170,7 @@ CONFMAN_DECL result<restored_founder> restore_states(old_cluster old, const rest
   if (!first)
     return failure(errc::bad_option,
                    "the new cluster would begin at revision 2^52 or later, and JSON numbers lose precision "
-                   "soon after that. Lower restore_options.above; nothing was changed");
+                   "soon after that. Lower restore_options.revisions_above; nothing was changed");
   for (const std::shared_ptr<map_state>& map : old.partitions)
     if (map) map->skip_to(log_index(*first));
   if (failure f = restoring::complete_transactions(old.partitions)) return f;

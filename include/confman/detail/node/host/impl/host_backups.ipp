@@ -82,7 +82,7 @@ class host_backups::file_job : public std::enable_shared_from_this<file_job> {
     if (f) return end(not_written(f));
     chunk->last ? end(chunk->summary) : pull();
   }
-  void end(result<backup_result> outcome) {
+  void end(result<partitioned_backup_result> outcome) {
     stream_.cancel();
     file_.reset();
     {

@@ -99,7 +99,7 @@ CONFMAN_DECL void host_node::submit(partitioned_call& call, partitioned_request&
 
 CONFMAN_DECL void host_node::submit(backup_call& call, std::string path) {
   if (refusal()) return call.finish(forked() ? failure(errc::process_forked) : failure(errc::stopped), {});
-  backups_->write(call.id, std::move(path), [&call](result<backup_result> written) {
+  backups_->write(call.id, std::move(path), [&call](result<partitioned_backup_result> written) {
     written ? call.finish({}, *std::move(written)) : call.finish(written.error(), {});
   });
 }

@@ -230,13 +230,13 @@ CONFMAN_DECL result<host_recovery_report> partitioned_map::recover(const std::ve
   return done.error;
 }
 
-CONFMAN_DECL result<backup_result> partitioned_map::backup(const std::string& path) {
+CONFMAN_DECL result<partitioned_backup_result> partitioned_map::backup(const std::string& path) {
   if (failure error = check_blocking()) return error;
   std::string whole_path = detail::from_here(path);
   const auto pending = detail::make_blocking<detail::blocking_completion<detail::backup_call>>();
   pending->id = node_->next_operation();
   node_->submit(*pending, std::move(whole_path));
-  detail::call_outcome<backup_result> done = pending->wait();
+  detail::call_outcome<partitioned_backup_result> done = pending->wait();
   if (done.error) return done.error;
   return std::move(done.value);
 }

@@ -9,8 +9,9 @@
 
 namespace confman {
 
-// A backup_result describes a backup of a partitioned cluster. Threads and lifetime: It is a value type.
-struct backup_result {
+// A partitioned_backup_result describes a backup of a partitioned cluster. Threads and lifetime: It is a
+// value type.
+struct partitioned_backup_result {
   hybrid_time time;         // The backup holds every partition as it was at this time.
   version_vector versions;  // The partitions had these revisions at that time.
   version config;           // The backup holds config() at this version, which was read after that time.
