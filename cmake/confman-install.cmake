@@ -119,7 +119,8 @@ function(confman_install_part part description requires)
 endfunction()
 
 if(CONFMAN_TLS)
-  confman_install_part(tls "TLS for confman's members and clients" "libssl >= 3, libcrypto >= 3")
+  confman_install_part(tls "TLS for confman's members and clients" "libssl >= 3, libcrypto >= 3"
+                       ${CMAKE_DL_LIBS})
   install(PROGRAMS tools/make-certificates.sh TYPE BIN RENAME confman-make-certificates COMPONENT tls)
 endif()
 

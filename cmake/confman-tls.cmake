@@ -10,7 +10,8 @@ endif()
 file(GLOB confman_tls_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/src/tls/*.cpp")
 add_library(confman_tls STATIC ${confman_tls_sources})
 add_library(confman::tls ALIAS confman_tls)
-target_link_libraries(confman_tls PUBLIC confman::confman PRIVATE OpenSSL::SSL OpenSSL::Crypto)
+target_link_libraries(confman_tls PUBLIC confman::confman PRIVATE OpenSSL::SSL OpenSSL::Crypto
+                                  ${CMAKE_DL_LIBS})
 set_target_properties(confman_tls PROPERTIES EXPORT_NAME tls POSITION_INDEPENDENT_CODE ON)
 if(PROJECT_IS_TOP_LEVEL)
   # Compiling the common headers once for each file would take most of the time.

@@ -47,6 +47,9 @@ struct tls_options {
 // encrypted or not PEM; the key does not match; the certificate is not valid now, is not from a trusted CA,
 // or names no member or client); bad_option (a path is empty, a duration is negative, or check_interval
 // exceeds a day).
+// If your program has used OpenSSL before the first call, exit() shuts OpenSSL down before it destroys older
+// static objects. Connections fail from then on, so such an object's map cannot transfer its leadership. A
+// shared library that calls this function is never unloaded.
 [[nodiscard]] CONFMAN_IN_TLS_LIBRARY result<std::shared_ptr<security>> load_tls(tls_options options);
 
 // Parses "accept", "dial" or "only" from a flag or a configuration file. Errors: bad_option.

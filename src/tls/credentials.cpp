@@ -211,6 +211,8 @@ result<verified> verify_own(SSL_CTX* context) {
 }  // namespace
 
 std::string file_contents::digest() const {
+  const openssl_use use;
+  if (!use) return {};
   std::string all;
   for (const std::string* text : {&certificate, &key, &authority}) {
     std::array<unsigned char, EVP_MAX_MD_SIZE> one{};
@@ -232,6 +234,8 @@ result<file_contents> read_files(const tls_options& paths) {
 
 result<std::shared_ptr<const credentials>> make_credentials(const file_contents& files,
                                                             const tls_options& paths) {
+  const openssl_use use;
+  if (!use) return openssl_use::refusal(errc::bad_option);
   const file_name certificate_file{"certificate", paths.certificate}, key_file{"key", paths.key};
   // First: where OpenSSL lacks its algorithms, good files would seem damaged.
   result<owned<SSL_CTX>> empty = make_context();

@@ -71,6 +71,47 @@ class repeating_thread {
   std::thread thread_;
 };
 
+// This channel fails instead of calling OpenSSL after OpenSSL's cleanup.
+class guarded_channel final : public secure_channel {
+ public:
+  // `inner` is null if the cleanup has begun.
+  explicit guarded_channel(std::unique_ptr<secure_channel> inner) : inner_(std::move(inner)) {}
+
+  result<bool> handshake(std::string_view& received, std::string& to_send) override {
+    const openssl_use use;
+    return use ? inner_->handshake(received, to_send) : refusal();
+  }
+  [[nodiscard]] const tls_identity& peer() const noexcept override { return inner_->peer(); }
+  result<std::size_t> read(std::string_view& received, std::span<char> plain, std::string& to_send) override {
+    const openssl_use use;
+    return use ? inner_->read(received, plain, to_send) : refusal();
+  }
+  [[nodiscard]] bool pending() const noexcept override {
+    const openssl_use use;
+    return !use || inner_->pending();
+  }
+  [[nodiscard]] bool ended() const noexcept override { return inner_ && inner_->ended(); }
+  failure write(std::string_view plain, std::string& to_send) override {
+    const openssl_use use;
+    return use ? inner_->write(plain, to_send) : refusal();
+  }
+  void end(std::string& to_send) noexcept override {
+    if (const openssl_use use; use) inner_->end(to_send);
+  }
+  [[nodiscard]] bool certificate_replaced() const override {
+    const openssl_use use;
+    return use && inner_->certificate_replaced();
+  }
+  [[nodiscard]] bool uses_other_authority() const override {
+    return inner_ && inner_->uses_other_authority();
+  }
+
+ private:
+  [[nodiscard]] static failure refusal() { return openssl_use::refusal(errc::bad_frame); }
+
+  const std::unique_ptr<secure_channel> inner_;
+};
+
 class file_security final : public security {
  public:
   file_security(tls_options options, std::shared_ptr<const credentials> first)
@@ -79,7 +120,8 @@ class file_security final : public security {
 
   std::unique_ptr<secure_channel> make_channel(side which) override {
     watch_files();
-    return tls::make_channel(current_, which);
+    const openssl_use use;
+    return std::make_unique<guarded_channel>(use ? tls::make_channel(current_, which) : nullptr);
   }
 
   [[nodiscard]] tls_identity self() const override { return current_->get()->own.who; }
@@ -246,8 +288,9 @@ result<std::shared_ptr<security>> load_tls(tls_options options) {
     return failure(
         errc::bad_option,
         "tls_options.check_interval must be from 0 to 24 hours, and warn_before must not be negative");
-  // OpenSSL would free its tables at exit, under the threads of a map that is still there.
-  if (OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr) != 1)
+  const detail::tls::openssl_use use;
+  if (!use) return detail::tls::openssl_use::refusal(errc::bad_option);
+  if (!detail::tls::start_openssl())
     return failure(errc::bad_option,
                    "OpenSSL can't start (" + detail::tls::take_error() + "): check its openssl.cnf");
   const auto files = detail::tls::read_files(options);
