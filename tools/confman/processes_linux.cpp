@@ -15,6 +15,16 @@ namespace {
 
 sigset_t held, held_before;
 
+// The kernel reports a hangup only to the session's leader, and to the process group when the leader exits
+// (setsid(2)). confman is the leader under `ssh -t`, but it outlives the command.
+void pass_hangup_to_group() {
+  sigset_t hangup;
+  ::sigemptyset(&hangup);
+  ::sigaddset(&hangup, SIGHUP);
+  const timespec no_wait{};
+  if (::kill(0, SIGHUP) == 0) ::sigtimedwait(&hangup, nullptr, &no_wait);  // This discards our own copy.
+}
+
 }  // namespace
 
 void hold_signals() {
@@ -32,7 +42,9 @@ caught_signal next_signal(std::chrono::milliseconds time) {
   const timespec limit{time.count() / 1000, time.count() % 1000 * 1'000'000};
   siginfo_t info{};
   if (::sigtimedwait(&held, &info, &limit) <= 0) return {};
-  return {info.si_signo, info.si_code == SI_KERNEL};
+  const bool from_terminal = info.si_code == SI_KERNEL;
+  if (from_terminal && info.si_signo == SIGHUP && ::getsid(0) == ::getpid()) pass_hangup_to_group();
+  return {info.si_signo, from_terminal};
 }
 
 // Orphans become children of this process, so /proc shows all of the family.

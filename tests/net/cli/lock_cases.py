@@ -55,6 +55,16 @@ def case_lock_leaves_the_terminal_to_the_command(c):
     c("lock", "/t", code=1)
 
 
+def case_a_hangup_of_the_terminal_ends_the_command(c):
+    # confman leads the terminal's session, as under `ssh -t`, so the kernel signals no other process.
+    for words in ("lock", "/hangup/l"), ("announce", "/hangup/k", "value"):
+        shown = c.terminal(*words, "--", "sh", "-c", "(echo running; exec sleep 120); true").expect("running")
+        os.close(shown.master)
+        equal(shown.process.wait(PATIENCE), 128 + signal.SIGHUP)
+    c("lock", "/hangup/l", code=1)
+    eventually(lambda: c.value("/hangup/k") is None, "the key is withdrawn")
+
+
 def case_the_command_ends_with_confman(c):
     process, (command,) = hold(c, "/k", "echo $$; exec sleep 60")
     process.kill()
