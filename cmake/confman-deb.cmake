@@ -35,7 +35,8 @@ set(confman_deb_version "${PROJECT_VERSION}-1")
 set(confman_deb_control "${PROJECT_SOURCE_DIR}/packaging/debian")
 set(CPACK_COMPONENTS_ALL "")
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS "systemd | systemd-standalone-sysusers | systemd-sysusers")
+# procps is not essential, and has the /bin/kill of the unit's ExecReload.
+set(CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS "procps, systemd | systemd-standalone-sysusers | systemd-sysusers")
 if(BUILD_SHARED_LIBS)
   # The two programs then load the C++ library, which is in the development package.
   set(CPACK_DEBIAN_PROGRAM_PACKAGE_DEPENDS "libconfman-dev (= ${confman_deb_version})")

@@ -63,6 +63,7 @@ install_packages() {
 check_service() {
   grep -Fx "ExecStart=/usr/bin/confmand --config /$configuration" \
     "$root/usr/lib/systemd/system/confmand.service"
+  dpkg-deb --field "$(package confmand)" Depends | grep -w procps # ExecReload runs its /bin/kill.
   grep '^confmand:' "$root/etc/passwd"
   [ "$(<"$root/$configuration")" = "# the operator's file" ]
   [ ! -e "$root/etc/systemd" ] # An enabled service would have a link there.
