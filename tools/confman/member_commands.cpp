@@ -11,7 +11,7 @@
 #include "cluster.hpp"
 #include "commands.hpp"
 #include "confman/detail/platform/path.hpp"
-#include "dump.hpp"
+#include "confman/detail/wire/file_signature.hpp"
 #include "exit_code.hpp"
 #include "json.hpp"
 #include "terminal.hpp"
@@ -54,13 +54,10 @@ node_status overview_of_cluster(cluster& in) {
 
 // Nobody should throw a good file away because it was called damaged.
 void refuse_other_kinds(const std::string& path) {
-  using namespace std::string_view_literals;
-  std::string head(64, '\0');
+  std::string head(detail::file_signature_bytes, '\0');
   std::ifstream(value_of(detail::to_path(path)), std::ios::binary).read(head.data(), std::ssize(head));
-  if (is_dump(head)) wrong_usage(phrase(path) + " is a dump, not a backup: `confman import` reads it");
-  for (const std::string_view magic :
-       {"\x1f\x8b"sv, "\x28\xb5\x2f\xfd"sv, "\xfd\x37zXZ"sv, "BZh"sv, "PK\3\4"sv})
-    if (head.starts_with(magic)) wrong_usage(phrase(path) + " is compressed: unpack it first");
+  if (const std::string_view advice = detail::advice_for_other_than_backup(head); !advice.empty())
+    wrong_usage(fmt::format("{} {}", phrase(path), advice));
 }
 
 std::string partitioned_backup_view(const std::string& path, const backup_contents& found, bool json) {
@@ -83,8 +80,9 @@ void check_backup(const invocation& asked) {
       read_backup(path, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); });
   if (const failure& why = read.error(); why.code == errc::snapshot_damaged) {
     refuse_other_kinds(path);
-    // The library's advice is for members.
-    throw command_error(exit_code::no, why.what.substr(0, why.what.find(". Check the disk")) +
+    // The library's advice is for members, or would be repeated.
+    const std::size_t advice = std::min(why.what.find(". Check the disk"), why.what.find("; use another"));
+    throw command_error(exit_code::no, why.what.substr(0, advice) +
                                            ". No cluster can be restored from this file: use another copy");
   }
   const backup_contents found = value_of(read);

@@ -69,7 +69,8 @@ struct backup_input {
 };
 // `bytes` must outlive the result.
 [[nodiscard]] CONFMAN_DECL backup_input backup_in_memory(std::string_view bytes);
-// Opens a file for reading only. Errors: bad_option (it is not a regular file), storage_failed.
+// Opens a file for reading only. Errors: storage_failed, also if it is not a regular file; snapshot_damaged
+// if it is an archive or a dump.
 [[nodiscard]] CONFMAN_DECL result<backup_input> open_backup(const std::string& path);
 
 // The decoder verifies each frame as it reads it, and keeps one in memory. Its functions fail with

@@ -13,6 +13,7 @@
 #include "confman/detail/platform/regular_file.hpp"
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/crc32c.hpp"
+#include "confman/detail/wire/file_signature.hpp"
 #include "confman/storage/file_system.hpp"
 
 namespace confman::detail {
@@ -68,11 +69,17 @@ CONFMAN_DECL result<backup_input> open_backup(const std::string& path) {
   regular_file opened;
   const std::error_code error = opened.open(path);
   if (error == std::errc::is_a_directory)
-    return failure(errc::bad_option, path + " is not a regular file: specify a backup file");
+    return failure(errc::storage_failed, path + " is not a regular file: specify a backup file");
   if (error) return failure(errc::storage_failed, "can't read " + path + ": " + reason_of(error));
   const std::uint64_t size = opened.size();
   const auto file = std::make_shared<native_file_system::file>(opened.release(), path);
   const auto system = std::make_shared<native_file_system>();
+  std::string head(file_signature_bytes, '\0');
+  const result<std::size_t> got = system->read(*file, 0, head);
+  if (!got) return got.error();
+  head.resize(*got);
+  if (const std::string_view advice = advice_for_other_than_backup(head); !advice.empty())
+    return failure(errc::snapshot_damaged, path + ' ' + std::string(advice));
   return backup_input{path, size, [system, file](std::uint64_t at, std::span<char> into) {
                         return system->read(*file, at, into);
                       }};
