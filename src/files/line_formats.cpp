@@ -27,9 +27,17 @@ void check_dialect_of_lines(const std::string& dialect, file_format format) {
                                             name_of(format), confman::detail::quoted(dialect), choices)));
 }
 
+// Returns the path in lower case, without the suffixes of a template.
+[[nodiscard]] std::string significant_name(const std::string& path) {
+  const std::string whole = lower(path);
+  std::string_view name = whole;
+  for (bool more = true; more;) more = remove_template_suffix(name);
+  return std::string(name);
+}
+
 // A name that ends in .ini never chooses a dialect, so that read_file() and read_document() agree on it.
 [[nodiscard]] std::string ini_dialect_of_file(const std::string& path, std::string_view text) {
-  const std::string name = lower(path);
+  const std::string name = significant_name(path);
   const auto ends_with = [&](std::initializer_list<std::string_view> endings) {
     return std::ranges::any_of(endings, [&](std::string_view ending) { return name.ends_with(ending); });
   };
@@ -45,6 +53,17 @@ void check_dialect_of_lines(const std::string& dialect, file_format format) {
 
 }  // namespace
 
+bool remove_template_suffix(std::string_view& name) noexcept {
+  constexpr std::string_view templates[] = {
+      "example", "sample", "dist", "default",     "defaults",   "template", "tmpl", "tpl",     "in",
+      "local",   "orig",   "bak",  "development", "production", "dev",      "prod", "staging", "test"};
+  const std::size_t last = name.find_last_of(".-_");
+  if (last == name.npos || std::ranges::find(templates, name.substr(last + 1)) == std::end(templates))
+    return false;
+  name = name.substr(0, last);
+  return true;
+}
+
 std::string read_lines(const source& from, file_format format, const document_options& options,
                        key_collector& keys) {
   check_dialect_of_lines(options.dialect, format);
@@ -53,10 +72,12 @@ std::string read_lines(const source& from, file_format format, const document_op
     return {};
   }
   document_options chosen = options;
+  bool guessed = false;
   if (format == file_format::ini && !from.strict() && options.dialect.empty() && !options.reading.format) {
     chosen.dialect = ini_dialect_of_file(options.reading.name, from.text());
     if (!chosen.dialect.empty())
       from.note(0, fmt::format("this file is read in the dialect {} because of its name", chosen.dialect));
+    guessed = chosen.dialect.empty() && significant_name(options.reading.name).ends_with(".cfg");
   }
   line_collector lines(from, format, chosen, keys);
   if (format == file_format::env)
@@ -66,7 +87,7 @@ std::string read_lines(const source& from, file_format format, const document_op
   else if (format == file_format::gflags)
     read_gflags(from, lines);
   else
-    read_ini(from, chosen.dialect, lines, keys);
+    read_ini(from, chosen.dialect, guessed, lines, keys);
   lines.finish();
   return chosen.dialect;
 }

@@ -13,6 +13,9 @@
 
 namespace confman::files::detail {
 
+// Removes a suffix such as ".example" from a file's name in lower case. Returns false if it has none.
+bool remove_template_suffix(std::string_view& name) noexcept;
+
 // Adds the keys and layout entries of a file to `keys`. Returns the value for file_layout::dialect.
 [[nodiscard]] std::string read_lines(const source& from, file_format format, const document_options& options,
                                      key_collector& keys);
@@ -36,7 +39,9 @@ namespace confman::files::detail {
 
 void read_env(const source& from, const document_options& options, line_collector& lines);
 void read_properties(const source& from, line_collector& lines);
-void read_ini(const source& from, std::string_view dialect, line_collector& lines, const key_collector& keys);
+// `guessed` says that only a name which other syntaxes share suggests INI.
+void read_ini(const source& from, std::string_view dialect, bool guessed, line_collector& lines,
+              const key_collector& keys);
 void read_gflags(const source& from, line_collector& lines);
 void read_store(const source& from, file_format format, const document_options& options, key_collector& keys);
 

@@ -9,6 +9,7 @@
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/platform/regular_file.hpp"
 #include "document.hpp"
+#include "foreign_content.hpp"
 #include "line_formats.hpp"
 #include "paths.hpp"
 #include "whole_file.hpp"
@@ -40,19 +41,13 @@ std::optional<file_format> format_of_name(const std::string& path) {
       {".socket", ini},       {".timer", ini},    {".mount", ini},     {".target", ini},
       {".network", ini},      {".netdev", ini},   {".gitconfig", ini}, {".gitmodules", ini},
       {".editorconfig", ini}, {".flags", gflags}, {".gflags", gflags}, {".flagfile", gflags}};
-  constexpr std::string_view templates[] = {
-      "example", "sample", "dist", "default",     "defaults",   "template", "tmpl", "tpl",     "in",
-      "local",   "orig",   "bak",  "development", "production", "dev",      "prod", "staging", "test"};
   for (bool shortened = false;; shortened = true) {
     for (const auto& [text, format] : endings)
       if (name.ends_with(text)) return format;
     if (name.starts_with(".env.") || (shortened && name == "env")) return env;
     for (const auto& [text, format] : weaker_endings)
       if (name.ends_with(text)) return format;
-    const std::size_t last = name.find_last_of(".-_");
-    if (last == name.npos || std::ranges::find(templates, name.substr(last + 1)) == std::end(templates))
-      return std::nullopt;
-    name = name.substr(0, last);
+    if (!remove_template_suffix(name)) return std::nullopt;
   }
 }
 
@@ -307,6 +302,7 @@ file_document read_text(std::string_view bytes, file_format format, const docume
   if (bytes.size() > reading.max_bytes)
     refuse_size(reading.name.empty() ? "the text" : reading.name, reading.max_bytes);
   check_options(format, options);
+  refuse_foreign_bytes(bytes, reading.name);
   findings found;
   // Java reads such a file as ISO-8859-1, in which every byte is a character.
   const bool latin = !strict && format == file_format::properties && reading.encoding.empty() &&
@@ -323,7 +319,12 @@ file_document read_text(std::string_view bytes, file_format format, const docume
               "the file is not UTF-8, so it is read as ISO-8859-1: set the option `encoding` if it has "
               "another one");
   result<file_document> read = result_of<file_document>([&] { return read_source(from, format, options); });
-  if (!read || !found.problems.empty()) refuse_problems(found, read ? failure() : read.error());
+  const bool failed = !read || !found.problems.empty();
+  // These formats take nearly any line for a name, so their readers don't fail on other text.
+  if (failed || format == file_format::ini || format == file_format::properties ||
+      format == file_format::gflags)
+    refuse_foreign_text(from);
+  if (failed) refuse_problems(found, read ? failure() : read.error());
   file_document document = *std::move(read);
   for (const auto& note : found.notes) document.notes.push_back(note.second);
   return document;
@@ -353,6 +354,7 @@ file_document read_path(const std::string& path, document_options options, bool 
   // A file of gflags has no customary name, so only its content identifies it.
   if (!strict && !reading.format && !format_of_name(path)) {
     const std::string bytes = read_bytes(path, left, reading.max_bytes);
+    refuse_foreign_bytes(bytes, path);
     if (looks_like_gflags(bytes)) return read_text(bytes, file_format::gflags, options, strict);
   }
   const file_format format = format_of(path, reading.format);

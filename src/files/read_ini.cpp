@@ -127,8 +127,14 @@ class strict_ini_checks {
 
 class ini_reader {
  public:
-  ini_reader(const source& from, ini_dialect dialect, line_collector& lines, const key_collector& keys)
-      : from_(from), text_(from.text()), dialect_(dialect), lines_(lines), strict_(from, keys) {}
+  ini_reader(const source& from, ini_dialect dialect, bool guessed, line_collector& lines,
+             const key_collector& keys)
+      : from_(from),
+        text_(from.text()),
+        dialect_(dialect),
+        guessed_(guessed),
+        lines_(lines),
+        strict_(from, keys) {}
 
   void read() {
     // These programs read several sections for one setting, and the last value counts.
@@ -242,8 +248,7 @@ class ini_reader {
     const std::size_t separator = separator_of(line, at);
     if (separator == line.npos) {
       const std::string_view name = without_ini_comment(line, dialect_);
-      if (name.find_first_of(" \t") != name.npos)
-        from_.note(at, "this line has no =, so all of it is a name without a value");
+      if (name.find_first_of(" \t") != name.npos) report_words_without_value(at);
       return define(name, {dialect_ == ini_dialect::git ? "true" : "", spelling::no_value}, at);
     }
     const std::string_view name = trimmed(line.substr(0, separator));
@@ -256,6 +261,15 @@ class ini_reader {
     define(name, continued ? line_value{*std::move(continued)} : read_ini_value(from_, at_, dialect_, lines_),
            at);
     if (from_.strict()) strict_.refuse_other_capitals(at);
+  }
+
+  // HAProxy, Nagios and GRUB also name their files .cfg, and an export would sort their lines.
+  void report_words_without_value(std::size_t at) const {
+    if (guessed_)
+      from_.refuse(at,
+                   "this line has no =, so the file is probably not INI: store all of it as the value of one "
+                   "key, or set the option `format` to ini if it is INI");
+    from_.note(at, "this line has no =, so all of it is a name without a value");
   }
 
   // Reads MySQL's `!include FILE` and `!includedir DIRECTORY`.
@@ -371,6 +385,7 @@ class ini_reader {
   const source& from_;
   std::string_view text_;
   ini_dialect dialect_;
+  bool guessed_;
   line_collector& lines_;
   strict_ini_checks strict_;
   std::optional<std::string> section_;
@@ -383,9 +398,9 @@ class ini_reader {
 
 }  // namespace
 
-void read_ini(const source& from, std::string_view dialect, line_collector& lines,
+void read_ini(const source& from, std::string_view dialect, bool guessed, line_collector& lines,
               const key_collector& keys) {
-  ini_reader(from, ini_dialect_of(dialect), lines, keys).read();
+  ini_reader(from, ini_dialect_of(dialect), guessed, lines, keys).read();
 }
 
 }  // namespace confman::files::detail

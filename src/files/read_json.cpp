@@ -249,6 +249,11 @@ node read_json(const source& from, const read_options& options) {
   json_builder builder(from, in);
   Reader reader;
   const ParseResult done = reader.Parse<flags>(in, builder);
+  if (done.IsError() && done.Code() != kParseErrorDocumentEmpty &&
+      text.find_first_not_of(" \t\n", done.Offset()) == text.npos)
+    from.refuse(done.Offset(),
+                "not JSON: the text ends too early, so it may be truncated. Get a complete copy, or add the "
+                "missing quotes and brackets");
   if (done.IsError())
     from.refuse(done.Offset(),
                 fmt::format("not JSON: {}{}", GetParseError_En(done.Code()), advice(done.Code())));
