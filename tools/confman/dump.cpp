@@ -44,13 +44,23 @@ void refuse_many_values(std::string_view line) {
   }
 }
 
+bool is_utf16_dump(std::string_view text) {
+  if (!text.starts_with("\xff\xfe")) return false;
+  std::string head(text.substr(2, 64));
+  std::erase(head, '\0');
+  return head.starts_with("{\"confman_dump\"");
+}
+
 class dump_reader {
  public:
-  void read(std::string_view text) {
+  // `ends_file` says that no line break follows the text.
+  void read(std::string_view text, bool ends_file) {
     refuse_many_values(text);
     rapidjson::Document line;
     line.Parse<rapidjson::kParseIterativeFlag | rapidjson::kParseValidateEncodingFlag>(text.data(),
                                                                                        text.size());
+    if (line.HasParseError() && ends_file && !ended_ && !text.ends_with('}'))
+      wrong_usage("the dump was cut off in this line: export it again");
     if (line.HasParseError())
       wrong_usage(fmt::format("not JSON at byte {}: {} A dump has one object on each line",
                               line.GetErrorOffset() + 1, rapidjson::GetParseError_En(line.GetParseError())));
@@ -117,6 +127,7 @@ std::string to_dump(const files::file_tree& tree, const std::optional<std::strin
 }
 
 bool is_dump(std::string_view text) {
+  if (is_utf16_dump(text)) return true;
   text = without_mark(text);
   text.remove_prefix(std::min(text.find_first_not_of("{ \t\r\n"), text.size()));
   return text.starts_with("\"confman_dump\"");
@@ -124,13 +135,21 @@ bool is_dump(std::string_view text) {
 
 result<files::file_tree> from_dump(std::string_view text, std::string_view name,
                                    std::optional<std::string>* layouts) {
+  // Windows PowerShell decodes a program's output in the console's code page, so converting back is not safe.
+  if (is_utf16_dump(text))
+    return failure(
+        errc::bad_option,
+        fmt::format("{}: this dump was converted to UTF-16, as by > in PowerShell, which can change "
+                    "its values: export it again with --output",
+                    name));
   dump_reader reader;
   std::size_t number = 0;
   try {
     for (text = without_mark(text); !text.empty();) {
       ++number;
+      const std::size_t left = text.size();
       const std::string_view line = take_line(text);
-      if (line.find_first_not_of(" \t") != std::string_view::npos) reader.read(line);
+      if (line.find_first_not_of(" \t") != std::string_view::npos) reader.read(line, line.size() == left);
     }
     return reader.finish(layouts);
   } catch (const command_error& error) {

@@ -1,6 +1,7 @@
 // confman, the command line: docs/reference/command-line.md.
 #include <fmt/format.h>
 
+#include <new>
 #include <set>
 
 #include "catalogs.hpp"
@@ -149,7 +150,13 @@ int main(int argc, char** argv) {
     return report(error, asked);
   } catch (const confman::failure_exception& error) {
     return report(command_error(confman::failure(error.code(), error.what())), asked);
-  } catch (const std::exception& error) {  // no memory, no thread: at any point of the command
+  } catch (const std::bad_alloc&) {
+    return report(
+        command_error(
+            exit_code::unknown,
+            "out of memory: allow this command more memory, or give it a smaller file or directory"),
+        asked);
+  } catch (const std::exception& error) {  // A thread may fail to start at any point of the command.
     return report(command_error(exit_code::unknown, error.what()), asked);
   }
 }

@@ -4,8 +4,10 @@
 
 #include <atomic>
 #include <cctype>
+#include <filesystem>
 
 #include "amounts.hpp"
+#include "confman/detail/platform/path.hpp"
 #include "confman/detail/platform/regular_file.hpp"
 #include "exit_code.hpp"
 #include "system.hpp"
@@ -19,6 +21,15 @@ std::atomic<bool> bar_is_shown{false};
 
 void remove_bar() {
   if (bar_is_shown.exchange(false)) rewrite_line("");
+}
+
+// Returns 0 for anything but a regular file.
+std::uintmax_t known_size(const std::string& path) {
+  const result<std::filesystem::path> file = detail::to_path(path);
+  if (path == "-" || !file) return 0;
+  std::error_code unknown;
+  const std::uintmax_t size = std::filesystem::file_size(*file, unknown);
+  return unknown ? 0 : size;
 }
 
 }  // namespace
@@ -89,9 +100,11 @@ std::string input_name(const std::string& path) {
 std::string read_input(const std::string& path, std::size_t limit) {
   if (path == "-" && is_terminal(standard::input))
     tell(fmt::format("reading from the terminal; press {} to end the input", end_of_input_keys()));
+  const std::uintmax_t size = known_size(path);
   std::string bytes;
-  const std::error_code error = read_all(path, limit, bytes);
-  if (bytes.size() > limit)
+  if (size <= limit) bytes.reserve(static_cast<std::size_t>(size));
+  const std::error_code error = size > limit ? std::error_code() : read_all(path, limit, bytes);
+  if (size > limit || bytes.size() > limit)
     wrong_usage(fmt::format("{} is larger than {}, the limit for this command's input: split it into parts",
                             input_name(path), size_in_words(limit)));
   if (error) wrong_usage(fmt::format("can't read {}: {}", input_name(path), detail::reason_of(error)));

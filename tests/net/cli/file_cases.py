@@ -1,7 +1,10 @@
 """Files as people write them: what import stores, what it says, and what export gives back."""
 
 import base64
+import io
 import json
+import os
+import tarfile
 
 from harness import equal, require
 
@@ -201,3 +204,17 @@ def case_put_warns_of_a_final_newline(c):
     for value in (b"db.example", b"two\nlines\n", b"\xff\n"):
         equal(c("put", "/nl", stdin=value).err, "")
     equal(c("put", "/nl", "--file", c.file("line", "a\n")).err + c("put", "/nl", "a\n").err, "")
+
+
+def case_files_of_the_wrong_kind_or_size(c):
+    load(c, "/kind/", {"a": 1})
+    c("backup", "kind.backup")
+    c("import", "kind.backup", "/kind/", code=2).says("is a backup")
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w") as archive:
+        archive.add(c.path("kind.backup"), "kind.backup")
+    c("check", c.file("kind.tar", packed.getvalue()), code=2).says("is a tar archive")
+    # The file is sparse, so it takes no disk space.
+    os.truncate(c.path(c.file("huge.json", "{")), 3 << 30)
+    c("import", "huge.json", "/kind/", code=2).says("is larger than 2")
+    os.remove(c.path("huge.json"))

@@ -21,6 +21,16 @@ TEST_CASE("cli: a line of a dump has few JSON values, however long its strings a
         from_dump(head + line, "f").error().what.starts_with("f:2: the line has more than 1000 JSON values"));
 }
 
+TEST_CASE("cli: a dump that is cut off or converted to UTF-16 is reported as such") {
+  const std::string dump = to_dump({{{"/a", "b\xc3\xa4"}}});
+  for (std::size_t size = 1; size + 1 < dump.size(); ++size)
+    CHECK(from_dump(dump.substr(0, size), "f").error().what.find("was cut off") != std::string::npos);
+  std::string wide = "\xff\xfe";
+  for (const char c : dump) wide.append(1, c).push_back('\0');
+  CHECK(is_dump(wide));
+  CHECK(from_dump(wide, "f").error().what.ends_with("export it again with --output"));
+}
+
 TEST_CASE("cli: a transaction is refused at its first surplus branch or word") {
   std::string text = "expect /a present\n";
   for (std::size_t i = 1; i < max_transaction_branches; ++i) text += "otherwise\nput /a 1\n";
