@@ -62,9 +62,9 @@ class block_reader {
   block_reader(const file_supply& read, const std::string& path) : read_(read), path_(path) {}
 
   [[nodiscard]] failure damaged(const std::string& why) const {
-    return {errc::snapshot_damaged,
-            "the saved state '" + path_ + "' is corrupt before byte " + std::to_string(offset_) + ": " + why +
-                "; the reader starts without the saved state and will overwrite the file"};
+    return {errc::snapshot_damaged, "the saved state '" + path_ + "' is corrupt before byte " +
+                                        std::to_string(offset_) + ": " + why +
+                                        "; the next save replaces the file"};
   }
   [[nodiscard]] failure take(std::size_t size) {
     bytes.resize(size);
@@ -88,10 +88,9 @@ class block_reader {
     if (!bytes.starts_with(magic)) return damaged("it is not a reader's state file");
     if (const auto written = detail::load_integer<std::uint32_t>(bytes.data() + magic.size());
         written != newest)
-      return failure(errc::format_unsupported, "the saved state '" + path_ + "' has version " +
-                                                   std::to_string(written) +
-                                                   ", which this program can't read; the reader starts "
-                                                   "without the saved state and will overwrite the file");
+      return failure(errc::format_unsupported,
+                     "the saved state '" + path_ + "' has version " + std::to_string(written) +
+                         ", which this program can't read; the next save replaces the file");
     if (failure failed = next()) return failed;
     header h;
     bounded_reader in(bytes);
@@ -184,10 +183,9 @@ CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::
   result<file_format::header> head = blocks.read_header();
   if (!head) return head.error();
   if (!prefix.starts_with(head->prefix))
-    return failure(errc::bad_option,
-                   "the saved state '" + path + "' covers only the prefix " + detail::quoted(head->prefix) +
-                       ", but this reader needs " + detail::quoted(prefix) +
-                       "; the reader starts without the saved state and will overwrite the file");
+    return failure(errc::bad_option, "the saved state '" + path + "' covers only the prefix " +
+                                         detail::quoted(head->prefix) + ", but this reader needs " +
+                                         detail::quoted(prefix) + "; the next save replaces the file");
   state_builder built;
   file_format::trailer rest;
   failure failed = blocks.read_keys(std::nullopt, head->at, head->hash, prefix, max_bytes, built);
