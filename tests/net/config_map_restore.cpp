@@ -158,6 +158,11 @@ TEST_CASE_FIXTURE(with_backup, "a restore that can't be right is refused, and ch
   std::filesystem::copy_file(file, cut);
   std::filesystem::resize_file(cut, size / 2);
   refused(cut, of(1), errc::snapshot_damaged, cut);
+  std::ofstream(cut, std::ios::binary) << "\x1f\x8b\x08";
+  refused(cut, of(1), errc::snapshot_damaged, "is compressed: unpack it first");
+  std::ofstream(cut, std::ios::binary) << R"({"confman_dump":1,"directory":"/"})";
+  refused(cut, of(1), errc::snapshot_damaged, "is a dump, not a backup");
+  refused(c.directory(1), of(1), errc::storage_failed, "is not a regular file");
   CHECK_FALSE(restore(file, of(1)));
   refused(file, of(1), errc::directory_not_empty, "new1");
 }

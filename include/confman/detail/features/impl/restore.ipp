@@ -360,7 +360,7 @@ inline failure create_member(const std::string& file, const std::string& directo
 
 // The file system's own error would blame the data directory.
 inline failure check_backup_exists(const std::string& path) {
-  if (kind_of_file(path) != file_kind::missing) return {};
+  if (kind_of_file(path) != file_kind::missing) return open_backup(path).error();
   return {errc::storage_failed,
           "restore: '" + path +
               "' does not exist or is not accessible; nothing was changed: check the backup's path"};
