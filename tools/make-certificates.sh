@@ -19,9 +19,14 @@
 set -euo pipefail
 export LC_ALL=C
 
-usage() { sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; }
+# The script is installed as confman-make-certificates.
+usage() {
+  local text
+  text=$(sed -n '2,/^set /s/^# \{0,1\}//p' "$0")
+  echo "${text//make-certificates.sh/${0##*/}}"
+}
 die() {
-  echo "make-certificates.sh: $1" >&2
+  echo "${0##*/}: $1" >&2
   exit "${2:-2}"
 }
 

@@ -1,4 +1,4 @@
-// make-certificates.sh checks the version of the openssl command before it writes anything.
+// These tests cover what make-certificates.sh checks and prints before it writes anything.
 #include "certificates.hpp"
 
 namespace confman::testing {
@@ -22,6 +22,12 @@ TEST_CASE("the certificate script refuses an openssl that is not OpenSSL 3 or la
   }
   for (const char* version : {"OpenSSL 3.0.2 15 Mar 2022", "OpenSSL 4.0.0", "OpenSSL 10.1.0"})
     place.run(script(version) + " && rm new/member-1.crt");
+}
+
+TEST_CASE("the certificate script's usage has the name under which it is installed") {
+  const authority place("");
+  place.run("cp '" MAKE_CERTIFICATES "' confman-make-certificates && ./confman-make-certificates --help");
+  CHECK_SAYS(text_in(place / "said"), "Example: confman-make-certificates certs");
 }
 
 }  // namespace confman::testing
