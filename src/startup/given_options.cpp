@@ -284,6 +284,9 @@ void given_options::add_flags(const std::vector<std::string>& words) {
       refuse(flag + " needs a value; if the value begins with a dash, write " + flag + "=VALUE");
     else if (!known->has(is_switch))
       value = words[++i];
+    // The shell splits `a, b, c`. The server would get the rest, and `a` would bootstrap a cluster of one.
+    if (is_host && (name == "members" || name == "address") && value.ends_with(','))
+      refuse(flag + " ends with a comma: remove the spaces from the list, or put the list in quotes");
     add({name, std::move(value), flag, option_layer::flags});
   }
 }
@@ -331,6 +334,10 @@ void given_options::add_file(const given_option& config) {
   const std::string prefix = program_ == program_kind::host ? "" : "--";
   for (given_option& one : read_config_file(config)) {
     const known_option* const known = find_known(one.name);
+    if (const std::string inner = one.name.substr(one.name.find('-') + 1);
+        !known && find_known(inner) && meant_by(one.name, program_).empty())
+      refuse(one.source + "there is no option " + detail::quoted(one.name) + ": did you mean " + inner +
+             "? Put it above the first [table] heading");
     if (!known) refuse_name(one.source, prefix, one.name);
     one.source += prefix + one.name;
     if (one.name == "config" || one.name == "check")

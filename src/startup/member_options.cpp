@@ -81,7 +81,8 @@ void read_place(const given_options& given, const host_identity& host, options& 
   if (o.members.empty()) refuse(given.spelled("members") + " is missing: list every member as ID=HOST:PORT");
   o.directory = given.text("directory");
   if (o.directory.empty())
-    refuse(given.spelled("directory") + " is missing: specify this member's data directory");
+    refuse(given.spelled("directory") + " is missing: specify this member's data directory" +
+           (given.find("config") ? ". In the file, put it above the first [table] heading" : ""));
   if (given.find("cluster")) o.cluster = given.text("cluster");
   for (const auto& [id, priority] : given.by_id("priority", "ID=NUMBER; write 1=2,3=0"))
     o.priorities[id] = static_cast<std::uint8_t>(given.find("priority")->number(priority, 0, 255));
@@ -171,6 +172,8 @@ std::map<std::uint64_t, std::string> read_addresses(const given_options& given, 
         const bool has_id = equals != std::string::npos;
         if (with_id != (has_id ? listed.size() : 0))
           list.refuse(word, "like the entries before it: give every entry an id, as in 1=HOST:PORT, or none");
+        if (has_id && word.find_first_not_of("0123456789") != equals)
+          list.refuse(word, "ID=HOST with a number as its id, as in 1=10.0.0.1: members have no names");
         with_id += has_id ? 1 : 0;
         const std::uint64_t id =
             has_id ? list.number(word.substr(0, equals), 1, ~std::uint64_t{0}) : listed.size() + 1;

@@ -10,6 +10,8 @@
 #include "confman/detail/startup/member_options.hpp"
 #include "confman/detail/storage/log_format.hpp"
 #include "confman/reader.hpp"
+#include "confman/transport/address.hpp"
+#include "confman/transport/host_addresses.hpp"
 
 namespace confman {
 
@@ -115,6 +117,12 @@ node_kind choose_kind(const option_sources& from, const given_options& given, co
   if (kind == "reader") return node_kind::reader;
   if (kind == "member" || given.find("id") || own_entry(read_addresses(given, "members"), given, host) != 0)
     return node_kind::member;
+  // Whoever lists a wildcard address means this machine, which would otherwise become a reader of nothing.
+  for (const auto& [id, address] : read_addresses(given, "members"))
+    if (const auto ip = numeric_address(parse_address(address)->host); ip && ip->is_unspecified())
+      refuse(given.find("members")->source + " has the wildcard address " + address +
+             ": list the address at which the others reach this machine, and put the wildcard into "
+             "CONFMAN_LISTEN");
   const std::string why = given.find("members") ? not_listed(given, host) : "CONFMAN_MEMBERS is not set";
   // The cluster would lose a voter, and nobody would notice.
   if (holds_member_data(directory))

@@ -191,7 +191,7 @@ class channel final : public secure_channel {
                  is_of +
                      ", which is neither a member nor a relay: correct the address, or issue the relay's "
                      "certificate with the extended key usages serverAuth and clientAuth "
-                     "(make-certificates.sh --relay)"};
+                     "(confman-make-certificates --relay)"};
     if (broken_) {
       X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REJECTED);
       return false;

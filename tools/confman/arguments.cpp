@@ -45,7 +45,8 @@ std::string see_help(const command_usage& command) {
   const std::string_view bare =
       std::string_view(flag).substr(std::min(flag.find_first_not_of('-'), flag.size()));
   std::string_view meant = bare.size() > 1 ? nearest(bare, names) : "";
-  if (bare == "endpoints" || bare == "endpoint" || bare == "host" || bare == "server") meant = "address";
+  for (const std::string_view other : {"endpoints", "endpoint", "host", "server", "confman-members"})
+    if (bare == other) meant = "address";
   std::string advice = see_help(command);
   if (command.name == "put") advice = "If this is the value, put `--` before it. " + advice;
   if (command.name == "lock" || command.name == "announce" || command.name == "sync")
@@ -96,8 +97,15 @@ void check_count(const command_usage& command, const std::vector<std::string>& a
 void check_subcommand(const command_usage& command, command_words& found) {
   if (found.arguments.empty() || commands_below(command.name).empty()) return;
   const std::string& first = found.arguments[0];
+  const auto at = std::find(found.rest.begin(), found.rest.end(), first);
+  // In `confman --endpoints HOST get KEY`, the mistake is the flag, whose value looks like a command.
+  if (command.name.empty() && at != found.rest.begin()) {
+    const std::string& flag = *std::prev(at);
+    if (flag.size() > 2 && flag.starts_with("--") && !find_flag(flag.substr(0, flag.find('='))))
+      refuse_flag(command, flag);
+  }
   if (!command.name.empty() && first == "list")
-    found.rest.erase(std::find(found.rest.begin(), found.rest.end(), first));
+    found.rest.erase(at);
   else if (command.most_arguments() == 0 || (first[0] != '/' && !meant_command(command.name, first).empty()))
     refuse_command(command, first);
 }

@@ -177,7 +177,12 @@ void run_diff(const invocation& asked) {
   changes = read_secrets(in, key).marked(std::move(changes));
   print(diff_view(changes, from, to, asked.has("json")));
   if (changes.empty()) mention_directory(in, key);
-  if (!asked.has("json") && (changes.empty() || !given_from))
+  if (!given_from && from == to)
+    tell(
+        fmt::format("nothing was compared, because the member's in-memory history has no revision before {}. "
+                    "Specify FROM; `confman history {}` lists the revisions",
+                    to, word(key)));
+  else if (!asked.has("json") && (changes.empty() || !given_from))
     tell(fmt::format("{} between revisions {} and {}",
                      changes.empty() ? "nothing differs" : "these keys differ", from, to));
 }

@@ -88,6 +88,14 @@ std::vector<std::string> invocation::addresses() const {
 
 std::string invocation::directory(std::size_t index) const {
   if (index >= arguments.size()) return "/";
+  // A file name here usually means that the arguments are in the wrong order.
+  if (command && command->argument(index).starts_with("DIRECTORY") && !arguments[index].starts_with('/') &&
+      arguments[index].find('.') != std::string::npos)
+    wrong_usage(
+        fmt::format("{} is not a directory of keys, because keys begin with a slash. Usage: confman {} {}, "
+                    "as in: confman {}",
+                    excerpt(arguments[index]), command->name, command->arguments,
+                    split(command->examples, '\n').front()));
   const std::string name = checked_key(arguments[index]);
   return name.ends_with('/') ? name : name + '/';
 }

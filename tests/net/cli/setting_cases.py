@@ -164,6 +164,16 @@ def case_the_history_of_an_imported_struct(c):
     c("history", "/shipping/", code=1).says("no keys below")
 
 
+def case_a_diff_without_the_in_memory_history(c):
+    with c.another("forgetful", [1], **BILLING).start() as one:
+        eventually(lambda: one("leader", code=None).code == 0, "a leader")
+        one("upgrade", "--yes")
+        first = one.put("/notes/a", "1")
+        one.put("/notes/a", "2")
+        one("diff", "/notes/a").says("nothing was compared", "Specify FROM")
+        one("diff", "/notes/a", first).prints("1 -> 2")
+
+
 def case_a_deployment_that_tightens_a_limit(c):
     wait_for_fleet(c, 3)
     c.put("/billing/timeout", "400ms")

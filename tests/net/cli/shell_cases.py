@@ -32,6 +32,8 @@ def case_mistakes(c):
     c("stauts", code=2).says("Did you mean `status`?")
     c("ls", "--recursiv", code=2).says("Did you mean --recursive?")
     c("get", "billing/rate", code=2).says("did you mean /billing/rate?")
+    c("import", "/billing/", "app.yaml", code=2).says("Usage: confman import FILE [DIRECTORY]")
+    c("export", "app.yaml", code=2).says("--output app.yaml")
     c("put", "/rate=5", code=2).says("put KEY VALUE")
     c("status", "-a", "http://" + c.addresses[1], code=2).says("HTTP")
     c("completion", "tcsh", code=2).says("bash, zsh and fish")

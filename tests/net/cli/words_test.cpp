@@ -141,6 +141,8 @@ TEST_CASE("cli: a mistake gets a sentence that says what to type") {
   check_has(refusal_of({"members", "promte", "4"}), "Did you mean `members promote`?");
   check_has(refusal_of({"frobnicate"}), "confman --help");
   check_has(refusal_of({"ls", "--endpoints=a:1"}), "Did you mean --address?");
+  check_has(refusal_of({"--endpoints", "a:1", "ls"}), "Did you mean --address?");
+  check_has(refusal_of({"--json", "frobnicate"}), "no command `frobnicate`");
   check_has(refusal_of({"ls", "-json"}), "Did you mean --json?");
   check_has(refusal_of({"put", "/a", "-x"}), "put `--` before it");
   check_has(refusal_of({"put", "/a", "two", "words"}), "quote arguments");

@@ -137,6 +137,10 @@ TEST_CASE_FIXTURE(option_reading, "options: an error names its source, its cause
   check_says(refusal({{"CONFMAN_MEMBERS", "a,2=b"}}), "give every entry an id");
   check_says(refusal({{"CONFMAN_MEMBERS", "a,,c"}}), "one of its entries is empty");
   check_says(refusal({{"CONFMAN_MEMBERS", "1=a,1=b"}}), "list each id once");
+  check_says(refusal({{"CONFMAN_MEMBERS", "first=a"}}), "a number as its id");
+  for (const char* const wildcard : {"0.0.0.0:7401", "a,[::]"})
+    check_says(refusal({{"CONFMAN_MEMBERS", wildcard}}), "put the wildcard into CONFMAN_LISTEN");
+  check_says(refusal({}, {"--confman-members", "billing-1,"}), "remove the spaces from the list");
   check_says(refusal({{"CONFMAN_MEMBERS", "7401"}}), "is not a host");
   check_says(refusal({{"CONFMAN_MEMBERS", std::string(1000, 'a')}}), "is not a host");
   check_says(refusal({}, {"--confman-members="}), "--confman-members is empty");
@@ -274,6 +278,10 @@ TEST_CASE_FIXTURE(option_reading, "options: a program shares a file with confman
              "a.toml, line 2: there is no option 'membrs': did you mean members?");
   check_says(read(saved("members = 'a'\n\nid = 'x'\n")).error().what, "line 3: id: 'x' is not a number");
   check_says(read(saved("id = 1979-05-27\n")).error().what, "write a whole number");
+  check_says(read(saved("[confman]\nmembers = 'a'\n")).error().what,
+             "did you mean members? Put it above the first [table] heading");
+  check_says(read(saved("members = 'billing-1'\n[role]\ndirectory = 'data'\n")).error().what,
+             "put it above the first [table] heading");
   check_says(read(saved("[[[")).error().what, "The file must be TOML");
   check_says(read({{"CONFMAN_CONFIG", place / "none"}}).error().what, "CONFMAN_CONFIG ");
 }
