@@ -1,5 +1,5 @@
 // Runs the same loads on confman and on etcd, in turn. Callers that are threads of a member count as
-// confman's processor time. Client processes count for neither system.
+// confman's CPU time. Client processes count for neither system.
 #include <memory>
 #include <span>
 #include <sstream>

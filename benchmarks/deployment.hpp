@@ -21,7 +21,7 @@ inline constexpr delays wan_with_slow_disk{wan.one_way, slow_disk.sync};
 // While a deployment exists, its delays apply to this process and to new children: see route.hpp and
 // slow_sync.cpp. Each IP packet waits in a tun device, so TCP's windows see the delay.
 //
-// The first deployment moves this process into its own user, network and mount namespaces for good. The
+// The first deployment moves this process into its own user, network and mount namespaces permanently. The
 // process must have only one thread at that time. Nothing outside those namespaces changes.
 class deployment {
  public:

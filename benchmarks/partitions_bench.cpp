@@ -226,7 +226,7 @@ figures measure(const char* name, const std::string& directory, seconds time) {
 }
 
 // Runs one host as a child process. It answers a line with a time in seconds by writing for that long, and
-// then by the number of its writes. It answers the time 0 by the processor time that it has used.
+// then by the number of its writes. It answers the time 0 by the CPU time that it has used.
 template <class Map>
 int serve_as_host(const std::string& directory, std::uint64_t id, std::uint64_t hosts) {
   Map map(options_of(directory, id, hosts));
@@ -242,7 +242,7 @@ int serve_as_host(const std::string& directory, std::uint64_t id, std::uint64_t 
   return 0;
 }
 
-// Returns the microseconds of processor time that the busiest host spends for each write of the cluster. With
+// Returns the microseconds of CPU time that the busiest host spends for each write of the cluster. With
 // a machine for each host, that host limits the cluster. The time includes all threads of its process, the
 // kernel's work for them, and its share of the callers. In a config_map the busiest host is the leader.
 double time_of_busiest_host(const char* kind, const std::string& below, std::uint64_t count, seconds time) {

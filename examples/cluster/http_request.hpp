@@ -90,7 +90,7 @@ struct check_wishes {
 [[nodiscard]] check_wishes wanted_checks(const request& req);
 
 // Throws if a browser calls this server by a name that is not its own. `names` are its own, in lower case,
-// beside numeric addresses and localhost.
+// besides numeric addresses and localhost.
 void check_name(const request& req, const std::vector<std::string>& names);
 // Throws if a browser sends this for a page of another origin.
 void check_origin(const request& req);

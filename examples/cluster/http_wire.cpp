@@ -33,8 +33,8 @@ std::string_view view_of(beast_text text) {
 }
 
 problem target_too_long() {
-  return problem_of_status(
-      414, "the path and query may have at most " + std::to_string(max_target_bytes) + " bytes");
+  return problem_of_status(414, "the path and query may have at most " + std::to_string(max_target_bytes) +
+                                    " bytes: shorten them");
 }
 
 // Beast's parser with a body that is a string, and nothing else kept.
@@ -81,7 +81,8 @@ void read_query(request& req) {
     const std::string_view name = item.substr(0, item.find('='));
     if (name.empty()) continue;
     if (req.params.size() == max_parameters)
-      throw bad_request("a query may have at most " + std::to_string(max_parameters) + " parameters");
+      throw bad_request("a query may have at most " + std::to_string(max_parameters) +
+                        " parameters: send fewer");
     std::pair<const std::string, std::string> pair(
         query_decode(name), query_decode(item.substr(std::min(item.size(), name.size() + 1))));
     const auto [first, end] = req.params.equal_range(pair.first);
@@ -213,7 +214,8 @@ void request_reader::hold_line(std::string_view& bytes) {
   const std::string_view line = bytes.substr(0, end == std::string_view::npos ? end : end + 1);
   if (held_.size() + line.size() > max_head_bytes) {
     if (!parser_ && held_.find('\n') == std::string::npos) throw target_too_long();
-    throw bad_request("the headers may have at most " + std::to_string(max_head_bytes) + " bytes together");
+    throw bad_request("the headers may have at most " + std::to_string(max_head_bytes) +
+                      " bytes together: send fewer or shorter headers");
   }
   held_ += line;
   bytes.remove_prefix(line.size());

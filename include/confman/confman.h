@@ -1,4 +1,4 @@
-// This header is the C API. It compiles as C99 and as C++11 or later, also beside Boost.Asio. Link confman::c
+// This header is the C API. It compiles as C99 and as C++11 or later, also with Boost.Asio. Link confman::c
 // in CMake, or confman-c with pkg-config. docs/develop/c-api.md is the guide.
 //
 //   confman_setting* workers = confman_declare_int("/billing/workers", 4, 1, 64, "Worker threads", NULL);
@@ -126,8 +126,8 @@ CONFMAN_API const char* confman_last_error(void);
 CONFMAN_API const char* confman_error_text(int code);
 // Returns the library's version, such as "0.3.0". Ownership: It is static. Threads: Any. Errors: None.
 CONFMAN_API const char* confman_version(void);
-// Ends all callbacks of the process for good, and waits for those that are running. A language runtime calls
-// this before it shuts down. Except on Windows, exit() does the same, but waits for at most 1 s.
+// Permanently ends all callbacks of the process, and waits for those that are running. A language runtime
+// calls this before it shuts down. Except on Windows, exit() does the same, but waits for at most 1 s.
 // Ownership: All handles stay valid. Threads: Any. Errors: None.
 CONFMAN_API void confman_end_callbacks(void);
 

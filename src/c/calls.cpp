@@ -193,7 +193,7 @@ void copy_struct(const void* given, void* known, std::size_t known_size, const c
   constexpr std::size_t max_size = 1024;
   std::size_t size = 0;
   std::memcpy(&size, given, sizeof size);
-  // The size of a pointer is a slip in sizeof, which would make the library ignore every field.
+  // A pointer's size results from a mistaken sizeof, and would make the library ignore every field.
   if (size <= sizeof given || size > max_size || size % sizeof size != 0)
     fail(CONFMAN_ERR_BAD_OPTION, "the field `size` is " + std::to_string(size) +
                                      ": zero the struct, and set that field to sizeof(" + name + ")");

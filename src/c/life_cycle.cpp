@@ -39,8 +39,8 @@ void stay_loaded() {
 #endif
 }
 
-// The handler precedes the destructors of all static objects that exist at the first start. Its wait is
-// limited, because the exiting thread may hold a lock that a callback needs.
+// The exit handler runs before the destructors of all static objects that exist at the first start. Its wait
+// is limited, because the exiting thread may hold a lock that a callback needs.
 void end_callbacks_at_exit() {
 #if !defined(_WIN32)  // Windows ends the other threads before it runs the exit handlers of a DLL.
   [[maybe_unused]] static const int registered =

@@ -33,7 +33,7 @@ struct node {
   // literal that it has converted to decimal. The other spellings follow from the kind and the text.
   spelling as = spelling::inferred;
   bool bare_name = false;  // The name is not a string in its format, such as 8080 or `on` in YAML.
-  std::size_t at = 0;      // where it stands in the source
+  std::size_t at = 0;      // its offset in the source
   std::string name{};      // in a map
   std::size_t name_at = 0;
   std::string text{};         // of a literal as it was written

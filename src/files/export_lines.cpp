@@ -221,7 +221,8 @@ void check_whole_export(const line_export& out, file_format format) {
   if (!again)
     throw refusal(
         std::errc::not_supported,
-        "the format can't hold these keys, because the file would not be readable: " + again.error().what);
+        "the format can't hold these keys, so choose another one. The file would not be readable: " +
+            again.error().what);
   const auto path_of_key = [](const file_entry& key) { return std::string_view(key.key).substr(1); };
   for (const exported_name& name : out.names) {
     if (name.key != nullptr && !std::ranges::binary_search(again->tree.entries, name.path, {}, path_of_key))

@@ -52,7 +52,7 @@ class line_collector {
   // Passes the keys and the layout entries on.
   void finish();
 
-  // Makes a note about a habit of the file, at its first occurrence only.
+  // Makes a note about something that may recur in the file, at its first occurrence only.
   void note_once(std::size_t at, std::string_view what);
   // Makes a note if `text`, which begins in the line at `at`, has an invisible character at one of its ends.
   void note_invisible(std::size_t at, std::string_view text) const;

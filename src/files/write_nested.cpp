@@ -256,7 +256,7 @@ std::string write_nested(const written_tree& tree, file_format format, const wri
   for (const written_entry& entry : tree) {
     const std::vector<std::string> names = parts_of_path(entry.path);
     if (names.size() >= max_file_depth && format != file_format::toml)
-      refuse_key(*entry.from, "its path has 100 or more levels, and the limit is 99");
+      refuse_key(*entry.from, "its path has 100 or more levels, and the limit is 99: shorten the path");
     node value = untyped_value(entry.from->value, format, options.bare_numbers);
     (void)document.add(names, {}, value);  // No key is in the way of another one.
   }

@@ -42,7 +42,7 @@ bool cluster_operator::lose_majorities(const std::function<void()>& begin_writes
   victims_ = draw_victims(any_host()->own_host());
   if (victims_.empty()) return false;
   for (const group_id group : groups_without_majority(map, victims_)) stage_.referee.allow_restart(group);
-  // The victims go on for a while without the others, so that acknowledged writes are really lost.
+  // The victims keep running for a while without the others, so that acknowledged writes are really lost.
   std::vector<host_network::link> links;
   for (const shard_host& from : map.hosts)
     for (const shard_host& to : map.hosts)

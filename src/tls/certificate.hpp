@@ -19,7 +19,7 @@ struct validity {
 struct verified {
   tls_identity who;
   validity own;
-  validity authority;      // of those that vouch for it, the first to expire
+  validity authority;      // that of the first CA in its chain to expire
   std::uint64_t root = 0;  // It identifies the key of the chain's trusted CA, for reports only.
 };
 

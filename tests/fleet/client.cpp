@@ -11,7 +11,7 @@
 namespace fleet_sim {
 namespace {
 
-// No small call may take longer beside bulk traffic, which needs 700 ms for its largest value.
+// No small call may take longer during bulk traffic, which needs 700 ms for its largest value.
 constexpr micros longest_small_call = 150 * ms;
 
 struct client_site final : site {

@@ -103,7 +103,7 @@ class oracle {
   // Invariants 1 to 3.
   void granted(const std::shared_ptr<holder>& who);
   void check_holders();
-  // Returns the process that believes in this lock, if there is one.
+  // Returns the process that believes that it holds this lock, if there is one.
   [[nodiscard]] std::shared_ptr<holder> holder_of(std::string_view lock) const;
   // Returns whether the process on this machine has kept a lock under its own lease since that time.
   [[nodiscard]] bool has_held_since(const machine& on, micros time) const;

@@ -114,7 +114,7 @@ TEST_CASE("health: a host that is behind with the shard map gives no verdict") {
   };
   c.begin(leader, {.what = shard_change::action::drain, .host = node_id(3)});
   c.step(6 * one_timeout);
-  CHECK(mentions(stop_obstacles(c, late, 1), "is behind with the shard map; ask another host"));
+  CHECK(mentions(stop_obstacles(c, late, 1), "has an outdated shard map; ask another host"));
 }
 
 TEST_CASE("health: during an upgrade from 0.2.0, a stop is safe unless there is a real obstacle") {

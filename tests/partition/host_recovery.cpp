@@ -120,7 +120,7 @@ TEST_CASE("recovery: it refuses live hosts, silent survivors and old hosts") {
   c.heal();
   for (const std::uint64_t id : {1u, 2u, 3u}) c.crash(id);
   c[6].outdated = true;
-  CHECK(mentions(refusal({1, 2, 3}), "which is not known of host 6"));
+  CHECK(mentions(refusal({1, 2, 3}), "not confirmed for host 6"));
   c[6].outdated = false;
   c.loses = [](const message& m) {
     const auto* const own = std::get_if<host_message>(&m.body);
@@ -354,7 +354,7 @@ TEST_CASE("recovery: if the target of the refill dies, removing it lets the othe
   REQUIRE(c.run_until([&] { return c[asker]->shards().hosts.size() == 5; }));
   c.crash(spare.back());
   c.loses = nullptr;
-  CHECK(mentions(c.await(call).what, "lost for good, remove it"));
+  CHECK(mentions(c.await(call).what, "permanently lost, remove it"));
   REQUIRE(c.await(c.begin(asker, {shard_change::action::remove, 0, node_id(spare.back())})).what == "");
   check_recovered_cluster(c);
 }

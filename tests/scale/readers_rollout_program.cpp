@@ -212,7 +212,7 @@ class program final : map_source {
     suffer();
   }
 
-  // Returns whether the process uses a candidate for `key` that builds on the promotion of `earlier`.
+  // Returns whether the process uses a candidate for `key` whose base is the value that `earlier` promoted.
   [[nodiscard]] bool uses_successor(const intended_change& earlier, const std::string& key) const {
     return std::any_of(life_.values.begin(), life_.values.end(), [&](int value) {
       if (!w_.oracle.is_candidate(value, life_)) return false;

@@ -80,7 +80,7 @@ struct process {
   bool declares = true;      // Its role has that permission.
   bool old_release = false;  // Like release 0.2.0, it neither sends nor reads rows and system keys.
   bool leaving = false;
-  fleet::process_row row;  // Its id is 0 until the first report of this life.
+  fleet::process_row row;  // Its id is 0 until the first report after a start.
 };
 
 struct member : process, readers::member_owner {

@@ -128,8 +128,8 @@ TEST_CASE("a refusal says by how much the stamp is ahead, and what to do") {
   CHECK_FALSE(clock.observe(at(noon + 500ms)));
   CHECK(
       clock.observe(at(noon + 500ms + 1us)).what ==
-      "the time stamp 2026-12-23T12:00:00.500001Z is 501 ms ahead of this server's clock, but at most 500 ms "
-      "are allowed (max_ahead): correct the clock of this server or of the server that made the time stamp");
+      "the timestamp 2026-12-23T12:00:00.500001Z is 501 ms ahead of this server's clock, but at most 500 ms "
+      "are allowed (max_ahead): correct the clock of this server or of the server that made the timestamp");
 }
 
 TEST_CASE("a bound of 0 takes no stamp from the future, and the largest one takes them for 36,000 years") {

@@ -66,7 +66,7 @@ TEST_CASE("rollout controller: a program that is out of reach is not left untest
   const std::uint64_t id = w.begin("/a", "1", plan_of("1"));
   const status held = w.finish(id, 30s);
   CHECK(held.state == phase::holding);
-  CHECK(mentions(held.reason, "out of reach"));
+  CHECK(mentions(held.reason, "are unreachable"));
   remote.cut = false;
   CHECK(w.finish(id).state == phase::promoted);
   CHECK(remote.used.contains(id));

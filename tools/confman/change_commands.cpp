@@ -23,7 +23,7 @@ void purge_history(cluster& in, const invocation& asked, const std::string& key)
   if (asked.has("limit")) wrong_usage("--limit can't be combined with --purge, which erases all versions");
   require_upgrade(in, "--purge");
   confirm(asked,
-          fmt::format("This will erase the earlier values of {}{} for good, so that no rollback and no "
+          fmt::format("This will permanently erase the earlier values of {}{}, so that no rollback and no "
                       "restarted process can return to them. Backups keep them. Continue?",
                       key.ends_with('/') ? "all keys below " : "", word(key)));
   const std::uint64_t revision = value_of(in.ask(control::purge_history{key})).revision;

@@ -78,7 +78,7 @@ std::optional<lease_counts> count_leases(const survey& all) {
   return counts;
 }
 
-// Says what is known of the members that are out of reach. Returns "" if there are none.
+// Says what is known of the members that are unreachable. Returns "" if there are none.
 std::string reach_in_words(const survey& all) {
   std::vector<std::string> distant;
   for (const node_id id : all.members().ids())

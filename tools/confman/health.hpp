@@ -73,7 +73,7 @@ struct survey {
   [[nodiscard]] bool from_outside() const;
   // Whether that member hasn't answered only because this machine is outside the cluster's network.
   [[nodiscard]] bool is_out_of_reach(node_id id) const;
-  // The leader, which has answered or is only out of reach; 0: there is none.
+  // The leader, which has answered or is only unreachable from here; 0: there is none.
   [[nodiscard]] node_id leader_id() const;
 };
 

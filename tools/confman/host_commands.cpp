@@ -101,7 +101,7 @@ class move_follower {
     return change_.what == host_action::remove && id == change_.host;
   }
 
-  // Asks one host for as long as its view is good. A host that is removed may never hear that it is gone.
+  // Asks one host for as long as its view is usable. A host that is removed may never hear that it is gone.
   member_report look() {
     if (!address_.empty())
       if (member_report again = in_.ask_one(address_); again.host && !again.host->health.cut_off)
@@ -292,7 +292,7 @@ void recover_hosts(cluster& in, const invocation& asked) {
   if (!asked.has("yes")) tell(planned.what);
   confirm(asked,
           fmt::format("This will remove {}, and restart {} from what survives. Acknowledged writes may "
-                      "be lost for good. Continue?",
+                      "be permanently lost. Continue?",
                       counted(planned.lost.size(), "host"), counted(planned.partitions.size(), "partition")));
   change.force = true;
   show(begin_host_change(in, asked, change));

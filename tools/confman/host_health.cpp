@@ -85,7 +85,9 @@ class host_examination {
       return fmt::format("any {} may fail without losing a majority",
                          counted(static_cast<std::uint64_t>(tolerance), "host"));
     if (tolerance < 0)
-      return problem("a partition or the directory group has no majority of working replicas");
+      return problem(
+          "a partition or the directory group has no majority of working replicas: see `confman hosts "
+          "partitions --problems`");
     if (view_.shards.replicas < 3 || view_.shards.hosts.size() < 3)
       return problem(fmt::format(
           "with {} and {} of each partition, one failure stops writes: use at least three of both",
@@ -108,7 +110,7 @@ class host_examination {
             time_in_words(h.silence),
             if_lost(health_.partition_counts.no_majority == 0 ? fmt::format("remove {}", id) : "")));
       else if (h.liveness == host_liveness::unknown)
-        problem(fmt::format("host {} has not been heard yet: check that it is running", id));
+        problem(fmt::format("no heartbeat has arrived from host {} yet: check that it is running", id));
       else if (h.disk_stalled)
         problem(
             fmt::format("the disk of host {0} is stalled: check it, or run `confman hosts drain {0}`", id));

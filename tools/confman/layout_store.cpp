@@ -38,7 +38,7 @@ result<key_list> list_records(cluster& in, const std::string& directory,
   try {
     return list_if_allowed(in, {.prefix = records, .values = true, .revision = revision});
   } catch (const failure_exception& error) {
-    // The cluster's trouble is not specific to the records, so the message names the user's directory.
+    // The error is not specific to the records, so the message names the user's directory.
     std::string what = error.what();
     if (const std::size_t at = what.find(records); at != what.npos)
       what.replace(at, records.size(), directory);

@@ -204,7 +204,7 @@ std::string layouts_to_text(const layouts& all, const std::string& directory) {
 layouts layouts_from_text(std::string_view text, const std::string& directory) {
   const auto next = [&] {
     const std::size_t end = text.find('\0');
-    if (end == std::string_view::npos) wrong_usage("the dump's \"layouts\" are cut off: export it again");
+    if (end == std::string_view::npos) wrong_usage("the dump's \"layouts\" are truncated: export it again");
     const std::string_view field = text.substr(0, end);
     text.remove_prefix(end + 1);
     return field;

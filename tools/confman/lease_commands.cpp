@@ -226,7 +226,9 @@ void run_unlock(const invocation& asked) {
   if (released)
     tell("the holder has lost the lock");
   else if (wait != 0ms)
-    throw command_error(exit_code::unknown, "the lease is revoked, but was not seen to expire within --wait");
+    throw command_error(exit_code::unknown,
+                        "the lease is revoked, but was not seen to expire within --wait: `confman leases` "
+                        "shows whether the lock is free");
 }
 
 }  // namespace confman::cli

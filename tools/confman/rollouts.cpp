@@ -20,7 +20,8 @@ using namespace std::chrono_literals;
 
 result<rollout::status> only_rollout(result<control::rollout_list> answer) {
   if (!answer) return answer.error();
-  if (answer->rollouts.empty()) return failure(errc::bad_option, "the member does not know that rollout");
+  if (answer->rollouts.empty())
+    return failure(errc::bad_option, "the member does not know that rollout: see `confman rollout`");
   return std::move(answer->rollouts.front());
 }
 

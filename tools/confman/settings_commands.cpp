@@ -219,7 +219,7 @@ void run_upgrade(const invocation& asked) {
       tell("confman: warning: some catalogs may not be stored yet: see `confman settings catalogs`");
   }
   if (asked.has("json")) return print(json_line().number("revision", revision).finish());
-  if (!revision) return tell("there is nothing to change: the cluster is upgraded already");
+  if (!revision) return tell("there is nothing to change: the cluster is already upgraded");
   print_done(asked, "upgraded the cluster", *revision);
 }
 

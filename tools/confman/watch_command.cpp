@@ -53,7 +53,7 @@ class watch_printer {
       std::string lines = batch.anew ? resync_view(batch.partition, position_, json_) : "";
       if (batch.from_snapshot && !batch.anew)
         tell(
-            fmt::format("confman: no replica of partition {} has each change any more, so the next lines "
+            fmt::format("confman: no replica of partition {} still has every change, so the next lines "
                         "show only the newest values",
                         batch.partition));
       if (batch.changes.empty()) position_ = batch.through;

@@ -158,7 +158,9 @@ template <class T>
   T value{};
   const auto [end, error] = number_from_chars(bytes.data(), bytes.data() + bytes.size(), value);
   if (error == std::errc::result_out_of_range)
-    return failure(errc::bad_value, "value " + detail::quoted(bytes) + " is out of the range of its type");
+    return failure(errc::bad_value,
+                   "value " + detail::quoted(bytes) +
+                       " is out of the range of its type: read it as a wider type, or correct it");
   if (error != std::errc{} || end != bytes.data() + bytes.size())
     return failure(errc::bad_value, "value " + detail::quoted(bytes) + " is not " +
                                         (std::is_integral_v<T> ? "an integer: digits only, no spaces"

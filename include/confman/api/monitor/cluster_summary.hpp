@@ -12,9 +12,9 @@ namespace confman {
 
 // The liveness says whether this host receives the heartbeats of another host.
 enum class host_liveness : std::uint8_t {
-  unknown,  // The host has not been heard yet, and the timeout has not passed.
+  unknown,  // No heartbeat has arrived yet, and the timeout has not passed.
   live,
-  silent,  // The host has not been heard for about 1.5 election timeouts, or its connection is broken.
+  silent,  // No heartbeat has arrived for about 1.5 election timeouts, or its connection is broken.
 };
 
 // A host_health describes one host. A replica is *behind* if it has lacked an entry of its leader's log for
@@ -27,7 +27,7 @@ struct host_health {
   bool stopping = false;  // The host's last heartbeat announced an orderly stop.
   // This is the time since the host's last heartbeat, but at most since this host started.
   std::chrono::milliseconds silence{0};
-  // The host reads this format: 2 for release 0.2.0, 3 for 0.3.0, and 0 if it has not been heard.
+  // The host reads this format: 2 for release 0.2.0, 3 for 0.3.0, and 0 before its first heartbeat.
   format_number format = 0;
   // This host has a current health report of that host. A host of release 0.2.0 sends none.
   bool reports = false;
@@ -40,7 +40,7 @@ struct host_health {
   std::uint64_t lag_entries = 0;       // The replicas that are behind lack at least this many entries.
   std::chrono::milliseconds lag{0};    // The replica that is furthest behind has been behind for this long.
   bool disk_stalled = false;           // A write to the host's log has taken two election timeouts so far.
-  std::uint64_t boot = 0;  // This number rises with each start of the host. It is 0 if it has not been heard.
+  std::uint64_t boot = 0;  // This number rises with each start of the host. It is 0 if it is unknown.
 
   // Returns true if the host is live, and all its replicas are known to be caught up.
   [[nodiscard]] bool healthy() const noexcept {

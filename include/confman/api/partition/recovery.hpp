@@ -36,7 +36,7 @@ struct restarted_partition : recovered_partition {
 // This is the result of partitioned_map::recover(). Threads and lifetime: It is a value, like std::string.
 struct host_recovery_report {
   bool applied = false;       // If this is false, nothing has changed, and the report says what would happen.
-  std::vector<node_id> lost;  // These of the named hosts were still in the cluster.
+  std::vector<node_id> lost;  // These named hosts were still in the cluster.
   std::vector<restarted_partition> partitions;  // These partitions had lost their majority.
   // Each element lists the known keys of an open transaction that involves such a partition that is not
   // complete, and may end up partly applied. It has at most 64 transactions, with at most 16 keys each.

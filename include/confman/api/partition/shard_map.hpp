@@ -22,13 +22,14 @@ inline constexpr std::uint32_t max_hosts = 256;
 // Messages have 23 bits to tell the replicas of a partition apart.
 inline constexpr std::uint32_t max_generation = (1u << 23) - 1;
 
-// The meta group replicates the shard map. Every host has a replica of it.
+// The directory group, which the code calls the meta group, replicates the shard map. Every host has a
+// replica of it.
 inline constexpr group_id meta_group{1};
 // Returns the partition's Raft group, which never changes.
 [[nodiscard]] constexpr group_id group_of(partition_id partition) noexcept {
   return group_id(std::uint64_t{partition} + 2);
 }
-// Returns the group's partition. Precondition: it is not the meta group.
+// Returns the group's partition. Precondition: it is not the directory group.
 [[nodiscard]] constexpr partition_id partition_of(group_id group) noexcept {
   return static_cast<partition_id>(group.value() - 2);
 }
@@ -133,9 +134,9 @@ struct shard_change {
 
 // Placement takes these facts about the hosts into account.
 struct host_facts {
-  std::vector<node_id> down{};     // These hosts are not heard.
-  bool all_upgraded = false;       // No host may be running release 0.2.0.
-  std::vector<node_id> stalled{};  // These hosts are heard, but their disks finish no write.
+  std::vector<node_id> down{};     // These hosts send no heartbeats.
+  bool all_upgraded = false;       // It is certain that no host runs release 0.2.0.
+  std::vector<node_id> stalled{};  // These hosts send heartbeats, but their disks finish no write.
 
   [[nodiscard]] bool is_down(node_id id) const noexcept {
     return std::find(down.begin(), down.end(), id) != down.end();
@@ -172,7 +173,7 @@ struct host_facts {
 [[nodiscard]] CONFMAN_DECL std::vector<partition_id> awaited_partitions(const shard_map& map,
                                                                         const shard_change& change);
 // Ends the shard's move. Call it once the group consists of the replicas that stay. After a restart,
-// the move goes on while superseded replicas remain, so call replenish() before the map is stored.
+// the move continues while superseded replicas remain, so call replenish() before the map is stored.
 CONFMAN_DECL void finish_move(shard& moved);
 
 // Adds an active host. With `rebalance`, the host gets its share of the replicas.
@@ -182,7 +183,7 @@ CONFMAN_DECL bool replenish(shard_map& map, const host_facts& facts = {});
 // Returns the number of replicas on the host, including those that are leaving.
 [[nodiscard]] CONFMAN_DECL std::size_t replicas_on(const shard_map& map, node_id host) noexcept;
 
-// Encodes the map as the value of the meta group's key (docs/format/hosts.md).
+// Encodes the map as the value of the directory group's key (docs/format/hosts.md).
 [[nodiscard]] CONFMAN_DECL std::string encode_shard_map(const shard_map& map);
 // Decodes and validates a map from untrusted bytes. Errors: bad_command, format_unsupported.
 [[nodiscard]] CONFMAN_DECL result<shard_map> decode_shard_map(std::string_view bytes);

@@ -90,7 +90,7 @@ struct unknown_values {};
 [[nodiscard]] CONFMAN_DECL verdict check_changes(const catalog_set& catalogs, std::span<const change> changes,
                                                  unknown_values now, const check_options& options = {});
 
-// Checks values that are stored already. The refusals are the values that a catalog cannot read. The warnings
+// Checks values that are already stored. The refusals are the values that a catalog cannot read. The warnings
 // are the stray keys and fields: unknown and hidden fields, and undeclared keys in closed directories.
 // `declared` lists the settings that have a value. max_checked_bytes does not apply.
 [[nodiscard]] CONFMAN_DECL verdict check_stored(const catalog_set& catalogs, const value_map& stored);

@@ -36,7 +36,7 @@ class store {
   CONFMAN_DECL const std::shared_ptr<const catalog_set>& refresh(const map_view& now);
 
   // Returns the transaction that stores `wanted`, or nothing if that would change nothing. If the catalog is
-  // stored already, the transaction makes it binding or pinned as `wanted` says, but never the reverse. A
+  // already stored, the transaction makes it binding or pinned as `wanted` says, but never the reverse. A
   // pinned catalog is always binding. Errors: value_too_large, with a text that says which limit is reached
   // and what to do.
   [[nodiscard]] CONFMAN_DECL result<std::optional<transaction>> publish(const map_view& now,

@@ -26,7 +26,7 @@ struct call_queue;
 // The core closes a connection that it has not needed for this long, unless it is the client's main one.
 inline constexpr std::chrono::seconds unused_link_stays{5};
 
-// The core has one ordinary link to each member that it uses, and beside it at times a bulk link.
+// The core has one ordinary link to each member that it uses, and sometimes also a bulk link.
 struct client_link final : member_link {
   using member_link::member_link;
 
@@ -61,7 +61,7 @@ struct client_link final : member_link {
   // Either side has a newer certificate, so a holder of leases replaces the link from this time on.
   std::optional<client_time> replace_at{};
 
-  // The bulk link beside this one has last failed in this way.
+  // The last failure of the bulk link to the same member.
   failure bulk_failure{};
   client_time bulk_failed_at{};
 };

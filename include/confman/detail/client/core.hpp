@@ -95,7 +95,7 @@ class client_core final : public client_dispatcher,
   CONFMAN_DECL void cancel_now(std::uint64_t number, std::error_code aborted);
   CONFMAN_DECL void visit(std::uint64_t number, const call_visitor& work);
 
-  // Continues with what an earlier run has learned, or says why that belongs to another client. Call it
+  // Adopts the cluster memory of an earlier run, or fails if it belongs to another client. Call it
   // before the first call.
   [[nodiscard]] CONFMAN_DECL failure recall(const cluster_memory& earlier);
   // Records members that a reader's sources have named. The client may dial them when it has no connection.

@@ -74,7 +74,7 @@ class member_link : public std::enable_shared_from_this<member_link> {
   [[nodiscard]] const std::map<std::uint64_t, asked>& unanswered() const noexcept { return asked_; }
   // Returns whether a request other than a direct one is unanswered.
   [[nodiscard]] bool busy() const noexcept { return asked_.size() > direct_; }
-  // Returns when the oldest of requests() was asked.
+  // Returns the time at which the oldest pending request was made.
   [[nodiscard]] std::optional<client_time> oldest_request() const noexcept {
     return requests_ != 0 ? std::optional(oldest_->second.at) : std::nullopt;
   }

@@ -56,7 +56,7 @@ struct batch {
 
 struct report {
   std::uint64_t number = 0;     // It grows with each report of a sender.
-  std::optional<batch> news{};  // Without it the report is only a sign of life.
+  std::optional<batch> news{};  // Without it the report is only a heartbeat.
 
   template <class Archive>
   void serialize(Archive& archive) {
@@ -119,7 +119,7 @@ class receiver {
   receiver(const receiver&) = delete;
   receiver& operator=(const receiver&) = delete;
 
-  // Records a sign of life from a sender that has nothing to report, or cannot report.
+  // Records a heartbeat from a sender that has nothing to report, or cannot report.
   CONFMAN_DECL void hear(instant now);
   // Takes any content. Returns false, and does nothing, if the report is a duplicate or has been overtaken.
   CONFMAN_DECL bool take(report&& got, instant now);

@@ -150,7 +150,7 @@ class table {
 
   // The rows of a `peer`, which is another member, are not passed on.
   [[nodiscard]] CONFMAN_DECL origin_id open(bool peer, instant now);
-  // Records a sign of life. Returns false if the origin has ended, because it had sent none for 10 s.
+  // Records a heartbeat. Returns false if the origin has ended, because it had sent none for 10 s.
   CONFMAN_DECL bool hear(origin_id from, instant now);
   // The connection has ended, so the rows are silent until the origin ends.
   CONFMAN_DECL void disconnect(origin_id from);

@@ -76,7 +76,7 @@ class auto_join {
     term_t term;             // This member had this term when the claim began.
     tick_count since = 0;    // The bound directory has been silent from here on.
     tick_count renewed = 0;  // The latest request arrived then.
-    bool contested = false;  // The bound directory has been heard since the previous request.
+    bool contested = false;  // The bound directory has sent a message since the previous request.
   };
 
   CONFMAN_DECL void contest_claim(const message& m, tick_count now);

@@ -48,7 +48,7 @@ class disk_monitor {
   }
 
  private:
-  // Returns the ticks per byte that are assumed until a slower write is seen: 32 MiB per election timeout.
+  // Returns the initial estimate of the disk's ticks per byte, which is 32 MiB per election timeout.
   [[nodiscard]] double slowest_at_first() const noexcept {
     return static_cast<double>(election_ticks_) / static_cast<double>(std::uint64_t{32} << 20);
   }

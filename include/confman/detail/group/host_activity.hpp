@@ -11,7 +11,7 @@
 
 namespace confman::detail {
 
-// Returns whether a command is an application's own work, and not the upkeep of sessions, leases, locks
+// Returns whether a command is an application's own work, and not the maintenance of sessions, leases, locks
 // or system keys.
 [[nodiscard]] inline bool is_application_write(const command_view& command) noexcept {
   if (command.kind != command_kind::transaction)

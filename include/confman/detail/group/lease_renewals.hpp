@@ -47,7 +47,7 @@ class lease_renewals {
   void make_batch(tick_count now);
 
   const raft_core& core_;
-  const tick_count pause_;  // between two batches that are not full
+  const tick_count pause_;  // The interval between two batches that are not full.
   std::vector<call> queued_;
   std::size_t queued_leases_ = 0;
   std::map<std::uint64_t, batch> batches_;

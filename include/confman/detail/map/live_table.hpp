@@ -27,9 +27,9 @@ namespace confman::detail {
 struct live_session_row {
   std::uint64_t id = 0;        // index of the entry that opened it
   node_id member;              // 0 for a client's lease
-  incarnation_id incarnation;  // of the process (one directory has one at a time), or a stored_verifier()
+  incarnation_id incarnation;  // the owner's data directory, or a client's stored_verifier()
   std::uint64_t time_to_live_ms = 0;
-  bool revoked = false;  // its owner is told nothing good any more, so that it runs out
+  bool revoked = false;  // it is no longer renewed, so it expires
 
   // Returns whether a restore has copied this lease from another cluster; see forget_incarnations().
   [[nodiscard]] bool is_from_backup() const noexcept { return !incarnation; }

@@ -47,7 +47,7 @@ struct published_state {
   std::uint64_t epoch = 0;                     // in which it was published: the edit id of its youngest nodes
   std::uint64_t generation = 0;                // of the tree: how often the whole state was replaced before
   mutable std::atomic<std::uint64_t> pins{0};  // snapshots that hold it
-  std::shared_ptr<const system_version> system;  // null while the map has never had any
+  std::shared_ptr<const system_version> system;  // null until the map has had a system key
   format_number format = oldest_format;          // the format that the cluster writes
   bool had_writes = false;
 

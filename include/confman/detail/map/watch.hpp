@@ -66,8 +66,8 @@ class watch_hub {
                                                   watch_limits limits, notify_function notify,
                                                   bool past_snapshots = false);
   // The same for several keys and prefixes. With `from` the watch first gets the difference that this stands
-  // for; see begin_watch(). A watch of another timeline begins anew, or fails with compacted if it needs
-  // every change. Further errors: bad_option, key_* (there can't be such keys).
+  // for; see begin_watch(). A watch of another timeline gets a full resync, or fails with compacted if it
+  // needs every change. Further errors: bad_option, key_* (there can't be such keys).
   [[nodiscard]] CONFMAN_DECL result<watch_id> add(const watch_options& what, watch_limits limits,
                                                   notify_function notify,
                                                   std::optional<watch_start> from = std::nullopt);
@@ -149,9 +149,9 @@ class watch_hub {
   // starts there. Watches that haven't been offered everything up to there end with compacted; those that
   // have go on. So do those added with `past_snapshots`: they get the difference first, and hold on to both
   // states until they have taken it; who has taken a part of it when the next snapshot comes ends with
-  // compacted, too, or begins anew if it was added with watch_options. No watch ends if take() can prove that
-  // it has missed nothing. `erased` covers the erasures up to `after`, if they are known. Precondition:
-  // nothing is staged.
+  // compacted, too, or gets a full resync if it was added with watch_options. No watch ends if take() can
+  // prove that it has missed nothing. `erased` covers the erasures up to `after`, if they are known.
+  // Precondition: nothing is staged.
   CONFMAN_DECL void restart(const map_snapshot& before, const map_snapshot& after,
                             std::optional<erasure_bounds> erased = std::nullopt);
   // Writer: what the last dispatch() or restart() dropped from the history, for the writer to free.
@@ -190,8 +190,8 @@ class watch_hub {
                                                      const std::optional<map_snapshot>& state) const;
   // Continues a watch that a snapshot has ended, if it has missed nothing. It may release the lock meanwhile.
   [[nodiscard]] CONFMAN_DECL bool rejoin(const watch_pointer& w, guard& lock);
-  // Lets a watch of another timeline begin anew, or returns why it must end. Such a watch must be in no
-  // buffer.
+  // Starts a full resync for a watch of another timeline, or returns why it must end. Such a watch must be in
+  // no buffer.
   [[nodiscard]] CONFMAN_DECL failure check_timeline(detail::watch_entry& w) const;
   [[nodiscard]] CONFMAN_DECL timeline_id timeline_of(const detail::watch_entry& w) const;
   CONFMAN_DECL void replay(detail::watch_entry& w) const;
@@ -232,7 +232,7 @@ class watch_hub {
   std::uint64_t current_ = 0;  // dispatched up to here
   std::uint64_t floor_ = 0;
   std::deque<detail::kept_change> history_;
-  erasure_bounds erasures_;  // of the changes up to floor_
+  erasure_bounds erasures_;  // It summarizes the erasures up to floor_.
   // The revisions up to previous_through_ belong to previous_timeline_, if that is set.
   timeline_id previous_timeline_;
   std::uint64_t previous_through_ = 0;

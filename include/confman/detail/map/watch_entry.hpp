@@ -29,7 +29,7 @@ struct watch_entry {
   bool full = false;                   // takes a watch_batch
   std::unique_ptr<snapshot_gap> gap;   // taken second
   std::shared_ptr<watch_buffer> from;  // null: it hasn't joined one yet
-  std::uint64_t next = 0;              // the number of the change to go on with
+  std::uint64_t next = 0;              // the number of the next change
   std::shared_ptr<watch_ending> ended;
   std::uint64_t arming = 0;  // the generation of its buffer's `armed` list that it joined
   std::size_t place = 0;     // where in that list

@@ -21,7 +21,7 @@ using health_time = std::chrono::milliseconds;
 
 // Hosts that read an older format, which are those of release 0.2.0, neither send nor get reports.
 inline constexpr format_number reports_since = 3;
-// The format of a host that has not been heard is 0.
+// The format of a host is 0 before its first heartbeat.
 [[nodiscard]] constexpr bool sends_no_reports(format_number reads) noexcept {
   return reads != 0 && reads < reports_since;
 }

@@ -1,4 +1,5 @@
-// A host drives all groups of one process: the meta group, and the replicas that the shard map assigns to it.
+// A host drives all groups of one process: the directory group, and the replicas that the shard map assigns
+// to it.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +25,7 @@ struct host_peer;
 
 // A host's counters since it was made, and its present state.
 struct host_figures {
-  std::size_t replicas = 0;  // including the meta group's
+  std::size_t replicas = 0;  // including the directory group's
   std::size_t awake = 0;
   std::uint64_t group_turns = 0;  // how often a group was given ticks, or was pumped
   std::uint64_t wakes = 0;

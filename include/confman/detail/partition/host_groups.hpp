@@ -22,10 +22,10 @@
 
 namespace confman::detail {
 
-// The cluster's time of day is the median of the clocks of the meta group's voters. Each host stamps its own
-// writes, and a stamp is final. So a host does not use its wall clock, but keeps the offset of the cluster's
-// time from its boot clock, which nobody sets. A wrong or jumping clock then has no effect while most others
-// are right.
+// The cluster's time of day is the median of the clocks of the directory group's voters. Each host stamps its
+// own writes, and a stamp is final. So a host does not use its wall clock, but keeps the offset of the
+// cluster's time from its boot clock, which nobody sets. A wrong or jumping clock then has no effect while
+// most others are right.
 
 // Each host stamps its own writes, and a stamp can't be taken back. So no host goes by its own clock: it
 // keeps the distance of the cluster's time from its boot clock, which nobody sets. A clock that jumps, or is
@@ -126,7 +126,7 @@ class hosted_replica final : private group_owner {
 
 // A host's view of another one.
 struct host_peer {
-  bool listed = false;         // The meta group's configuration lists it.
+  bool listed = false;         // The directory group's configuration lists it.
   incarnation_id bound;        // Its incarnation in that configuration.
   incarnation_id speaks;       // The incarnation whose beats arrive.
   std::uint64_t sequence = 0;  // The number of its latest beat.
@@ -246,9 +246,9 @@ class host_groups {
   [[nodiscard]] CONFMAN_DECL host_write last_write() const;
 
   host_listener* listener = nullptr;
-  // Says after each pump of the meta group whether that is news. Without it, every pump is.
+  // Says after each pump of the directory group whether that is news. Without it, every pump is.
   std::function<bool()> meta_has_news;
-  bool news = true;       // The meta group, a leader or a peer has news for the shard_controller.
+  bool news = true;       // The directory group, a leader or a peer has news for the shard_controller.
   bool stopping = false;  // This host is transferring its leaderships.
   bool stopped = false;
   failure failed;

@@ -15,18 +15,18 @@ namespace confman::detail {
 
 struct host_options {
   // These options and limits apply to each group. In `raft`, cluster, self, incarnation, boot and seed are
-  // the host's. `join` is for the meta group: a joining host gets its partitions from the shard map.
+  // the host's. `join` is for the directory group: a joining host gets its partitions from the shard map.
   group_options group;
-  // The meta group's first configuration lists the founders with their addresses. A joining host gets the
-  // same configuration as a joining group.
+  // The directory group's first configuration lists the founders with their addresses. A joining host gets
+  // the same configuration as a joining group.
   configuration founders;
   // These two count only when this host founds the cluster; later the shard map says.
   std::uint32_t partitions = 64;  // 1 to max_partitions
   std::uint32_t replicas = 3;     // 1 to max_replicas
-  std::uint32_t meta_voters = 5;  // so many hosts vote in the meta group; the others are learners
+  std::uint32_t meta_voters = 5;  // this many hosts vote in the directory group; the others are learners
   bool rebalance_on_join = true;  // a new host gets its share by itself
   std::uint32_t max_moves = 4;    // replicas that this host fills at a time, as their leader
-  tick_count quiesce_after = 20;  // a group quiesces after so long without work; 0: never
+  tick_count quiesce_after = 20;  // a group quiesces after this long without work; 0: never
   history_limits history;         // of the state of each replica that the host makes
   // The newest format that this host reads. Only tests lower it; their network must set message::reads to
   // match.

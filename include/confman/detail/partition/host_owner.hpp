@@ -21,7 +21,8 @@ class host_owner {
 
   // Takes a message to its addressee, or drops it. Flush after pump().
   virtual void send(message&& m) = 0;
-  // Reports each configuration of the meta group, including the first: the hosts' addresses and incarnations.
+  // Reports each configuration of the directory group, including the first: the hosts' addresses and
+  // incarnations.
   virtual void on_hosts(const configuration&) {}
   // A host that this one isn't configured with is at this address.
   virtual void on_contact(node_id, const std::string& /*address*/) {}

@@ -15,7 +15,8 @@
 namespace confman::detail {
 
 // This id names one replica of a group on this host. A replica that returns after it has left has a new
-// generation and none of the old state. The founders' replicas and all of the meta group have generation 0.
+// generation and none of the old state. The founders' replicas and all of the directory group have generation
+// 0.
 struct replica_id {
   group_id group;
   std::uint32_t generation = 0;

@@ -39,7 +39,7 @@ class replica_table {
   }
   // Returns whether the local replica is quiesced, which implies that it has all of its leader's entries.
   [[nodiscard]] bool quiesced(partition_id partition) const noexcept { return quiesced_[partition].load(); }
-  // The router and the watches raise these.
+  // The router and the watches raise these read floors.
   [[nodiscard]] read_floors& floors() const noexcept { return floors_; }
   // A watch is about to report this revision, so later reads must not be older. Raises the floor, unless
   // reads have to stay local. Returns false if they have to and the replica here has not applied the

@@ -76,7 +76,7 @@ class shard_controller {
     std::uint64_t subject = 0;   // It was the result of subject_of() when the change began.
     std::size_t moves = 0;       // The change waited for this many partitions when it began.
   };
-  // Only these properties of the meta group can make a step possible. Its users' writes change none.
+  // Only these properties of the directory group can make a step possible. Its users' writes change none.
   struct directory_view {
     std::uint64_t stored_revision = 0;
     bool committed_in_term = false, change_under_way = false, transferring = false;
@@ -118,8 +118,8 @@ class shard_controller {
   [[nodiscard]] bool finish_moves(shard_map& next);
   void update_hosts(shard_map& next) const;
   void replace_faulty_targets(shard_map& next);
-  // Returns the hosts that have been silent or stalled for so long, as this host sees it. That view suffices
-  // to choose among hosts, but not to take anything from one.
+  // Returns the hosts that have been silent or stalled for this long, as this host sees it. That view
+  // suffices to choose among hosts, but not to take anything from one.
   [[nodiscard]] CONFMAN_DECL host_facts facts(tick_count time = 0) const;
   [[nodiscard]] bool works(node_id id) const noexcept { return groups_.alive(id) && !survey_.is_stalled(id); }
   // A move gives up a target that has not worked for this long.

@@ -37,8 +37,8 @@ namespace confman::detail {
                                                              const survey_result& survey);
 
 // Checks the result of begin_change(). It counts only the replicas and voters that stay, so it also accounts
-// for the drains and removals that are under way. `directory` is the meta group's configuration, in which up
-// to `meta_voters` hosts vote. Errors: majority_at_risk, bad_change (it is too late to cancel).
+// for the drains and removals that are under way. `directory` is the directory group's configuration, in
+// which up to `meta_voters` hosts vote. Errors: majority_at_risk, bad_change (it is too late to cancel).
 [[nodiscard]] CONFMAN_DECL failure check_change(const shard_map& before, const shard_map& after,
                                                 const shard_change& change, const survey_result& survey,
                                                 const configuration& directory, std::uint32_t meta_voters);

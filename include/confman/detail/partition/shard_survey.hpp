@@ -34,7 +34,7 @@ struct surveyed_replica {
 };
 
 struct survey_answer {
-  std::map<node_id, tick_count> heard;  // The host has heard these peers so many ticks ago.
+  std::map<node_id, tick_count> heard;  // The ticks since the host last heard from each peer.
   // The rest is filled in only if the asking host misses some host, or knows of a stalled disk.
   std::map<partition_id, surveyed_replica> replicas;
   std::vector<open_transaction> transactions;
@@ -44,7 +44,7 @@ struct survey_result {
   shard_map map;               // Every answer comes from a host that has followed this map or a later one.
   std::uint64_t revision = 0;  // The directory group has written that map at this revision.
   host_facts facts;
-  std::vector<node_id> outdated;             // These hosts run release 0.2.0, or have never been heard.
+  std::vector<node_id> outdated;             // These hosts run release 0.2.0, or have never sent a beat.
   std::map<node_id, survey_answer> answers;  // It includes this host's own answer.
 };
 

@@ -204,11 +204,11 @@ struct status_answer {
   // Version 2 adds these fields.
   timeline_id timeline{};
   std::uint64_t client_leases = 0;      // The cluster has this many leases of clients and readers.
-  std::uint64_t renewed_here = 0;       // So many of them are being renewed through this member.
+  std::uint64_t renewed_here = 0;       // This many of them are being renewed through this member.
   std::int64_t certificate_issued = 0;  // The member's certificate is valid from then: seconds since 1970.
   std::int64_t authority_issued = 0;    // The CA of metrics.authority_expiry is valid from then.
   std::uint64_t authority_id = 0;       // See security::authority_id().
-  // So many connections renew leases, and rely on another CA than that one.
+  // This many connections renew leases, and rely on a different CA.
   std::uint64_t holders_on_other_authority = 0;
   std::string health{};  // This is encode_health(), if the request wants it.
 };
@@ -340,7 +340,7 @@ struct list {
   std::uint64_t limit = 0;    // of entries and directories in all pages together; 0: none
   bool keys_only = false;
   bool one_level = false;  // keys with a further '/' behind the prefix are told as their directory
-  std::optional<version_vector> partitioned{};  // as in `get`; each page then reads the partitions anew
+  std::optional<version_vector> partitioned{};  // as in `get`; each page then reads the partitions again
 };
 
 struct write {

@@ -1,4 +1,4 @@
-// The feed carries the `last_good` and `candidate` keys of a reader's prefix beside its plain keys.
+// The feed carries the `last_good` and `candidate` keys of a reader's prefix along with its plain keys.
 #pragma once
 
 #include <array>

@@ -29,7 +29,7 @@ struct proposal {
   std::string reason{};
 };
 
-// All lasting state is in the map, so a new leader continues with any controller. Threads: it is not
+// All durable state is in the map, so a new leader's controller can resume any rollout. Threads: it is not
 // thread-safe.
 class controller {
  public:

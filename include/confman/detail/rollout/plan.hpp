@@ -13,7 +13,7 @@
 
 namespace confman::detail::rollout {
 
-// This many rollouts may run at once, and as many trials beside them.
+// This many rollouts may run at once, and as many trials in addition.
 inline constexpr std::size_t max_running = 16;
 // The map keeps the outcomes of this many rollouts, and of as many trials.
 inline constexpr std::size_t max_outcomes = 64;

@@ -26,7 +26,7 @@ inline constexpr std::string_view unchecked_text =
 [[nodiscard]] CONFMAN_DECL std::string record_key(std::string_view prefix, std::uint64_t id);
 // Returns the id in a result of record_key(), or 0.
 [[nodiscard]] CONFMAN_DECL std::uint64_t id_in(std::string_view key) noexcept;
-// A trial has keys of its own, so that it can run beside a rollout or a trial of the same key.
+// A trial has keys of its own, so that it can run concurrently with a rollout or a trial of the same key.
 [[nodiscard]] CONFMAN_DECL std::string candidate_key(const status& of, std::string_view plain);
 
 // A cohort_group lists the processes of one catalog that must give evidence in this stage.

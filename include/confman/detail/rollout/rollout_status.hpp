@@ -31,7 +31,7 @@ struct plan {
   // A started rollout has a trial first, and the whole fleet last. With `trial_only` it has only the trial.
   std::vector<stage> stages{};
   std::uint64_t bake_ms = 300'000;
-  std::uint32_t tolerance = 100;  // This share of one catalog's processes in the cohort may fail.
+  std::uint32_t tolerance = 100;  // This many in 10,000 of a catalog's processes in the cohort may fail.
   bool trial_only = false;        // The rollout checks the values, and never writes them.
   bool forced = false;            // The rollout skips validation, and starts even without a safe canary.
 

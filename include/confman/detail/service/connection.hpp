@@ -142,7 +142,7 @@ class connection : public std::enable_shared_from_this<connection> {
     protocol::open_session request;
     loop_time began;
     std::optional<protocol::session_answer> opened{};
-    std::uint64_t claimed_by = 0;  // The client's request with this id waits for it.
+    std::uint64_t claimed_by = 0;  // The client's request with this id waits for the session.
   };
 
   // A paused connection may read this often in search of an urgent request. Further reads are deferred.

@@ -44,7 +44,7 @@ inline constexpr std::size_t ordinary_page_bytes = protocol::bulk_bytes - 256;
 // This replaces stall_timeout while other clients need the memory that a connection holds.
 inline constexpr std::chrono::seconds timeout_when_full{1};
 
-// The margin covers the key and the other fields beside a value of protocol::bulk_bytes.
+// The margin covers the key and the other fields that accompany a value of protocol::bulk_bytes.
 [[nodiscard]] constexpr bool is_large_request(std::size_t bytes) noexcept {
   return bytes > protocol::bulk_bytes + small_request_bytes;
 }

@@ -120,7 +120,7 @@ class scheduler {
   duration paused_{};
   loop_time favored_until_;
   unsigned unsettled_steps_ = 0;
-  unsigned urgent_jobs_left_ = 0;  // So many deferred urgent jobs may run before the next pause.
+  unsigned urgent_jobs_left_ = 0;  // This many deferred urgent jobs may run before the next pause.
   bool busy_ = false;
   bool unlimited_;
   bool finished_ = false;

@@ -36,8 +36,8 @@ class judge {
     std::uint64_t kept = 0;              // Up to this entry, that log had what the group had executed.
     std::uint64_t base = 0;              // The partition continues at this revision.
     bool lost_entries = false;           // The group had executed entries after `kept`.
-    std::uint64_t lost_writes = 0;       // So many acknowledged writes were in those entries.
-    std::uint64_t unapplied_writes = 0;  // So many puts were in entries that the survivor had not applied.
+    std::uint64_t lost_writes = 0;       // This many acknowledged writes were in those entries.
+    std::uint64_t unapplied_writes = 0;  // This many puts were in entries that the survivor had not applied.
   };
 
   // For a cluster of so many partitions.
@@ -125,7 +125,7 @@ class judge {
     std::map<std::string, std::uint64_t> keys;  // with their revisions
     std::int64_t stamp = 0;
     std::map<term_t, node_id> leaders;
-    std::uint64_t calls = 0;  // So many calls had begun when the last entry was executed.
+    std::uint64_t calls = 0;  // This many calls had begun when the last entry was executed.
 
     [[nodiscard]] std::uint64_t end() const noexcept { return base + entries.size(); }
     [[nodiscard]] const executed_entry& at(std::uint64_t index) const { return entries.at(index - base - 1); }

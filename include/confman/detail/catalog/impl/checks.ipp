@@ -273,7 +273,7 @@ class change_checker {
     const std::string_view changed = what.keys.size() == 1 ? what.keys.front() : key;
     for (const declarer& by : declared.distinct) {
       const std::string why = refusal(*by.setting, in);
-      // Erasing keys one by one must be able to repair a value that is refused already.
+      // Erasing keys one by one must be able to repair a value that is already refused.
       const bool passes =
           why.empty() || (what.only_erased && !refusal(*by.setting, input_of(*what.which, {})).empty());
       if (is_too_large(changed)) break;
@@ -414,7 +414,7 @@ class change_checker {
   }
 
   void check_members(std::string_view key, std::string_view text, const type_list& types) {
-    std::optional<std::set<std::string>> stored;  // These mistakes exist already.
+    std::optional<std::set<std::string>> stored;  // These mistakes already exist.
     member_walk(budget_, [&](const unknown_member& member) {
       if (!stored) {
         std::set<std::string>& all = stored.emplace();

@@ -179,7 +179,7 @@ CONFMAN_DECL std::optional<transaction> store::expire(const map_view& now, fleet
                                                       const std::set<catalog_hash>& in_use) {
   std::vector<entry> all = refresh(now)->entries();
   std::erase_if(last_used_, [&](const auto& used) { return set_->find(used.first) == nullptr; });
-  std::set<std::string_view> running;  // These programs run the catalog at hand, or a later one.
+  std::set<std::string_view> running;  // These programs run this catalog, or a later one.
   bool unpins = false;
   for (auto one = all.rbegin(); one != all.rend(); ++one) {
     const bool runs = in_use.contains(one->hash);

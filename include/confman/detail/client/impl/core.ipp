@@ -184,7 +184,7 @@ CONFMAN_DECL void client_core::turn() {
   timer_due_ = look.wake;
 }
 
-// Tries the waiting calls in their order. A call that has to wait speaks for the rest of its queue.
+// Tries the waiting calls in their order. If a call has to wait, so does the rest of its queue.
 CONFMAN_DECL void client_core::dispatch(turn_state& look) {
   for (;;) {
     while (const call_pointer changed = schedule_.next_touched()) review(*changed, look.now);

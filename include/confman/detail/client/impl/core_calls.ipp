@@ -161,7 +161,7 @@ CONFMAN_DECL bool client_core::one_cluster(client_call& call, turn_state& look) 
   return !found.wait_until && !found.two_clusters;
 }
 
-// Returns the bulk link beside an ordinary one, or null if the call has to wait or to try elsewhere.
+// Returns the bulk link for an ordinary one, or null if the call has to wait or to try elsewhere.
 CONFMAN_DECL client_link* client_core::bulk_link(client_call& call, client_link& beside, client_time now) {
   if (client_link* const link = link_to(&beside.member, true)) return link->welcomed() ? link : nullptr;
   if (!beside.bulk_failure || beside.bulk_failed_at < call.waits_since) {
@@ -197,7 +197,7 @@ CONFMAN_DECL void client_core::send(client_call& call, client_link& ordinary, tu
       call.record.has_effect() || call.record.kind == call_kind::lock || call.changes_cluster;
   if (ordinary.welcome().version < 2 && protocol::concerns_leases(call.request))
     return avoid_old_member(call, ordinary.member, look.now);
-  // Another member could not do more, because this one keeps the cluster's format from being raised.
+  // Failing over would not help, because this old member prevents the upgrade of the cluster's format.
   if (ordinary.welcome().version < 2 && std::holds_alternative<protocol::control_call>(call.request))
     return fail(call,
                 {errc::format_unsupported,
@@ -324,7 +324,7 @@ CONFMAN_DECL void client_core::refused(client_call& call, protocol::answer&& ans
   const bool forgotten = why.code == errc::compacted && !of_partitions &&
                          !std::holds_alternative<protocol::status>(call.request);
   const bool partition_is_down = step == next_step::elsewhere && waited_for_partition(call, why.code);
-  // A backup's clock stops while a member works on it, but not while a host waits in vain for a partition.
+  // A backup's clock stops while a member works on it, but not while a host awaits a failed partition.
   if (partition_is_down && call.record.kind == call_kind::snapshot)
     call.time_left = std::max(call.began + options_.request_timeout, now) - now;
   const bool asks_others = call.repeatable && (no_room || forgotten || partition_is_down);

@@ -202,7 +202,7 @@ CONFMAN_DECL bool client_core::heard_timeline(client_link& from, timeline_id its
 
 CONFMAN_DECL bool client_core::heard(client_link& from, bool fit, client_time now) {
   if (from.bulk) {
-    // The ordinary link speaks for the member, unless a load balancer has led this one to another.
+    // The ordinary link reports the member's state, unless a load balancer has led this one to another.
     if (fit || from.welcome().member == from.member.id) return true;
     on_lost(from,
             {errc::unreachable, "the connection for large values has reached a member without a leader"});

@@ -146,8 +146,8 @@ CONFMAN_DECL void client_core::find_members(turn_state& look) {
   } else if (look.lacks_standby) {
     except = serves->id;
   } else if (keeps_track && !serves) {
-    // Without a connection, an idle client would miss the replacement of all members. It is in no hurry, and
-    // tries each address once per interval.
+    // Without a connection, an idle client would miss the replacement of all members. This is not urgent, so
+    // it tries each address once per interval.
     if (!idle_dial_at_)
       idle_dial_at_ =
           look.now + std::min<std::chrono::microseconds>(roster_.times().longest_pause(), idle_interval());

@@ -15,7 +15,7 @@ namespace confman::detail {
   return m.from != known_member::origin::named;
 }
 
-// Returns whether the member has been dialed for so long that another should be tried beside it.
+// Returns whether the member has been dialed for so long that another should be tried in parallel.
 [[nodiscard]] inline bool is_slow_to_answer(const known_member& m, client_time now) noexcept {
   return m.state == known_member::link::dialing && now - m.dialed_at >= member_roster::next_member;
 }

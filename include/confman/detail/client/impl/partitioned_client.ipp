@@ -125,7 +125,7 @@ CONFMAN_DECL client_plan<partitioned_status> plan_hosts_status(which_member of) 
 
 CONFMAN_DECL client_plan<host_recovery_report> plan_change_hosts(shard_change change) {
   return plan_single<host_recovery_report, protocol::hosts_changed>(
-      {call_kind::change, protocol::change_hosts{std::move(change)}, "the change of the hosts"},
+      {call_kind::change, protocol::change_hosts{std::move(change)}, "the change to the shard map"},
       [](protocol::hosts_changed& done, const failure&) { return std::move(done.report); });
 }
 

@@ -32,12 +32,12 @@ CONFMAN_DECL failure hybrid_clock::observe(hybrid_time stamp) {
   if (stamp.micros() > time + max_ahead_) {
     // Unsigned, since a stamp may be any number; rounded up, so that it is more than what is allowed.
     const auto ahead = static_cast<std::uint64_t>(stamp.micros()) - static_cast<std::uint64_t>(time);
-    return {errc::clock_ahead, "the time stamp " + to_text(stamp) + " is " +
+    return {errc::clock_ahead, "the timestamp " + to_text(stamp) + " is " +
                                    std::to_string(ahead / 1000 + (ahead % 1000 != 0 ? 1 : 0)) +
                                    " ms ahead of this server's clock, but at most " +
                                    std::to_string(max_ahead_ / 1000) +
                                    " ms are allowed (max_ahead): correct the clock of this server or of the "
-                                   "server that made the time stamp"};
+                                   "server that made the timestamp"};
   }
   raise(stamp.micros());
   return {};

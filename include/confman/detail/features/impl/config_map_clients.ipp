@@ -197,7 +197,10 @@ class client_service final : public member_service,
     pending_reply(pending_reply&&) = delete;
     ~pending_reply() {
       try {
-        if (done_) (*this)(failure(errc::stopped, "the member is not running, or has run out of threads"));
+        if (done_)
+          (*this)(failure(errc::stopped,
+                          "the member is not running, or has run out of threads: see last_failure(), and "
+                          "check the limits of the process"));
       } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): there is no memory for any answer
       }
     }

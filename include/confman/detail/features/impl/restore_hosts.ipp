@@ -1,4 +1,4 @@
-// These bodies restore and recover a partitioned cluster.
+// These functions restore and recover a partitioned cluster.
 #pragma once
 
 #include <fmt/format.h>

@@ -48,7 +48,7 @@ CONFMAN_DECL void group::tick(tick_count passed) {
   for (; passed > 0; --passed) tick_once();
 }
 
-// Every part that remembers the time must learn it, because inputs may arrive before the next tick.
+// Each component caches the time and must be updated now, because inputs may arrive before the next tick.
 CONFMAN_DECL void group::skip_ticks(tick_count passed) {
   clock_.tick(now_ += passed);
   hosts_.tick(now_);

@@ -88,7 +88,7 @@ CONFMAN_DECL void lock_core::examine(std::uint64_t number) {
   if (l.unused() || !l.state->holds(now)) return close(l);
   const boot_time left = l.state->until() - now, risky = l.state->time_to_live() / 3;
   const bool at_risk = left <= risky;
-  // Timers stand still while the machine is suspended, so a long sleep would delay the news of a loss.
+  // Timers stand still while the machine is suspended, so a long sleep would delay the report of a loss.
   constexpr boot_time shortest = milliseconds(1), longest = std::chrono::seconds(10);
   examine_in(l, std::clamp(at_risk || l.guarded.empty() ? left : left - risky, shortest, longest));
   if (!std::exchange(l.at_risk, at_risk) && !at_risk) return;

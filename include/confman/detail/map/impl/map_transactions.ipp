@@ -104,7 +104,7 @@ CONFMAN_DECL void map_state::commit_items(std::string_view items, const command_
   map_entry note, erasure;  // of all changes
   if (!plan.actor.empty()) note = map_entry::adopt(core_->records.create(plan.actor, plan.comment, {}, 1));
   const std::size_t retired = core_->garbage.waiting();
-  // System keys sort last, but go first: a declaration already covers the writes beside it.
+  // System keys sort last, but go first: a declaration already covers the writes of its own transaction.
   for (auto last = plan.changes.rbegin(); last != plan.changes.rend() && is_system_key(last->first); ++last) {
     if (tag_of(last->first) == key_tag::history) {
       history_.purge(next_.at);

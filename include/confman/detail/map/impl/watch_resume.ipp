@@ -48,7 +48,7 @@ CONFMAN_DECL bool watch_hub::missed_nothing(const selection& what, std::uint64_t
     const bool other_timeline =
         restore_may_lie_between(after, forgotten) || (previous_timeline_ && after <= previous_through_);
     if (map_ == nullptr || closed_ || other_timeline || oldest <= forgotten) return false;
-    // The history must explain the checked state, so the writer must have dispatched it.
+    // The history covers `checked` only once the writer has dispatched that state's revision.
     const bool is_dispatched = !checked || checked->revision() <= current_;
     if (is_dispatched) {
       if (may_have_forgotten(what, after, checked)) return false;

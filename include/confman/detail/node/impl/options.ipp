@@ -51,7 +51,9 @@ inline failure validate_priorities(const options& o) {
   for (const auto& [id, priority] : o.priorities)
     if (!o.members.count(id))
       return bad_option(
-          fmt::format("options.priorities contains node {}, which is not in options.members", id));
+          fmt::format("options.priorities contains node {}, which is not in options.members: correct the id, "
+                      "or remove that priority",
+                      id));
   for (const auto& [id, address] : o.members) {
     const auto found = o.priorities.find(id);
     leads = leads || found == o.priorities.end() || found->second != 0;

@@ -110,8 +110,9 @@ inline void backup_coordinator::fail_to_capture() {
   const auto section = static_cast<std::uint32_t>(at == sources_.end() ? 0 : at - sources_.begin());
   const std::string name = name_of_section(section);
   if (const node_id full = sources_[section].full)
-    return fail(errc::busy, host_name(full) + " takes part in too many other backups to capture " + name +
-                                "; retry when they have finished");
+    return fail(errc::busy,
+                host_name(full) + " can't capture " + name +
+                    ", because it takes part in too many other backups; retry when they have finished");
   if (section == 0)
     return fail(errc::no_leader, name + " has no leader; check that a majority of its hosts are running");
   const std::vector<node_id> hosts = hosts_of(section);

@@ -14,7 +14,8 @@ namespace confman::detail {
 
 namespace surviving {
 
-// After a crash during a snapshot's installation, the log may not lead to the snapshot. It is void then.
+// After a crash during a snapshot's installation, the log may not lead to the snapshot. The log is then
+// ignored.
 [[nodiscard]] inline failure apply_rest(const recovered_log& log, map_state& map) {
   for (const entry& e : log.entries) {
     const version last = map.applied();
@@ -91,7 +92,7 @@ inline recovered_partition survivor_choice::describe(const group_survivors& foun
     const auto at = found.replicas.find(m.id);
     return at == found.replicas.end() || (m.incarnation && m.incarnation != at->second);
   };
-  // The shard map may be stale, so this goes by the log. Half of the voters is then not enough: the other
+  // The shard map may be stale, so this relies on the log. Half of the voters is then not enough: the other
   // half may have added a voter, and then committed without them.
   report.complete = !found.best.members.empty();
   for (const configuration& members : found.best.members)

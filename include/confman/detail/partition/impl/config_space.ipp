@@ -34,7 +34,7 @@ CONFMAN_DECL failure check_config_transaction(std::string_view items) {
       return {
           errc::bad_option,
           "nothing was changed: a transaction cannot erase below '/' in the config space of a "
-          "partitioned cluster, because that includes the shard map; erase each top-level folder instead"};
+          "partitioned cluster, because that includes the shard map; erase each top-level directory instead"};
     // A rollout of the key could begin, but never finish.
     const bool is_candidate = is_system_key(item.key) && tag_of(item.key) == key_tag::candidate;
     if (failure refused = is_candidate ? check_config_key(plain_key(item.key)) : check_config_key(item.key))

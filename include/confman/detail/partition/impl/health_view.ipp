@@ -265,7 +265,7 @@ CONFMAN_DECL void health_view::judge_replica(group_id id, std::optional<reported
     if (backlog != own->backlogs.end() && backlog->group == id) add(backlog->lag.since, backlog->lag.entries);
   }
   if (r.state != replica_state::silent) {
-    // A host of release 0.2.0 never reports, so its leader's word must do.
+    // A host of release 0.2.0 never reports, so only its leader's report counts.
     if (!h.reports && !sends_no_reports(h.format)) r.state = replica_state::unknown;
     if (lag) r.state = replica_state::behind;
   }

@@ -25,14 +25,14 @@ CONFMAN_DECL bool hosted_replica::votes() const noexcept {
 }
 
 // A leader's messages rely on what the follower has acknowledged, so a later replica on that host must not
-// get them. The meta group has one replica on each host, and a wiped one has to hear that it is refused.
+// get them. The directory group has one replica on each host, and a wiped one has to hear that it is refused.
 CONFMAN_DECL group_id hosted_replica::route_to(node_id follower) const noexcept {
   const member* const to = is_meta_group() ? nullptr : core().members().find_member(follower);
   return replica_route{id.group, id.generation, to ? replica_route::tag_of(to->incarnation) : 0}.packed();
 }
 
 // A partition refuses only replicas that a move has left behind, which the shard map ends. Their successor on
-// that host could take the refusal for news that it has lost its log.
+// that host could conclude from the refusal that it has lost its log.
 CONFMAN_DECL void hosted_replica::send(message&& m) {
   if (std::holds_alternative<refused>(m.body) && !is_meta_group()) return;
   const auto* const beat = std::get_if<heartbeat>(&m.body);

@@ -16,7 +16,7 @@ CONFMAN_DECL void host_groups::send_in_round(message&& m) {
   const auto found = peers_.find(m.to);
   if (found == peers_.end()) return owner_.send(std::move(m));
   host_peer& p = found->second;
-  // An acknowledgement of its own takes the urgent lane, so it does not wait behind large values.
+  // An acknowledgement sent outside a round takes the urgent lane, so it does not wait behind large values.
   if (now_ < p.backlog_until && std::holds_alternative<append_ok>(m.body)) return owner_.send(std::move(m));
   const bool begins = p.round.empty();
   if (p.speaks && !p.broken && std::min(p.reads, options_.format) >= round_format && p.round.add(m)) {

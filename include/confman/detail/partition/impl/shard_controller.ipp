@@ -290,8 +290,8 @@ CONFMAN_DECL bool shard_controller::finish_moves(shard_map& next) {
   return any;
 }
 
-// The meta group's leader keeps the list of hosts equal to its committed configuration. If the cancellation
-// of a removal has come too late for that configuration, the removal resumes.
+// The directory group's leader keeps the list of hosts equal to its committed configuration. If the
+// cancellation of a removal has come too late for that configuration, the removal resumes.
 CONFMAN_DECL void shard_controller::update_hosts(shard_map& next) const {
   const configuration& hosts = meta_->core().members();
   const host_facts known = facts();
@@ -309,7 +309,7 @@ CONFMAN_DECL void shard_controller::update_hosts(shard_map& next) const {
   (void)replenish(next, known);
 }
 
-// The meta group's leader gives up a target that no host hears, or whose disk is stalled.
+// The directory group's leader gives up a target that no host hears, or whose disk is stalled.
 CONFMAN_DECL void shard_controller::replace_faulty_targets(shard_map& next) {
   const auto holds_up_moves = [&next](const host_facts& known) {
     return std::any_of(next.shards.begin(), next.shards.end(), [&known](const shard& s) {

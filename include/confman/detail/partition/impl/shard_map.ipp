@@ -24,10 +24,11 @@ inline void rebalance_shards(shard_map& map, const host_facts& facts) {
 [[nodiscard]] inline failure refuse_faulty_host(node_id id, const host_facts& facts,
                                                 const char* alternative) {
   if (facts.works(id)) return {};
-  return {errc::bad_change, host_name(id) +
-                                (facts.is_down(id) ? " is down: no other host hears it. Start that host, or "
-                                                   : " has a stalled disk. Repair that disk, or ") +
-                                alternative};
+  return {errc::bad_change,
+          host_name(id) +
+              (facts.is_down(id) ? " is down: no other host hears from it. Start that host, or "
+                                 : " has a stalled disk. Repair that disk, or ") +
+              alternative};
 }
 
 [[nodiscard]] inline failure begin_move(shard_map& map, const shard_change& change, const host_facts& facts) {
@@ -92,7 +93,7 @@ inline void rebalance_shards(shard_map& map, const host_facts& facts) {
   return {};
 }
 
-// The moves away from a host that is down go on, because its replicas may have to be filled again.
+// The moves away from a host that is down continue, because its replicas may have to be filled again.
 inline void reinstate_host(shard_map& map, shard_host& host, const host_facts& facts) {
   if (std::exchange(host.state, host_state::active) == host_state::active) return;
   shard_planner planner(map, facts);
@@ -116,7 +117,7 @@ inline void reinstate_host(shard_map& map, shard_host& host, const host_facts& f
     return vacate_host(map, *host, host_state::draining, change.force, facts);
   if (change.what == shard_change::action::resume)
     if (failure faulty =
-            refuse_faulty_host(host->id, facts, "cancel its drain, which gives it no replicas for now"))
+            refuse_faulty_host(host->id, facts, "cancel its drain, which moves no replicas to it yet"))
       return faulty;
   reinstate_host(map, *host, facts);
   return {};

@@ -167,11 +167,11 @@ CONFMAN_DECL void shard_controller::prove_arrival(hosted_replica& r, const shard
   call(r, s.proof);
 }
 
-// --- the meta group ---
+// --- the directory group ---
 
 CONFMAN_DECL void shard_controller::reconcile_meta_group() {
   const std::optional<member_change> next = next_for_meta_group();
-  // A learner's acknowledgement is no news, so the next turn looks for it.
+  // A learner's acknowledgement does not set `news`, so the next turn looks for it.
   for (const shard_host& h : map_.hosts)
     if (!next && h.state == host_state::leaving && groups_.alive(h.id) && replicas_on(map_, h.id) == 0)
       waits_ = true;

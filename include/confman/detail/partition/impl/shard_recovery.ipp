@@ -55,7 +55,7 @@ static_assert(restart_revision(1) % restore_alignment == 0 &&
   std::erase_if(outdated, [&](node_id id) { return lost.is_down(id) || !map.find(id); });
   if (!partitions.empty() && !outdated.empty())
     return refusal(errc::format_unsupported,
-                   "every surviving host must run release 0.3.0 or later, which is not known of " +
+                   "every surviving host must run release 0.3.0 or later, but that is not confirmed for " +
                        name_hosts(outdated) + "; upgrade or start each of them, or name it as lost");
   if (!unanswered.empty())
     return refusal(errc::bad_change,
@@ -150,7 +150,7 @@ inline void restart(shard& s, node_id on, std::uint32_t generation, const host_f
             (unnamed.size() == 1 ? "it is" : "they are") + " down and being removed.";
   for (const restarted_partition& p : report.partitions) text += "\n" + describe(p);
   text +=
-      "\nEach of these partitions has only one current copy until it is refilled."
+      "\nEach of these partitions has only one current copy until its replicas are rebuilt."
       "\nWrites that reached a survivor take effect, even if they were not acknowledged. A transaction "
       "across partitions that wrote to one of these partitions may be partly applied.";
   for (const std::vector<std::string>& keys : report.doubtful_transactions) {
@@ -182,7 +182,7 @@ CONFMAN_DECL result<shard_map> begin_recovery(const shard_map& map, const shard_
     if (std::find(change.lost.begin(), change.lost.end(), h.id) == change.lost.end()) continue;
     if (!survey.facts.is_down(h.id))
       return recoveries::refusal(errc::bad_change,
-                                 host_name(h.id) + " is alive; name only hosts that are lost for good");
+                                 host_name(h.id) + " is alive; name only hosts that are permanently lost");
     named.down.push_back(h.id);
   }
   const host_facts lost = recoveries::with_departed(map, survey, named);

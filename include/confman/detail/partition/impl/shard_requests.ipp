@@ -183,7 +183,7 @@ CONFMAN_DECL failure shard_controller::unfinished(const request& r, errc unsent)
       unsent,
       std::string("the shard map wasn't changed: the directory group has no leader; check that a majority of "
                   "its hosts are running") +
-          (recovers ? ". If that majority is lost for good, use recover_lost_majority() offline" : "")};
+          (recovers ? ". If that majority is permanently lost, use recover_lost_majority() offline" : "")};
 }
 
 CONFMAN_DECL void shard_controller::end_requests(bool current) {

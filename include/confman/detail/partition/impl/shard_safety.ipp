@@ -77,7 +77,7 @@ CONFMAN_DECL std::string explain_lost_majority(const shard_map& map,
   if (stuck.empty()) return {};
   return name_partitions(stuck) + (stuck.size() == 1 ? " has" : " have") + " no majority, because " +
          hosts_are_down(facts_about(map, stuck, survey.facts).down) +
-         ". Start the hosts that are down. If they are lost for good, call recover() with their ids";
+         ". Start the hosts that are down. If they are permanently lost, call recover() with their ids";
 }
 
 namespace removals {
@@ -93,7 +93,7 @@ namespace removals {
 }
 
 // A faulty host has nothing to lose, but a drain or removal of a live host may be waiting for it. If no other
-// host takes its place, that change goes on without a replacement. Returns why that is unsafe, or an empty
+// host takes its place, that change continues without a replacement. Returns why that is unsafe, or an empty
 // text.
 [[nodiscard]] inline std::string unreplaced(const shard_map& before, const shard_map& after, node_id faulty,
                                             const survey_result& survey) {
@@ -117,8 +117,8 @@ namespace removals {
          ". First cancel that drain or removal, or let another host join; or force the change";
 }
 
-// Returns whether most voters are live once the meta group has followed the map. Its leader demotes the hosts
-// that are not active, and promotes live learners in their place.
+// Returns whether most voters are live once the directory group has followed the map. Its leader demotes the
+// hosts that are not active, and promotes live learners in their place.
 [[nodiscard]] inline bool directory_works(const shard_map& map, const configuration& directory,
                                           std::uint32_t meta_voters, const host_facts& facts) {
   const auto active = [&map](const member& m) {
@@ -172,7 +172,7 @@ CONFMAN_DECL failure check_change(const shard_map& before, const shard_map& afte
                                   std::uint32_t meta_voters) {
   using action = shard_change::action;
   const node_id id = change.host;
-  // The meta group's leader removes such a host without consulting the shard map again.
+  // The directory group's leader removes such a host without consulting the shard map again.
   if (change.what == action::cancel && before.find(id)->state == host_state::leaving &&
       replicas_on(before, id) == 0 && !directory.is_voter(id))
     return {errc::bad_change, "it is too late to cancel the removal of " + host_name(id) +
@@ -232,7 +232,7 @@ CONFMAN_DECL std::string explain_missing_targets(const shard_map& map,
   return name_faults(facts_about(map, stuck, survey.facts)) + ", and no other host can take a replica of " +
          name_partitions(stuck) +
          ". Start or repair the faulty hosts, or let another host join, and the moves continue. " +
-         (refills ? "If a faulty host is lost for good, remove it, so that the hosts with replicas from "
+         (refills ? "If a faulty host is permanently lost, remove it, so that the hosts with replicas from "
                     "before the recovery can take its place"
                   : "To end a drain or removal instead, call cancel_removal()");
 }

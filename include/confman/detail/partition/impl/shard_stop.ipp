@@ -109,11 +109,11 @@ CONFMAN_DECL stop_verdict judge_stop(const shard_map& map, const cluster_health&
     return {false, {"this host does not know the cluster's state; ask a host that is running and ready"}};
   if (health.cut_off)
     return {false,
-            {host_name(health.observer) + " hears too few of the other hosts to tell; ask another host"}};
+            {host_name(health.observer) + " hears from too few other hosts to decide; ask another host"}};
   // Its shard map may lack partitions that the host has received since.
   if (const replica_health* const own = health.directory.find(health.observer);
       own && own->state == replica_state::behind)
-    return {false, {host_name(health.observer) + " is behind with the shard map; ask another host"}};
+    return {false, {host_name(health.observer) + " has an outdated shard map; ask another host"}};
   if (!map.find(id) && !health.directory.find(id)) return {false, {no_such_host(id).what}};
   std::vector<std::string> reasons;
   std::set<node_id> unfit;

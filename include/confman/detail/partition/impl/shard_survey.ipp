@@ -142,8 +142,8 @@ CONFMAN_DECL bool host_survey::proceed(const shard_map& map, std::uint64_t revis
   return advance(map, revision) || !stalls_.empty();
 }
 
-// When a host falls silent or returns, the last result is void and a running survey begins again. The answers
-// may still vouch for a host that has died, or miss one that is back.
+// When a host falls silent or returns, the last result is invalid and a running survey begins again. The
+// answers may still report a dead host as alive, or miss one that is back.
 CONFMAN_DECL bool host_survey::advance(const shard_map& map, std::uint64_t revision) {
   std::vector<node_id> silent = silent_hosts(map);
   if (silent != silent_) ended_ = 0;

@@ -189,7 +189,7 @@ class reader {
     plain_(key, value, from.create_revision, from.at, from.key_version, from.timestamp, from.author,
            from.owner, actor, comment);
     require(key.empty() || detail::is_valid_key(key),
-            "a key is invalid");  // an erasure has none
+            "a key is invalid");  // an erasure has no key
     require(actor.empty() ? comment.empty() : !detail::wrong_note(actor, comment),
             "an actor or comment is not valid text");
     if (!plain_.ok()) return;

@@ -56,7 +56,7 @@ class cohort_counter {
     return 0;
   }
 
-  // A process that was away when the stage began is not in a group, but its refusal counts too.
+  // A process that was disconnected when the stage began is not in a group, but its refusal counts too.
   void look_for_refusal(const fleet::known_process& p) {
     for (const fleet::candidate_report& r : p.row->candidates) {
       if (r.rollout != one_.stored.shown.id || r.state != state::refused) continue;

@@ -191,7 +191,8 @@ class controller::turn {
     const fleet::instant since = kept_.stuck_since.value_or(at_.now);
     kept_.stuck_since = since;
     if (shown_.planned.trial_only && at_.now - since >= trial_timeout) return end(phase::unanswered, reason);
-    if (at_.now - since >= hold_limit) return end(phase::rolled_back, "it held for 10 minutes: " + reason);
+    if (at_.now - since >= hold_limit)
+      return end(phase::rolled_back, "it was on hold for 10 minutes: " + reason);
     if (at_.now - since < hold_delay) return {};
     // The cause may change, as when a silent process becomes unknown. Each update costs a log entry.
     const std::string text = one_line(reason, 1024);
@@ -282,10 +283,10 @@ class controller::turn {
       if (index == 0 && trial_waits(next)) return {};
       if (index == 0 && !nobody) return write_stage(index, std::move(next.chosen), repeated);
       // A cohort that is chosen now would leave out processes that are only reconnecting.
-      if (!complete || next.returning > tolerated(next.available)) return hold("processes are out of reach");
+      if (!complete || next.returning > tolerated(next.available)) return hold("processes are unreachable");
       if (index == 0 && planned.trial_only) return end(phase::accepted, std::string(unchecked_text));
       if (index == 0) continue;
-      if (next.cut_off) return hold("most processes of a program are out of reach");
+      if (next.cut_off) return hold("most processes of a program are unreachable");
       if (proven && adds_nobody(next.chosen)) continue;
       if (!nobody) return write_stage(index, std::move(next.chosen), repeated && index == shown_.stage_index);
       if (next.available == 0) return hold("no running process follows the keys");

@@ -69,7 +69,8 @@ CONFMAN_DECL result<std::uint32_t> parse_share(std::string_view text) {
     return "the stage " + stage_text(one) + " matches no process, because a label has at most 64 bytes";
   }
   if (one.amount == 0) return "the stage " + stage_text(one) + " selects no process. Remove it";
-  if (one.kind == stage_kind::share && one.amount > whole_fleet) return "a stage has more than 100%";
+  if (one.kind == stage_kind::share && one.amount > whole_fleet)
+    return "a stage has more than 100%. Lower it to 100% or less";
   if (one.kind == stage_kind::count && one.amount > max_stage_count)
     return "a stage can count at most " + std::to_string(max_stage_count) + " processes. Use a percentage";
   return {};
@@ -149,7 +150,8 @@ CONFMAN_DECL std::string_view phase_name(phase state) noexcept {
 CONFMAN_DECL result<plan> complete_plan(plan asked) {
   if (asked.bake_ms > max_bake_ms)
     return failure(errc::bad_option, "a stage can bake for at most 7 days. Choose a shorter time");
-  if (asked.tolerance > whole_fleet) return failure(errc::bad_option, "the tolerance is at most 100%");
+  if (asked.tolerance > whole_fleet)
+    return failure(errc::bad_option, "the tolerance is above 100%. Choose 0% to 100%");
   std::vector<stage> stages;
   if (!asked.trial_only) {
     if (!asked.stages.empty() && asked.stages.front().kind == stage_kind::trial)

@@ -102,7 +102,8 @@ class starter {
     }
     payload_.expectations = expectations_;
     if (const auto key = changed_key(at_.view, payload_))
-      return {errc::compare_failed, "the expectation about " + name(*key) + " does not hold"};
+      return {errc::compare_failed,
+              "the expectation about " + name(*key) + " does not hold. Read the key again, and retry"};
     const transaction_plan planned = plan_transaction(items, root_of(at_.view));
     if (planned.what != transaction_plan::verdict::applies)
       return refusal("the change has more than " + std::to_string(max_transaction_keys) + " keys. Split it");
@@ -116,7 +117,9 @@ class starter {
         continue;
       }
       if (found && found->owner() != 0)
-        return {errc::key_owned, name(key) + " belongs to a lease, so a rollout cannot change it"};
+        return {errc::key_owned,
+                name(key) +
+                    " belongs to a lease, so a rollout cannot change it. Leave that key out of the change"};
       if (!at_.catalogs.settings_over(key).empty())
         payload_.candidates.push_back(next);
       else if (!shown_.planned.trial_only)
@@ -223,7 +226,9 @@ class starter {
     if (payload_.candidates.empty()) return refusal(undeclared);
     // Rows that do not bind never count, so it does not matter whether they had room.
     if (const fleet::subtree_summary rows = at_.rows.summary(); rows.exceeded && rows.partial)
-      return refusal("the fleet has more processes than a member can track, so a rollout cannot watch them");
+      return refusal(
+          "the fleet has more processes than a member can track, so a rollout cannot watch them. Use --now "
+          "instead of --stages");
     if (!at_.cluster.complete) return {};
     const std::vector<stage>& stages = shown_.planned.stages;
     const choice first = choose_cohort(at_, made_, 1, {});

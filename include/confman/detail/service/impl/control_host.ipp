@@ -186,7 +186,7 @@ CONFMAN_DECL void control_host::barrier(std::uint64_t revision, completion done)
                     });
 }
 
-// Everything fails on a member that has stopped, which is no news.
+// Everything fails on a member that has stopped, so that is not reported.
 CONFMAN_DECL void control_host::report(event what) {
   if (!ended_ && map_.status().running) map_.report(std::move(what));
 }

@@ -202,7 +202,7 @@ class named_write : public std::enable_shared_from_this<named_write> {
   [[nodiscard]] static bool puts(const protocol::write& r) noexcept {
     return r.kind == command_kind::put || r.kind == command_kind::compare_exchange;
   }
-  // Returns whether the transaction has room for the value beside its note, expectations and their keys.
+  // Returns whether the transaction has room for the value besides its note, expectations and their keys.
   [[nodiscard]] static bool fits(const protocol::write& r) noexcept {
     return r.value.size() + 8 * (item_header_bytes + 8 + max_key_bytes) <= max_transaction_bytes;
   }

@@ -129,7 +129,7 @@ CONFMAN_DECL void server::plan_handshake() noexcept {
   }
 }
 
-// The newest comes first, because after a rush the oldest have little time left, or have given up.
+// The newest comes first, because after a burst the oldest have little time left, or have given up.
 // Handshakes precede arrivals, or a storm of connections could use the whole share without serving any.
 CONFMAN_DECL void server::start_handshake() {
   handshake_planned_ = false;

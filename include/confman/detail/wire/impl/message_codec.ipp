@@ -388,7 +388,7 @@ struct format_finder {
     if (brought_by <= limit && ((values != Ts{}) || ...)) needed = std::max(needed, brought_by);
   }
 };
-// These two have only fields of format 1, and their other overloads do not take a format_finder.
+// These two messages have only fields of format 1, and their other overloads do not take a format_finder.
 inline void wire_fields(format_finder&, snapshot_piece&) {}
 inline void wire_fields(format_finder&, append_request&) {}
 
