@@ -107,8 +107,7 @@ std::string message_of(const failure& error) {
   // A write reports its exception without a text, because that would need memory.
   if (code == CONFMAN_ERR_OUTCOME_UNKNOWN && error.what.empty())
     return "the write was interrupted, probably because memory ran out, and may have been applied: read the "
-           "key "
-           "with CONFMAN_LINEARIZABLE before you retry";
+           "key with CONFMAN_LINEARIZABLE before you retry";
   const bool is_replaced =
       code == CONFMAN_ERR_STOPPED || code == CONFMAN_ERR_WOULD_DEADLOCK || code == CONFMAN_ERR_PROCESS_FORKED;
   return is_replaced || error.what.empty() ? confman_error_text(code) : in_c_terms(error.what);

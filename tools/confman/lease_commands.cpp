@@ -168,8 +168,8 @@ int run_announce(const invocation& asked) {
   cluster in(asked);
   const std::uint64_t revision = establish(in, asked, key, asked.arguments[1]);
   in.tell_problems();
-  if (asked.has("json"))
-    print(json_line().bytes("key", key).number("revision", revision).finish());
+  if (asked.has("json"))  // print() would end the announcement if nobody reads the line.
+    write_all(standard::output, json_line().bytes("key", key).number("revision", revision).finish());
   else
     tell(fmt::format("announced {} at revision {}", word(key), revision));
   int status = 0;

@@ -311,8 +311,8 @@ class file_sync {
 }  // namespace
 
 void run_sync(const invocation& asked) {
-  const sync_request wanted = sync_request_of(asked);
   treat_output_as_log();
+  const sync_request wanted = sync_request_of(asked);
   hold_signals();
   file_sync work(asked, wanted);
   if (asked.has("once")) return work.run_once();

@@ -30,6 +30,8 @@ def case_services_outlive_their_logger(c):
         # The background job takes long enough for confman to say that it keeps the lock.
         lock = c.spawn("lock", "/log-lock", "--", "sh", "-c", "(sleep 2; touch finished) &", **streams)
         writer = c.spawn("lock", "/log-writer", "--", "sh", "-c", "echo lost", **streams)
+        in_json = c.spawn("announce", "/up/json", "here", "--json", "--", "sh", "-c", "exit 7", **streams)
+    equal(in_json.wait(PATIENCE), 7)
     equal((lock.wait(PATIENCE), os.path.exists(c.path("finished"))), (0, True))
     equal(writer.wait(PATIENCE), 128 + signal.SIGPIPE)  # A command keeps the usual behaviour.
     c.put("/log/a", "2")

@@ -298,9 +298,9 @@ def a_log_that_nobody_reads_holds_nothing_up(c):
     with open(reading, "rb") as log:
         try:
             c.wait_ready(5)
-            log.read()
+            said = log.read()  # A line may follow while the pipe is being emptied.
             equal(c.stop(5), 0, "the exit status")
-            require(b"earlier log lines dropped" in log.read(), "the loss is not reported")
+            require(b"earlier log lines dropped" in said + log.read(), "the loss is not reported")
         finally:
             c.kill(5)
 
