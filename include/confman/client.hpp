@@ -290,8 +290,8 @@ class client {
   // client_watch::wait_until_begun(). A slow consumer applies backpressure to the member, and never gets
   // watch_lagged. Errors: if no member starts the watch within request_timeout, it ends with one of the
   // client's common errors. Afterwards it waits for the cluster indefinitely, and ends only with a
-  // configuration error, compacted, value_too_large (max_result_bytes) or stopped. client_options::on_log
-  // hears of a watch that waits.
+  // configuration error other than bad_certificate, compacted, value_too_large (max_result_bytes) or stopped.
+  // client_options::on_log hears of a watch that waits.
 
   // Calls on_change(const change_batch&) with every change under `prefix`, from now on or after
   // `after_revision`. The watch ends with compacted if no member still has those changes.

@@ -288,6 +288,28 @@ TEST_CASE_FIXTURE(with_backup,
   CHECK_FALSE(std::filesystem::exists(left));
 }
 
+TEST_CASE_FIXTURE(with_backup, "a recovery that fails removes only what it has created") {
+  options o = alone();
+  const std::string copy = o.directory + ".recovery/copy";
+  SUBCASE("reading fails after another program has used the new directory") {
+    o.on_event = [&](const failure&) {  // The recovery reports the loss just before it reads its copy.
+      std::filesystem::create_directories(o.directory);
+      std::ofstream(o.directory + "/other") << "kept";
+      std::filesystem::rename(copy, copy + ".moved");
+    };
+    CHECK(recover_lost_majority(c.directory(1), o, confirmed).error().code == errc::storage_failed);
+    CHECK(std::filesystem::exists(o.directory + "/other"));
+  }
+  SUBCASE("the survivor is the copy of an interrupted recovery") {
+    std::filesystem::create_directories(copy);
+    std::ofstream(o.directory + ".recovery/confman-recovery.lock").close();
+    std::filesystem::copy(c.directory(1), copy);
+    const auto before = image_of(copy);
+    CHECK(recover_lost_majority(copy, o, confirmed).error().code == errc::directory_in_use);
+    CHECK(image_of(copy) == before);
+  }
+}
+
 TEST_CASE("a survivor whose log is damaged is refused") {
   temporary_directory directory;
   options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "1");

@@ -22,7 +22,8 @@ struct connection_counters;
 class security;        // transport/security.hpp
 class host_addresses;  // transport/host_addresses.hpp
 // A host_lookup resolves a host name to its addresses, best first. Each call runs on its own thread and may
-// block indefinitely. That thread may outlive the transport.
+// block indefinitely. That thread may outlive the transport. The error resource_unavailable_try_again of
+// std::errc means that no name server has answered, so a client uses the name's previous addresses.
 using host_lookup = std::function<result<host_addresses>(const std::string& host)>;
 
 // These options set the identity, addresses and limits of a tcp_transport.

@@ -83,13 +83,19 @@ inline failure same_cluster(const std::string& where, const options& o) {
                   o.cluster, where)};
 }
 
-// Empties a new directory after a disk error, so that the call can be repeated and no member starts from
-// half of its files. Returns `outcome`.
-inline failure undo_after_disk_error(const std::string& directory, failure outcome) {
-  if (outcome.code != errc::storage_failed && outcome.code != errc::sync_failed) return outcome;
+// Returns whether a member or a recovery, also of this process, has locked the data directory.
+inline bool is_directory_locked(const std::string& directory) {
   native_file_system fs;
   const std::string lock = directory + '/' + log_format::lock_name;
-  if (name_is_taken(lock) && fs.lock(lock).error().code == errc::directory_in_use) return outcome;
+  return name_is_taken(lock) && fs.lock(lock).error().code == errc::directory_in_use;
+}
+
+// Empties a new directory after a disk error, so that the call can be repeated and no member starts from
+// half of its files. Returns `outcome`. Precondition: the directory was empty just before the failed writes.
+inline failure undo_after_disk_error(const std::string& directory, failure outcome) {
+  if (outcome.code != errc::storage_failed && outcome.code != errc::sync_failed) return outcome;
+  if (is_directory_locked(directory)) return outcome;
+  native_file_system fs;
   // Without this file a member refuses the others, so the removal may be interrupted.
   (void)fs.remove(directory + '/' + log_format::identity_name);
   if (const auto names = fs.list_directory(directory))
@@ -155,6 +161,13 @@ class scratch_directory {
       if (failure f = check_directory_is_new(root_)) return f;
     result<native_file_system::file> locked = fs_.lock(mark);
     if (!locked) return locked.error();
+    // The operator may have named the copy that an interrupted recovery has left as a survivor.
+    if (is_directory_locked(path()))
+      return {
+          errc::directory_in_use,
+          "recovery: '" + path() +
+              "' is in use, but the recovery needs that path for its temporary copy; nothing was changed: "
+              "choose another new directory"};
     lock_ = *std::move(locked);
     return {};
   }
@@ -303,38 +316,6 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
   return out;
 }
 
-// Marks the old leases. Unless `keep_revisions` is set, it also moves the state to a later revision.
-inline failure import_backup(const std::string& file, const std::string& directory, const node_options& n,
-                             bool keep_revisions, std::uint64_t above) {
-  const auto fs = std::make_shared<native_file_system>();
-  auto from = snapshot_reader<native_file_system>::open(*fs, file);
-  if (!from) return from.error();
-  const std::optional<std::uint64_t> first = restored_revision(from->meta(), n.log.cluster, above);
-  if (!first && !keep_revisions)
-    return {
-        errc::bad_option,
-        fmt::format("the new cluster can't skip revisions after revision {}, because it would begin at 2^52 "
-                    "or later, and JSON numbers lose precision soon after that. Lower "
-                    "restore_options.revisions_above, "
-                    "or set restore_options.keep_revisions; nothing was changed",
-                    std::max(from->meta().at.index.value(), above))};
-  result<loaded_map> state = load_state(*from, [] { return failure(); });
-  if (!state) return state.error();
-  map_state map;
-  map.adopt_backup(std::move(*state));
-  if (first && !keep_revisions) map.skip_to(log_index(*first));
-  const snapshot_meta meta{map.applied(), from->meta().hash, n.members, {}};
-  return create_data_directory(
-      *fs, directory, n.log, meta, [&](snapshot_options kept) -> result<std::string> {
-        kept.compress = from->header().compressed == snapshot_format::compression::zstd;
-        const std::atomic<bool> never{false};
-        auto snapshots = snapshot_worker<native_file_system>::open(fs, directory, kept, never);
-        if (!snapshots) return snapshots.error();
-        if (const auto made = (*snapshots)->take(map.capture(), meta); !made) return made.error();
-        return (*snapshots)->store().newest()->path;
-      });
-}
-
 // This comes last, because the log refuses a new directory that holds other files.
 inline failure write_replaces(const std::string& directory, const restore_options& how) {
   if (how.replaces.empty()) return {};
@@ -351,10 +332,39 @@ inline failure write_replaces(const std::string& directory, const restore_option
   return fs.sync_directory(directory);
 }
 
-// Creates the data directory of a new cluster's member from a snapshot file.
+// Creates the data directory of a new cluster's member from a snapshot file, and marks the old leases. Unless
+// how.keep_revisions is set, it also moves the state to a later revision.
 inline failure create_member(const std::string& file, const std::string& directory, const node_options& n,
                              const restore_options& how) {
-  const failure f = import_backup(file, directory, n, how.keep_revisions, how.revisions_above);
+  const auto fs = std::make_shared<native_file_system>();
+  auto from = snapshot_reader<native_file_system>::open(*fs, file);
+  if (!from) return from.error();
+  const std::optional<std::uint64_t> first =
+      restored_revision(from->meta(), n.log.cluster, how.revisions_above);
+  if (!first && !how.keep_revisions)
+    return {
+        errc::bad_option,
+        fmt::format("the new cluster can't skip revisions after revision {}, because it would begin at 2^52 "
+                    "or later, and JSON numbers lose precision soon after that. Lower "
+                    "restore_options.revisions_above, "
+                    "or set restore_options.keep_revisions; nothing was changed",
+                    std::max(from->meta().at.index.value(), how.revisions_above))};
+  result<loaded_map> state = load_state(*from, [] { return failure(); });
+  if (!state) return state.error();
+  map_state map;
+  map.adopt_backup(std::move(*state));
+  if (first && !how.keep_revisions) map.skip_to(log_index(*first));
+  const snapshot_meta meta{map.applied(), from->meta().hash, n.members, {}};
+  if (failure f = check_directory_is_new(directory)) return f;  // Loading may have taken long.
+  const failure f =
+      create_data_directory(*fs, directory, n.log, meta, [&](snapshot_options kept) -> result<std::string> {
+        kept.compress = from->header().compressed == snapshot_format::compression::zstd;
+        const std::atomic<bool> never{false};
+        auto snapshots = snapshot_worker<native_file_system>::open(fs, directory, kept, never);
+        if (!snapshots) return snapshots.error();
+        if (const auto made = (*snapshots)->take(map.capture(), meta); !made) return made.error();
+        return (*snapshots)->store().newest()->path;
+      });
   return undo_after_disk_error(directory, f ? f : write_replaces(directory, how));
 }
 

@@ -86,14 +86,14 @@ CONFMAN_DECL failure auto_join::explain_wait(tick_count now) const {
                                  std::to_string(leader.value()) +
                                  ", to add it. If this lasts, check that the two can reach each other"};
   if (id_refused_) return id_refused_;
-  const std::string remedy =
+  const std::string advice =
       "It joins when that cluster has a leader: start a majority of the voters with their data directories. "
       "If those are permanently lost, recover_lost_majority() (confman/restore.hpp) creates a new cluster "
       "from a surviving directory";
   if (!with_data.empty())
     return {errc::no_leader,
             "no leader: this member has no data, and will not bootstrap a cluster, because one exists on " +
-                names_of(with_data) + ". " + remedy};
+                names_of(with_data) + ". " + advice};
   if (!with_other_list.empty())
     return {errc::no_leader,
             "no leader: this member cannot bootstrap the cluster, because options.members differs on " +
@@ -104,7 +104,7 @@ CONFMAN_DECL failure auto_join::explain_wait(tick_count now) const {
     return {errc::no_leader,
             "no leader: this member has no data, and has not bootstrapped a cluster, probably because one "
             "exists on " +
-                names_of(without_list) + ". " + remedy};
+                names_of(without_list) + ". " + advice};
   return {errc::no_leader,
           "no leader: this member has no data. It joins a running cluster, or bootstraps one when every "
           "member runs, but " +

@@ -315,7 +315,8 @@ CONFMAN_DECL void connection::send(protocol::answer what) {
   if (state_ != state::open) return;
   if (what.id == 0 && early_session_ && !settle_early_session(what)) return;
   // The map's own words for a stop advise its program, which the client is not.
-  if (what.error.code == errc::stopped && home.map().cluster()) what.error = has_stopped(home);
+  if (what.error.code == errc::stopped && !home.is_relay() && home.map().cluster())
+    what.error = has_stopped(home);
   std::size_t bytes = protocol::answer_bytes(what);
   // Streams make this decision themselves, because they must know where the client can continue.
   if (bytes > protocol::bulk_bytes && redirects() &&
