@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <initializer_list>
+#include <utility>
 
 #include "confman/sim/detail/oracle.hpp"
 #include "oracle_text.hpp"
@@ -62,6 +63,15 @@ void oracle::check_leading(node_id node, const node_account& account, const raft
                                                std::to_string(core.options().max_uncommitted_entries));
 }
 
+// The history pauses until on_step() has judged a change of the members, which may be several ticks later.
+void oracle::note_commit(node_account& account, const raft_core& core) {
+  if (core.role() != role::leader || core.members_at() != account.members_at) return;
+  if (std::exchange(account.commits_term, core.term()) != core.term()) account.commits.clear();
+  account.commits.push_back(core.commit());
+  if (account.commits.size() > 2 * std::size_t{core.options().election_ticks} + 1)
+    account.commits.pop_front();
+}
+
 // A hand-over without success is given up after an election timeout (thesis, 3.10). For the sake of
 // priorities one of the same kind may begin with the tick that ends one; where that may happen at each,
 // nothing is said.
@@ -69,6 +79,7 @@ void oracle::on_tick(node_id node, const raft_core& core) {
   if (retired_) return;
   using detail::text;
   node_account& account = nodes_[node.value()];
+  note_commit(account, core);
   const raft_options& o = core.options();
   const node_id to = core.transferring_to();
   if (!to || account.handed_over != std::pair(core.term(), to) ||
@@ -152,16 +163,20 @@ void oracle::check_binding(node_id node, const configuration& before, log_index 
                   ", of which nothing is committed yet, and which not all voters have given it");
 }
 
-// A learner becomes a voter when it is close behind (thesis, 4.2.1).
+// A learner becomes a voter when it is close behind (thesis, 4.2.1): it lacks few entries, or it has more
+// than was committed two election timeouts ago. The oracle measures that time itself.
 void oracle::check_promotions(node_id node, const configuration& before, log_index commit_before,
                               const raft_core& core) {
   using detail::text;
   // No learner is sent what isn't committed.
   const log_index end = std::min(commit_before, core.members_at() - 1);
+  const node_account& account = nodes_[node.value()];
+  const bool has_history = account.commits_term == core.term() && !account.commits.empty();
+  const log_index earlier = has_history ? account.commits.front() : end;
   for (const member& m : core.members().incoming) {
     if (!configuration::find(before.learners, m.id)) continue;
     const progress* peer = core.progress_of(m.id);
-    if (peer && peer->match && (peer->keeps_up || peer->match + core.options().promotion_lag >= end))
+    if (peer && peer->match && (peer->match > earlier || peer->match + core.options().promotion_lag >= end))
       continue;
     trace_.fail(invariant::configuration_safety,
                 text(node) + " promotes " + text(m.id) + ", whose log is known up to " +

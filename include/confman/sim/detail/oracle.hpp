@@ -176,6 +176,9 @@ class oracle {
     std::pair<term_t, node_id> handed_over;  // the last hand-over that was seen under way: its term, to whom
     std::uint64_t hand_over_ticks = 0;       // so long it is under way
     std::map<node_id, matched> followers;
+    // The leader of `commits_term` had these commit indices at the ticks of its last two election timeouts.
+    std::deque<log_index> commits;
+    term_t commits_term;
     std::map<std::uint64_t, log_index> reads;  // It maps a read's context to the commit index at its start.
   };
 
@@ -212,6 +215,7 @@ class oracle {
   void check_votes(node_id node, const raft_core& core);
   void check_leading(node_id node, const node_account& account, const raft_core& core);
   void check_left(node_id node, const configuration& joint, const raft_core& core);
+  static void note_commit(node_account& account, const raft_core& core);
   void check_promotions(node_id node, const configuration& before, log_index commit_before,
                         const raft_core& core);
   void check_binding(node_id node, const configuration& before, log_index before_at, const raft_core& core);
