@@ -366,6 +366,43 @@ TEST_CASE("under steady writes, a learner is promoted if it lags by less than an
   }
 }
 
+TEST_CASE("a learner that falls behind under steady writes is not promoted for its earlier progress") {
+  // The leader judges its followers at the end of each election timeout.
+  for (const std::uint32_t good_timeouts : {0u, 3u}) {
+    CAPTURE(good_timeouts);
+    test_cluster_of cluster(1, [](raft_options& o) { o.promotion_lag = 5; });
+    REQUIRE(cluster.elect(1));
+    (void)cluster.join();
+    CHECK_FALSE(try_change(cluster[1].core(), {add_learner(2)}));
+    CHECK(cluster.tick_all(4));
+    const auto write_for = [&cluster](std::uint32_t ticks) {
+      for (; ticks != 0; --ticks) {
+        for (int i = 0; i < 10; ++i) REQUIRE_FALSE(cluster[1]->propose(text("x")).code);
+        CHECK(cluster.tick_all(1));
+      }
+    };
+    const std::uint32_t timeout = cluster[1].options.election_ticks;
+    write_for(good_timeouts * timeout);
+    cluster.cut(1, 2);
+    write_for(good_timeouts == 0 ? timeout : 2 * timeout);
+    const progress& learner = *cluster[1]->progress_of(node_id(2));
+    REQUIRE(learner.match);
+    (void)cluster[1].receive(2, cluster[1]->term().value(), append_ok{learner.match});
+    const failure refused = cluster[1]->propose_change(std::array{add_voter(2)}).error;
+    CHECK(refused.what.find("entries behind") != std::string::npos);
+  }
+}
+
+TEST_CASE("a data directory is not replaced while another change is under way") {
+  test_cluster_of cluster(3);
+  REQUIRE(cluster.elect(1));
+  const member successor{node_id(3), incarnation_id(999)};
+  CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
+  CHECK(cluster[1]->propose_replacement(successor).error.code == errc::change_in_flight);
+  CHECK(cluster.settle());
+  CHECK_FALSE(cluster[1]->propose_replacement(successor).error);
+}
+
 TEST_CASE("a learner is sent what is committed, and no more") {
   test_cluster_of cluster(3);
   REQUIRE(cluster.elect(1));

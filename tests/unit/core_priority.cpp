@@ -105,6 +105,23 @@ TEST_CASE("a leader hands over to the highest that is there and has caught up") 
   CHECK(cluster.leader() == 3);
 }
 
+TEST_CASE("a leader does not hand over to a higher priority that answers but is far behind") {
+  test_cluster_of cluster = cluster_of({1, 1, 9}, 1, [](raft_options& o) { o.promotion_lag = 5; });
+  REQUIRE(cluster.elect(1));
+  cluster[3].crash();
+  for (int i = 0; i < 6; ++i) REQUIRE_FALSE(cluster[1]->propose(text("x")).code);
+  const log_index match = cluster[1]->progress_of(node_id(3))->match;
+  REQUIRE(match);
+  for (int i = 0; i < 120; ++i) {
+    (void)cluster[1].receive(3, cluster[1]->term().value(), append_ok{match});
+    CHECK(cluster.tick_all(1));
+    REQUIRE_FALSE(cluster[1]->transferring_to());
+  }
+  cluster[3].restart();
+  CHECK(cluster.tick_all(120));
+  CHECK(cluster.leader() == 3);
+}
+
 TEST_CASE("equal priorities leave the leader alone") {
   test_cluster_of cluster = cluster_of({4, 4, 4});
   REQUIRE(cluster.elect(2));
