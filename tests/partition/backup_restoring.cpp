@@ -230,6 +230,36 @@ TEST_CASE("restore: a founder does not keep the keys of other hosts in memory") 
 }
 #endif
 
+TEST_CASE("restore: a file with valid checksums is refused if its sections are not the right ones") {
+  const auto check = [](partition_id home_of_key, std::uint64_t hash_error) {
+    backup_manifest manifest{cluster_id(7), hybrid_time(1), 1, {}};
+    std::deque<map_state> states(3);
+    const std::string key = key_in(home_of_key, 2);
+    for (map_state& state : states) {
+      command_view command;
+      command.key = key;
+      if (&state == &states.back())
+        state.apply({term_t(1), log_index(1), entry_type::command, encode(command), {}});
+      else
+        state.apply({term_t(1), log_index(1), entry_type::noop, {}, {}});
+      state.publish();
+      manifest.sections.push_back({state.applied(), state.capture().replica_hash()});
+    }
+    manifest.sections.back().hash += hash_error;
+    backup_encoder file;
+    std::string bytes = file.begin(manifest), block;
+    for (const map_state& state : states)
+      for (state_encoder encoder(state.capture()); encoder.next(block);)
+        bytes += file.block(block, encoder.done());
+    bytes += file.end();
+    const result<backup_description> checked = check_backup(backup_in_memory(bytes));
+    return checked ? failure() : checked.error();
+  };
+  CHECK(check(1, 0).what == "");
+  CHECK(mentions(check(1, 1), "does not match the manifest"));
+  CHECK(mentions(check(0, 0), "in the wrong partition"));
+}
+
 TEST_CASE("restore: every truncation and every damaged byte is detected") {
   backed_cluster old(1, 2);
   const std::string bytes = backup_with_keys(old, 3);

@@ -183,6 +183,73 @@ TEST_CASE("backup: it continues with another replica when one dies in the middle
   CHECK(c.hosts.run_until([&] { return c.pinned() == 0; }, 5));
 }
 
+TEST_CASE("backup: it does not continue with a replica that has captured another state") {
+  for (const bool differs : {false, true}) {
+    CAPTURE(differs);
+    backed_cluster c;
+    fill_first_partition(c);
+    std::optional<backup_message> second;
+    c.hosts.loses = [&second](const message& m) {
+      if (!is_backup_message(m) || m.from == node_id(1)) return false;
+      bounded_reader in(std::get<host_message>(m.body).bytes);
+      std::uint8_t written = 0;
+      backup_message what;
+      in(written, what);
+      if (what.step != backup_step::captured || what.section != 1) return false;
+      if (m.from == node_id(2)) second = what;
+      return true;
+    };
+    download& d = c.begin_backup(4, 1);
+    REQUIRE(c.hosts.run_until([&] { return !d.bytes.empty() && second; }));
+    second.value().state.hash += differs ? 1 : 0;
+    std::string bytes;
+    bounded_writer out(bytes);
+    out(backup_message::current_version, second.value());
+    c.on(4).backups.receive(node_id(2), shared_bytes::copy(bytes));
+    c.hosts.crash(1);
+    d.pause_at = ~std::size_t{0};
+    d.pull();
+    CHECK(static_cast<bool>(c.finish(d)) == differs);
+    c.hosts.loses = nullptr;
+  }
+}
+
+TEST_CASE("backup: answers that arrive again do not damage it") {
+  backed_cluster c(5);
+  fill_first_partition(c);
+  std::vector<message> answers;
+  c.hosts.delay = [&answers](const message& m) {
+    if (is_backup_message(m) && m.to == node_id(5)) answers.push_back(m);
+    return tick_count{1};
+  };
+  const download& d = c.begin_backup(5);
+  for (int i = 0; i < 500 && !d.outcome; ++i) {
+    for (message& again : std::vector(answers)) (void)c.hosts.at(5).receive(std::move(again));
+    c.hosts.step();
+  }
+  c.hosts.delay = nullptr;
+  REQUIRE(d.outcome.value().what == "");
+  CHECK(keys_in_backup(d.bytes).size() == 12);
+}
+
+TEST_CASE("backup: it has the acknowledged writes of the config space, even if its host has missed them") {
+  backed_cluster c;
+  const node_id leader = c.hosts.leader(meta_group), behind(leader.value() % 4 + 1);
+  c.hosts.loses = [behind](const message& m) { return m.to == behind && group_of(m) == meta_group; };
+  command_view command;
+  command.key = "/setting";
+  testing::noted_write& write = c.hosts.writes.emplace_back();
+  write.command = encode(command);
+  write.deadline = c.hosts.at(leader).now() + 500;
+  c.hosts.at(leader).submit_config(write);
+  REQUIRE(!c.hosts.await(write));
+  download& d = c.begin_backup(behind.value());
+  c.hosts.step(200);  // The host's first linearizable read times out.
+  c.hosts.loses = nullptr;
+  REQUIRE(c.finish(d).what == "");
+  CHECK(check_backup(backup_in_memory(d.bytes))->config_keys == 1);
+}
+
 TEST_CASE("backup: the error names a partition without a majority") {
   backed_cluster c(5, 5);
   c.hosts.crash(4);

@@ -191,11 +191,14 @@ TEST_CASE("health: a reserved stop keeps all other hosts running until the resta
   command_view command;
   command.key = stop_reservation_key;
   command.value = value;
-  noted_write& reservation = c.writes.emplace_back();
-  reservation.command = encode(command);
-  reservation.deadline = c.at(1).now() + 500;
-  c.at(1).submit_config(reservation);
-  REQUIRE_FALSE(c.await(reservation));
+  const auto reserve = [&] {
+    noted_write& reservation = c.writes.emplace_back();
+    reservation.command = encode(command);
+    reservation.deadline = c.at(1).now() + 500;
+    c.at(1).submit_config(reservation);
+    REQUIRE_FALSE(c.await(reservation));
+  };
+  reserve();
   c.step(one_timeout);
   for (const std::uint64_t on : {1u, 2u, 3u}) {
     CHECK(mentions(stop_obstacles(c, on, 3), "the next stop is reserved for host 2"));
@@ -209,6 +212,13 @@ TEST_CASE("health: a reserved stop keeps all other hosts running until the resta
     CHECK(c.health(1).reserved_stop == node_id(2));
     c.start(2);
     c.become_healthy();
+  }
+  SUBCASE("a later reservation gets its own minute") {
+    c.step(100 * one_timeout);
+    reserve();
+    c.step(195 * one_timeout);
+    CHECK(c.health(1).reserved_stop == node_id(2));
+    c.step(7 * one_timeout);
   }
   SUBCASE("nobody stops it") {
     c.step(195 * one_timeout);

@@ -408,6 +408,53 @@ TEST_CASE("recovery: in a joint configuration, a partition needs both majorities
   CHECK(!restarted({1, 5}));
 }
 
+TEST_CASE("recovery: a survivor's revisions count more than its term, and are never used again") {
+  std::vector<member> all;
+  for (std::uint64_t id = 1; id <= 5; ++id) all.push_back({node_id(id), incarnation_id(id)});
+  const shard_change change = recovery_of({1, 2, 3});
+  survey_result survey;
+  survey.map = found_shard_map(all, 1, 5);
+  survey.facts.down = change.lost;
+  const version skipped{term_t(2), log_index(restart_revision(10'000))};
+  survey.answers[node_id(4)].replicas[0].last = {term_t(9), log_index(100)};
+  survey.answers[node_id(5)].replicas[0].last = skipped;
+  host_recovery_report report;
+  REQUIRE(begin_recovery(survey.map, change, survey, report));
+  CHECK(report.partitions.at(0).from == node_id(5));
+  CHECK(report.partitions.at(0).first_revision > skipped.index.value() + least_restore_skip);
+}
+
+TEST_CASE("recovery: a second call at the same time does not restart the partitions that the first moves") {
+  five_written_hosts c;
+  c.crash(5);
+  c.step(100);
+  for (noted_change* call : {&c.begin(1, recovery_of({5})), &c.begin(1, recovery_of({5}))}) {
+    REQUIRE(c.await(*call).what == "");
+    CHECK(call->report.partitions.empty());
+  }
+  check_recovered_cluster(c);
+}
+
+TEST_CASE("recovery: it reports the losses even if the answer to its change of the shard map is lost") {
+  five_written_hosts c;
+  c.lose_two();
+  c.step(200);
+  const node_id asker(c.leader(meta_group).value() % 3 + 1);
+  bool sent = false;
+  c.loses = [&](const message& m) {
+    if (group_of(m) != meta_group) return false;
+    sent = sent || (m.from == asker && (std::holds_alternative<forward_request>(m.body) ||
+                                        std::holds_alternative<extended_forward_request>(m.body)));
+    return sent && m.to == asker;
+  };
+  noted_change& call = c.begin(asker.value(), recovery_of({4, 5}));
+  REQUIRE(c.run_until([&] { return sent; }));
+  c.step(200);
+  c.loses = nullptr;
+  REQUIRE(c.await(call).what == "");
+  CHECK(call.report.partitions.size() == 2);
+}
+
 TEST_CASE("recovery: it resumes after a crash of any host between any two steps") {
   bool finished = false;
   for (std::uint64_t rounds = 0; !finished && rounds < 300; rounds += rounds < 30 ? 1 : 9) {
