@@ -136,6 +136,13 @@ TEST_CASE_FIXTURE(stored_catalogs, "a pin ends when that catalog or a later one 
   CHECK(expire(minutes(101), {next.hash}) == "a 3;a 4!;");
 }
 
+TEST_CASE_FIXTURE(stored_catalogs, "a catalog that is not binding neither unpins nor replaces another one") {
+  const auto untrusted = only_listed(release("a", 3));
+  for (const auto& one : {release("a", 1), pinned(release("a", 2)), untrusted}) publish(one);
+  expire(minutes(0), {untrusted.hash});
+  CHECK(expire(minutes(60), {untrusted.hash}) == "a 1;a 2!;a 3?;");
+}
+
 TEST_CASE_FIXTURE(stored_catalogs, "the number of catalogs is limited") {
   for (int i = 0; i < 16; ++i) publish(only_listed(release("a", 100 + i)));
   CHECK(has_text(publish(only_listed(release("a", 99))), "its program has 16 catalogs"));

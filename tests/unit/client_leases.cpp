@@ -263,6 +263,38 @@ TEST_CASE_FIXTURE(with_leases, "client leases: none continues on another timelin
   CHECK((serve(20s).size() == 8 && is_quiet()));
 }
 
+TEST_CASE_FIXTURE(with_leases, "client leases: no request of an old lease reaches another timeline") {
+  const auto port = std::make_shared<lease_port>(core().shared_from_this(), [] {});
+  std::vector<std::shared_ptr<lease_state>> opened;
+  const auto open_lease = [&] {
+    port->open_lease(10s, lease_holder::client, [&](const failure&, std::shared_ptr<lease_state> lease) {
+      opened.push_back(std::move(lease));
+    });
+    net.run();
+    open(only_request());
+  };
+  open_lease();
+  failure ended;
+  const std::shared_ptr<void> waiting = port->await_turn(
+      *opened.at(0), "/l", "/l/place", 1, true, [&](const lock_turns::answer& told) { ended = told.error; });
+  net.run();
+  (void)only_request();
+  cut_all();
+  found("shop", 2, {"a", "b", "c"});
+  net.pass(1s);
+  CHECK(ended.code == errc::session_expired);
+  REQUIRE(is_quiet());
+
+  port->abandon_leases();
+  revision = opened.at(0)->id() - 1;
+  open_lease();
+  REQUIRE(opened.at(1)->id() == opened.at(0)->id());
+  port->close_lease(*opened.at(0));
+  net.run();
+  CHECK(is_quiet());
+  CHECK(serve(10s).size() == 4);
+}
+
 TEST_CASE_FIXTURE(with_leases, "client leases: at its end the client closes those under which no work runs") {
   const asked_lock &plain = hold("/plain"), &working = hold("/working");
   working.grant.lease->begin_work();

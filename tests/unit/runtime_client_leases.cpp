@@ -231,6 +231,19 @@ TEST_CASE("client leases: a deposed leader confirms nothing, and its successor r
   CHECK(outcome.alive.empty());
 }
 
+TEST_CASE("client leases: an opening whose answer is lost in a failover opens only one lease") {
+  leasing_cluster c;
+  c.lost = [](const message& m) { return m.from == node_id(1) && m.to == node_id(2); };
+  const lease_result outcome = begin_lease_call(c[2], lease_call::open(0x1234, 60'000, 100));
+  c.settle();
+  REQUIRE(c[1].observer.leases.rows().of_clients() == 1);
+  c.lost = [](const message& m) { return touches(m, 1); };
+  c.elect(3);
+  (void)finish_lease_call(c, outcome);
+  c.tick(20);
+  CHECK(c[3].observer.leases.rows().of_clients() == 1);
+}
+
 TEST_CASE("client leases: a member that lags closes a lease, and closing it again is no error") {
   leasing_cluster c;
   c.lost = [](const message& m) { return touches(m, 3); };

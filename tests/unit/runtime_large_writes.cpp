@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,10 +37,13 @@ class uploading_node final : private request_receiver, private upload_port {
   }
 
   test_write& put(const std::string& value, std::string key = "/large", prepared_write what = {}) {
+    return put(shared_bytes::copy(value), std::move(key), std::move(what));
+  }
+  test_write& put(shared_bytes value, std::string key, prepared_write what = {}) {
     test_write& user = users_.emplace_back();
     user.id = users_.size();
     what.key = std::move(key);
-    what.value = shared_bytes::copy(value);
+    what.value = std::move(value);
     what.last.author = member_.options.raft.self;
     send_always(*new large_write(*queue, user, std::move(what), user.id));
     return user;
@@ -178,6 +182,26 @@ TEST_CASE("large writes: they leave room in small quotas, and are refused beyond
   CHECK((first.ended_with({}) && second.ended_with({}) && third.ended_with(errc::busy)));
 }
 
+TEST_CASE("large writes: the bytes that are sent at once, and those that wait, are limited") {
+  const auto d = lone_leader();
+  uploading_node node(*d);
+  std::set<std::string> sending;
+  node.intercept = [&](write_operation&, const command_view& command) {
+    sending.emplace(command.key);
+    return true;
+  };
+  const shared_bytes value = shared_bytes::copy(std::string(max_upload_bytes / 32, 'v'));
+  std::vector<const test_write*> all;
+  for (int i = 0; i < 33; ++i) all.push_back(&node.put(value, "/" + std::to_string(i)));
+  node.deliver();
+  CHECK(sending.size() == upload_queue::max_active_bytes / value.size());
+  CHECK((all[31]->waits() && all[32]->ended_with(errc::busy)));
+  node.cancel(*all[31]);
+  const test_write& next = node.put(value, "/next");
+  node.deliver();
+  CHECK(next.waits());
+}
+
 TEST_CASE("large writes: a leader with little room slows a follower's window down") {
   driven_cluster c(3, [](group_options& o) {
     if (o.raft.self == node_id(1)) o.raft.max_uncommitted_bytes = max_piece_bytes;
@@ -296,6 +320,23 @@ TEST_CASE("large writes: once the last entry is sent, only its result counts") {
     d->settle();
     CHECK((d->value("/large") == value));
   }
+  SUBCASE("the member begins to stop") {
+    write_operation* last = nullptr;
+    node.intercept = [&](write_operation& entry, const command_view& command) {
+      if (command.kind == command_kind::put) last = &entry;
+      return last != nullptr;
+    };
+    const test_write& put = node.put(value);
+    node.deliver();
+    d->settle();
+    node.running = false;
+    node.deliver();
+    CHECK(put.waits());
+    REQUIRE(last != nullptr);
+    if (last) d->g->submit(*last);
+    d->settle();
+    CHECK(put.ended_with({}));
+  }
   SUBCASE("a piece is in doubt") {
     for (const bool arrives : {true, false}) {
       test_write copy;
@@ -385,6 +426,23 @@ TEST_CASE("large writes: all entries are the client's, and only the last one has
   node.deliver();
   CHECK(put.ended_with({}));
   CHECK(orders == std::vector<std::uint64_t>{0, 0, 7});
+}
+
+TEST_CASE("large writes: the group may repeat a piece, but the last entry only if the caller allows it") {
+  for (const bool allowed : {false, true}) {
+    const auto d = lone_leader();
+    uploading_node node(*d);
+    std::vector<bool> repeatable;
+    node.intercept = [&](write_operation& entry, const command_view&) {
+      repeatable.push_back(entry.repeatable);
+      return false;
+    };
+    prepared_write what;
+    what.repeatable = allowed;
+    (void)node.put(value_in_pieces(2), "/large", what);
+    node.run_alone();
+    CHECK(repeatable == std::vector<bool>{true, true, allowed});
+  }
 }
 
 TEST_CASE("large writes: one that is in flight or waits can be cancelled, stopped or abandoned") {
