@@ -106,7 +106,7 @@ void running_node::wait_until_ready(std::chrono::milliseconds limit) {
       const failure last = client_->last_failure();
       fail(CONFMAN_ERR_TIMED_OUT,
            "the client has found no ready member after " + std::to_string(limit.count()) + " ms: " +
-               (last ? last.what : "check that a majority of the members are running, or wait longer"));
+               (last ? last.what : "check that a majority of the voters are running, or wait longer"));
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }

@@ -149,13 +149,6 @@ TEST_CASE_FIXTURE(fixture, "client core: only a reader's client is silent about 
   CHECK(events_with("a:1: Connection refused") != 0);
 }
 
-TEST_CASE_FIXTURE(fixture, "client core: it reports a member that stops in its own words") {
-  (void)get("/k");
-  refuse(a.take(), errc::stopped);
-  CHECK(events_with("it has stopped") == 1);
-  CHECK(events_with("start()") == 0);
-}
-
 TEST_CASE_FIXTURE(established, "client core: the timeline identifies a cluster whose members are all new") {
   o.learn_members = false;
   establish();

@@ -345,8 +345,6 @@ CONFMAN_DECL void client_core::refused(client_call& call, protocol::answer&& ans
       }
       break;
     case next_step::elsewhere:
-      // The member's own message addresses the program that runs it.
-      if (why.code == errc::stopped) answer.error.what = "it has stopped: use another member";
       blame(from, answer.error, now);
       break;
     case next_step::new_session:
@@ -439,7 +437,7 @@ CONFMAN_DECL void client_core::time_is_up(client_call& call, client_time now) {
     return deliver(call, std::move(*std::exchange(call.search.final_answer, nullptr)), now);
   const auto taken = std::chrono::duration_cast<std::chrono::milliseconds>(call.deadline - call.began);
   const std::string time = std::to_string(taken.count()) + " ms";
-  const char* advice = "; check that a majority of the members is running, or allow more time";
+  const char* advice = "; check that a majority of the voters is running, or allow more time";
   if (partitioned_.value_or(false))
     advice =
         call.space == key_space::partitions
