@@ -249,7 +249,9 @@ node read_json(const source& from, const read_options& options) {
   json_builder builder(from, in);
   Reader reader;
   const ParseResult done = reader.Parse<flags>(in, builder);
+  // An empty file and an unfinished comment have their own advice.
   if (done.IsError() && done.Code() != kParseErrorDocumentEmpty &&
+      done.Code() != kParseErrorUnspecificSyntaxError &&
       text.find_first_not_of(" \t\n", done.Offset()) == text.npos)
     from.refuse(done.Offset(),
                 "not JSON: the text ends too early, so it may be truncated. Get a complete copy, or add the "
