@@ -7,7 +7,7 @@ TEST_CASE("rollout controller: a harmful value stops at the first cohort, even i
   const std::pair<const char*, const char*> cases[] = {
       {"abort", "1 of 1 lost (host-"}, {"late", "1 of 1 lost"},
       {"harm", "1 of 1 unhealthy"},    {"throw", "a callback threw"},
-      {"cut", "1 of 1 lost"},          {"hang", "held for 10 minutes: 1 of 1 did not"}};
+      {"cut", "1 of 1 lost"},          {"hang", "on hold for 10 minutes: 1 of 1 did not"}};
   for (const auto& one : cases)
     for (const bool leader_dies : {false, true}) {
       CAPTURE(std::string(one.first));

@@ -269,7 +269,7 @@ def case_recovery_from_lost_hosts(c):
         require(b"was cancelled" in waiting.stderr.read())
         planned = eventually(lambda: five("hosts", "recover", *lost, "-n", "--json", code=None).out, "a plan")
         require('"applied":false' in planned and '"partition":' in planned, planned)
-        five("hosts", "recover", *lost, code=2).says("partition", "may be lost", "--yes")
+        five("hosts", "recover", *lost, code=2).says("partition", "may be permanently lost", "--yes")
         require(problems(five, "partitions"))
         five("hosts", "recover", *lost, "--yes").prints("partition").says("has finished")
         equal(five.wait_healthy()("export", "/k/").data, keys)
