@@ -98,16 +98,17 @@ run() {
   printf '%s\n' "$line" | tee "$result.line"
 }
 program() {
-  local file=$1 name=${1//\//-} warnings
+  local file=${1%.*} name warnings
+  name=${file//\//-}
   if [ ! -x "$work/programs/$name" ]; then
     printf 'FAIL  api %s: does not compile: %s\n' "$name" \
-      "$(grep -aE "api/$file\.cpp.* error: |/$file\.cpp.*undefined reference" "$work/programs.log" | head -n 1 | sed "s|$kit/||" | cut -c1-220)" |
+      "$(grep -aE "api/$1.* error: |/$1.*undefined reference" "$work/programs.log" | head -n 1 | sed "s|$kit/||" | cut -c1-220)" |
       tee "$work/results/api-$name.line"
     return
   fi
   run api "$name" "$work/programs/$name"
-  warnings=$(grep -acE "api/$file\.cpp.* warning: " "$work/programs.log")
-  [ "$warnings" -eq 0 ] || printf '      %s\n' "$warnings new warnings: $(grep -aE "api/$file\.cpp.* warning: " "$work/programs.log" | head -n 1 | sed "s|$kit/||" | cut -c1-200)"
+  warnings=$(grep -acE "api/$1.* warning: " "$work/programs.log")
+  [ "$warnings" -eq 0 ] || printf '      %s\n' "$warnings new warnings: $(grep -aE "api/$1.* warning: " "$work/programs.log" | head -n 1 | sed "s|$kit/||" | cut -c1-200)"
 }
 # A set is opened where it is unpacked: it is changed by that.
 data() {
@@ -120,13 +121,16 @@ data() {
   rm -rf "$at"
 }
 one() {
-  local file=${1#"$kit/api/"}
-  case $1 in *.cpp) program "${file%.cpp}" ;; *) data "$1" ;; esac
+  case $1 in
+    *.cpp | *.c) program "${1#"$kit/api/"}" ;;
+    *.txt) run wire "$(basename "$1" .txt)" "$work/programs/compare_wire" "$1" ;;
+    *) data "$1" ;;
+  esac
 }
 export -f run program data one
 export work kit
 
-all=("$kit"/api/*.cpp "$kit"/api/*/*.cpp "$kit"/data/*/*/)
+all=("$kit"/api/*.cpp "$kit"/api/*/*.cpp "$kit"/api/*/*.c "$kit"/wire/*.txt "$kit"/data/*/*/)
 printf '%s\n' "${all[@]}" | sed 's|/$||' | xargs -P "${PROMISES_JOBS:-4}" -I{} bash -c 'one "$1"' one {}
 
 passed=$((passed + $(cat "$work"/results/*.line | grep -c ^PASS)))

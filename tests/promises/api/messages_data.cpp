@@ -13,6 +13,7 @@
 #include "job.hpp"
 
 #define HAS_FORMAT_2 (CONFMAN_VERSION_MAJOR > 0 || CONFMAN_VERSION_MINOR >= 2)
+#define HAS_FORMAT_3 (CONFMAN_VERSION_MAJOR > 0 || CONFMAN_VERSION_MINOR >= 3)
 
 using namespace confman;
 
@@ -68,6 +69,25 @@ static std::vector<message> format_2() {
 }
 #endif
 
+#if HAS_FORMAT_3
+// Format 3 adds only types. A type appears twice if that tells its flags apart.
+static std::vector<message> format_3() {
+  std::vector<message> all = format_2();
+  const shared_bytes bytes = shared_bytes::copy(std::string("any \0 bytes", 11));
+  const std::vector<metadata_notice::member_format> formats{{node_id(2), 3, 32}, {node_id(4), 2, 33}};
+  all.push_back(wrap(extended_forward_request{23, bytes, true, 24, 25, false}));
+  all.push_back(wrap(extended_forward_request{23, bytes, false, 0, 0, true}));
+  all.push_back(wrap(lease_renewal_request{26, {{27, 28}, {29, 30}}}));
+  all.push_back(wrap(lease_renewal_response{26, {1, 0}}));
+  all.push_back(wrap(metadata_notice{timeline_id(31), "predecessor", formats, true, true, false}));
+  all.push_back(wrap(metadata_notice{timeline_id(31), "", {}, true, false, true}));
+  all.push_back(wrap(snapshot_erasures{bytes}));
+  all.push_back(wrap(control_message{bytes}));
+  all.push_back(wrap(durable_notice{log_index(41), incarnation_id(34), 35}));
+  return all;
+}
+#endif
+
 static std::string hex_of(const message& m) {
   gather_buffer out;
   encode_message(m, out);
@@ -98,7 +118,9 @@ static void compare(const std::string& release, const std::vector<message>& all)
 
 int main(int argc, char** /*argv*/) {
   if (argc > 1) {
-#if HAS_FORMAT_2
+#if HAS_FORMAT_3
+    for (const message& m : format_3()) std::puts(hex_of(m).c_str());
+#elif HAS_FORMAT_2
     for (const message& m : format_2()) std::puts(hex_of(m).c_str());
 #else
     for (const message& m : format_1()) std::puts(hex_of(m).c_str());
@@ -108,5 +130,8 @@ int main(int argc, char** /*argv*/) {
   compare("0.1.0", format_1());
 #if HAS_FORMAT_2
   compare("0.2.0", format_2());
+#endif
+#if HAS_FORMAT_3
+  compare("0.3.0", format_3());
 #endif
 }

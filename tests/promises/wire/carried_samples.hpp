@@ -1,0 +1,279 @@
+// Other messages carry these as bytes: control requests, the feed of readers, and the services of hosts.
+#pragma once
+
+#include <confman/api/core/chain.hpp>
+#include <confman/detail/control/messages.hpp>
+#include <confman/detail/partition/backup_messages.hpp>
+#include <confman/detail/partition/health_codec.hpp>
+#include <confman/detail/partition/health_report.hpp>
+#include <confman/detail/partition/shared_round.hpp>
+#include <confman/detail/reader/feed_items.hpp>
+#include <confman/detail/reader/feed_messages.hpp>
+
+#include "samples.hpp"
+
+namespace wire {
+
+template <class Message, class Encode>
+sample sample_of(const std::string& name, const Message& message, Encode encode,
+                 result<Message> (*decode)(std::string_view), growth may_grow) {
+  return {name, encode(message),
+          [encode, decode](std::string_view bytes) {
+            const result<Message> decoded = decode(bytes);
+            return decoded ? encode(*decoded) : decoded.error().what;
+          },
+          may_grow};
+}
+
+// --- docs/format/control.md
+
+inline rollout::plan rollout_plan(bool trial_only) {
+  using kind = rollout::stage_kind;
+  return {{{kind::trial, 0}, {kind::count, 1}, {kind::label, 0, "zone", "eu"}, {kind::share, 10'000}},
+          11,
+          12,
+          trial_only,
+          !trial_only};
+}
+
+inline std::vector<sample> control_requests() {
+  using namespace control;
+  const auto one = [](const std::string& name, const request& message) {
+    return sample_of(
+        "control.request." + name, message, [](const request& m) { return encode(m); },
+        control::decode_request, growth::none);
+  };
+  return {
+      one("list_catalogs", list_catalogs{}),
+      one("get_catalog", get_catalog{52}),
+      one("add_catalog", add_catalog{"{}"}),
+      one("forget_catalogs", forget_catalogs{"billing", "2.4.1"}),
+      one("check_change", check_change{"items", skipped_checks::staging}),
+      one("summarize_fleet", summarize_fleet{"/a/", {"/a/b"}, "/a/a", 18, 19, true}),
+      one("list_processes", list_processes{"/a", 50}),
+      one("start_rollout", start_rollout{"items", rollout_plan(true), 13, true}),
+      one("list_rollouts", list_rollouts{57}),
+      one("end_rollout", end_rollout{57, true, "ann"}),
+      one("upgrade", upgrade{}),
+      one("purge_history", control::purge_history{"/a"}),
+      one("list_secrets", list_secrets{"/a/"}),
+  };
+}
+
+inline std::vector<sample> control_answers() {
+  using namespace control;
+  const auto one = [](const std::string& name, const answer& message) {
+    return sample_of(
+        "control.answer." + name, message, [](const answer& m) { return encode(m); }, control::decode_answer,
+        growth::at_the_end);
+  };
+  using source = value_source;
+  const process_group refusing{source::refused, 18, "5s", "too large", 19, {"host-7"}};
+  key_usage usage{"/a", true, {refusing}};
+  for (const source from : {source::key, source::pending, source::candidate, source::environment,
+                            source::overridden, source::failed, source::unlisted, source::unreachable})
+    usage.groups.push_back({from});
+  using rollout::phase;
+  rollout_list rollouts{{{57,
+                          "ann",
+                          "a reason",
+                          rollout_plan(false),
+                          {{"/a", "1", 18}, {"/b", {}, 19}},
+                          phase::holding,
+                          2,
+                          "it waits",
+                          20,
+                          21,
+                          22,
+                          {23, 24, 25, 26, 27, 28, 29},
+                          30}},
+                        true};
+  for (const phase state : {phase::running, phase::promoted, phase::accepted, phase::refused,
+                            phase::unanswered, phase::rolled_back, phase::aborted})
+    rollouts.rollouts.push_back({.state = state});
+  return {
+      one("done", done{18}),
+      one("catalog_list", catalog_list{true, false, {{52, "billing", "2.4.1", true, false, 19}}}),
+      one("catalog_text", catalog_text{"{}"}),
+      one("verdict", verdict{{{"/a", "a refusal"}}, {{"/b", "a warning"}}, {"/c"}, true, 19}),
+      one("fleet_summary", fleet_summary{true, 11, 12, 13, 14, 15, 16, {usage}, false, true, {"a problem"}}),
+      one("process_page",
+          process_page{{{{process_row(), fleet::presence::lost, 19, true}, "billing", "2.4.1", refusing}},
+                       true,
+                       false}),
+      one("rollout_list", rollouts),
+      one("key_names", key_names{{"/a", "/b"}}),
+  };
+}
+
+// --- docs/format/readers.md
+
+inline std::string feed_items_of(std::vector<change> changes) {
+  std::string page;
+  (void)readers::page_writer(std::move(changes)).write(page, readers::max_page_bytes);
+  return page;
+}
+
+inline std::string recode_feed_items(std::string_view bytes) {
+  std::vector<change> changes;
+  std::size_t budget = 1 << 20;
+  const failure bad = readers::page_reader().read(bytes, budget, changes);
+  return bad ? bad.what : feed_items_of(std::move(changes));
+}
+
+inline std::vector<sample> feed_messages() {
+  using namespace readers;
+  const auto encoded = [](const auto& m) { return readers::encode(m); };
+  const auto request = [&](const std::string& name, const feed_request& m) {
+    return sample_of("feed.request." + name, m, encoded, readers::decode_request, growth::at_the_end);
+  };
+  const auto answer = [&](const std::string& name, const feed_answer& m) {
+    return sample_of("feed.answer." + name, m, encoded, readers::decode_answer, growth::at_the_end);
+  };
+  const gossip::source relay{"10.0.0.9:7401", "/app/", 2, 11};
+  const feed_request plain{6,   {"shop", cluster_id(17)}, "/app/", 18, 3,
+                           200, urgency::insisting,       true,    19, relay};
+  feed_request full = plain, closing = plain;
+  full.cluster.timeline = timeline;
+  full.system_hash = 20;
+  full.rows = fleet_report();
+  full.demand = {21, 22};
+  full.amends = true;
+  closing.need = urgency::last_resort;
+  closing.closing = true;
+
+  const feed_page page{delivery_kind::changes, 18, position, 23, 3, true, 24, "items"};
+  const feed_answer simple{6, verdict::feeding, plain.cluster, 25, 40, 26, true, false, {19}, {relay}, page};
+  feed_answer complete = simple, waiting = simple;
+  complete.cluster = {"shop", cluster_id(17), timeline, "old"};
+  complete.page.kind = delivery_kind::difference;
+  complete.page.erasures = "erasures";
+  complete.page.system = system_page{20, true, "system items"};
+  complete.page.proved = 21;
+  complete.rows = fleet_receipt();
+  complete.has_system_keys = true;
+  waiting.page.kind = delivery_kind::everything;
+  waiting.awaits_upgrade = true;
+  std::vector<sample> all{request("plain", plain),
+                          request("full", full),
+                          request("closing", closing),
+                          answer("plain", simple),
+                          answer("full", complete),
+                          answer("awaits_upgrade", waiting),
+                          {"feed.items", feed_items_of(put_and_erase()), recode_feed_items}};
+  for (const auto& [name, said] : {std::pair("full", verdict::full),
+                                   {"leads", verdict::leads},
+                                   {"behind", verdict::behind},
+                                   {"other_cluster", verdict::other_cluster},
+                                   {"too_narrow", verdict::too_narrow},
+                                   {"descendant", verdict::descendant}}) {
+    feed_answer refusal;
+    refusal.said = said;
+    all.push_back(answer(std::string("refusal.") + name, refusal));
+  }
+  return all;
+}
+
+// --- docs/format/health.md, backup.md and hosts.md
+
+inline health_message health_of_a_leader() {
+  const reported_lag lag{health_time(11), 12};
+  const reported_group led{
+      group_id(2),
+      term_t(5),
+      {{node_id(1), true, true}, {node_id(2), false, true, lag, reported_fill{true, 13, 14}}}};
+  return {15, 16, health_time(17), true,
+          health_report{
+              health_time(10), {led}, {{group_id(3), lag}}, {node_id(4)}, true, {{group_id(4), node_id(2)}}}};
+}
+
+inline cluster_health health_for_clients() {
+  using std::chrono::milliseconds;
+  cluster_health h;
+  h.observer = node_id(1);
+  h.known = true;
+  h.hosts = {{node_id(1), host_liveness::live, true, milliseconds(11), 3, true, false, 12, 13, 14, 15, 16,
+              milliseconds(17), true, 18}};
+  h.partition_counts = {19, 20, 21, 22, 23};
+  h.move_counts = {24, 25, 26, 27, 28};
+  h.failure_tolerance = -1;
+  h.usage = {29, 30, 31, 32};
+  h.directory = {group_condition::under_replicated,
+                 node_id(1),
+                 true,
+                 {{node_id(1), true, replica_state::behind, 33}},
+                 4,
+                 3,
+                 2,
+                 5};
+  h.partitions = {h.directory};
+  h.moves = {{0, node_id(1), node_id(2), move_phase::copying, 34, 35, milliseconds(36), true}};
+  h.reserved_stop = node_id(2);
+  h.reservation_revision = 37;
+  return h;
+}
+
+// A partition that restarts makes this version 2 of the shard map.
+inline shard_map restarting_shard_map() {
+  const shard restarting{{{node_id(1), 0, true}, {node_id(2), 7, false}}, node_id(2), 7, true, true, 0};
+  const shard restarted{{{node_id(1), 0, true}, {node_id(2), 8, false}}, node_id(2), 9, true, false, 8};
+  return {1,
+          {{node_id(1), host_state::leaving}, {node_id(2), host_state::active}},
+          {restarting, restarted},
+          {{node_id(1), incarnation_id(101)}}};
+}
+
+inline std::string encode_backup_step(const backup_message& m) {
+  std::string bytes;
+  bounded_writer{bytes}(backup_message::current_version, m);
+  return bytes;
+}
+
+inline result<backup_message> decode_backup_step(std::string_view bytes) {
+  bounded_reader in(bytes);
+  std::uint8_t version = 0;
+  backup_message m;
+  if (!in(version, m).complete()) return in.error(errc::bad_frame, "the message");
+  return m;
+}
+
+inline std::string encode_round(const std::vector<message>& messages) {
+  round_writer round;
+  for (const message& m : messages)
+    if (!round.add(m)) return "the round refuses a message";
+  return std::string(round.take().view());
+}
+
+inline result<std::vector<message>> decode_round(std::string_view bytes) {
+  std::vector<message> messages;
+  round_reader round(bytes);
+  while (round.next_route() && round.read(messages.emplace_back(), nullptr)) continue;
+  if (!round.complete()) return failure(errc::bad_frame, "the round is malformed");
+  return messages;
+}
+
+inline std::vector<sample> host_messages() {
+  entry e{term_t(6), log_index(41), entry_type::command, shared_bytes::copy("a command"), {}};
+  e.hash = extend_chain(chain_hash(9), e.term, static_cast<std::uint8_t>(e.type), e.payload.view());
+  const auto of_group = [](message_body body) {
+    return message{{}, group_id(3), {}, {}, {}, term_t(7), std::move(body)};
+  };
+  const std::vector<message> round{of_group(append_request{position, chain_hash(9), log_index(39), {e}}),
+                                   of_group(append_ok{log_index(41)}),
+                                   of_group(commit_notice{log_index(42)})};
+  const backup_message block{backup_step::block,           11, 12, 13, 14, {position, 15}, true,
+                             shared_bytes::copy("a block")};
+  const auto encode_report = [](const health_message& m) {
+    return std::string(encode_health_message(m).view());
+  };
+  return {
+      sample_of("hosts.health_report", health_of_a_leader(), encode_report, decode_health_message,
+                growth::at_the_end),
+      sample_of("hosts.health_view", health_for_clients(), encode_health, decode_health, growth::at_the_end),
+      sample_of("hosts.shard_map", restarting_shard_map(), encode_shard_map, decode_shard_map, growth::none),
+      sample_of("hosts.backup", block, encode_backup_step, decode_backup_step, growth::none),
+      sample_of("hosts.shared_round", round, encode_round, decode_round, growth::none),
+  };
+}
+
+}  // namespace wire
