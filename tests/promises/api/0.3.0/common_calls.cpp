@@ -100,6 +100,7 @@ static void map_and_scope(confman::config_map& map) {
   const std::uint64_t before = scope.put("/w/a", "1").revision;
   const std::uint64_t after = scope.put("/w/b", "1").revision;
   static std::atomic<int> replayed{0}, seen{0};
+  static std::atomic<confman::timeline_id> timeline;
   const auto past = scope.watch("/w/", before, [](const confman::scoped_batch& batch) {
     for (const auto& change : batch.changes) replayed += change.key() == "/w/b" ? 1 : 10;
   });
@@ -109,6 +110,9 @@ static void map_and_scope(confman::config_map& map) {
   scope.put("/w/c", "1");
   job::wait_for("a scope's watches do not start where they should",
                 [] { return replayed == 11 && seen == 1; });
+  const auto labelled = scope.watch({.prefixes = {"/w/"}, .after = before},
+                                    [](const confman::scoped_batch& batch) { timeline = batch.timeline; });
+  job::wait_for("a scope's batch has no timeline", [&] { return timeline.load() == map.timeline(); });
 
   job::expect(map.diff(before, std::nullopt, "/prod/")->size() == 2,
               "diff() does not end at the current revision");

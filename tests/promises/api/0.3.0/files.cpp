@@ -105,6 +105,20 @@ void choosing() {
       "each problem has a line");
 }
 
+void other_stores() {
+  const entries rate{{"/billing/rate", "5"}};
+  const char* const etcd = R"({"header": {"cluster_id": 1, "member_id": 2, "revision": 3, "raft_term": 4},
+      "kvs": [{"key": "L2JpbGxpbmcvcmF0ZQ==", "create_revision": 2, "mod_revision": 2, "version": 1,
+               "value": "NQ=="}], "count": 1})";
+  job::expect(must(parse_document(etcd, file_format::etcd)).tree.entries == rate, "etcd's export is read");
+  const char* const consul = R"([{"key": "billing/rate", "flags": 0, "value": "NQ=="}])";
+  job::expect(must(parse_document(consul, file_format::consul)).tree.entries == rate,
+              "Consul's export is read");
+  job::expect(must(parse_document("--rate=5\n", file_format::gflags, {.reading = {.prefix = "/billing"}}))
+                      .tree.entries == rate,
+              "a gflags file is read");
+}
+
 void stored_layouts() {
   expect_export(values_tree, must(layout_from_text(R"({"version":1,"format":"yaml","entries":[
       {"path":"%2Fapi/200","names":["/api","200"],"bare_names":[1]},
@@ -143,5 +157,6 @@ int main() {
   job::within(60);
   reading_and_exporting();
   choosing();
+  other_stores();
   stored_layouts();
 }

@@ -20,4 +20,9 @@ int main() {
   confman::client({.addresses = cluster.addresses()}).put("/a", "1");
   cluster.start(first);
   job::expect(cluster[first].get("/a").has_value(), "a restarted member has caught up");
+
+  confman::local_cluster named(1, {.cluster = "shop"});
+  confman::any_config_map& only = named[1];
+  confman::client({.addresses = named.addresses(), .cluster = "shop"}).put("/a", "1");
+  job::expect(only.get("/a", confman::linearizable).has_value(), "the options apply to the members");
 }

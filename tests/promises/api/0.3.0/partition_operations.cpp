@@ -7,6 +7,7 @@
 #include <confman/restore.hpp>
 #include <confman/setting.hpp>
 
+#include <asio/use_future.hpp>
 #include <map>
 #include <memory>
 
@@ -59,8 +60,71 @@ static void use_both_spaces(confman::partitioned_map& map, const std::vector<std
   job::expect(confman::client(remote).get("/limit")->value() == "7", "a client reads the config space");
 }
 
+static void use_a_partitioned_client(confman::partitioned_map& map, const std::vector<std::string>& at) {
+  confman::client client({.addresses = at, .request_timeout = 40s});
+  const confman::partitioned_client keys(client);
+  const confman::partitioned_write_result first = keys.compare_exchange("/c/a", 0, "1");
+  job::expect(first.partition == map.partition_of("/c/a") && keys.timeline() == map.timeline(),
+              "a client's result names its partition and timeline");
+  confman::failure why;
+  keys.compare_erase("/c/a", first.revision + 1, why);
+  job::expect(why.code == errc::compare_failed, "a client's condition is checked");
+  confman::transaction both;
+  const confman::partitioned_commit_result done = keys.commit(both.put("/c/b", "2").put("/c/c", "3"));
+  job::expect(keys.get("/c/b", confman::at_least(done.versions))->value() == "2", "a client commits");
+  keys.async_put("/c/d", "4", asio::use_future).get();
+  const confman::partitioned_values some = keys.get_many({"/c/d", "/c/none"});
+  job::expect(some.entries[0] && !some.entries[1], "a client reads several keys");
+  const confman::partitioned_list page = keys.list("/c/", {.start_after = "/c/a", .limit = 2});
+  job::expect(page.entries.size() == 2 && page.more && keys.erase("/c/a").existed, "a client lists a page");
+  job::expect(keys.status(2)->id == confman::node_id(2), "a client gets a host's status");
+}
+
+static void inspect_health(confman::partitioned_map& map) {
+  confman::cluster_health health;
+  job::wait_for("the cluster is healthy", [&] { return (health = map.status().health).healthy(); });
+  job::expect(health.known && !health.cut_off && health.observer == confman::node_id(1) &&
+                  health.partition_counts.healthy == 6 && health.failure_tolerance == 0,
+              "the summary counts the partitions");
+  const confman::host_health* const second = health.find(confman::node_id(2));
+  job::expect(second && to_string(second->liveness) == "live" && second->format >= 3, "a host is described");
+  const confman::group_health& partition = health.partitions.at(0);
+  job::expect(to_string(partition.condition) == "healthy" && partition.wanted == 2 &&
+                  to_string(partition.find(partition.leader)->state) == "caught_up",
+              "a partition is described");
+  job::expect(map.metrics().cluster.has_value(), "a host's metrics have the summary");
+}
+
+// Keys of a config_map's backup go to the partitions by their prefix.
+static void restore_a_config_map(const std::string& address, const job::scratch& files) {
+  {
+    confman::config_map single(options_of(1, {address}, "single", files));
+    succeed("start", single.start());
+    succeed("ready", single.wait_until_ready(40s));
+    single.put("/k/0", "v");
+    single.put("/limit", "7");
+    succeed("backup", single.backup(files / "single.backup"));
+  }
+  const confman::options o = options_of(1, {address}, "split", files);
+  const confman::partitioning shape{.partitions = 2, .replicas = 1};
+  succeed("restore", confman::restore(files / "single.backup", o, shape, {.partitioned_prefixes = {"/k/"}}));
+  confman::partitioned_map map(o, shape);
+  succeed("start", map.start());
+  succeed("ready", map.wait_until_ready(40s));
+  job::expect(map.get("/k/0") && !map.get("/limit") && map.config().get("/limit", confman::linearizable),
+              "the prefixes divide the keys");
+  job::expect(map.async_backup(files / "split.backup", asio::use_future)
+                      .get()
+                      .versions.changes_of(map.partition_of("/k/0")) != 0,
+              "a backup reports its versions");
+  job::expect(map.drain(9, confman::forced).code == errc::not_a_member &&
+                  map.remove_host(9, confman::forced).code == errc::not_a_member &&
+                  map.cancel_removal(9).code == errc::not_a_member,
+              "an unknown host is refused");
+}
+
 int main() {
-  job::within(120);
+  job::within(240);
   const job::scratch files;
   const std::vector<std::string> at = job::addresses(3);
   const confman::partitioning shape{.partitions = 6, .replicas = 2};
@@ -72,8 +136,9 @@ int main() {
   for (const auto& [id, map] : hosts) succeed("ready", map->wait_until_ready(40s));
   confman::partitioned_map& one = *hosts[1];
   use_both_spaces(one, at);
+  use_a_partitioned_client(one, at);
 
-  job::wait_for("the cluster is healthy", [&] { return one.status().health.healthy(); });
+  inspect_health(one);
   job::expect(!one.safe_to_stop(3).safe, "a partition with two replicas needs both");
   job::expect(!confman::to_prometheus(one.metrics()).empty(), "a host has metrics");
   const confman::result<confman::partitioned_backup_result> backup = one.backup(files / "backup");
@@ -87,6 +152,14 @@ int main() {
   job::expect(report->applied && report->partitions.size() == 4, "the report names the partitions");
   for (int i = 0; i < 20; ++i) job::expect(one.put("/k/" + std::to_string(i), "w").existed, "a key survives");
   hosts.clear();
+
+  const auto recovered = confman::recover_lost_majority(
+      std::vector<std::string>{files / "old1", files / "old2"}, options_of(1, {at[0]}, "recovered", files),
+      {.partitions = 2, .replicas = 1}, confman::lost_writes::i_know_that_acknowledged_writes_may_be_lost);
+  succeed("recover_lost_majority", recovered.error());
+  job::expect(recovered->partitions.size() == 6 && recovered->config.from && recovered->keys >= 21,
+              "the survivors have both spaces");
+  restore_a_config_map(at[1], files);
 
   const confman::options anew = options_of(1, {at[0]}, "new", files);
   const confman::partitioning smaller{.partitions = 2, .replicas = 1};

@@ -2,6 +2,7 @@
 #include <confman/client.hpp>
 #include <confman/confman.hpp>
 #include <confman/reader.hpp>
+#include <confman/scope.hpp>
 #include <confman/setting.hpp>
 
 #include <atomic>
@@ -71,6 +72,9 @@ int main() {
   job::expect(misspelt.code == errc::bad_value && has(misspelt.what, "/billing/timeout"), misspelt.what);
   job::expect(check_put(map, "/billing/quota", "9").code == errc::bad_value,
               "a staged setting needs a rollout");
+  confman::transaction relative;
+  job::expect(map.scope("/billing").check(relative.put("/timeout", "5oo")).code == errc::bad_value,
+              "a scope checks its own keys");
   {
     confman::client client({.addresses = {one.options.members[1]}, .request_timeout = 30s});
     std::error_code code;
