@@ -14,6 +14,7 @@ JSON_TYPES = {
 }
 # Scripts compare these fields with fixed words.
 ENUMERATED_FIELDS = {"check", "code", "kind", "result", "role", "type"}
+ENUMERATED_FIELDS |= {"condition", "liveness", "phase", "source", "state"}
 FREE_LABELS = {"peer", "version"}
 
 

@@ -108,11 +108,38 @@ class Processes:
             log = (self.directory / f"{member}.log").read_text(errors="replace")[-1500:]
             raise CannotObserve(f"Member {member} does not serve ({error}). Its log says:\n{log}") from error
 
+    def run_in_background(self, number, command):
+        with open(self.directory / f"{number}.log", "ab") as log:
+            server = self.spawn(["bash", "-c", f"exec {command}"], stdout=log, stderr=log)
+        self.servers[number], self.variables[f"PID{number}"] = server, str(server.pid)
+
+    def repeat(self, command):
+        """Repeats the command until it succeeds, and returns its last output."""
+        last = []
+
+        def succeeds():
+            last[:] = self.run("bash", "-c", command)
+            return last[0] == 0
+
+        try:
+            eventually(succeeds, command)
+        except Wrong as error:
+            raise CannotObserve(f"It never succeeded. Its last output was:\n{last[1]}{last[2]}") from error
+        return last[1]
+
     def start(self, member, flags):
-        with open(self.directory / f"{member}.log", "ab") as log:
-            server = self.spawn(["bash", "-c", f"exec confmand {flags}"], stdout=log, stderr=log)
-        self.servers[member], self.variables[f"PID{member}"] = server, str(server.pid)
+        self.run_in_background(member, f"confmand {flags}")
         self.wait_for(member, "/healthz")
+
+    def start_alone(self, flags):
+        """Reads of a cluster with one member never lag behind its writes."""
+        self.start(
+            1,
+            "--id 1 --members 1=$PEER1 --http $HTTP1 --directory data1 --cluster surface "
+            f"--election-ms 4000 --request-timeout-ms {PATIENCE}000 {flags}",
+        )
+        self.wait_for(1, "/readyz")
+        self.variables["CONFMAN_ADDRESS"] = self.variables["PEER1"]
 
     def start_cluster(self, flags):
         """Member 1 leads. The long election timeout keeps it so on a busy machine."""

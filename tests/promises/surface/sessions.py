@@ -70,11 +70,21 @@ def run_step(processes, step):
         return help_step(processes, rest)
     if verb == "print":
         return shell_step(processes, rest, lambda text: {f"prints {line}" for line in text.splitlines()})
+    if verb == "metrics":
+        return shell_step(processes, rest, outputs.metric_facts)
+    if verb == "repeat":
+        output = processes.repeat(rest)
+        return Observation({"succeeds"} | outputs.json_facts(output)), output
     if verb == "start-cluster":
         processes.start_cluster(rest)
+    elif verb == "start-alone":
+        processes.start_alone(rest)
     elif verb == "start":
         member, _, flags = rest.partition(" ")
         processes.start(int(member), flags)
+    elif verb == "background":
+        number, _, command = rest.partition(" ")
+        processes.run_in_background(int(number), command)
     elif verb == "await":
         processes.wait_for(int(rest), "/readyz")
     else:

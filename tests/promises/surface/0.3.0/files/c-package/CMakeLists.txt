@@ -1,0 +1,5 @@
+cmake_minimum_required(VERSION 3.25)
+project(user C)
+find_package(confman 0.3 REQUIRED COMPONENTS c)
+add_executable(billing ../billing.c)
+target_link_libraries(billing PRIVATE confman::c)

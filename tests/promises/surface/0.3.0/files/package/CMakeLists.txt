@@ -1,0 +1,8 @@
+cmake_minimum_required(VERSION 3.25)
+project(user CXX)
+find_package(confman 0.3 REQUIRED COMPONENTS node c)
+foreach(target IN ITEMS node c)
+  if(TARGET confman::${target})
+    message(STATUS "target confman::${target}")
+  endif()
+endforeach()
