@@ -47,7 +47,7 @@ build_release() {  # version
     tar -xf "$at/src.tar" -C "$at/src" &&
     logged "$at/log" cmake -S "$at/src" -B "$at/build" "${cheaply[@]}" "${options[@]}" \
       -DCONFMAN_BUILD_TESTS=OFF -DCONFMAN_BUILD_BENCHMARKS=OFF -DCONFMAN_SIM=OFF -DCONFMAN_CHECK=OFF \
-      -DCONFMAN_WARNINGS_AS_ERRORS=OFF -DCMAKE_EXE_LINKER_FLAGS_DEBUG=-s &&
+      -DCONFMAN_C=OFF -DCONFMAN_WARNINGS_AS_ERRORS=OFF -DCMAKE_EXE_LINKER_FLAGS_DEBUG=-s &&
     logged "$at/log" cmake --build "$at/build" --parallel "$jobs" --target "${targets[@]}" &&
     logged "$at/log" cmake --install "$at/build" --prefix "$at/prefix" &&
     mv "$at/build/examples/cluster/confmand" "$at/confmand" &&
