@@ -167,6 +167,7 @@ static void compare_other_numbers(void) {
 }
 
 // These are the layouts of a 64-bit system.
+// NOLINTBEGIN(bugprone-sizeof-expression): Some fields are pointers.
 static void compare_layouts(void) {
   FIELD(confman_setting_options, size, 0, 8);
   FIELD(confman_setting_options, group, 8, 8);
@@ -211,6 +212,7 @@ static void compare_layouts(void) {
   FIELD(confman_watch_options, timeline, 32, 8);
   SIZE(confman_watch_options, 40);
 }
+// NOLINTEND(bugprone-sizeof-expression)
 
 int main(void) {
   compare_error_codes();

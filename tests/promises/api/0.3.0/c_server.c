@@ -1,10 +1,10 @@
 // A C99 server calls every function of the C API, as a member, a reader and a client.
 #include <confman/confman.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 // A binary of 0.3.0 passes this size of a struct, even after a later release has appended fields.
@@ -31,8 +31,7 @@ static void expect_that(int holds, const char* what) {
 }
 
 static void short_pause(void) {
-  const struct timespec ten_ms = {0, 10000000};
-  nanosleep(&ten_ms, NULL);
+  poll(NULL, 0, 10);
 }
 
 static void observe(enum observation which, uint64_t value) {
