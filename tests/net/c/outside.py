@@ -178,9 +178,15 @@ def case_boost_included_first():
 
 def case_any_header_follows_boost():
     """Each of these headers leads to Asio's executors in its own way. The preprocessor shows a clash."""
-    for header in ('transport/tcp_transport', 'transport/loopback_transport', 'conformance/transport',
-                   'api/watch/watching', 'api/watch/watch_reader', 'api/locks/held_lock',
-                   'api/features/live_settings'):
+    for header in (
+        'transport/tcp_transport',
+        'transport/loopback_transport',
+        'conformance/transport',
+        'api/watch/watching',
+        'api/watch/watch_reader',
+        'api/locks/held_lock',
+        'api/features/live_settings',
+    ):
         text = f'#include <utility>\n#include <boost/asio/io_context.hpp>\n#include <confman/{header}.hpp>\n'
         output = passes('clang++', '-std=c++20', '-Iinclude', '-xc++', '-E', '-P', '-', text=text)
         assert output.count('\nnamespace asio_prefer_fn') <= 1, header
