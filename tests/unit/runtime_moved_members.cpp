@@ -103,12 +103,21 @@ TEST_CASE("two that claim one address get none of it; two that have swapped thei
   CHECK(a.of(2) == "host:1");
 }
 
-TEST_CASE("nothing flaps: an address that was replaced isn't put back, by whomever it was replaced") {
+TEST_CASE("a member may move, move back, and move again") {
+  addressed a;
+  for (const char* const address : {"other:3", "host:3", "other:3"}) {
+    a.c[1]->heard_at(node_id(3), address);
+    a.c.tick(3);
+    CHECK(a.of(3) == address);
+  }
+}
+
+TEST_CASE("nothing flaps: an address that was left twice, or that a person replaced, isn't put back") {
   addressed a;
   for (int i = 0; i < 10; ++i) {
     a.c[1]->heard_at(node_id(3), i % 2 == 0 ? "other:3" : "host:3");
     a.c.tick(3);
-    CHECK(a.of(3) == "other:3");
+    if (i >= 2) CHECK(a.of(3) == "other:3");
   }
   a.set({{3, "third:3"}});  // a person knows better
   a.c[1]->heard_at(node_id(3), "other:3");

@@ -232,7 +232,12 @@ CONFMAN_DECL void moved_members::follow(const configuration& members, tick_count
   for (const auto& [id, address] : addresses_) {
     const member* known = members.find_member(id);
     if (known && known->address == address) continue;
+    const auto seen = heard_.find(id);
+    const bool has_moved = known != nullptr && seen != heard_.end() && seen->second.address == known->address;
     heard_.erase(id);
+    // A member that has moved by itself may move back. Only an address that is left twice suggests flapping,
+    // so the first departure is recorded without an id, and prevents nothing.
+    if (has_moved && replaced_.insert_or_assign({node_id(), address}, now).second) continue;
     if (known) replaced_[{id, address}] = now;
   }
   addresses_.clear();
