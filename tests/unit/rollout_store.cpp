@@ -38,6 +38,30 @@ TEST_CASE("rollout store: the promotion changes all keys in one revision, with t
   CHECK_FALSE(abort_rollout(w.at(), id, "bob"));
 }
 
+TEST_CASE("rollout store: a later write of a struct's own key aborts the rollout of its field") {
+  world w(3, 2);
+  const std::uint64_t id = w.begin("/m/x", "2", plan_of("1", 20s));
+  w.put("/m/y", "3");
+  w.step();
+  CHECK(w.of(id).state == phase::running);
+  w.put("/m", "{}");
+  SUBCASE("the controller notices it") {
+    w.step();
+  }
+  SUBCASE("an operator tries to promote it") {
+    REQUIRE_FALSE(w.commit_some(promote_rollout(w.at(), id, "bob")));
+  }
+  CHECK(w.of(id).state == phase::aborted);
+  CHECK(w.of(id).reason == "a later write has set '/m', which hides '/m/x'");
+  CHECK(w.value("/m/x") == "(absent)");
+
+  // The fields can still replace the value of the own key.
+  transaction t;
+  const std::uint64_t split = w.begin(t.erase("/m").put("/m/x", "2"), plan_of("1"));
+  REQUIRE_FALSE(w.commit_some(promote_rollout(w.at(), split, "bob")));
+  CHECK(w.of(split).state == phase::promoted);
+}
+
 TEST_CASE("rollout store: a promotion never overwrites a later write") {
   for (const char* key : {"/a", "/other", "/guard"}) {
     world w(3, 2);

@@ -76,13 +76,28 @@ CONFMAN_DECL bool predates_restore(const surroundings& at, const running_rollout
   return differs(one.stored.cluster, at.cluster.cluster) || differs(one.stored.timeline, at.cluster.timeline);
 }
 
+// The own key of a struct or map hides the keys below it, so the canaries no longer test such a candidate.
+[[nodiscard]] inline std::optional<std::string> hidden_candidate(const surroundings& at,
+                                                                 const running_rollout& one) {
+  const record* const payload = find_system(at.view, record_key(payload_prefix, one.stored.shown.id));
+  if (payload == nullptr) return {};
+  for (const stored_change& next : one.payload.candidates)
+    for (const auto* const setting : at.catalogs.settings_over(next.key)) {
+      const record* const own = at.view.find(setting->first);
+      if (own != nullptr && own->modify_revision() > payload->modify_revision())
+        return "a later write has set " + detail::quoted(setting->first, max_key_bytes) + ", which hides " +
+               detail::quoted(next.key, max_key_bytes);
+    }
+  return {};
+}
+
 CONFMAN_DECL std::optional<std::string> reason_to_abort(const surroundings& at, const running_rollout& one) {
   if (one.damaged) return "its records are damaged";
   if (predates_restore(at, one)) return "the cluster has been restored from a backup since the start";
   if (one.stored.shown.planned.trial_only) return {};
   if (const auto key = changed_key(at.view, one.payload))
     return "a later write has changed " + detail::quoted(*key, max_key_bytes);
-  return {};
+  return hidden_candidate(at, one);
 }
 
 [[nodiscard]] inline std::optional<transaction> end_by_hand(const surroundings& at, std::uint64_t id,
