@@ -83,6 +83,12 @@ def settings_are_listed_and_writes_are_validated(c):
         refusal(c.ask(2, "PUT", "/v1/kv/shop/timeout", b"9" * (1 << 20)))
         kind, message = refusal(c.ask(1, "PUT", "/v1/kv/shop/timeuot", b"5s"))
         require(kind == "unknown_key" and "/shop/timeout" in message, kind, message)
+        for query, status in ("?dry_run=1", 200), ("", 201):
+            (warning,) = (
+                c.ask(1, "PUT", "/v1/kv/shopp/timeout" + query, b"5s").expect(status).json()["warnings"]
+            )
+            require(warning["kind"] == "unknown_key" and "/shop/timeout" in warning["text"], warning)
+        c.ask(1, "DELETE", "/v1/kv/shopp/timeout").expect(200)
         equal(
             c.ask(1, "PUT", "/v1/kv/shop/timeout?dry_run=1", b"6s").expect(200).json(),
             {"dry_run": True, "settings": ["/shop/timeout"], "needs_trial": False},
