@@ -11,6 +11,7 @@
 #include <cstring>
 #include <optional>
 #include <thread>
+#include <utility>
 
 #include "child.hpp"
 #include "exit_code.hpp"
@@ -114,6 +115,11 @@ bool is_to_pass_on(const caught_signal& signal) {
   return signal.number != 0 && signal.number != SIGCHLD && !signal.from_terminal;
 }
 
+// A process that has left the group has missed the hangup.
+void pass_on(const caught_signal& signal, pid_t process) {
+  if (!signal.group_hangup || ::getpgid(process) != ::getpgrp()) ::kill(process, signal.number);
+}
+
 void signal_descendants(int signal) {
   for (const pid_t process : running_descendants()) ::kill(process, signal);
 }
@@ -139,7 +145,8 @@ bool only_daemons_remain() {
 [[noreturn]] void run_guard(pid_t worker) {
   std::optional<int> how;
   while (collect_children(worker, how) && !how) {
-    if (const caught_signal signal = next_signal(20ms); is_to_pass_on(signal)) ::kill(worker, signal.number);
+    if (const caught_signal signal = next_signal(20ms); is_to_pass_on(signal))
+      signal_worker(worker, signal.number);
     track_descendants();
   }
   if (how && WIFEXITED(*how)) ::_exit(status_of(*how));
@@ -199,19 +206,22 @@ void throw_if_interrupted() {
 child_end run_child(const std::vector<std::string>& command, const std::vector<std::string>& variables,
                     std::string_view kept, const std::function<permission()>& may_run) {
   keep_orphans();
+  caught_signal early = next_signal(0ms);
+  early.group_hangup = false;  // The command was not in the group yet.
   const pid_t child = start(command, variables);
   std::optional<int> how;
   bool lost = false, told_to_end = false;
   for (int kills = 0, waits = 0; kills < most_kills;) {
-    const caught_signal signal = next_signal(20ms);
+    const caught_signal signal = early.number != 0 ? std::exchange(early, {}) : next_signal(20ms);
     told_to_end |= signal.number == SIGINT || signal.number == SIGQUIT || signal.number == SIGTERM;
     if (how) {
       // Background jobs of a shell script ignore Ctrl-C, and daemons never receive it.
       if (signal.from_terminal) signal_descendants(SIGTERM);
-      if (is_to_pass_on(signal)) signal_descendants(signal.number);
+      if (is_to_pass_on(signal))
+        for (const pid_t process : running_descendants()) pass_on(signal, process);
     } else if (is_to_pass_on(signal)) {
       (void)running_descendants();  // see track_descendants()
-      ::kill(child, signal.number);
+      pass_on(signal, child);
     }
     const bool has_children = collect_children(child, how);
     track_descendants();

@@ -15,9 +15,12 @@ inline constexpr int held_signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1
 struct caught_signal {
   int number = 0;              // 0: none came
   bool from_terminal = false;  // which sends it to the whole process group
+  bool group_hangup = false;   // The parent has passed its terminal's hangup to the whole process group.
 };
 // Waits at most `time` for one of the signals that are held.
 [[nodiscard]] caught_signal next_signal(std::chrono::milliseconds time);
+// Sends a signal to a child that calls next_signal(), which does not take it for a `group_hangup`.
+void signal_worker(pid_t worker, int signal);
 
 // Before the command starts: lets running_descendants() find as many processes as the system can.
 void keep_orphans();

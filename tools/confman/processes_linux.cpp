@@ -44,7 +44,13 @@ caught_signal next_signal(std::chrono::milliseconds time) {
   if (::sigtimedwait(&held, &info, &limit) <= 0) return {};
   const bool from_terminal = info.si_code == SI_KERNEL;
   if (from_terminal && info.si_signo == SIGHUP && ::getsid(0) == ::getpid()) pass_hangup_to_group();
-  return {info.si_signo, from_terminal};
+  const bool group_hangup = info.si_signo == SIGHUP && info.si_code == SI_USER && info.si_pid == ::getppid();
+  return {info.si_signo, from_terminal, group_hangup};
+}
+
+// The receiver sees SI_QUEUE instead of SI_USER.
+void signal_worker(pid_t worker, int signal) {
+  if (::sigqueue(worker, signal, sigval{}) != 0) ::kill(worker, signal);
 }
 
 // Orphans become children of this process, so /proc shows all of the family.

@@ -90,6 +90,10 @@ caught_signal next_signal(std::chrono::milliseconds time) {
   return {};
 }
 
+void signal_worker(pid_t worker, int signal) {
+  ::kill(worker, signal);
+}
+
 void keep_orphans() {}  // macOS can't
 
 // macOS sends no signal at a parent's death. The guard is a grandchild, so that the command never finds a

@@ -1,6 +1,7 @@
 """confman lock, and what else waits for a time to run out."""
 import os
 import signal
+import sys
 
 from harness import PATIENCE, equal, eventually, next_line, require
 
@@ -63,6 +64,30 @@ def case_a_hangup_of_the_terminal_ends_the_command(c):
         equal(shown.process.wait(PATIENCE), 128 + signal.SIGHUP)
     c("lock", "/hangup/l", code=1)
     eventually(lambda: c.value("/hangup/k") is None, "the key is withdrawn")
+
+
+COUNT_HANGUPS = """
+import os, signal, sys
+wanted = {signal.SIGHUP, signal.SIGUSR1}
+signal.pthread_sigmask(signal.SIG_BLOCK, wanted)
+if sys.argv[1] == "apart":
+    os.setpgid(0, 0)
+os.write(1, b"running")
+count = 0
+while signal.sigwait(wanted) == signal.SIGHUP:
+    count += 1
+    open(sys.argv[1], "w").close()
+os._exit(count)
+"""
+
+
+def case_the_command_gets_a_hangup_once(c):
+    for group in "together", "apart":
+        shown = c.terminal("lock", "/once", "--", sys.executable, "-c", COUNT_HANGUPS, group)
+        os.close(shown.expect("running").master)
+        eventually(lambda group=group: os.path.exists(c.path(group)), "the hangup arrives")
+        shown.process.send_signal(signal.SIGUSR1)
+        equal(shown.process.wait(PATIENCE), 1)
 
 
 def case_the_command_ends_with_confman(c):
