@@ -2,6 +2,7 @@
 #include <string>
 #include <utility>
 
+#include "confman/detail/watch/watch_events.hpp"
 #include "reader/feed_world.hpp"
 
 namespace feed_test {
@@ -23,6 +24,7 @@ int failed_watches(world& w, process& r, duration time) {
   (void)w.within(time, [&] {
     if (const failure why = hub.take(id).error) {
       CHECK((why.code == errc::compacted && why.what.find("restart this process") != std::string::npos));
+      CHECK(confman::detail::watch_ended("the watch", why, 1).what.ends_with(why.what));
       ++errors;
       hub.remove(std::exchange(id, *hub.add(watch_options{.prefixes = {"/"}}, {}, {})));
     }

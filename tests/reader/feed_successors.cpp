@@ -196,6 +196,22 @@ TEST_CASE("successor: a reader follows no cluster that lacks the declaration or 
   CHECK(r.told(reader_event::other_history) == 1);
 }
 
+TEST_CASE("successor: a reader that waits for a configured address says that it will follow by itself") {
+  disaster d;
+  process& other = d.w.add_member("learned", {}, {}, before_restore);
+  d.w.introduce({&other, &d.old});
+  process& r = d.w.add_reader("r", from({"m"}));
+  d.w.run(1s);
+  d.w.kill(other);
+  d.restore(after_restore, "learned");
+  REQUIRE(d.w.within(20s, [&] { return r.core->status().problem.code == errc::wrong_cluster; }));
+  const std::string advice = r.core->status().problem.what;
+  CHECK(advice.find("follows by itself") != std::string::npos);
+  CHECK(advice.find("restart this process") == std::string::npos);
+  d.w.add_member("m", {}, {}, after_restore);
+  CHECK(d.w.within(20s, [&] { return r.core->cluster() == after_restore; }));
+}
+
 TEST_CASE("successor: a reader refuses one that reuses its revisions, and says what to do") {
   disaster d;
   process& r = d.w.add_reader("r", from({"m"}));

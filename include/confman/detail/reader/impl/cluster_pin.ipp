@@ -87,6 +87,7 @@ CONFMAN_DECL failure reader_core::check_cluster(const link& from, const feed_ans
   if (is_successor(theirs)) {
     const std::string belongs =
         "belongs to " + cluster_in_words(theirs) + ", which replaces this reader's cluster, ";
+    // note() recognizes the last words.
     if (!is_configured(from.address))
       return refused(
           mismatch_code(from.address, errc::wrong_cluster),
@@ -141,6 +142,7 @@ CONFMAN_DECL void reader_core::report_other_history(instant now) {
 
 CONFMAN_DECL void reader_core::end_history(instant when) {
   if (history_end_ || mirror_.revision() == 0) return;
+  // watch_ended() recognizes the first words.
   history_end_ = history_end{{errc::compacted, "this reader gets no more changes: " + problem_.what}, when};
 }
 

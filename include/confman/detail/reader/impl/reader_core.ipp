@@ -306,7 +306,12 @@ CONFMAN_DECL void reader_core::note(const failure& why) {
   };
   if (weight(why) < weight(problem_)) return;
   problem_ = why;
-  if (weight(why) == 3 && mirror_.revision() != 0)
+  // After a restore, a reader below a relay may reach a member before its relay has followed.
+  if (weight(why) == 3 && why.what.ends_with("reader_options.addresses confirms that"))
+    problem_.what +=
+        ". It follows by itself as soon as one of them, such as a relay, has the new cluster's state. If "
+        "none of them will, correct those addresses and restart the reader";
+  else if (weight(why) == 3 && mirror_.revision() != 0)
     problem_.what +=
         ". A reader never returns to an older revision, so it keeps its state. If the address is wrong, "
         "correct it. If the cluster was restored or bootstrapped again, restart this process; if you set "

@@ -26,6 +26,8 @@ CONFMAN_DECL failure watch_ended(const std::string& name, const failure& why, st
   if (why.code == errc::watch_lagged)
     text = "the program consumed the changes too slowly, and the watch's buffer overflowed; " + resume +
            ", or raise watch_buffer_changes and watch_buffer_bytes" + prevent;
+  else if (why.code == errc::compacted && why.what.starts_with("this reader gets no more changes"))
+    text = why.what;  // No new watch would help, and the reader has named the remedy.
   else if (why.code == errc::compacted)
     text =
         "the watch's next changes are no longer available; read the keys again, and start a new watch after "
