@@ -148,6 +148,29 @@ TEST_CASE("client of hosts: an idle watch keeps up with other keys, and one that
   CHECK(resyncs.all().front());
 }
 
+TEST_CASE("client of hosts: the host does not report the end of a client's watch") {
+  collected<std::string> ends;
+  served_hosts hosts(1, 1, [&ends](options& o) {
+    o.watch_history_changes = 1;
+    o.on_log = [&ends](const event& e) {
+      if (e.what.starts_with("a watch has ended")) ends.add(e.what);
+    };
+  });
+  hosts.start_founders();
+  client c(hosts.at(1));
+  const partitioned_client keys(c);
+  const version_vector old = keys.put("/a", "0").versions;
+  for (int i = 0; i < 5; ++i) hosts[1].put("/a", "1");
+  const told compacted, refused;
+  const client_watch late =
+      keys.watch({.keys = {"/a"}, .after = old, .every_change = true}, compacted.function());
+  CHECK(compacted.ends_with(errc::compacted));
+  // An event about the client's watch would precede this one.
+  const partitioned_watch own = hosts[1].watch({.keys = {"no path"}}, refused.function());
+  REQUIRE(ends.reaches(1));
+  CHECK_HAS(ends.all().front(), "no path");
+}
+
 TEST_CASE("client of hosts: a partition without a majority does not stop the others") {
   served_hosts hosts(3, 1, [](options& o) { o.request_timeout = 300ms; });
   hosts.start_founders();

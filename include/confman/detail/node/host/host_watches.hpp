@@ -231,10 +231,13 @@ class watch_service {
     merger_.answered(from, std::get<watch_answer>(std::move(m)), now());
   }
   void deliver(std::uint64_t id, partitioned_batch&& batch) {
-    if (batch.error && batch.error.code != errc::stopped) to_.warn(ended_watch(batch.error));
     const auto at = watchers_.find(id);
     if (at == watchers_.end()) return;
     const std::shared_ptr<watch_receiver> watcher = at->second.lock();
+    // A client reports the end of its watch itself.
+    if (batch.error && batch.error.code != errc::stopped &&
+        dynamic_cast<const partitioned_watcher*>(watcher.get()) != nullptr)
+      to_.warn(ended_watch(batch.error));
     if (batch.error) forget(id);
     if (watcher) watcher->deliver(std::move(batch));
   }
