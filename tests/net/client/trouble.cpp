@@ -274,7 +274,9 @@ TEST_CASE("client: what no retry cures is told with its cause") {
 
   const faulty_relay old(cluster.address(1), fault::hang_up), web(cluster.address(1), fault::speak_http);
   CHECK_ENDS(refusal(behind(old)), errc::protocol_mismatch);
-  CHECK_HAS(refusal(behind(old)).what, "0.1.0");
+  const std::string mute = refusal(behind(old)).what;
+  CHECK_HAS(mute, "0.1.0");
+  CHECK_HAS(mute, "may have stopped");
   CHECK_ENDS(refusal(patient({web.address(), closed_port()})), errc::bad_frame);
   CHECK_ENDS(refusal(patient({closed_port()})), errc::unreachable);
   for (int i = 0; i < 4; ++i)

@@ -67,8 +67,8 @@ CONFMAN_DECL void member_link::broken(failure why) {
   if (heard_ || member.met) return lose({errc::unreachable, why.what});
   // Once, that may be a member that is stopping.
   const std::string mute =
-      "the server closed the connection without responding: check that it runs confman 0.2.0 or later (0.1.0 "
-      "serves no clients)";
+      "the server closed the connection without responding: it may have stopped or crashed. If it is "
+      "running, check that it has confman 0.2.0 or later (0.1.0 serves no clients)";
   lose({member.why.what == mute && !may_be_starting ? errc::protocol_mismatch : errc::unreachable, mute});
 }
 
