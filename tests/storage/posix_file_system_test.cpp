@@ -56,6 +56,9 @@ TEST_CASE("a failure names the operation, the path, the reason and what to do") 
   REQUIRE(fs.open_file(dir / "file", open_mode::create));
   CHECK(fs.make_directory(dir / "file").code == make_error_code(errc::storage_failed));
   CHECK(fs.make_directory(dir / "file/below").code == make_error_code(errc::storage_failed));
+  REQUIRE_FALSE(fs.make_directory(dir / "folder"));
+  CHECK(fs.open_file(dir / "folder", open_mode::existing).error().what.ends_with("move it away"));
+  CHECK(fs.rename(dir / "file", dir / "folder").what.ends_with("move it away"));
   result<posix_file_system::file> full = fs.open_file("/dev/full", open_mode::existing);
   if (!full) return;  // a system without it
   const std::string_view piece = "x";

@@ -44,6 +44,9 @@ inline std::string disk_advice(int error) {
       return "the file or directory is missing: check the configured data directory";
     case ENOTDIR:
       return "part of the path is a file, not a directory: choose another data directory";
+    case EISDIR:
+    case ESPIPE:
+      return "a directory or pipe has the name of a file that confman needs: move it away";
     case EMFILE:
       return "raise the limit of open files (ulimit -n)";
     case ENFILE:
