@@ -88,6 +88,9 @@ void check_count(const command_usage& command, const std::vector<std::string>& a
     wrong_usage(fmt::format("{} is missing. {}, as in: confman {}", command.argument(arguments.size()), usage,
                             example));
   }
+  if (command.name == "export" && arguments.size() == 2)
+    wrong_usage(fmt::format("unexpected extra argument {}: to write a file, put --output before its name. {}",
+                            excerpt(arguments[1]), usage));
   if (arguments.size() > command.most_arguments())
     wrong_usage(fmt::format("unexpected extra argument {}; quote arguments that contain spaces. {}",
                             excerpt(arguments[command.most_arguments()]), usage));

@@ -171,6 +171,12 @@ imported_file read_import(const invocation& asked) {
 // A dump of / by release 0.2.0 has the layout records as ordinary keys, which would not fit the new
 // revisions.
 void leave_out_records(files::file_document& document) {
+  const auto is_reservation = [&](const files::file_entry& entry) {
+    return entry.key == detail::stop_reservation_key && is_hidden(entry.key, document.tree.prefix);
+  };
+  if (std::erase_if(document.tree.entries, is_reservation) != 0)
+    document.notes.push_back(fmt::format("leaving out {}, which only `confman hosts can-stop` writes",
+                                         detail::stop_reservation_key));
   const std::size_t count = std::erase_if(document.tree.entries, [&](const files::file_entry& entry) {
     return is_hidden(entry.key, document.tree.prefix);
   });

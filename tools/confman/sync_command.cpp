@@ -56,6 +56,8 @@ sync_request sync_request_of(const invocation& asked) {
     wrong_usage("a folder can't be replaced atomically: choose a --format that is one file, such as json");
   wanted.format = format_of_export(asked, wanted.path);
   wanted.reload.assign(words.begin() + 2, words.end());
+  if (!wanted.reload.empty() && wanted.reload.front().empty())
+    wrong_usage("the command after -- is empty: name a program, or leave out the -- and what follows it");
   if (asked.has("check")) wanted.check = command_words_of(asked.text("check"), "--check");
   if (std::ranges::count(wanted.check, wanted.path) != 0)
     tell(fmt::format(

@@ -182,6 +182,8 @@ def case_a_typed_dump_carries_types(c):
     # Release 0.2.0 exports the records of / as ordinary keys.
     lines = [{"confman_dump": 1, "directory": "/"}, {"key": ROOT + "/du/0", "value": "x"}, {"end": True}]
     c("import", "-", "--yes", stdin="\n".join(map(json.dumps, lines))).says("leaving out 1 key")
+    lines[1] = {"key": "/.confman-stop", "value": "host 1"}
+    c("import", "-", "--yes", stdin="\n".join(map(json.dumps, lines))).says("leaving out /.confman-stop")
     same(typed(c, "/du/"), APP)
 
 

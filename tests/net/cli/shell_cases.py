@@ -34,6 +34,8 @@ def case_mistakes(c):
     c("get", "billing/rate", code=2).says("did you mean /billing/rate?")
     c("import", "/billing/", "app.yaml", code=2).says("Usage: confman import FILE [DIRECTORY]")
     c("export", "app.yaml", code=2).says("--output app.yaml")
+    c("export", "/billing/", "app.yaml", code=2).says("put --output before")
+    c("sync", "/billing/", "app.yaml", "--once", "--", "", code=2).says("the command after -- is empty")
     c("put", "/rate=5", code=2).says("put KEY VALUE")
     c("status", "-a", "http://" + c.addresses[1], code=2).says("HTTP")
     c("completion", "tcsh", code=2).says("bash, zsh and fish")
