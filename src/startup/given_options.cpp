@@ -123,12 +123,6 @@ std::string meant_by(std::string_view name, program_kind program) {
   return nearest.name();
 }
 
-std::string_view without_blanks(std::string_view text) {
-  constexpr std::string_view blanks = " \t\r\n";
-  text.remove_prefix(std::min(text.size(), text.find_first_not_of(blanks)));
-  return text.substr(0, text.find_last_not_of(blanks) + 1);
-}
-
 // Returns whether the path has a part such as ~ or ${HOME} that is not the name of an existing file.
 bool needs_a_shell(const std::string& path) {
   const result<std::filesystem::path> whole = to_path(path);
@@ -211,10 +205,10 @@ std::uint64_t given_option::number(std::string_view part, std::uint64_t least, s
 
 std::vector<std::string> given_option::items() const {
   std::vector<std::string> all;
-  for (std::string_view rest = without_blanks(value); !rest.empty();) {
+  for (std::string_view rest = strip_spaces(value); !rest.empty();) {
     const std::string_view item = rest.substr(0, rest.find(','));
     rest.remove_prefix(std::min(rest.size(), item.size() + 1));
-    all.emplace_back(without_blanks(item));
+    all.emplace_back(strip_spaces(item));
   }
   return all;
 }
@@ -313,7 +307,7 @@ void given_options::add_environment(const std::map<std::string, std::string>& va
                             variable_of(meant) + "?");
       continue;
     }
-    const std::string value(without_blanks(written));  // A file of variables may leave line ends in them.
+    const std::string value(strip_spaces(written));  // A file of variables may leave line ends in them.
     // An empty variable counts as unset, as it does for the command line.
     const bool is_unset = value.empty() && (!known->has(is_secure) || known->has(of_shell));
     if (is_unset || name == "check" || (ignores_shell && known->has(of_shell))) continue;

@@ -3,7 +3,9 @@
 
 #include <cstdio>
 #include <filesystem>
+#include <optional>
 #include <utility>
+#include <vector>
 
 #include "confman/detail/platform/log_line.hpp"
 #include "confman/detail/platform/path.hpp"
@@ -43,12 +45,19 @@ void tell(const option_sources& from, const given_options& given, severity how, 
 
 template <class Options, class Read>
 result<Options> read_with(const option_sources& from, Read read) {
+  std::optional<given_options> parsed;
   try {
-    const given_options given(from, program_kind::host);
+    const given_options& given = parsed.emplace(from, program_kind::host);
     for (const std::string& warning : given.warnings()) tell(from, given, severity::warning, warning);
     return read(given);
   } catch (const failure_exception& refused) {
-    return failure(refused.code(), reworded(refused.what(), program_kind::host));
+    // The message names the flag of an option that was given as one, and otherwise its variable.
+    std::vector<term> flags;
+    for (const term& field : option_terms) {
+      const given_option* const one = parsed ? parsed->find(field.ours) : nullptr;
+      if (one != nullptr && one->layer == option_layer::flags) flags.push_back({field.theirs, one->source});
+    }
+    return failure(refused.code(), reworded(refused.what(), program_kind::host, flags));
   }
 }
 

@@ -86,6 +86,7 @@ TEST_CASE_FIXTURE(option_reading, "options: the user can force the kind") {
   CHECK(read(stateful_set, {"--confman-kind=reader"})->kind == node_kind::reader);
   check_says(refusal({{"CONFMAN_KIND", "member"}, {"CONFMAN_HOST_NAME", "desk"}}), "CONFMAN_ID is missing");
   check_says(refusal({{"CONFMAN_ID", "9"}}), "CONFMAN_ID is 9, which is not in CONFMAN_MEMBERS");
+  check_says(refusal({}, {"--confman-id", "9"}), "--confman-id is 9, which is not in CONFMAN_MEMBERS");
   const node_config visitor = *read({{"CONFMAN_ADDRESS", "a, b:1"}, {"CONFMAN_PREFIX", "/billing/"}});
   CHECK(visitor.reader.addresses == std::vector<std::string>{"a:7401", "b:1"});
   CHECK(visitor.reader.cluster.empty());
