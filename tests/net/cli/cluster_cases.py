@@ -10,7 +10,7 @@ import subprocess
 import time
 
 from harness import PATIENCE, equal, eventually, free_port, next_line, require
-from waits import until_it_says
+from waits import until_it_prints, until_it_says
 
 
 def problems(c, check):
@@ -278,8 +278,9 @@ def case_tls(c):
         eventually(lambda: s("status", code=None).code == 5, "the members refuse plain text")
         s("get", "/a", code=5).says("--cert")
         s.environment.update(zip(("CONFMAN_CA", "CONFMAN_CERT", "CONFMAN_KEY"), flags("admin-ann")[1::2]))
-        # The certificates are short-lived, but new.
-        s.wait_healthy()("check", "--skip", "disk").prints("the earliest certificate expiry is in 4 days")
+        # The certificates are short-lived, but new. In their first second, five whole days remain.
+        s.wait_healthy()
+        until_it_prints(s, ("check", "--skip", "disk"), "the earliest certificate expiry is in 4 days")
         good = s.put("/billing/rate", "1", "--actor", "somebody else")
         require("ann" in s("get", "/billing/rate", "--json", *flags("reader")).json()["actor"])
         s("put", "/billing/rate", "2", *flags("billing"))
