@@ -149,15 +149,15 @@ std::string why_not(X509_STORE_CTX* check) {
 
 // A CA that was renewed with its old key may be trusted twice. OpenSSL takes the first valid copy, but the
 // chain stays valid as long as the last one.
-validity validity_of_root(X509_STORE_CTX* check, X509* root, X509* issued) {
+validity validity_of_root(X509_STORE_CTX* check, X509* root, X509* subject) {
   validity longest = validity_of(root);
   STACK_OF(X509)* const namesakes = X509_STORE_CTX_get1_certs(check, X509_get_subject_name(root));
   for (int i = 0; i < sk_X509_num(namesakes); ++i) {
-    X509* const other = sk_X509_value(namesakes, i);
-    const validity its = validity_of(other);
-    if (its.until > longest.until && its.from <= std::time(nullptr) && X509_check_ca(other) != 0 &&
-        X509_check_issued(other, issued) == X509_V_OK &&
-        EVP_PKEY_eq(X509_get0_pubkey(other), X509_get0_pubkey(root)) == 1)
+    X509* const issuer = sk_X509_value(namesakes, i);
+    const validity its = validity_of(issuer);
+    if (its.until > longest.until && its.from <= std::time(nullptr) && X509_check_ca(issuer) != 0 &&
+        X509_check_issued(issuer, subject) == X509_V_OK &&
+        EVP_PKEY_eq(X509_get0_pubkey(issuer), X509_get0_pubkey(root)) == 1)
       longest = its;
   }
   sk_X509_pop_free(namesakes, X509_free);

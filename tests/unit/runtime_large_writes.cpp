@@ -192,6 +192,7 @@ TEST_CASE("large writes: the bytes that are sent at once, and those that wait, a
   };
   const shared_bytes value = shared_bytes::copy(std::string(max_upload_bytes / 32, 'v'));
   std::vector<const test_write*> all;
+  all.reserve(33);
   for (int i = 0; i < 33; ++i) all.push_back(&node.put(value, "/" + std::to_string(i)));
   node.deliver();
   CHECK(sending.size() == upload_queue::max_active_bytes / value.size());

@@ -79,6 +79,7 @@ std::optional<rollout::plan> rollout_plan_of(const invocation& asked) {
 
 void add_rollout(json_line& json, const rollout::status& one) {
   std::vector<std::string> stages;
+  stages.reserve(one.planned.stages.size());
   for (const rollout::stage& each : one.planned.stages) stages.push_back(rollout::stage_text(each));
   json.number("id", one.id).text("state", rollout::phase_name(one.state)).text("reason", one.reason);
   json.number("revision", one.state == phase::promoted ? std::optional(one.revision) : std::nullopt);

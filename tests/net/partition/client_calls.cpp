@@ -1,6 +1,8 @@
 // A client reads, writes and administers a partitioned cluster.
 #include "served_hosts.hpp"
 
+#include <asio/use_future.hpp>
+
 #include "confman/lock.hpp"
 #include "confman/setting.hpp"
 
