@@ -3,7 +3,7 @@
 groups:
   - name: confman
     rules:
-      # A map can end while its host goes on answering scrapes. A partition host that hears most hosts, but
+      # A map can end while its host still answers scrapes. A partition host that hears most hosts, but
       # not the leader, has a broken link. It still serves partitions, and ConfmanHostDown reports the link.
       - alert: ConfmanUnavailable
         expr: |
