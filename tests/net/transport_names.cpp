@@ -83,7 +83,7 @@ std::string at(const char* host, const tcp_node& n) {
 TEST_CASE("of a name's addresses one is silent and one refuses: the peer is reached at the third") {
   asio::io_context io;
   const auto names = std::make_shared<name_server>();
-  named_node a(io, 1, names), b(io, 2, names);
+  named_node a(io, 1, names), b(io, 2, names, at_reserved_port());
   asio::ip::tcp::acceptor silent(io, {ip("127.0.0.2"), b.transport.port()});  // connects, and says nothing
   names->set("b.example", {ip("127.0.0.2"), ip("127.0.0.3"), ip("127.0.0.1")});
   (void)a.transport.add_peer(node_id(2), at("b.example", b));
@@ -131,7 +131,7 @@ TEST_CASE("where a name stood is remembered while the name server is away") {
   const auto names = std::make_shared<name_server>();
   names->set("b.example", {ip("127.0.0.1")});
   named_node a(io, 1, names);
-  auto b = std::make_unique<named_node>(io, 2, names);
+  auto b = std::make_unique<named_node>(io, 2, names, at_reserved_port());
   const std::string address = b->address();
   (void)a.transport.add_peer(node_id(2), at("b.example", *b));
   a.start();
@@ -160,11 +160,7 @@ TEST_CASE("an own name that isn't known yet is listened at when it is") {
   }
   named_node b(io, 2, names);
   tcp_options options;
-  {
-    named_node free(io, 1, names);
-    options.listen = options.advertise = at("me.example", free);
-    free.transport.stop();
-  }
+  options.listen = options.advertise = reserved_address("me.example");
   named_node a(io, 1, names, options);
   (void)b.transport.add_peer(node_id(1), at("127.0.0.1", a));
   (void)a.transport.add_peer(node_id(2), b.address());
@@ -185,11 +181,7 @@ TEST_CASE("an own name that stands for loopback, as Debian writes it, doesn't ke
   there->set("a.example", {ip("127.0.0.9")});  // where this machine is for others
   named_node b(io, 2, there);
   tcp_options options;
-  {
-    named_node free(io, 1, here);
-    options.listen = options.advertise = at("a.example", free);
-    free.transport.stop();
-  }
+  options.listen = options.advertise = reserved_address("a.example");
   named_node a(io, 1, here, options);
   (void)b.transport.add_peer(node_id(1), options.listen);
   (void)a.transport.add_peer(node_id(2), b.address());
@@ -212,9 +204,7 @@ TEST_CASE("members whose own names all stand for loopback find each other") {
     names[i] = std::make_shared<name_server>();
     names[i]->set(hosts[i], {ip(i == 0 ? "127.0.1.1" : "127.0.2.1")});
     names[i]->set(hosts[1 - i], {ip("127.0.0.1")});
-    named_node free(io, 1, names[i]);
-    options[i].listen = options[i].advertise = at(hosts[i], free);
-    free.transport.stop();
+    options[i].listen = options[i].advertise = reserved_address(hosts[i]);
   }
   named_node a(io, 1, names[0], options[0]), b(io, 2, names[1], options[1]);
   (void)a.transport.add_peer(node_id(2), options[1].listen);

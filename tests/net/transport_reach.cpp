@@ -41,11 +41,6 @@ namespace {
   return !error;
 }
 
-// A port that is free on every loopback address.
-[[maybe_unused]] std::uint16_t free_port(asio::io_context& io) {
-  return asio::ip::tcp::socket(io, {asio::ip::tcp::v4(), 0}).local_endpoint().port();
-}
-
 }  // namespace
 
 #if !defined(__APPLE__)  // macOS has no loopback address but 127.0.0.1
@@ -57,7 +52,7 @@ TEST_CASE("a peer is reached at its third address, where the others accept conne
   options.look_up = [](const std::string&) -> result<host_addresses> {
     return host_addresses{loopback(2, 0).address(), loopback(3, 0).address(), loopback(1, 0).address()};
   };
-  tcp_node a(io, 1, options), b(io, 2);
+  tcp_node a(io, 1, options), b(io, 2, at_reserved_port());
   for (tcp_node* n : {&a, &b}) REQUIRE_FALSE(n->transport.listen());
   const std::uint16_t port = b.transport.port();
   const asio::ip::tcp::acceptor first(io, loopback(2, port)), second(io, loopback(3, port));
@@ -122,7 +117,9 @@ namespace {
 // listen at its port afterwards.
 bool port_is_free_after_a_dial_met_itself() {
   asio::io_context io;
-  const auto port = static_cast<std::uint16_t>(free_port(io) ^ 1U);
+  const std::uint16_t for_listener =
+      asio::ip::tcp::socket(io, {asio::ip::tcp::v4(), 0}).local_endpoint().port();
+  const auto port = static_cast<std::uint16_t>(for_listener ^ 1U);
   tcp_options options;
   options.self = node_id(1);
   const auto context = std::make_shared<detail::tcp_context>(io.get_executor(), options);
@@ -217,7 +214,7 @@ TEST_CASE("where IPv6 is listened at, IPv4 peers are called by their own address
 #if !defined(__APPLE__)  // macOS has no loopback address but 127.0.0.1
 TEST_CASE("where another process listens at a name's first address, the next one is no way out") {
   asio::io_context io;
-  const asio::ip::tcp::acceptor taken(io, loopback(2, 0));
+  const asio::ip::tcp::acceptor taken(io, loopback(2, free_ports(1)[0]));
   tcp_options options;
   options.listen = "a.example:" + std::to_string(taken.local_endpoint().port());
   options.look_up = [](const std::string&) -> result<host_addresses> {
@@ -231,7 +228,7 @@ TEST_CASE("where another process listens at a name's first address, the next one
 #if !defined(__APPLE__)  // macOS has no loopback address but 127.0.0.1
 TEST_CASE("a node that listens on loopback on purpose is open nowhere else, though nobody reaches it") {
   asio::io_context io;
-  const std::string port = std::to_string(free_port(io)), other = std::to_string(free_port(io));
+  const std::string port = std::to_string(free_ports(1)[0]), other = std::to_string(free_ports(1)[0]);
   tcp_options tunnel;  // whose other end isn't there yet
   tunnel.listen = "tunnel.example:" + port;
   tunnel.advertise = "127.0.0.9:" + port;

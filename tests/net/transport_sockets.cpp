@@ -33,7 +33,7 @@ std::size_t handlers_within(asio::io_context& io, std::chrono::milliseconds time
 
 TEST_CASE("sockets: a second listener is refused, and the next one is not kept out by old connections") {
   asio::io_context io;
-  tcp_node first(io, 1), peer(io, 2);
+  tcp_node first(io, 1, at_reserved_port()), peer(io, 2);
   for (tcp_node* n : {&first, &peer}) REQUIRE_FALSE(n->transport.listen());
   connect(first, peer);
   const asio::ip::tcp::socket never_closes = call(io, first.transport.port());

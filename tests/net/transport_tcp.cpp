@@ -116,7 +116,7 @@ TEST_CASE("a peer that restarts is reached again, and what was queued for the de
   asio::io_context io;
   tcp_node a(io, 1);
   REQUIRE_FALSE(a.transport.listen());
-  auto b = std::make_unique<tcp_node>(io, 2);
+  auto b = std::make_unique<tcp_node>(io, 2, at_reserved_port());
   REQUIRE_FALSE(b->transport.listen());
   const std::string address = b->address();
   connect(a, *b);
