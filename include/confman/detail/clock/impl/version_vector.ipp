@@ -6,6 +6,15 @@
 
 namespace confman {
 
+namespace detail {
+
+// libc++ 14 has no algorithms for ranges.
+inline bool writer_is_below(const version_vector::entry& e, std::uint64_t writer) noexcept {
+  return e.writer < writer;
+}
+
+}  // namespace detail
+
 CONFMAN_DECL std::uint64_t version_vector::increment(std::uint64_t writer) {
   return ++place_of(writer);
 }
@@ -18,13 +27,13 @@ CONFMAN_DECL void version_vector::merge(const version_vector& other) {
 }
 
 CONFMAN_DECL std::uint64_t version_vector::changes_of(std::uint64_t writer) const noexcept {
-  const auto at = std::ranges::lower_bound(entries_, writer, {}, &entry::writer);
+  const auto at = std::lower_bound(entries_.begin(), entries_.end(), writer, detail::writer_is_below);
   return at != entries_.end() && at->writer == writer ? at->changes : 0;
 }
 
 CONFMAN_DECL bool version_vector::includes(const version_vector& other) const noexcept {
-  return std::ranges::all_of(
-      other.entries_, [&](const entry& theirs) { return changes_of(theirs.writer) >= theirs.changes; });
+  return std::all_of(other.entries_.begin(), other.entries_.end(),
+                     [&](const entry& theirs) { return changes_of(theirs.writer) >= theirs.changes; });
 }
 
 CONFMAN_DECL causality version_vector::compare(const version_vector& other) const noexcept {
@@ -33,7 +42,7 @@ CONFMAN_DECL causality version_vector::compare(const version_vector& other) cons
 }
 
 CONFMAN_DECL std::uint64_t& version_vector::place_of(std::uint64_t writer) {
-  auto at = std::ranges::lower_bound(entries_, writer, {}, &entry::writer);
+  auto at = std::lower_bound(entries_.begin(), entries_.end(), writer, detail::writer_is_below);
   if (at == entries_.end() || at->writer != writer) at = entries_.insert(at, {writer, 0});
   return at->changes;
 }
