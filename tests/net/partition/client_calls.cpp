@@ -61,7 +61,8 @@ TEST_CASE("client of hosts: key calls address the partitioned keys, also on a ho
 }
 
 TEST_CASE("client of hosts: locks use the config space, and calls without a meaning fail with the remedy") {
-  served_hosts hosts(1);
+  // get_at() needs history, because the host itself may write to the config space after the put.
+  served_hosts hosts(1, 3, [](options& o) { o.history_bytes = 1 << 20; });
   hosts.start_founders();
   client c(hosts.at(1)), config(hosts.at(1, true));
   const std::uint64_t revision = config.put("/a", "config").revision;
