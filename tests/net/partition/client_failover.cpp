@@ -201,6 +201,12 @@ TEST_CASE("client of hosts: a partition without a majority does not stop the oth
   failure why;
   c.put(key_on(3), "1", why);
   CHECK_ENDS(why, errc::no_leader);
+  // This write's time runs out between two attempts to open its session.
+  client_options pausing = o;
+  pausing.backoff_min = pausing.backoff_max = 1min;
+  pausing.silence_timeout = 1min;
+  client(pausing).put(key_on(3), "1", why);
+  CHECK_ENDS(why, errc::no_leader);
   CHECK(eventually([&] { return writes(key_on(2)); }));
   // The directory group now loses its majority too.
   hosts.destroy(2);

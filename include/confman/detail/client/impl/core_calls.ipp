@@ -451,12 +451,15 @@ CONFMAN_DECL void client_core::time_is_up(client_call& call, client_time now) {
     return fail(call, {errc::busy, "gave up after " + time +
                                        ": an earlier write of this client to the same key is still pending; "
                                        "wait for that write to complete, or allow more time"});
-  if (const client_call* const opening = find(slot_of(call).opening);
-      call.record.kind == call_kind::write && !call.record.sessionless && !call.session && opening &&
-      opening->link)
+  const bool lacks_session =
+      call.record.kind == call_kind::write && !call.record.sessionless && !call.session;
+  const client_call* const opening = lacks_session ? find(slot_of(call).opening) : nullptr;
+  if (opening && opening->link)
     return fail(call, {errc::no_leader, "the write was not applied: " + opening->link->member.name() +
                                             " could not open a session within " + time + advice});
-  failure why = call.has_target() ? call.last : why_unserved(call, now);
+  // A write that waits for its session may have made no attempt of its own.
+  const client_call& attempted = opening && opening->last ? *opening : call;
+  failure why = call.has_target() ? call.last : why_unserved(attempted, now);
   if (!why)
     why = {errc::unreachable,
            (call.target.id ? "node " + std::to_string(call.target.id.value()) : call.target.address) +
