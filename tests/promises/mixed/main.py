@@ -13,6 +13,7 @@ import auto_join
 import command_line
 import config_space
 import custom_transport
+import early_commit
 import leases
 import members
 import partitions
@@ -90,6 +91,7 @@ def main():
         if given.confmand:
             daemons = tuple(map(auto_join.Release, ("old", "new"), given.confmand))
             plan.insert(0, (auto_join.wipe_and_scale_up_during_an_upgrade, daemons))
+            plan.append((early_commit.beside_an_old_member, daemons))
     plan += [(scenario, builds) for scenario in PAIRINGS for builds in ((old, new), (new, old))]
 
     directory = tempfile.mkdtemp(prefix="confman-mixed-", dir=place())
