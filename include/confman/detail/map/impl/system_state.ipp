@@ -10,7 +10,7 @@
 
 #include "confman/api/map/difference.hpp"
 #include "confman/detail/map/kept_record.hpp"
-#include "confman/detail/map/map_reader.hpp"
+#include "confman/detail/map/map_state.hpp"
 #include "confman/detail/map/revert_builder.hpp"
 #include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/map/system_state.hpp"
