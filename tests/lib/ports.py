@@ -7,7 +7,7 @@ import socket
 import threading
 from pathlib import Path
 
-BLOCK = 400  # as in own_ports of tests/net/net_harness.hpp, which takes the same locks
+BLOCK = 400  # as in own_ports of tests/net/free_ports.hpp, which takes the same locks
 
 
 def reserve_block():
