@@ -178,6 +178,10 @@ std::vector<std::string> take_flags(int& argc, const char** argv) {
     const std::string_view next = argv[i + 1];
     if (known->has(is_switch) ? is_one_of_words(next, "true false 0 no off") : !next.starts_with('-'))
       taken.emplace_back(argv[++i]);
+    // add_flags() also refuses `--confman-members a b c`, with which `a` would bootstrap a cluster of one.
+    if (known->name == "members" && !next.starts_with('-') && next.find(',') == next.npos && i + 1 < argc &&
+        argv[i + 1][0] != '-')
+      taken.emplace_back(argv[++i]);
   }
   if (kept != argc) argv[kept] = nullptr;
   argc = kept;
@@ -281,6 +285,9 @@ void given_options::add_flags(const std::vector<std::string>& words) {
     // The shell splits `a, b, c`. The server would get the rest, and `a` would bootstrap a cluster of one.
     if (is_host && (name == "members" || name == "address") && value.ends_with(','))
       refuse(flag + " ends with a comma: remove the spaces from the list, or put the list in quotes");
+    if (is_host && name == "members" && i + 1 < words.size() && !words[i + 1].starts_with('-'))
+      refuse(detail::quoted(words[i + 1]) + " follows " + flag + " " + detail::quoted(value) +
+             ": separate members with commas. If it is an argument of the server, write " + flag + "=MEMBER");
     add({name, std::move(value), flag, option_layer::flags});
   }
 }

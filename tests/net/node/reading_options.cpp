@@ -183,6 +183,19 @@ TEST_CASE_FIXTURE(option_reading, "options: quotes, brackets and line ends never
   }
 }
 
+TEST_CASE_FIXTURE(option_reading, "options: members that spaces separate do not become a cluster of one") {
+  const auto flags_of = [](std::vector<const char*> words) {
+    int count = static_cast<int>(words.size());
+    words.push_back(nullptr);
+    return take_flags(count, words.data());
+  };
+  check_says(refusal({}, flags_of({"billing", "--confman-members", "billing-1", "billing-2", "billing-3"})),
+             "'billing-2' follows --confman-members 'billing-1': separate members with commas");
+  CHECK(read(stateful_set, flags_of({"billing", "--confman-members", "billing-1,billing-2", "8080"})));
+  CHECK(read(stateful_set, flags_of({"billing", "--confman-members=billing-1", "8080"})));
+  CHECK(read(stateful_set, flags_of({"billing", "--confman-members", "billing-1", "-v", "8080"})));
+}
+
 TEST_CASE_FIXTURE(option_reading, "options: a path that needs a shell is not taken literally") {
   for (const char* const path : {"~/data", "$HOME/data", "/var/lib/${NAME}", "/data/pod-$(POD)"})
     check_says(refusal({{"CONFMAN_DIRECTORY", path}}), "only a shell expands");
