@@ -137,7 +137,17 @@ void take_list(const descriptor& file, const char* name, const fs::path& path) {
     refuse_errno(path, ": its access control list can't be copied to its replacement: specify a new path");
 }
 
+// A confined program may be able to read only files with this label. A policy may forbid relabelling, and the
+// file then has the label that its directory gives it, like any other new file.
+void take_selinux_label(const descriptor& file, const fs::path& path) {
+  constexpr const char* name = "security.selinux";
+  std::string label(4096, '\0');
+  const ssize_t size = ::getxattr(path.c_str(), name, label.data(), label.size());
+  if (size > 0) (void)::fsetxattr(file.get(), name, label.data(), static_cast<std::size_t>(size), 0);
+}
+
 void take_lists(const descriptor& file, const struct stat& like, const fs::path& path) {
+  take_selinux_label(file, path);
   take_list(file, "system.posix_acl_access", path);
   if (S_ISDIR(like.st_mode)) take_list(file, "system.posix_acl_default", path);
 }

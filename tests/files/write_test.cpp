@@ -144,6 +144,27 @@ TEST_CASE("damaged text ends in a tree or a message") {
 }
 
 #if defined(__linux__)  // the list is written as its kernel keeps it
+std::string attribute_of(const std::string& path, const char* name) {
+  std::array<char, 256> bytes{};
+  const ssize_t size = ::getxattr(path.c_str(), name, bytes.data(), bytes.size());
+  return {bytes.data(), static_cast<std::size_t>(std::max<ssize_t>(size, 0))};
+}
+
+TEST_CASE("a file that is replaced keeps its SELinux label") {
+  std::string directory = (std::filesystem::temp_directory_path() / "confman-label-XXXXXX").string();
+  REQUIRE(::mkdtemp(directory.data()));
+  const std::string path = directory + "/a.env", label = "system_u:object_r:etc_t:s0";
+  const file_tree tree = *from_text("a=1", file_format::env);
+  REQUIRE_FALSE(write_file(path, tree));
+  if (::setxattr(path.c_str(), "security.selinux", label.c_str(), label.size() + 1, 0) == 0) {
+    CHECK_FALSE(write_file(path, tree));
+    CHECK(attribute_of(path, "security.selinux") == label + '\0');
+  } else {
+    MESSAGE("not checked, because this user cannot label a file here");
+  }
+  std::filesystem::remove_all(directory);
+}
+
 TEST_CASE("a file that is replaced keeps its access control list, and gets no other") {
   std::string directory = (std::filesystem::temp_directory_path() / "confman-lists-XXXXXX").string();
   REQUIRE(::mkdtemp(directory.data()));
@@ -153,11 +174,7 @@ TEST_CASE("a file that is replaced keeps its access control list, and gets no ot
       "\x10\0\6\0\xff\xff\xff\xff\x20\0\0\0\xff\xff\xff\xff",
       44);
   for (std::size_t i = 0; i < 4; ++i) list[16 + i] = static_cast<char>(::geteuid() >> (8 * i));
-  const auto list_of = [](const std::string& path) {
-    std::array<char, 256> bytes{};
-    const ssize_t size = ::getxattr(path.c_str(), "system.posix_acl_access", bytes.data(), bytes.size());
-    return std::string(bytes.data(), static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
-  };
+  const auto list_of = [](const std::string& path) { return attribute_of(path, "system.posix_acl_access"); };
   const file_tree tree = *from_text("a=1", file_format::env);
   const std::string with = directory + "/with.env", without = directory + "/without.env";
   REQUIRE_FALSE(write_file(with, tree));
