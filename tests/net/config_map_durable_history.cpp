@@ -55,7 +55,7 @@ TEST_CASE("the durable history is the same on all members, after a restart and a
   }
   c.stop_all();
 
-  options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "new");
+  options o = quick_options(1, {{1, free_address()}}, directory / "new");
   o.cluster = "restored";
   REQUIRE_FALSE(restore(directory / "backup", o));
   config_map restored(o);

@@ -29,7 +29,7 @@ using namespace confman::testing;
 namespace {
 
 options options_alone(const temporary_directory& directory) {
-  return quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "data");
+  return quick_options(1, {{1, free_address()}}, directory / "data");
 }
 // The other one never runs: an event, again and again.
 options options_of_two(const temporary_directory& directory) {

@@ -121,7 +121,7 @@ TEST_CASE("a value of 100 MB beside small writes: no election, no error") {
 
 TEST_CASE("a large value replaces another while it is read, and is in snapshot and restart") {
   temporary_directory directory;
-  options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "1");
+  options o = quick_options(1, {{1, free_address()}}, directory / "1");
   o.heartbeat_interval = 10ms;
   o.election_timeout = 30ms;
   const std::string first = large_value(3'000'000, 1), second = large_value(2'000'000, 2);
@@ -184,7 +184,7 @@ TEST_CASE("a large put across a change of leader happens, or is certainly not ap
 
 TEST_CASE("a blocking large put waits for the uploads before it") {
   temporary_directory directory{place_without_stalls()};
-  options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "1");
+  options o = quick_options(1, {{1, free_address()}}, directory / "1");
   o.election_timeout = 2s;
   o.request_timeout = 3s;                                 // Two pieces alone may take 6.5 s.
   o.max_pending_requests = upload_queue::max_active + 3;  // At most five pieces share a sync.

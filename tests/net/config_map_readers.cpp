@@ -140,8 +140,7 @@ TEST_CASE("a wait that begins when its reader is gone ends at once") {
 #if CONFMAN_THREADS_AFTER_FORK
 TEST_CASE("a reader starts no thread before somebody waits: its map may run in a child process") {
   temporary_directory directory;
-  config_map map(
-      quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "data"));
+  config_map map(quick_options(1, {{1, free_address()}}, directory / "data"));
   watch_reader reader = map.watch({.keys = {"/k"}});
   const pid_t child = fork_when_quiet();
   if (child == 0) {
@@ -158,8 +157,7 @@ TEST_CASE("a reader starts no thread before somebody waits: its map may run in a
 
 TEST_CASE("a reader says in a child process that its map isn't there") {
   temporary_directory directory;
-  config_map map(
-      quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "data"));
+  config_map map(quick_options(1, {{1, free_address()}}, directory / "data"));
   REQUIRE_FALSE(map.start());
   watch_reader reader = map.watch({.keys = {"/k"}});
   const pid_t child = fork_when_quiet();

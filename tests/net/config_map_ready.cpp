@@ -54,7 +54,7 @@ TEST_CASE("a member that reaches nobody is not ready, and says what it waits for
 
 TEST_CASE("who waits for a member that ends is told why it ended") {
   temporary_directory directory;
-  options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "data");
+  options o = quick_options(1, {{1, free_address()}}, directory / "data");
   o.heartbeat_interval = 0ms;  // can't be
   config_map map(o);
   CHECK(map.start().code == errc::bad_option);

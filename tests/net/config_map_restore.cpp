@@ -312,7 +312,7 @@ TEST_CASE_FIXTURE(with_backup, "a recovery that fails removes only what it has c
 
 TEST_CASE("a survivor whose log is damaged is refused") {
   temporary_directory directory;
-  options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "1");
+  options o = quick_options(1, {{1, free_address()}}, directory / "1");
   {
     config_map map(o);
     REQUIRE_FALSE(map.start());
@@ -337,7 +337,7 @@ TEST_CASE("a survivor whose log is damaged is refused") {
 // What recovery doesn't understand it must not leave out: the writes behind it would be lost in silence.
 TEST_CASE("a survivor that holds a command of a later format is refused, and says what to recover it with") {
   temporary_directory directory;
-  options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "1");
+  options o = quick_options(1, {{1, free_address()}}, directory / "1");
   {
     config_map map(o);
     REQUIRE_FALSE(map.start());
@@ -378,7 +378,7 @@ TEST_CASE("a survivor that holds a command of a later format is refused, and say
 // Its id says nothing of a name that came later; its directory does.
 TEST_CASE("the name that a cluster got later is refused for the one that is made of its survivor") {
   temporary_directory directory;
-  options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "1");
+  options o = quick_options(1, {{1, free_address()}}, directory / "1");
   for (const char* name : {"", "billing"}) {
     o.cluster = name;
     config_map map(o);

@@ -48,7 +48,7 @@ void put_many(config_map& map, int count, const std::string& prefix, std::size_t
 }
 
 options single(const std::string& directory) {
-  options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory);
+  options o = quick_options(1, {{1, free_address()}}, directory);
   o.heartbeat_interval = 2ms;
   o.election_timeout = 6ms;
   return o;

@@ -233,8 +233,7 @@ TEST_CASE("commits and updates of a map that doesn't run, ends, or is cancelled 
 TEST_CASE("an update that starts when its map is gone says so") {
   temporary_directory directory;
   asio::io_context io;
-  auto map = std::make_unique<config_map>(
-      io, quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "1"));
+  auto map = std::make_unique<config_map>(io, quick_options(1, {{1, free_address()}}, directory / "1"));
   auto later = map->async_update(
       "/a", [](std::optional<std::string_view>) { return edit::put("1"); }, lazily{});
   map.reset();

@@ -89,4 +89,9 @@ inline std::vector<std::uint16_t> free_ports(std::size_t count) {
   return ports;
 }
 
+// Unlike a port that the kernel chooses, this one can be bound again, later or at another loopback address.
+inline std::string free_address(const std::string& host = "127.0.0.1") {
+  return host + ":" + std::to_string(free_ports(1)[0]);
+}
+
 }  // namespace confman::testing

@@ -31,10 +31,6 @@ namespace {
 template <class Map>
 constexpr bool is_reader = std::is_same_v<Map, reader>;
 
-std::string free_address() {
-  return "127.0.0.1:" + std::to_string(free_ports(1)[0]);
-}
-
 // A site makes maps of one kind that all use the same address and data directory. Each can write by itself.
 template <class Map>
 class site {

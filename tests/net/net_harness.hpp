@@ -5,8 +5,6 @@
 #include "confman/config.hpp"
 
 #if !defined(_WIN32)
-#include <fcntl.h>
-#include <sys/file.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #endif

@@ -18,19 +18,14 @@ namespace confman_test {
 
 using namespace confman;
 using namespace confman::detail;
+using confman::testing::free_address;
 using confman::testing::free_ports;
 
 inline const cluster_id the_cluster{7};
 
-// A test needs a reserved port if it binds that port again, later or at another loopback address. Other
-// processes may use a port that the kernel has chosen.
-inline std::string reserved_address(const std::string& host = "127.0.0.1") {
-  return host + ":" + std::to_string(free_ports(1)[0]);
-}
-
 inline tcp_options at_reserved_port() {
   tcp_options options;
-  options.listen = reserved_address();
+  options.listen = free_address();
   return options;
 }
 

@@ -160,7 +160,7 @@ TEST_CASE("an own name that isn't known yet is listened at when it is") {
   }
   named_node b(io, 2, names);
   tcp_options options;
-  options.listen = options.advertise = reserved_address("me.example");
+  options.listen = options.advertise = free_address("me.example");
   named_node a(io, 1, names, options);
   (void)b.transport.add_peer(node_id(1), at("127.0.0.1", a));
   (void)a.transport.add_peer(node_id(2), b.address());
@@ -181,7 +181,7 @@ TEST_CASE("an own name that stands for loopback, as Debian writes it, doesn't ke
   there->set("a.example", {ip("127.0.0.9")});  // where this machine is for others
   named_node b(io, 2, there);
   tcp_options options;
-  options.listen = options.advertise = reserved_address("a.example");
+  options.listen = options.advertise = free_address("a.example");
   named_node a(io, 1, here, options);
   (void)b.transport.add_peer(node_id(1), options.listen);
   (void)a.transport.add_peer(node_id(2), b.address());
@@ -204,7 +204,7 @@ TEST_CASE("members whose own names all stand for loopback find each other") {
     names[i] = std::make_shared<name_server>();
     names[i]->set(hosts[i], {ip(i == 0 ? "127.0.1.1" : "127.0.2.1")});
     names[i]->set(hosts[1 - i], {ip("127.0.0.1")});
-    options[i].listen = options[i].advertise = reserved_address(hosts[i]);
+    options[i].listen = options[i].advertise = free_address(hosts[i]);
   }
   named_node a(io, 1, names[0], options[0]), b(io, 2, names[1], options[1]);
   (void)a.transport.add_peer(node_id(2), options[1].listen);

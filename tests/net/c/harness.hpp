@@ -121,10 +121,6 @@ class process {
   std::string log_;
 };
 
-inline std::string free_address() {
-  return "127.0.0.1:" + std::to_string(free_ports(1)[0]);
-}
-
 // A subject is a node of one kind. A reader and a client also have a member of their own.
 class subject {
  public:

@@ -303,7 +303,7 @@ TEST_CASE("client: a backup is complete under its name, or absent") {
   CHECK(std::distance(std::filesystem::directory_iterator(files.path()), {}) == 2);
   CHECK(std::filesystem::file_size(files / "one") == steps.back().second);
 
-  options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, files / "restored");
+  options o = quick_options(1, {{1, free_address()}}, files / "restored");
   o.cluster = "restored";
   REQUIRE_GOOD(restore(files / "one", o));
   config_map restored(o);

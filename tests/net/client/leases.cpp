@@ -120,7 +120,7 @@ TEST_CASE("client: a lock from before a restore has no known token, even if the 
   }
   for (const bool keep : {true, false}) {
     CAPTURE(keep);
-    const std::string address = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
+    const std::string address = free_address();
     options o = quick_options(1, {{1, address}}, files / (keep ? "kept" : "skipped"));
     o.cluster = "restored";
     REQUIRE_GOOD(restore(files / "backup", o, {.keep_revisions = keep}));
@@ -219,7 +219,7 @@ TEST_CASE("client: it is elected, and watches who is") {
 }
 
 TEST_CASE("client: a lock fails like any call if the client has never reached a member") {
-  client_options o = patient({"127.0.0.1:" + std::to_string(free_ports(1)[0])});
+  client_options o = patient({free_address()});
   failure why;
   CHECK_FALSE(client(o).lock("/lock", {}, why));
   CHECK_ENDS(why, errc::unreachable);

@@ -110,7 +110,7 @@ TEST_CASE("client: cancellation ends a wait, and the number of calls that wait h
 TEST_CASE("client: a watch that its owner ends is not told of that") {
   std::atomic<int> told{0};
   {
-    client c(patient({"127.0.0.1:" + std::to_string(free_ports(1)[0])}));
+    client c(patient({free_address()}));
     for (int i = 0; i < 500; ++i) {
       const client_watch watch = c.watch("/", [&](const change_batch& batch) {
         if (batch.error.code == asio::error::operation_aborted) ++told;
@@ -248,7 +248,7 @@ TEST_CASE("client: the example counts its visits") {
 
 #if CONFMAN_THREADS_AFTER_FORK
 TEST_CASE("client: in the child of a fork it says why it can't work") {
-  client_options o = patient({"127.0.0.1:" + std::to_string(free_ports(1)[0])});
+  client_options o = patient({free_address()});
   o.breaker_failures = 1;
   o.backoff_max = 1h;
   client c(o);

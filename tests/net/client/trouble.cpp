@@ -10,10 +10,6 @@
 namespace confman::testing {
 namespace {
 
-std::string closed_port() {
-  return "127.0.0.1:" + std::to_string(free_ports(1)[0]);
-}
-
 TEST_CASE("client: a counter ends exact, and a watch sees each step once, while members stop") {
   served_cluster cluster;
   client_options o = patient({cluster.address(cluster.leader())});
@@ -128,7 +124,7 @@ TEST_CASE("client: a write whose answer is lost has one effect, or an outcome th
     client c(o);
     c.put("/k", "1");
     relay.set(fault::lose_answers);
-    c.async_change_members({{member_change::action::add_learner, {node_id(2), {}, closed_port()}}}, tell);
+    c.async_change_members({{member_change::action::add_learner, {node_id(2), {}, free_address()}}}, tell);
     REQUIRE(eventually([&] { return map.members().contains(node_id(2)); }));
     relay.cut();
     CHECK(ends.get_future().get() == errc::outcome_unknown);
@@ -277,8 +273,8 @@ TEST_CASE("client: what no retry cures is told with its cause") {
   const std::string mute = refusal(behind(old)).what;
   CHECK_HAS(mute, "0.1.0");
   CHECK_HAS(mute, "may have stopped");
-  CHECK_ENDS(refusal(patient({web.address(), closed_port()})), errc::bad_frame);
-  CHECK_ENDS(refusal(patient({closed_port()})), errc::unreachable);
+  CHECK_ENDS(refusal(patient({web.address(), free_address()})), errc::bad_frame);
+  CHECK_ENDS(refusal(patient({free_address()})), errc::unreachable);
   for (int i = 0; i < 4; ++i)
     REQUIRE_GOOD(refusal(patient({old.address(), web.address(), cluster.address(1)})));
   CHECK_ENDS(refusal({}), errc::bad_option);

@@ -60,7 +60,7 @@ class log_book {
 };
 
 options alone_in(const temporary_directory& directory) {
-  options o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(free_ports(1)[0])}}, directory / "data");
+  options o = quick_options(1, {{1, free_address()}}, directory / "data");
   o.heartbeat_interval = 5ms;
   o.election_timeout = 15ms;
   return o;

@@ -38,7 +38,7 @@ TEST_CASE("node: both forms report a failure in the terms of the options") {
   check_says(node::start(read_node_config(log.sources({})), own).error().what, "CONFMAN_DEV=1");
   CHECK_THROWS_AS(node(log.sources({})), failure_exception);
   const temporary_directory place;
-  variables alone{{"CONFMAN_MEMBERS", "127.0.0.1:" + std::to_string(free_ports(1)[0])},
+  variables alone{{"CONFMAN_MEMBERS", free_address()},
                   {"CONFMAN_DIRECTORY", place / "data"},
                   {"CONFMAN_SNAPSHOT_ON_STOP", "true"}};
   node::start(read_node_config(log.sources(alone)), own)->map().put("/a", "1");

@@ -89,7 +89,7 @@ TEST_CASE("config(): a relay and its reader follow the hosts, and the reader's l
   hosts.change = open_port;
   hosts.start_founders();
   hosts[1].config().put("/shop/workers", "5");
-  const std::string relay_address = "127.0.0.1:" + std::to_string(free_ports(1).front());
+  const std::string relay_address = free_address();
   reader relay({.addresses = {hosts.address(1)}, .cluster = "test", .listen = relay_address});
   reader copy({.addresses = {relay_address}, .cluster = "test"});
   REQUIRE_GOOD(copy.attach(of_reader.group));

@@ -168,7 +168,7 @@ TEST_CASE("reader: a callback may destroy it") {
 TEST_CASE("reader: a mistake in its options fails the start, and names the option") {
   const temporary_directory files;
   const auto start_with = [](const std::function<void(reader_options&)>& change) {
-    reader_options o = reading({"127.0.0.1:" + std::to_string(free_ports(1)[0])});
+    reader_options o = reading({free_address()});
     change(o);
     return reader(o).start();
   };
@@ -191,7 +191,7 @@ TEST_CASE("reader: a mistake in its options fails the start, and names the optio
     CHECK_HAS(said, wanted);
   }
 
-  reader_options o = relaying({"127.0.0.1:" + std::to_string(free_ports(1)[0])});
+  reader_options o = relaying({free_address()});
   o.directory = files / "reader";
   reader first(o);
   REQUIRE_GOOD(first.start());

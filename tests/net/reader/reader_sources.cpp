@@ -57,7 +57,7 @@ TEST_CASE("readers: those that know only a member form a tree, and go on when a 
 TEST_CASE("readers: watches and settings go on when a relay falls silent") {
   served_cluster cluster(1, feeds_one);
   reader_options o = relaying({cluster.address(1)});
-  o.listen = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
+  o.listen = free_address();
   faulty_relay wire(o.listen);
   o.advertise = wire.address();
   ready_reader relay(o);

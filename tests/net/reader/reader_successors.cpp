@@ -55,7 +55,7 @@ TEST_CASE("readers: watches and settings follow a successor that a configured re
   cluster[1].put("/lost", "2");
   cluster[1].erase("/t/x");
   reader_options of_relay = relaying({cluster.address(1)});
-  of_relay.listen = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
+  of_relay.listen = free_address();
   auto relay = std::make_unique<ready_reader>(of_relay);
   settings mine;
   const setting<int> rate(mine, "/rate", 0);

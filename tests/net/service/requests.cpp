@@ -297,7 +297,7 @@ TEST_CASE("a member that stops takes its own keys along at once, and leaves a cl
 
 TEST_CASE("clients are served while the host's executor stands still") {
   const temporary_directory folder;
-  const std::string address = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
+  const std::string address = free_address();
   asio::io_context never_run;
   config_map map(never_run, quick_options(1, {{1, address}}, folder.path()));
   REQUIRE_FALSE(map.start());

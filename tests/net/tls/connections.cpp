@@ -1,6 +1,10 @@
 // Streams and transports on sockets: TLS, the stages, the hand-over of clients, and crowds at the port.
 #include "certificates.hpp"
 
+#if !defined(_WIN32)
+#include <fcntl.h>
+#endif
+
 #include <asio/read.hpp>
 #include <asio/write.hpp>
 #include <optional>
