@@ -153,6 +153,12 @@ TEST_CASE("cli: a mistake gets a sentence that says what to type") {
     check_has(refusal_of({"ls", "-a", address}), "HOST:PORT");
 }
 
+TEST_CASE("cli: the heading Commands stands only where 0.2.0 had it") {
+  check_has(help_text(nullptr), "\nCommands:\n");
+  for (const command_usage& command : all_commands())
+    CHECK((help_text(&command).find("\nCommands:\n") != std::string::npos) == (command.name == "members"));
+}
+
 TEST_CASE("cli: every command has help, and its examples are accepted") {
   for (const command_usage& command : all_commands()) {
     check_has(help_text(&command), "Examples:\n  confman ");
