@@ -30,6 +30,10 @@ endif()
 # The headers have static variables, of which a shared libconfman would use other copies than this library.
 if(BUILD_SHARED_LIBS AND NOT WIN32)
   target_sources(confman_c PRIVATE $<TARGET_OBJECTS:confman>)
+  # If libconfman exported a static fmt or zstd, the linker would take them from there, and so depend on it.
+  if(NOT APPLE)
+    target_link_options(confman PRIVATE LINKER:--exclude-libs=libfmt.a:libfmtd.a:libzstd.a:libzstd_static.a)
+  endif()
 endif()
 
 # Only the tests and examples need a C compiler, and they use POSIX.
