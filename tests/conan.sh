@@ -52,8 +52,9 @@ create() {
   "$conan" create packaging/conan --build=missing "${settings[@]}" "${options[@]}" \
     -c "tools.cmake.cmake_layout:test_folder=$folder/test"
   "$conan" remove --confirm "$package#!latest"
-  "$conan" install --requires "$package" "${settings[@]}" "${options[@]}" -of "$folder/generated" \
-    -g CMakeDeps -g CMakeToolchain -g PkgConfigDeps -g VirtualRunEnv
+  # In the checkout, Conan would write a CMakeUserPresets.json that breaks `cmake --preset` without $folder.
+  env -C "$work" "$conan" install --requires "$package" "${settings[@]}" "${options[@]}" \
+    -of "$folder/generated" -g CMakeDeps -g CMakeToolchain -g PkgConfigDeps -g VirtualRunEnv
   find "$CONAN_HOME/p/b" "$folder/test" -name build.ninja | while read -r file; do
     files_used_by "${file%/*}"
   done | refuse_debian_dependencies
