@@ -7,13 +7,13 @@
 
 #include <algorithm>
 #include <array>
-#include <filesystem>
 #include <random>
 #include <string>
 
 #include "files/drawn_trees.hpp"
 #include "files/shown.hpp"
 #include "lib/effort.hpp"
+#include "net/temporary_directory.hpp"
 
 using namespace files_test;
 
@@ -151,9 +151,8 @@ std::string attribute_of(const std::string& path, const char* name) {
 }
 
 TEST_CASE("a file that is replaced keeps its SELinux label") {
-  std::string directory = (std::filesystem::temp_directory_path() / "confman-label-XXXXXX").string();
-  REQUIRE(::mkdtemp(directory.data()));
-  const std::string path = directory + "/a.env", label = "system_u:object_r:etc_t:s0";
+  const confman::testing::temporary_directory directory;
+  const std::string path = directory / "a.env", label = "system_u:object_r:etc_t:s0";
   const file_tree tree = *from_text("a=1", file_format::env);
   REQUIRE_FALSE(write_file(path, tree));
   if (::setxattr(path.c_str(), "security.selinux", label.c_str(), label.size() + 1, 0) == 0) {
@@ -162,12 +161,10 @@ TEST_CASE("a file that is replaced keeps its SELinux label") {
   } else {
     MESSAGE("not checked, because this user cannot label a file here");
   }
-  std::filesystem::remove_all(directory);
 }
 
 TEST_CASE("a file that is replaced keeps its access control list, and gets no other") {
-  std::string directory = (std::filesystem::temp_directory_path() / "confman-lists-XXXXXX").string();
-  REQUIRE(::mkdtemp(directory.data()));
+  const confman::testing::temporary_directory directory;
   // As the kernel keeps it: the owner and this very user rw-, the group and others nothing, the mask rw-.
   std::string list(
       "\2\0\0\0\1\0\6\0\xff\xff\xff\xff\2\0\6\0USER\4\0\0\0\xff\xff\xff\xff"
@@ -176,18 +173,18 @@ TEST_CASE("a file that is replaced keeps its access control list, and gets no ot
   for (std::size_t i = 0; i < 4; ++i) list[16 + i] = static_cast<char>(::geteuid() >> (8 * i));
   const auto list_of = [](const std::string& path) { return attribute_of(path, "system.posix_acl_access"); };
   const file_tree tree = *from_text("a=1", file_format::env);
-  const std::string with = directory + "/with.env", without = directory + "/without.env";
+  const std::string with = directory / "with.env", without = directory / "without.env";
   REQUIRE_FALSE(write_file(with, tree));
   REQUIRE_FALSE(write_file(without, tree));
   if (::setxattr(with.c_str(), "system.posix_acl_access", list.data(), list.size(), 0) == 0) {
     CHECK_FALSE(write_file(with, tree));
     CHECK(list_of(with) == list);
-    REQUIRE(::setxattr(directory.c_str(), "system.posix_acl_default", list.data(), list.size(), 0) == 0);
+    REQUIRE(::setxattr(directory.path().c_str(), "system.posix_acl_default", list.data(), list.size(), 0) ==
+            0);
     CHECK_FALSE(write_file(without, tree));
     CHECK(list_of(without).empty());
   } else {
     CHECK_MESSAGE(errno == ENOTSUP, "only a file system without such lists is excused");
   }
-  std::filesystem::remove_all(directory);
 }
 #endif
