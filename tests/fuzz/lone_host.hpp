@@ -1,5 +1,5 @@
-// The real host and router of a partitioned cluster that has one host, with files in memory. Its messages to
-// others are kept.
+// The real host and router of a partitioned cluster, with files in memory. By default the cluster has only
+// this host. Its messages to others are kept.
 #pragma once
 
 #include <atomic>
@@ -19,35 +19,38 @@ class lone_host final : public confman::detail::host_owner {
  public:
   static constexpr std::uint32_t partitions = 2;
 
-  [[nodiscard]] static confman::detail::host_disk_options disk_options() {
+  [[nodiscard]] static confman::detail::host_disk_options disk_options(std::uint64_t self = 1) {
     confman::detail::host_disk_options how;
     how.log.cluster = confman::cluster_id(7);
-    how.log.node = confman::node_id(1);
-    how.log.fresh_incarnation = confman::incarnation_id(101);
+    how.log.node = confman::node_id(self);
+    how.log.fresh_incarnation = confman::incarnation_id(100 * self + 1);
     how.log.segment_bytes = 64 << 10;
     how.log.prepare_ahead = false;
     return how;
   }
 
+  explicit lone_host(std::uint64_t self = 1, std::uint64_t founders = 1) : self_(self), founders_(founders) {}
   ~lone_host() { end(); }
 
   // With what the files hold.
   [[nodiscard]] confman::failure start() {
     confman::detail::recovered_host found;
-    auto opened = disk::open(files, "data", disk_options(), cancelled_, found);
+    auto opened = disk::open(files, "data", disk_options(self_), cancelled_, found);
     if (!opened) return opened.error();
     disk_ = *std::move(opened);
     confman::detail::host_options o;
     o.group.raft.cluster = found.cluster;
-    o.group.raft.self = confman::node_id(1);
+    o.group.raft.self = confman::node_id(self_);
+    o.group.raft.seed = self_;
     o.group.raft.incarnation = found.incarnation;
     o.group.raft.boot = found.boot;
     o.group.raft.heartbeat_ticks = 1;
     o.group.raft.election_ticks = 3;
-    o.founders.incoming.push_back({confman::node_id(1), {}});
+    for (std::uint64_t id = 1; id <= founders_; ++id)
+      o.founders.incoming.push_back({confman::node_id(id), {}});
     o.partitions = partitions;
     groups.emplace(o, std::move(found.replicas), *this);
-    routes.emplace(confman::detail::router_options{}, *groups, clock_);
+    routes.emplace(confman::detail::router_options{}, *groups, clock);
     pass(12);
     return {};
   }
@@ -80,16 +83,16 @@ class lone_host final : public confman::detail::host_owner {
   }
 
   const std::shared_ptr<confman::memory_file_system> files = std::make_shared<confman::memory_file_system>();
+  confman::hybrid_clock clock{std::chrono::seconds(1),
+                              [this] { return std::chrono::microseconds(wall_time()); }};
   std::optional<confman::detail::host> groups;
   std::optional<confman::detail::router> routes;
-  std::vector<confman::host_message> sent;
+  std::vector<confman::message> sent;
 
  private:
   using disk = confman::detail::host_disk<confman::memory_file_system>;
 
-  void send(confman::message&& m) override {
-    if (auto* const own = std::get_if<confman::host_message>(&m.body)) sent.push_back(std::move(*own));
-  }
+  void send(confman::message&& m) override { sent.push_back(std::move(m)); }
   void run(confman::detail::disk_job&& job) override { jobs_.push_back(std::move(job)); }
   void run(confman::detail::snapshot_job&&) override {}  // no input is long enough to need one
   void destroy(confman::detail::loaded_map&&) override {}
@@ -100,9 +103,8 @@ class lone_host final : public confman::detail::host_owner {
     return 1'700'000'000'000'000 + 10'000 * static_cast<std::int64_t>(now_);
   }
 
+  const std::uint64_t self_, founders_;
   std::atomic<bool> cancelled_{false};
-  confman::hybrid_clock clock_{std::chrono::seconds(1),
-                               [this] { return std::chrono::microseconds(wall_time()); }};
   std::unique_ptr<disk> disk_;
   std::vector<confman::detail::disk_job> jobs_;
   confman::detail::tick_count now_ = 0;

@@ -8,7 +8,10 @@
 #include "confman/api/core/joint_change.hpp"
 #include "confman/api/map/command.hpp"
 #include "confman/detail/core/configuration_log.hpp"
+#include "confman/detail/group/cluster_metadata.hpp"
+#include "confman/detail/map/erasure_bounds.hpp"
 #include "confman/detail/transport/framing.hpp"
+#include "confman/detail/wire/crc32c.hpp"
 #include "confman/wire/message_codec.hpp"
 #include "confman/wire/value_codec.hpp"
 #include "fuzz/target.hpp"
@@ -42,6 +45,28 @@ void check_typed(std::string_view bytes) {
   (void)decode_value<bool>(bytes);
 }
 
+void check_metadata(std::string_view fields) {
+  std::string file(fields);
+  bounded_writer out(file);
+  out(crc32c(fields));
+  const incarnation_id directory;
+  if (const auto known = decode_metadata(file, directory))
+    fuzz::expect(decode_metadata(encode_metadata(*known, directory), directory) == known,
+                 "metadata survives encoding");
+}
+
+void check_erasure_bounds(std::string_view fields) {
+  std::string file;
+  bounded_writer out(file);
+  out(crc32c(fields));
+  std::optional<erasure_bounds> bounds = erasure_bounds::decode(file.append(fields), {});
+  if (!bounds) return;
+  bounds->add("/a/b", 7);
+  fuzz::expect(erasure_bounds::decode(bounds->below("/a/").encode({}), {}).has_value() &&
+                   erasure_bounds::decode(bounds->encode({}), {}).has_value(),
+               "erasure bounds can be stored again");
+}
+
 }  // namespace
 
 FUZZ_TARGET(message) {
@@ -59,7 +84,7 @@ FUZZ_TARGET(message) {
 
 FUZZ_TARGET(records) {
   fuzz::input in(bytes);
-  const std::size_t kind = in.below(7);
+  const std::size_t kind = in.below(9);
   const std::string_view body = in.rest();
   if (kind == 0) {
     if (const auto c = decode_configuration(body)) {
@@ -95,7 +120,11 @@ FUZZ_TARGET(records) {
     if (const auto r = decode_refusal(body))
       for (std::string_view rest = r->text; !rest.empty(); rest.remove_prefix(detail::printable_bytes(rest)))
         fuzz::expect(detail::printable_bytes(rest) != 0, "a peer's text is printable");
-  } else {
+  } else if (kind == 6) {
     check_typed(body);
+  } else if (kind == 7) {
+    check_metadata(body);
+  } else {
+    check_erasure_bounds(body);
   }
 }

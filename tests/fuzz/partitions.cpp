@@ -118,9 +118,9 @@ void serve_requests(fuzz::input& in) {
   one.pass(4);
   fuzz::expect(!one.groups->failed(), "no request stops a host");
   relay reader;
-  for (const host_message& m : one.sent)
-    if (m.service == detail::route_service_number)
-      fuzz::expect(detail::read_batch(node_id(1), m.bytes, reader), "others can read the replies");
+  for (const message& sent : one.sent)
+    if (const auto* const m = std::get_if<host_message>(&sent.body); m && m->service == route_service_number)
+      fuzz::expect(detail::read_batch(node_id(1), m->bytes, reader), "others can read the replies");
 }
 
 // Host 2 has all partitions.
