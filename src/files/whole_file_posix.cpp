@@ -222,7 +222,7 @@ void replace_directory(const fs::path& path, const written_tree& tree) {
   const std::optional<struct stat> old = status_of(path);
   const descriptor parent(open_directory(path.parent_path()), path.parent_path());
   const fs::path temporary = temporary_name(path);
-  if (::mkdir(temporary.c_str(), 0700) != 0) refuse_beside(path);
+  if (confman::detail::posix_files::make_directory(temporary.c_str(), 0700) != 0) refuse_beside(path);
   unfinished whole(temporary);
   if (old) take_access(descriptor(open_directory(temporary), path), *old, path);
   std::set<fs::path> directories{temporary};
@@ -237,7 +237,7 @@ void replace_directory(const fs::path& path, const written_tree& tree) {
     for (const fs::path& part : name.parent_path()) {
       directory /= part;
       if (!directories.insert(directory).second) continue;
-      made(::mkdir(directory.c_str(), 0700));
+      made(confman::detail::posix_files::make_directory(directory.c_str(), 0700));
       if (old) take_owner(descriptor(open_directory(directory), path / name), *old, path);
     }
     const descriptor file(made(create(temporary / name)), path / name);

@@ -221,6 +221,17 @@ TEST_CASE("a data directory is its user's alone, the ones above it are not") {
   CHECK(static_cast<mode_t>(shared) == (0777 & ~usual));
 }
 
+TEST_CASE("the owner can enter new directories, even with a umask that is meant for files") {
+  const scratch dir;
+  posix_file_system fs;
+  const mode_t usual = ::umask(0177);
+  const failure made = fs.make_directory(dir / "shared/data");
+  ::umask(usual);
+  REQUIRE_FALSE(made);
+  for (const char* name : {"shared", "shared/data"})
+    CHECK(std::filesystem::status(dir / name).permissions() == std::filesystem::perms::owner_all);
+}
+
 TEST_CASE("a lock restricts the library's files, follows no link, and passes over another user's files") {
   const scratch dir;
   const auto mode = [&](const char* name) {

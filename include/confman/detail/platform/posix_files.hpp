@@ -1,9 +1,10 @@
-// The calls for files on which Linux and macOS differ. Empty on Windows.
+// These functions wrap the POSIX calls for files that need care, for example because Linux and macOS differ.
 #pragma once
 
 #if !defined(_WIN32)
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -18,6 +19,16 @@
 #endif
 
 namespace confman::detail::posix_files {
+
+// Works like mkdir(), but the owner gets all permissions. Some daemons set a umask such as 0177 for their
+// files, which would make a new directory unusable.
+inline int make_directory(const char* path, mode_t mode) noexcept {
+  if (::mkdir(path, mode) != 0) return -1;
+  struct stat made {};
+  if (::lstat(path, &made) == 0 && S_ISDIR(made.st_mode) && (made.st_mode & S_IRWXU) != S_IRWXU)
+    (void)::chmod(path, (made.st_mode & 07777) | S_IRWXU);  // A failure shows when the directory is used.
+  return 0;
+}
 
 // Each of these is how some file system of macOS says that it doesn't know F_FULLFSYNC.
 inline bool unknown_request(int error) noexcept {

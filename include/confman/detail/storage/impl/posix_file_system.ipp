@@ -36,7 +36,8 @@ inline std::string disk_advice(int error) {
     case EACCES:
     case EPERM:
     case EBADF:  // a write gets this if open_file() fell back to reading
-      return "give the user that runs this process read and write permission for that path";
+      return "give the user that runs this process read and write permission for that path. If another user "
+             "has run this member, change the owner of the whole data directory";
     case EROFS:
       return std::string("the file system is mounted read-only: find out why (") + posix_files::system_log +
              "), remount it, then restart the member";
@@ -170,7 +171,7 @@ CONFMAN_DECL failure posix_file_system::make_directory(const std::string& path, 
   const std::string parent = detail::parent_directory(path);
   if (parent != path && parent != "." && parent != "/")
     if (failure f = make_directory(parent, 0777)) return f;
-  if (::mkdir(path.c_str(), static_cast<mode_t>(mode)) != 0 && errno != EEXIST)
+  if (detail::posix_files::make_directory(path.c_str(), static_cast<mode_t>(mode)) != 0 && errno != EEXIST)
     return detail::disk_failure("make directory", path, errno);
   return sync_directory(parent);
 }
