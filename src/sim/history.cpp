@@ -228,7 +228,7 @@ void history::end_live(const command_view& command, const effect& done) {
 
 // The same for keys that aren't known beforehand.
 void history::replay_application(const command_view& command, effect& done) {
-  if (command.key.starts_with("/k"))
+  if (is_clients_key(command.key))
     trace_.fail(invariant::harness,
                 "an application writes to a key of the world's clients: " + std::string(command.key));
   application_writes_ = true;
@@ -426,7 +426,7 @@ void history::check_scan(node_id node, const map_view& state, std::string_view p
   auto next = expected.begin();
   bool good = application_writes_ || state.size() == keys;
   state.for_each_prefix(prefix, [&](const record& r) {
-    if (!r.key().starts_with("/k") && application_writes_) return true;
+    if (is_applications(r.key())) return true;
     good = good && next != expected.end() && r.key() == next->first &&
            r.modify_revision() == next->second->index;
     if (good) ++next;

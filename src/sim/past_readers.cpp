@@ -44,7 +44,8 @@ void past_account::compare(node_id at, const map_view& then) const {
   }
   auto next = expected.begin();
   std::string wrong;
-  then.for_each_prefix(committed_.known_prefix(), [&](const record& r) {
+  then.for_each_prefix("", [&](const record& r) {
+    if (committed_.is_applications(r.key())) return true;
     if (next == expected.end() || r.key() != next->first || r.modify_revision() != next->second->index ||
         r.value() != committed_.value_of(next->second->by)) {
       wrong = std::string(r.key()) + " at " + std::to_string(r.modify_revision());
@@ -148,8 +149,10 @@ void past_readers::read(const node& at) {
   world_.counts.add(then ? counted::past_reads : counted::past_compacted);
   if (then && own_.chance(300)) held_.emplace_back(at.id(), *then);
   const std::uint64_t to = own_.between(std::min(revision, known.now), known.now);
-  account_.on_difference(at.id(), std::min(revision, to), to,
-                         map.diff(std::min(revision, to), to, world_.clients.known_prefix()), known);
+  result<std::vector<difference>> told = map.diff(std::min(revision, to), to, "");
+  if (told)
+    std::erase_if(*told, [this](const difference& d) { return world_.clients.is_applications(d.key()); });
+  account_.on_difference(at.id(), std::min(revision, to), to, told, known);
   world_.counts.add(counted::past_differences);
   const auto key = static_cast<std::uint32_t>(own_.below(world_.plan.keys));
   account_.on_history(at.id(), key, map.history(history::key_name(key)), known);

@@ -3,7 +3,9 @@
 
 #include <doctest/doctest.h>
 
+#include <chrono>
 #include <csignal>
+#include <cstdint>
 #include <cstdlib>
 #include <memory>
 #include <string>
@@ -54,7 +56,21 @@ TEST_CASE("an application that aborts names the seed and how to see it again") {
   CHECK(end.says("shrink: my_program --mine --shrink 7\n"));
 }
 
-TEST_CASE("so does one that follows a wild pointer" * doctest::skip(confman_test::every_nth != 1)) {
+TEST_CASE("an application may write all keys but those of the simulator's clients") {
+  const auto write = [](const char* key) {
+    seed_range seeds = only(7);
+    seeds.count = 12;  // Only some scenarios read earlier revisions.
+    return run(seeds, [key](application_host& host) {
+      host.after(std::chrono::seconds(1),
+                 [&host, key] { host.put(key, "1", [](std::error_code, std::uint64_t) {}); });
+    });
+  };
+  CHECK(write("/kafka/brokers").status == 0);
+  CHECK(write("/k1").says("an application writes to a key of the world's clients"));
+}
+
+TEST_CASE("an application that follows a wild pointer names its seed" *
+          doctest::skip(confman_test::every_nth != 1)) {
   const ended end = run(only(7), [](application_host&) {
     volatile int* volatile nowhere = nullptr;
     *nowhere = 1;  // NOLINT(clang-analyzer-core.NullDereference): on purpose

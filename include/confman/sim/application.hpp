@@ -90,7 +90,7 @@ class application {
 };
 
 // A suite defines the application that a simulation runs in each member, and its invariants. Keys that begin
-// with "/k" are reserved for the simulator's own clients.
+// with "/k/", or with "/k" and a digit, are reserved for the simulator's own clients.
 struct application_suite {
   // Creates the application when a member's process starts. `host` outlives the application.
   std::function<std::unique_ptr<application>(application_host& host)> start;

@@ -100,6 +100,10 @@ class history {
   // A client asks `at` for something. Returns the call's number. `token`: the revision that a read asks for.
   call_id begin(node_id at, call_kind kind, std::uint32_t key, std::uint64_t token = 0);
   [[nodiscard]] static std::string key_name(std::uint32_t key);
+  // This covers the results of key_name(), and the directory that the clients' transactions erase.
+  [[nodiscard]] static bool is_clients_key(std::string_view key) noexcept {
+    return key.size() > 2 && key.starts_with("/k") && (key[2] == '/' || (key[2] >= '0' && key[2] <= '9'));
+  }
   // The same for every key of changes(): live sessions own some that nobody knew beforehand.
   [[nodiscard]] const std::string& name_of(std::uint32_t key) const noexcept { return names_[key]; }
   // The value that a put or exchange writes: unique, and known from the number of the call.
@@ -152,8 +156,10 @@ class history {
   [[nodiscard]] const std::vector<key_change>& changes() const noexcept { return changes_; }
   // The most keys that one entry has changed.
   [[nodiscard]] std::size_t most_together() const noexcept { return most_together_; }
-  // All keys that begin so are those of changes(): an application has others.
-  [[nodiscard]] std::string_view known_prefix() const noexcept { return application_writes_ ? "/k" : ""; }
+  // Returns whether the key may be an application's, which changes() leaves out.
+  [[nodiscard]] bool is_applications(std::string_view key) const noexcept {
+    return application_writes_ && !is_clients_key(key);
+  }
   // Whether this live session is there, as of applied().
   [[nodiscard]] bool is_live(std::uint64_t session) const { return live_.contains(session); }
   // A member tells of this change, by a record, a change or a difference: with the note of its transaction
