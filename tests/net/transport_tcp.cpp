@@ -182,6 +182,17 @@ TEST_CASE("a wrong node at an address, and a stranger, are refused") {
   REQUIRE(run_until(io, [&] { return !c.transport.connected(node_id(2)); }));
 }
 
+TEST_CASE("a node that dials itself reports that once, as the dialling side") {
+  asio::io_context io;
+  tcp_node a(io, 1);
+  REQUIRE_FALSE(a.transport.listen());
+  (void)a.transport.add_peer(node_id(2), a.address());
+  a.start();
+  REQUIRE(run_until(io, [&] { return a.reported(errc::wrong_node); }));
+  CHECK(a.events.size() == 1);
+  CHECK(a.text_of(errc::wrong_node).find("refused a connection") == std::string::npos);
+}
+
 TEST_CASE("messages in another's name are dropped and reported") {
   asio::io_context io;
   connected_pair pair(io);

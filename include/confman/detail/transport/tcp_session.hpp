@@ -58,6 +58,7 @@ class tcp_session : public std::enable_shared_from_this<tcp_session> {
   [[nodiscard]] bool awaits_member_list() const;
   void defer(const hello& theirs);
   void refuse(const failure& why);
+  void refuse_quietly(const failure& why);
   void answer(bool then_close);
   void fail(const failure& why);
 

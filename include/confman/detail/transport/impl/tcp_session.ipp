@@ -81,6 +81,10 @@ CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
   ours.peer_known = context_->known.count(theirs->from) != 0;
   ours.where = where_;
   ours.least = context_->least_format;
+  // A guessed address can be this node's own if peers share a machine. The dialling side decides what to
+  // report.
+  if (theirs->from == ours.self && theirs->to != ours.self && theirs->incarnation == context_->incarnation)
+    return refuse_quietly(context_->check(*theirs, ours));
   if (failure wrong = context_->check(*theirs, ours))
     return wrong.code == errc::unknown_peer && awaits_member_list() ? defer(*theirs) : refuse(wrong);
   if (failure other = taken(*theirs)) return refuse(other);
@@ -99,13 +103,10 @@ CONFMAN_DECL bool tcp_session::awaits_member_list() const {
 }
 
 CONFMAN_DECL void tcp_session::defer(const hello& theirs) {
-  refused_ = true;
-  append_refusal_frame(
-      {errc::busy, "node " + std::to_string(context_->options.self.value()) +
-                       " is still joining, and does not know node " + std::to_string(theirs.from.value()) +
-                       " yet; the connection will be retried"},
-      answer_);
-  answer(true);
+  refuse_quietly({errc::busy, "node " + std::to_string(context_->options.self.value()) +
+                                  " is still joining, and does not know node " +
+                                  std::to_string(theirs.from.value()) +
+                                  " yet; the connection will be retried"});
 }
 
 // A newcomer that has no directory yet may not know what id the cluster has: it knows the cluster's name,
@@ -199,10 +200,14 @@ CONFMAN_DECL void tcp_session::expect_question() {
 }
 
 CONFMAN_DECL void tcp_session::refuse(const failure& why) {
-  refused_ = true;
   context_->count_refusal(why.code);
-  append_refusal_frame(why, answer_);
   context_->report({why.code, "refused a connection: " + why.what});
+  refuse_quietly(why);
+}
+
+CONFMAN_DECL void tcp_session::refuse_quietly(const failure& why) {
+  refused_ = true;
+  append_refusal_frame(why, answer_);
   answer(true);
 }
 
