@@ -111,7 +111,9 @@ plan plan_rollback_to(cluster& in, const std::string& key, std::uint64_t revisio
   else if (std::optional<item> now = in.get(key))
     current.push_back(*std::move(now));
   if (!in.is_upgraded()) throw command_error(since.error());
-  plan changes = plan_revert(in.revert(key, revision), current);
+  plan changes;
+  for (const transaction& page : in.revert(key, revision))
+    std::ranges::move(plan_revert(page, current), std::back_inserter(changes));
   std::erase_if(changes, [&](const key_change& c) { return is_hidden(c.key, key); });
   return changes;
 }
@@ -171,9 +173,19 @@ void run_diff(const invocation& asked) {
   const std::optional<std::uint64_t> given_from = given(1, "FROM"), given_to = given(2, "TO");
   cluster in(asked);
   require_config_history(in, asked, key);
-  const std::uint64_t to = given_to ? *given_to : in.revision(key);
-  const std::uint64_t from = given_from ? *given_from : std::min(in.oldest_revision(), to);
-  std::vector<key_change> changes = in.diff(key, from, to);
+  std::uint64_t from = 0, to = 0;
+  std::vector<key_change> changes;
+  // Writes evict the oldest revisions meanwhile, so each retry leaves out a further quarter of the history.
+  for (std::uint64_t quarters = 0;; ++quarters) {
+    to = given_to ? *given_to : in.revision(key);
+    from = given_from ? *given_from : std::min(in.oldest_revision(), to);
+    from += (to - from) / 4 * quarters;
+    auto found = unless(errc::compacted, [&] { return in.diff(key, from, to); });
+    if (!found && (given_from || quarters == 3)) throw command_error(found.error());
+    if (!found) continue;
+    changes = *std::move(found);
+    break;
+  }
   changes = read_secrets(in, key).marked(std::move(changes));
   print(diff_view(changes, from, to, asked.has("json")));
   if (changes.empty()) mention_directory(in, key);

@@ -11,6 +11,7 @@
 #include "confman/detail/client/command_line.hpp"
 #include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/timeline_label.hpp"
+#include "confman/detail/map/transaction_items.hpp"
 #include "entries.hpp"
 #include "exit_code.hpp"
 #include "layout_records.hpp"
@@ -321,8 +322,17 @@ std::vector<key_change> cluster::diff(const std::string& what, std::uint64_t fro
   return all;
 }
 
-transaction cluster::revert(const std::string& what, std::uint64_t to) {
-  return value_of(state_->through.revert(what, to));
+std::vector<transaction> cluster::revert(const std::string& what, std::uint64_t to) {
+  std::vector<transaction> pages;
+  for (std::string last;;) {
+    auto page = detail::command_line::revert_page(state_->through, what, to, last);
+    require_success(page.error);
+    const std::string items = page.value.encoded(), previous = last;
+    detail::transaction_reader reader(items);
+    for (detail::transaction_item one; reader.next(one);) last = one.key;
+    if (last <= previous) return pages;
+    pages.push_back(std::move(page.value));
+  }
 }
 
 bool cluster::is_upgraded() {

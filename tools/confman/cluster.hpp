@@ -108,8 +108,9 @@ class cluster {
   [[nodiscard]] std::vector<key_change> history(const std::string& key);
   // Of one key, or of the keys below a directory.
   [[nodiscard]] std::vector<key_change> diff(const std::string& what, std::uint64_t from, std::uint64_t to);
-  // Returns the transaction that restores a key or directory. Unlike diff(), it can use the durable history.
-  [[nodiscard]] transaction revert(const std::string& what, std::uint64_t to);
+  // Returns the transactions that restore a key or directory, in the order of the keys. Unlike diff(), it can
+  // use the durable history. The cluster must be upgraded.
+  [[nodiscard]] std::vector<transaction> revert(const std::string& what, std::uint64_t to);
   [[nodiscard]] std::uint64_t oldest_revision();
   // The newest; `key` is any that the client may read.
   [[nodiscard]] std::uint64_t revision(const std::string& key);

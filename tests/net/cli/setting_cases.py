@@ -205,6 +205,21 @@ def case_a_rollback_to_a_revision_that_a_restore_skipped(c):
         equal(r.value("/billing/timeout"), "1s")
 
 
+def case_a_large_import_is_rolled_back_by_the_durable_history(c):
+    wait_for_fleet(c, 3)
+    good = {f"k{i}": "good" for i in range(2100)}
+    bad = {f"k{i}": "bad" for i in range(50, 2150)}
+    with c.another("large", (1,), **{**BILLING, "history": 0}) as large:
+        large.start().wait_healthy("disk,spare")
+        first, second = large.file("good.json", json.dumps(good)), large.file("bad.json", json.dumps(bad))
+        revision = large("import", first, "/t/", "--yes", "--json").json()["revision"]
+        large("import", second, "/t/", "--prune", "--yes")
+        large("diff", "/t/", revision, code=1)
+        changes = large("rollback", "/t/", revision, "--yes", "--json").json()["changes"]
+        equal(len(changes), 2150)
+        equal(json.loads(large("export", "/t/", "--format", "json").out), good)
+
+
 def case_secrets_stay_out_of_tables_and_plans(c):
     wait_for_fleet(c, 3)
     key = "/billing/password"

@@ -82,6 +82,7 @@ inline std::vector<sample> key_requests() {
       client_request("history", history{"/a", fresh}),
       client_request("diff", protocol::diff{18, 19, "/a/", fresh}),
       client_request("revert", revert{"/a/", 18, fresh}),
+      client_request("revert.page", revert{"/a/", 18, fresh, "/a/b"}),
       client_request("holder", holder{"/lock", fresh}),
       client_request("get_many", get_many{{"/a", "/b"}}),
       client_request("watch_partitions", watch_partitions{{{"/a"}, {"/b/"}, two_versions(), true, timeline}}),

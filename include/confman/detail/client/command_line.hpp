@@ -37,6 +37,12 @@ struct command_line {
     return list_in_pages(through.engine_, what, on_page);
   }
 
+  // Works like client::revert(), but see protocol::revert::start_after. The cluster must be upgraded.
+  static call_outcome<transaction> revert_page(client& through, std::string_view what, std::uint64_t to,
+                                               std::string start_after) {
+    return wait_for(through.engine_, plan_revert(what, to, std::move(start_after)));
+  }
+
   // Works like client::holder(). Before it blocks, it passes the call's number to on_start(), which must not
   // throw.
   template <class OnStart>

@@ -41,7 +41,8 @@ using entry_plan = client_plan<std::optional<map_entry>>;
 [[nodiscard]] CONFMAN_DECL client_plan<std::vector<difference>> plan_diff(std::uint64_t from,
                                                                           std::optional<std::uint64_t> to,
                                                                           std::string_view prefix);
-[[nodiscard]] CONFMAN_DECL client_plan<transaction> plan_revert(std::string_view what, std::uint64_t to);
+[[nodiscard]] CONFMAN_DECL client_plan<transaction> plan_revert(std::string_view what, std::uint64_t to,
+                                                                std::optional<std::string> start_after = {});
 // `blocked` names the thread that waits for the lock, and is empty for an asynchronous call.
 [[nodiscard]] CONFMAN_DECL client_plan<client_lock, lock_manager> plan_lock(std::string_view key,
                                                                             const lock_options& how,

@@ -123,9 +123,10 @@ struct past_value {
 [[nodiscard]] CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_view& now,
                                                            std::string_view what);
 // Builds the transaction of revert() for a revision that map_reader::at() has refused with `compacted`.
-[[nodiscard]] CONFMAN_DECL result<transaction> revert_beyond_memory(const map_reader& map,
-                                                                    std::string_view what, std::uint64_t to,
-                                                                    const failure& compacted);
+// revert_builder explains `start_after`.
+[[nodiscard]] CONFMAN_DECL result<transaction> revert_beyond_memory(
+    const map_reader& map, std::string_view what, std::uint64_t to, const failure& compacted,
+    std::optional<std::string_view> start_after = {});
 
 // --- being woken, and feeding readers
 //

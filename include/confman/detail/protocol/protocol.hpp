@@ -408,6 +408,8 @@ struct revert {
   std::string what{};
   std::uint64_t to = 0;
   freshness fresh{};
+  // If it is set and `to` is older than the in-memory history, the answer has the next keys that fit.
+  std::optional<std::string> start_after{};
 };
 
 // The lock belongs to this connection, and keeps this request's id until a `cancel` releases it. The member

@@ -269,6 +269,7 @@ void fields(auto& a, diff& x) {
 }
 void fields(auto& a, revert& x) {
   a(x.what, x.to, x.fresh);
+  if_set(a, x.start_after);
 }
 void fields(auto& a, lock& x) {
   a(x.key, x.time_to_live_ms, x.wait_ms, x.who);

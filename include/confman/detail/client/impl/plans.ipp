@@ -101,9 +101,11 @@ CONFMAN_DECL client_plan<std::vector<difference>> plan_diff(std::uint64_t from,
       add_differences);
 }
 
-CONFMAN_DECL client_plan<transaction> plan_revert(std::string_view what, std::uint64_t to) {
+CONFMAN_DECL client_plan<transaction> plan_revert(std::string_view what, std::uint64_t to,
+                                                  std::optional<std::string> start_after) {
   return plan_single<transaction, protocol::revert_answer>(
-      {call_kind::read, protocol::revert{std::string(what), to, freshness_of(linearizable)},
+      {call_kind::read,
+       protocol::revert{std::string(what), to, freshness_of(linearizable), std::move(start_after)},
        call_name("revert", what), validate_key(what)},
       [](protocol::revert_answer& found, failure& error) {
         result<transaction> decoded = transaction::decoded(found.items);

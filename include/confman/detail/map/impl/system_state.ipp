@@ -309,14 +309,15 @@ CONFMAN_DECL result<transaction> make_revert(const map_view& then, const map_vie
 }
 
 CONFMAN_DECL result<transaction> revert_beyond_memory(const map_reader& map, std::string_view what,
-                                                      std::uint64_t to, const failure& compacted) {
+                                                      std::uint64_t to, const failure& compacted,
+                                                      std::optional<std::string_view> start_after) {
   const bool one_key = !is_folder_key(what);
   const past::lookup earlier(map, to);
   if (!earlier.durable() && !one_key) return compacted;
   const std::set<std::string> keys =
       one_key ? std::set<std::string>{std::string(what)} : earlier.keys_below(what);
   if (earlier.durable() && earlier.may_be_skipped(keys)) return past::skipped(what, to);
-  revert_builder all;
+  revert_builder all(start_after);
   std::vector<std::string> unknown, not_kept;
   bool any = false;
   for (const std::string& key : keys) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "confman/detail/map/revision_skip.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/service/list_items.hpp"
 #include "confman/detail/service/requests.hpp"
 #include "confman/storage/file_system.hpp"
@@ -212,11 +213,16 @@ CONFMAN_DECL void handle(const request_context& o, protocol::diff&& r) {
 
 CONFMAN_DECL void handle(const request_context& o, protocol::revert&& r) {
   const server& home = o.client.home;
-  const auto only_page = [&home, what = std::move(r.what), to = r.to](std::size_t) -> result<page> {
+  const auto only_page = [&home, what = std::move(r.what), to = r.to,
+                          start_after = std::move(r.start_after)](std::size_t) -> result<page> {
     // Its values are copies, which must not wait for room.
     if (home.full(resource::answer_bytes))
       return bound_of(home.settings, resource::answer_bytes).refusal(false);
-    const result<transaction> t = home.map().revert(what, to);
+    const map_reader& state = home.map().state();
+    const failure gone = start_after && to != 0 && !validate_key(what) ? state.at(to).error() : failure();
+    const result<transaction> t = gone.code == errc::compacted
+                                      ? revert_beyond_memory(state, what, to, gone, *start_after)
+                                      : home.map().revert(what, to);
     if (!t) return t.error();
     return page{protocol::revert_answer{t->encoded()}};
   };

@@ -352,6 +352,7 @@ inline void handle(const request_context& o, protocol::change_hosts&& r) {
   if (const auto* const r = std::get_if<protocol::write>(&asked)) return r->after != 0;
   if (const auto* const r = std::get_if<protocol::commit>(&asked)) return r->after != 0 || r->lease.id != 0;
   if (const auto* const r = std::get_if<protocol::watch>(&asked)) return static_cast<bool>(r->what.timeline);
+  if (const auto* const r = std::get_if<protocol::revert>(&asked)) return r->start_after.has_value();
   if (const auto* const r = std::get_if<protocol::status>(&asked))
     return r->counts_holders || r->wants_health;
   if (const auto* const r = std::get_if<protocol::backup>(&asked)) return r->wait_ms.has_value();
