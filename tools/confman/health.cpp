@@ -168,8 +168,13 @@ class examination {
   // The leader's view counts: this machine may be cut off from a member that works.
   [[nodiscard]] bool works(node_id id) const {
     const peer_metrics* const seen = all_.seen_by_leader(id);
-    if (!seen) return all_.answer_of(id) != nullptr || all_.is_heard(id);
+    if (!seen) return !is_rejected(id) && (all_.answer_of(id) != nullptr || all_.is_heard(id));
     return seen->healthy && (seen->connected || all_.answer_of(id));
+  }
+  // A member with a replaced data directory answers, but its vote does not count.
+  [[nodiscard]] bool is_rejected(node_id id) const {
+    const member_report* const answer = all_.answer_of(id);
+    return answer != nullptr && answer->node.refused_by;
   }
   [[nodiscard]] std::ptrdiff_t working(const std::vector<member>& voters) const {
     return std::count_if(voters.begin(), voters.end(), [this](const member& m) { return works(m.id); });
@@ -196,6 +201,13 @@ class examination {
     if (!best.last && answered_.size() < members_.ids().size())
       return problem(
           "there is no leader yet: the first election of a new cluster needs all members; start them");
+    const auto is_lost = [this](const member& m) { return is_rejected(m.id); };
+    if (const auto lost = std::ranges::count_if(members_.incoming, is_lost);
+        lost != 0 && 2 * lost >= std::ssize(members_.incoming))
+      return problem(fmt::format(
+          "no leader can be elected, because {} of {} lost their data directories: restore those, or see "
+          "\"Majority lost\" in the runbooks",
+          lost, counted(members_.incoming.size(), "voter")));
     if (to_spare() < 0 && all_.from_outside())
       return problem(fmt::format(
           "{0} knows no leader, so it accepts no writes: either most voters are down, or {0} is cut off from "
@@ -208,9 +220,12 @@ class examination {
           "other voters; if they are permanently lost, see \"Majority lost\" in the runbooks",
           working(members_.incoming), counted(members_.incoming.size(), "voter"),
           members_.incoming.size() / 2 + 1));
-    return problem(
+    return problem(fmt::format(
         "there is no leader, although enough voters answer: if this persists, check their logs and the "
-        "network between them");
+        "network between them{}",
+        answered_.size() < members_.ids().size()
+            ? ". The first election of a restored cluster needs all members"
+            : ""));
   }
 
   [[nodiscard]] std::string silence_of(const member& m) const {
@@ -245,8 +260,9 @@ class examination {
       else if (r->node.refused_by)
         problem(
             fmt::format("{1} rejects {0}, because the data directory of {0} was replaced: restore the "
-                        "original directory, or remove {0} and let it join again",
-                        node(id), node(r->node.refused_by)));
+                        "original directory{2}",
+                        node(id), node(r->node.refused_by),
+                        all_.leader_id() ? ", or remove " + node(id) + " and let it join again" : ""));
       else if (seen && !seen->healthy && (!seen->lagging || !seen->connected))
         problem(
             fmt::format("{} runs, but the leader hasn't heard from it for {}: check the network between them",

@@ -196,10 +196,10 @@ const std::vector<command_usage> commands = {
     {"rollout", "[ID]", "watch", "show running and recent rollouts",
      "With an ID, shows the details of that rollout. To start one, add --stages to\n"
      "put, erase, import, rollback or txn.",
-     "rollout\nrollout 1207\nrollout 1207 --watch"},
-    {"rollout abort", "ID", "actor", "end a rollout, and keep the old values", "", "rollout abort 1207"},
+     "rollout\nrollout 12\nrollout 12 --watch"},
+    {"rollout abort", "ID", "actor", "end a rollout, and keep the old values", "", "rollout abort 12"},
     {"rollout promote", "ID", "actor", "write a rollout's values now",
-     "All processes get the new values at once, without the remaining stages.", "rollout promote 1207"},
+     "All processes get the new values at once, without the remaining stages.", "rollout promote 12"},
     {"lock", "KEY [COMMAND...]", "wait ttl actor", "run a command while holding a lock",
      "Put COMMAND after --. It receives the fencing token in CONFMAN_FENCE. confman\n"
      "forwards signals to the command and exits with its exit status. If the lock\n"

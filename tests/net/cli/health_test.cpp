@@ -129,6 +129,16 @@ TEST_CASE("cli: members that are silent or behind") {
   }
 }
 
+TEST_CASE("cli: voters that have lost their data answer, but are no majority") {
+  made_up c;
+  c.of(1).node.role = role::candidate;
+  for (member_report& r : c.reports) r.node.leader = {};
+  c.of(2).node.refused_by = c.of(3).node.refused_by = node_id(1);
+  CHECK(c.said().starts_with("no leader can be elected, because 2 of 3 voters lost their data"));
+  CHECK(c.said().find("Majority lost") != std::string::npos);
+  CHECK(c.said().find("join again") == std::string::npos);
+}
+
 TEST_CASE("cli: the members' states") {
   made_up c;
   SUBCASE("hashes count only at one revision") {

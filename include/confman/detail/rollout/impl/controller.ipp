@@ -290,7 +290,10 @@ class controller::turn {
       if (proven && adds_nobody(next.chosen)) continue;
       if (!nobody) return write_stage(index, std::move(next.chosen), repeated && index == shown_.stage_index);
       if (next.available == 0) return hold("no running process follows the keys");
-      if (!planned.forced || !in_trial()) return hold("no canary is safe");
+      if (!planned.forced || !in_trial())
+        return hold(
+            "no canary is safe, because the majority needs every running voter: start the other voters, or "
+            "abort the rollout and use --now");
     }
     return end(planned.trial_only ? phase::accepted : phase::promoted, "");
   }
