@@ -70,7 +70,9 @@ void read_restore(const given_options& given, settings& s) {
   given.read("keep-revisions", s.successor.keep_revisions);
 
   if (given.is_on("join") + !s.restore.empty() + !s.recover_from.empty() > 1)
-    startup::refuse("--join, --restore and --recover-from can't be combined: choose one");
+    startup::refuse(
+        "--join, --restore and --recover-from can't be combined: choose one. A restore or recovery creates a "
+        "new cluster, so it needs no --join");
   if ((!s.restore.empty() || !s.recover_from.empty()) && given.text("cluster").empty())
     startup::refuse(
         "--cluster is missing: a restored or recovered cluster is a new cluster, so give it a new name");
@@ -192,9 +194,9 @@ variables of the `confman` command also need CONFMAN_MEMBERS or CONFMAN_CONFIG.
   --plain-clients RIGHTS  rights of clients without a certificate (all, while
                           plain text is accepted)
   --max-clients N         limit on clients connected to the member port (16384)
-  --time-percent N        share of one core for serving those clients (50)
+  --time-percent N        share of one core for serving those clients (100)
   --busy-time-percent N   that share while members write 50 times a second or
-                          more, as they do for HTTP requests (4)
+                          more, as they do for HTTP requests (100)
   --no-clients            serve only members on the member port
 )";
 
@@ -216,8 +218,10 @@ confman::result<settings> parse_command_line(int argc, const char* const* argv) 
   given.read("check", s.check);
   read_restore(given, s);
   s.map.process = {.program = "confmand", .version = CONFMAN_VERSION_STRING};
+  // The library's defaults protect a server that embeds a member. Here, serving clients is the purpose.
+  s.map.clients.time_percent = s.map.clients.busy_time_percent = 100;
   startup::read_member(given, startup::identify_this_host(), s.map);
-  if (!s.map.process.program.empty()) s.map.process.name = "confmand-" + std::to_string(s.map.self);
+  s.map.process.name = "confmand-" + std::to_string(s.map.self);
   read_http(given, s);
   return s;
 } catch (const confman::failure_exception& refused) {
