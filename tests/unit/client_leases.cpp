@@ -452,6 +452,8 @@ TEST_CASE_FIXTURE(with_leases, "reader's locks: one that is in use at a stop exp
   end_barrier();
   one.grant.lease->begin_work();
   reader->stop();
+  REQUIRE(reports.size() == 1);
+  CHECK(reports[0].what.starts_with("a lock is still in use at the stop"));
   net.pass(9s);
   CHECK((holds(one) && one.warnings == 1 && is_quiet()));
   net.pass(1s);

@@ -96,7 +96,13 @@ TEST_CASE("a margin that a member has promised outlasts stop() and a restart, bu
 
 TEST_CASE("stop() passes a lock on at once after its release, and keeps one whose holder expects a warning") {
   // stop() has one election timeout to pass the lock on.
-  served_cluster cluster(3, [](options& o) { o.election_timeout += 450ms; });
+  std::atomic<int> warnings{0};
+  served_cluster cluster(3, [&warnings](options& o) {
+    o.election_timeout += 450ms;
+    o.on_log = [&warnings](const event& e) {
+      warnings += e.what.find("still in use") != std::string::npos ? 1 : 0;
+    };
+  });
   const std::uint64_t at = cluster.follower();
   config_map& other = cluster[at % 3 + 1];
   held_lock released = cluster[at].lock("/released", {.time_to_live = 10min});
@@ -107,6 +113,7 @@ TEST_CASE("stop() passes a lock on at once after its release, and keeps one whos
   REQUIRE_FALSE(cluster.stop(at));
   CHECK(eventually([&] { return !other.holder("/released"); }));
   CHECK(other.holder("/warned"));
+  CHECK(eventually([&] { return warnings == 1; }));
 }
 
 }  // namespace

@@ -159,8 +159,8 @@ class group {
 
   // Ends the live sessions of this process, but for those under which work runs: whoever waits for what they
   // own gets it at once. Call it before hand_over(), and wait for a moment until ending_live_sessions() is
-  // false.
-  CONFMAN_DECL void end_live_sessions();
+  // false. Returns whether work of the application keeps a session.
+  CONFMAN_DECL bool end_live_sessions();
   [[nodiscard]] bool ending_live_sessions() const { return running() && live_.any_given_up(); }
   // Hands leadership over, if this node leads and another member can take over. Call it before stop(), and
   // wait until handing_over() is false.

@@ -56,8 +56,8 @@ class keep_alive {
 
   // A session of this process is being opened. Before its command is submitted.
   CONFMAN_DECL void add(std::shared_ptr<detail::lease_state> lease);
-  // Gives up all sessions but those under which work runs.
-  CONFMAN_DECL void give_up_all();
+  // Gives up all sessions but those under which work runs. Returns whether the application has such work.
+  CONFMAN_DECL bool give_up_all();
   // After give_up_all(): the cluster has yet to end or to revoke a session of this process.
   [[nodiscard]] CONFMAN_DECL bool any_given_up() const;
   // The run is over: calls give_up_all(), and sets live_options::relied_on_until.

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "confman/api/map/limits.hpp"
+#include "confman/error.hpp"
 
 namespace confman::detail {
 
@@ -27,6 +28,13 @@ enum class lease_holder : std::uint8_t { application, client };
 }
 [[nodiscard]] constexpr bool is_marked_for_application(std::uint64_t marked_ms) noexcept {
   return marked_ms % 2 == 1;
+}
+
+// Returns the warning for a process that stops while work runs under one of its leases.
+[[nodiscard]] inline failure stopped_with_lock_in_use() {
+  return {errc::stopped,
+          "a lock is still in use at the stop, so its next holder must wait until the lease expires: to hand "
+          "a lock over at once, release it before the stop"};
 }
 
 // A lease holds until the time to live has passed since the last confirmed keep-alive was *sent*, which is
@@ -75,6 +83,8 @@ class lease_state {
     if (works_.compare_exchange_strong(works, takes_no_work, std::memory_order_acq_rel)) end(0);
     return (works & ~takes_no_work) == 0;
   }
+
+  [[nodiscard]] bool is_of_application() const noexcept { return is_marked_for_application(marked_ms_); }
 
   // --- once it is open ---
   [[nodiscard]] std::uint64_t id() const noexcept { return id_.load(std::memory_order_acquire); }

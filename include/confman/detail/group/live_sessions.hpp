@@ -110,7 +110,7 @@ class live_sessions {
 
   // Registers a new session of this process, and returns the command that opens it.
   [[nodiscard]] CONFMAN_DECL shared_bytes begin(const std::shared_ptr<detail::lease_state>& lease);
-  void give_up_all() { own_.give_up_all(); }
+  bool give_up_all() { return own_.give_up_all(); }
   void stop() { own_.stop(); }
   [[nodiscard]] bool any_given_up() const { return own_.any_given_up(); }
 

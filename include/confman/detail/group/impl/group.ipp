@@ -279,10 +279,11 @@ CONFMAN_DECL void group::send_control(node_id peer, shared_bytes bytes) {
     owner_.send(core_.envelope(peer, control_message{std::move(bytes)}));
 }
 
-CONFMAN_DECL void group::end_live_sessions() {
-  if (!running()) return;
-  live_.give_up_all();
+CONFMAN_DECL bool group::end_live_sessions() {
+  if (!running()) return false;
+  const bool in_use = live_.give_up_all();
   live_.proceed(now_);
+  return in_use;
 }
 
 CONFMAN_DECL void group::hand_over() {

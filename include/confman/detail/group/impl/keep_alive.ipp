@@ -23,13 +23,16 @@ CONFMAN_DECL void keep_alive::add(std::shared_ptr<detail::lease_state> lease) {
   opening_.push_back({std::move(lease), map_.applied().index.value()});
 }
 
-CONFMAN_DECL void keep_alive::give_up_all() {
+CONFMAN_DECL bool keep_alive::give_up_all() {
   stopping_ = true;
   settle();
   for (const begun& b : opening_) b.lease->give_up_unless_working();
-  for (const auto& [id, lease] : open_) lease->give_up_unless_working();
+  bool in_use = false;
+  for (const auto& [id, lease] : open_)
+    if (!lease->give_up_unless_working() && lease->is_of_application()) in_use = true;
   settle();
   (void)news_->exchange(true, std::memory_order_release);
+  return in_use;
 }
 
 CONFMAN_DECL bool keep_alive::any_given_up() const {

@@ -59,15 +59,19 @@ class replica_locks final : public lock_backend, public std::enable_shared_from_
   // As on a member, a lock that is in use stays valid until its lease expires.
   void stop() override {
     for (const std::string& key : std::exchange(announced_, {})) client_->withdraw(key);
+    bool in_use = false;
     for (auto next = requests_.begin(); next != requests_.end();) {
       const auto& [number, r] = *next++;
-      if (r.asked.done)
+      if (r.asked.done) {
         cancel(number, failure(errc::stopped));
-      else if (r.grant.lease->give_up_unless_working())
+      } else if (r.grant.lease->give_up_unless_working()) {
         release(number);
-      else
+      } else {
         r.grant.lease->end_renewals();
+        in_use = true;
+      }
     }
+    if (in_use) report_(stopped_with_lock_in_use());
   }
 
  private:
