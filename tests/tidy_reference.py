@@ -17,6 +17,7 @@ STRUCTS = [
     ('options.hpp', 'options', 'Member'),
     ('client_access.hpp', 'client_access', 'Client access'),
     ('client_access.hpp', 'client_role', 'Role'),
+    ('settings/process_options.hpp', 'process_options', 'Process'),
     ('tls.hpp', 'tls_options', 'TLS'),
     ('api/client/options.hpp', 'client_options', 'Client'),
     ('api/reader/options.hpp', 'reader_options', 'Reader'),

@@ -219,7 +219,8 @@ CONFMAN_API void confman_options_free(confman_options* options);
 // Errors: The start reports the mistakes of this and the following functions.
 CONFMAN_API void confman_options_set(confman_options* options, const char* name, const char* value);
 // Moves the --confman- flags from the arguments of main() to the options, for a server that starts its node
-// later. Ownership: It copies the flags. Threads: One at a time. Errors: The start reports them.
+// later. It resolves relative paths at once.
+// Ownership: It copies the flags. Threads: One at a time. Errors: The start reports them.
 CONFMAN_API void confman_options_take_flags(confman_options* options, int* argc, char** argv);
 // Sets the program's version, which the fleet's status shows.
 // Ownership: It copies the text. Threads: One at a time. Errors: The start reports them.

@@ -44,6 +44,7 @@ struct option_sources {
 // Removes the flags that begin with --confman- from the arguments of main(), together with their values, and
 // returns them. It keeps the order of the other arguments, and leaves those after "--" alone. A word that
 // follows `--confman-members HOST` may be meant as a second member, so it is taken too, and later refused.
+// Relative paths become absolute, so that the server may change its working directory afterwards.
 template <class Char>
 [[nodiscard]] std::vector<std::string> take_flags(int& argc, Char** argv) {
   return detail::startup::take_flags(argc, const_cast<const char**>(argv));

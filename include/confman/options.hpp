@@ -129,6 +129,10 @@ struct options {
   // `cluster` and at most 24 members, and excludes first_election_by_majority. With `join` as well, the
   // member never bootstraps. A partitioned_map does not support it. See docs/operate/membership.md.
   bool auto_join = false;
+
+  // If this is true on all members, `process` does not raise a new cluster's format, so the cluster can be
+  // downgraded to release 0.2.0 until `confman upgrade`. It has no effect afterwards.
+  bool keep_format = false;
 };
 
 // Checks the options without side effects. A failure names the invalid option, its value and its valid range.

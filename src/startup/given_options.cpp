@@ -145,6 +145,12 @@ std::optional<std::uint64_t> whole_number(std::string_view text) {
   return value;
 }
 
+// A daemon changes its working directory between take_flags() and the start of its node.
+std::string with_absolute_path(const known_option* option, std::string_view value) {
+  const bool is_file = option != nullptr && (option->has(is_path) || option->name == "config");
+  return is_file && !value.empty() ? absolute_path(std::string(value)) : std::string(value);
+}
+
 }  // namespace
 
 std::string lowered(std::string_view text) {
@@ -171,13 +177,17 @@ std::vector<std::string> take_flags(int& argc, const char** argv) {
       argv[kept++] = argv[i];
       continue;
     }
-    taken.emplace_back(argv[i]);
-    const known_option* const known = find_known(std::string_view(word).substr(host_prefix.size()));
-    if (!known || i + 1 == argc) continue;
+    const std::size_t equals = word.find('=');
+    const known_option* const known =
+        find_known(std::string_view(word).substr(0, equals).substr(host_prefix.size()));
+    std::string& flag = taken.emplace_back(argv[i]);
+    if (equals != word.npos)
+      flag.replace(equals + 1, flag.npos, with_absolute_path(known, argv[i] + equals + 1));
+    if (!known || equals != word.npos || i + 1 == argc) continue;
     // add_flags() refuses `--confman-dev false`, which would otherwise turn the switch on.
     const std::string_view next = argv[i + 1];
     if (known->has(is_switch) ? is_one_of_words(next, "true false 0 no off") : !next.starts_with('-'))
-      taken.emplace_back(argv[++i]);
+      taken.push_back(with_absolute_path(known, argv[++i]));
     // add_flags() also refuses `--confman-members a b c`, with which `a` would bootstrap a cluster of one.
     if (known->name == "members" && !next.starts_with('-') && next.find(',') == next.npos && i + 1 < argc &&
         argv[i + 1][0] != '-')
@@ -317,7 +327,14 @@ void given_options::add_environment(const std::map<std::string, std::string>& va
     const std::string value(strip_spaces(written));  // A file of variables may leave line ends in them.
     // An empty variable counts as unset, as it does for the command line.
     const bool is_unset = value.empty() && (!known->has(is_secure) || known->has(of_shell));
-    if (is_unset || name == "check" || (ignores_shell && known->has(of_shell))) continue;
+    if (is_unset || name == "check") continue;
+    if (ignores_shell && known->has(of_shell)) {
+      if (name == "cluster" && !ignores_all && !find(name))
+        warnings_.push_back("the variable " + variable +
+                            " is ignored, because neither CONFMAN_MEMBERS nor CONFMAN_CONFIG is set: to "
+                            "name the cluster, add --cluster");
+      continue;
+    }
     if (ignores_all) {
       if (const given_option* const own = find(name); !value.empty() && (!own || own->value != value))
         warnings_.push_back("the variable " + variable +

@@ -98,8 +98,7 @@ void read_bootstrap(const given_options& given, options& o) {
   if (o.join_as_learner && !o.join)
     refuse(given.spelled("learner") + " requires " + given.spelled("join") + ": add " +
            given.spelled("join") + ", or remove " + given.spelled("learner"));
-  // Naming the program gives a new cluster the format that catalogs, rollouts and durable history need.
-  if (given.is_on("keep-format")) o.process = {};
+  given.read("keep-format", o.keep_format);
 }
 
 // --- security

@@ -1,5 +1,6 @@
 #include "confman/node.hpp"
 
+#include <algorithm>
 #include <filesystem>
 #include <new>
 #include <optional>
@@ -7,6 +8,7 @@
 
 #include "confman/detail/base/throw_if_failed.hpp"
 #include "confman/detail/features/config_map_events.hpp"
+#include "confman/detail/features/control_access.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/reader/state_file.hpp"
 #include "confman/detail/startup/member_options.hpp"
@@ -43,6 +45,10 @@ class node::running {
     if (kind == node_kind::development) {
       develop(config, attached);
     } else if (kind == node_kind::reader) {
+      // A reader uses its saved state only after start_timeout, which must therefore end within the wait.
+      if (config.ready_timeout.count() > 0)
+        config.reader.start_timeout =
+            std::min(config.reader.start_timeout, config.ready_timeout - config.ready_timeout / 2);
       map = &as_reader.emplace(std::move(config.reader)).as_map();
       run(*as_reader, config, attached);
     } else {
@@ -73,9 +79,11 @@ class node::running {
     if (kind == node_kind::member && refused.code == errc::address_in_use)
       refused.what += ". If this member is already running on this machine, set CONFMAN_KIND=reader";
     detail::throw_if_failed(refused);
-    if (config.ready_timeout.count() <= 0) return;
+    // A member's own timer for the stored values may be longer than the wait.
+    if (config.ready_timeout.count() <= 0) return detail::control_access::take_stored_settings(*map);
     const failure late = own.wait_until_ready(config.ready_timeout);
     if (late.code != errc::timed_out) return detail::throw_if_failed(late);
+    detail::control_access::take_stored_settings(*map);
     warn(late.what + ". The program continues, and its settings keep their stored or default values for now",
          late.code);
   }

@@ -115,6 +115,18 @@ TEST_CASE_FIXTURE(option_reading,
   CHECK(!read(stateful_set, {"--confman-cluster="})->member.auto_join);
 }
 
+TEST_CASE("options: take_flags() resolves relative paths, because a daemon changes its directory") {
+  std::vector<const char*> words{
+      "billing",           "--confman-directory", "my_data", "--confman_config=a_b.toml",
+      "--confman-tls-ca=", "--confman-cluster",   "shop",    nullptr};
+  int count = static_cast<int>(words.size()) - 1;
+  const std::filesystem::path here = std::filesystem::current_path();
+  CHECK(take_flags(count, words.data()) ==
+        std::vector<std::string>{"--confman-directory", from_path(here / "my_data"),
+                                 "--confman_config=" + from_path(here / "a_b.toml"),
+                                 "--confman-tls-ca=", "--confman-cluster", "shop"});
+}
+
 TEST_CASE("options: take_flags() leaves the server its own arguments") {
   std::vector<const char*> words{"billing",      "-v", "--confman-id",        "2",  "--confman-dev", "file",
                                  "--confman-ca", "-x", "--confman_cluster=a", "--", "--confman-id",  nullptr};
@@ -224,6 +236,8 @@ TEST_CASE("options: no variable changes a command with which confmand 0.2.0 star
   const startup::given_options partial(from, startup::program_kind::confmand);
   CHECK(partial.find("cluster") == nullptr);
   CHECK(partial.is_on("join"));
+  REQUIRE(partial.warnings().size() == 1);
+  check_says(partial.warnings()[0], "CONFMAN_CLUSTER is ignored");
 }
 
 TEST_CASE_FIXTURE(option_reading, "options: incomplete TLS options never mean plain text") {

@@ -192,6 +192,39 @@ TEST_CASE("node: one configuration serves a restart, a replaced disk and a scale
   }
 }
 
+TEST_CASE("node: without its cluster it starts with the stored values, even after a short ready-timeout") {
+  billing_fleet fleet;
+  fleet.shared["CONFMAN_SNAPSHOT_ON_STOP"] = "true";
+  for (const int i : {1, 2, 3, 4}) fleet.start(i);
+  REQUIRE(fleet.agree_on(5));
+  for (const int i : {4, 3, 2, 1}) fleet.stop(i);
+
+  for (const int i : {1, 2, 4}) {
+    CAPTURE(i);
+    node_config config = *fleet.config(i);
+    config.ready_timeout = i == 2 ? 0s : i == 4 ? 4s : 1s;
+    config.member.request_timeout = config.reader.request_timeout = config.reader.start_timeout = 1min;
+    billing_fleet::machine alone;
+    alone.running.emplace(std::move(config), alone.own);
+    CHECK(alone.running->ready() == (i == 4));  // A reader is ready with its saved state.
+    CHECK(*alone.workers == 5);
+  }
+}
+
+TEST_CASE("node: keep-format keeps the old format, and the member still names its program") {
+  for (const bool keeps : {false, true}) {
+    billing_fleet fleet;
+    fleet.list(1);
+    fleet.shared["CONFMAN_KEEP_FORMAT"] = keeps ? "true" : "false";
+    CHECK(fleet.config(1)->member.process.program == "billing");
+    fleet.start(1);
+    REQUIRE(fleet.agree_on(5));
+    CHECK(eventually([&] { return fleet[1].map().metrics().awaits_upgrade == keeps; }));
+    CHECK((fleet[1].map().metrics().format < 3) == keeps);
+    CHECK(fleet.log.text().find("confman upgrade") == std::string::npos);
+  }
+}
+
 #if defined(MAKE_CERTIFICATES)
 TEST_CASE("node: one configuration gives each member its certificate, and a reader that of a client") {
   billing_fleet fleet;

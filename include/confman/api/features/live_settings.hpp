@@ -65,7 +65,7 @@ class live_settings {
   //
   // All settings receive their values together when this member has caught up, before async_ready() completes
   // or wait_until_ready() returns. If catching up takes longer than options.request_timeout, they take any
-  // newer values from this member's last snapshot. That timer keeps the application's executor busy.
+  // newer values that this member has stored. That timer keeps the application's executor busy.
   // Afterwards a thread of the map keeps all settings current, and their callbacks run where the map's
   // callbacks run; see setting::follow(). on_event receives bad_value once for each problem that
   // settings::problems() lists. The settings may be destroyed before the map. If they outlive it, they keep

@@ -65,8 +65,8 @@ class steady_callback_clock final : public callback_clock {
 // Binds one `settings` object to a prefix. Thread safety: Any thread may call it.
 class attached_settings final : public map_source, public std::enable_shared_from_this<attached_settings> {
  public:
-  // `below` ends with a slash. After `limit`, the settings fall back to the member's last snapshot. `refused`
-  // counts the keys whose values are refused.
+  // `below` ends with a slash. After `limit`, the settings fall back to the stored values. `refused` counts
+  // the keys whose values are refused.
   attached_settings(std::shared_ptr<any_node> node, std::shared_ptr<setting_threads> threads,
                     std::shared_ptr<void> context, settings_of_map::key_check check_key,
                     std::string_view below, std::chrono::milliseconds limit,
@@ -97,14 +97,16 @@ class attached_settings final : public map_source, public std::enable_shared_fro
       const std::lock_guard lock(mutex_);
       fallback_timer_.expires_after(limit_);
       fallback_timer_.async_wait([weak = weak_from_this()](std::error_code cancelled) {
-        const auto self = cancelled ? nullptr : weak.lock();
-        if (self) self->threads_->call(self->binding_.take_newer());  // from this member's last snapshot
+        if (const auto self = cancelled ? nullptr : weak.lock()) self->fall_back();
       });
     }
     node_->when_ready(*new ready_callback(node_->executor(), [weak = weak_from_this()](std::error_code code) {
       if (const auto self = weak.lock()) code ? self->cancel_fallback() : self->follow();
     }));
   }
+
+  // Loads the values that the process has although it has not caught up. It does nothing after follow().
+  void fall_back() { threads_->call(binding_.take_newer()); }
 
   // Loads the current values and starts the watch. Call it when the member has caught up. Subscribers run
   // later, on the map's executor. A further call loads the changes that the watch has not delivered yet.

@@ -57,7 +57,7 @@ class settings_of_map : public std::enable_shared_from_this<settings_of_map> {
   // and never blocks.
   [[nodiscard]] std::size_t refused() const noexcept { return refused_->load(); }
   // Attaches `which` to the keys below `below`. `context` is the map's own callback thread, or null. After
-  // `limit`, the settings fall back to the member's last snapshot.
+  // `limit`, the settings fall back to the stored values.
   [[nodiscard]] CONFMAN_DECL failure add(const settings& which, std::string_view below,
                                          const std::shared_ptr<any_node>& node, std::shared_ptr<void> context,
                                          std::chrono::milliseconds limit);
@@ -65,6 +65,8 @@ class settings_of_map : public std::enable_shared_from_this<settings_of_map> {
   CONFMAN_DECL void begin(any_node& node);
   // Loads the current values into all settings. Call it when the member has caught up.
   CONFMAN_DECL void follow();
+  // Loads the stored values into the settings that still wait for the member to catch up.
+  CONFMAN_DECL void fall_back();
   CONFMAN_DECL void end() noexcept;
   // Joins the threads of the settings. Call it after end(), when the node is closed.
   CONFMAN_DECL void finish();
@@ -82,6 +84,8 @@ class settings_of_map : public std::enable_shared_from_this<settings_of_map> {
  private:
   // Warns about settings that are still not attached when `node` has caught up.
   CONFMAN_DECL void check_unattached(any_node& node);
+  // Callers need a copy, because the settings may wait for a callback that uses the map.
+  [[nodiscard]] CONFMAN_DECL std::vector<std::shared_ptr<attached_settings>> copy_all() const;
 
   const std::shared_ptr<event_gate> events_;
   key_check check_key_;

@@ -1,4 +1,5 @@
-// confmand reaches its own member's catalogs, fleet table and rollouts through these functions.
+// confmand and confman::node reach their own map's settings, catalogs, fleet table and rollouts through these
+// functions.
 #pragma once
 
 #include <functional>
@@ -50,6 +51,9 @@ struct control_access {
   // Posts done(true) to the map's executor if a linearizable read shows that a write with this token can have
   // no further effect, and done(false) otherwise. Precondition: the map is a member.
   CONFMAN_DECL static void is_decided(any_config_map& map, const once& token, std::function<void(bool)> done);
+
+  // Gives the attached settings the stored values now, unless the map has caught up.
+  CONFMAN_DECL static void take_stored_settings(any_config_map& map);
 
   // Returns the map's state, for the functions of map/system_state.hpp.
   [[nodiscard]] CONFMAN_DECL static const map_reader& state(const any_config_map& map) noexcept;

@@ -173,14 +173,15 @@ class group_node : public Base, protected request_receiver, private upload_port 
     bridge_.work(node().group_for_work(), *this->machine_, this->ready_.ready(), options_.request_timeout);
   }
   void publish_to_control(const group& g) {
-    if (const failure old = bridge_.publish(g, *this->machine_, this->ready_.ready()))
+    if (const failure old = bridge_.publish(g, *this->machine_, this->ready_.ready());
+        old && !options_.keeps_format)
       this->report_failure(event_source::application, old);
   }
   // Tells the other processes that this one stops, and ends its leases.
   void begin_goodbye() {
     group& g = node().group_for_work();
     bridge_.begin_goodbye(g, *this->machine_);
-    g.end_live_sessions();
+    if (g.end_live_sessions()) this->report_failure(event_source::application, stopped_with_lock_in_use());
   }
   [[nodiscard]] bool says_goodbye(const group& g) {
     return bridge_.says_goodbye(node().raft()->now()) ||

@@ -24,6 +24,7 @@ struct node_options {
   snapshot_options snapshots;
   bool snapshot_on_stop = false;
   bool reports_process = false;  // options.process names a program.
+  bool keeps_format = false;     // The operator has chosen the old format, so it needs no warning.
   std::chrono::milliseconds tick{10};
   std::chrono::milliseconds request_timeout{5000};
   history_limits history;

@@ -78,7 +78,8 @@ CONFMAN_DECL node_options translate(const options& o) {
   n.snapshots.compress = o.compress_snapshots;
   n.snapshot_on_stop = o.snapshot_on_stop;
   n.reports_process = !o.process.program.empty();
-  if (n.reports_process) n.group.format_if_new = system_keys_format;
+  n.keeps_format = o.keep_format;
+  if (n.reports_process && !o.keep_format) n.group.format_if_new = system_keys_format;
   n.group.max_waiting = o.max_pending_requests;
   n.group.max_state_bytes = o.max_state_bytes;
   n.mailbox_capacity = o.max_pending_requests;

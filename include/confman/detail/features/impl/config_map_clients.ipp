@@ -539,6 +539,10 @@ CONFMAN_DECL void control_access::is_decided(any_config_map& map, const once& to
   client_service::read_decided(map, token, std::move(done));
 }
 
+CONFMAN_DECL void control_access::take_stored_settings(any_config_map& map) {
+  map.settings_->fall_back();
+}
+
 CONFMAN_DECL const map_reader& control_access::state(const any_config_map& map) noexcept {
   return *map.map_;
 }

@@ -76,12 +76,18 @@ CONFMAN_DECL void settings_of_map::check_unattached(any_node& node) {
   }));
 }
 
+CONFMAN_DECL std::vector<std::shared_ptr<attached_settings>> settings_of_map::copy_all() const {
+  const std::lock_guard lock(mutex_);
+  return all_;
+}
+
 CONFMAN_DECL void settings_of_map::follow() {
-  std::unique_lock lock(mutex_);
-  const std::vector<std::shared_ptr<attached_settings>> all = all_;
-  lock.unlock();  // The settings may wait for a callback that uses the map.
-  for (const auto& one : all) one->follow();
+  for (const auto& one : copy_all()) one->follow();
   if (reports_.load(std::memory_order_acquire)) agent_->on_ready();
+}
+
+CONFMAN_DECL void settings_of_map::fall_back() {
+  for (const auto& one : copy_all()) one->fall_back();
 }
 
 CONFMAN_DECL void settings_of_map::end() noexcept {

@@ -347,9 +347,8 @@ CONFMAN_DECL setting_calls settings_registry::take_all(const settings_source* so
 
 CONFMAN_DECL setting_calls settings_registry::take_newer(const settings_source* source) {
   return update(source, [this](calls& to_call) {
-    if (origin_ != origin::own) return;
-    origin_ = origin::newer;
-    report_all_faults();
+    if (origin_ == origin::source) return;
+    if (std::exchange(origin_, origin::newer) == origin::own) report_all_faults();
     take_from(*source_->now(), to_call);
   });
 }
