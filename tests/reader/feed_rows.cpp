@@ -329,7 +329,7 @@ TEST_CASE("system keys: below a relay of 0.2.0 a reader has none, and one with a
 }
 
 TEST_CASE("system keys: a reader of 0.2.0 gets the same bytes with and without them") {
-  struct recorder final : source_owner {
+  struct row_recorder final : source_owner {
     void answer(link_id, feed_answer&& what) override { bytes = encode(what); }
     void hang_up(link_id) override {}
     std::string bytes;
@@ -341,7 +341,7 @@ TEST_CASE("system keys: a reader of 0.2.0 gets the same bytes with and without t
   c.w.run(1s);
   REQUIRE(fed_keys(c.upper) == "");
   const auto first_answer = [](process& of, bool is_new) {
-    recorder out;
+    row_recorder out;
     fleet::table rows(1);
     feed_source source(
         of.map(), "/", {}, out, [](std::string_view) { return std::vector<gossip::source>(); }, 1);
