@@ -291,6 +291,7 @@ TEST_CASE_FIXTURE(with_backup,
 TEST_CASE_FIXTURE(with_backup, "a recovery that fails removes only what it has created") {
   options o = alone();
   const std::string copy = o.directory + ".recovery/copy";
+#if !defined(_WIN32)  // Windows cannot rename a directory that has open files.
   SUBCASE("reading fails after another program has used the new directory") {
     o.on_event = [&](const failure&) {  // The recovery reports the loss just before it reads its copy.
       std::filesystem::create_directories(o.directory);
@@ -300,6 +301,7 @@ TEST_CASE_FIXTURE(with_backup, "a recovery that fails removes only what it has c
     CHECK(recover_lost_majority(c.directory(1), o, confirmed).error().code == errc::storage_failed);
     CHECK(std::filesystem::exists(o.directory + "/other"));
   }
+#endif
   SUBCASE("the survivor is the copy of an interrupted recovery") {
     std::filesystem::create_directories(copy);
     std::ofstream(o.directory + ".recovery/confman-recovery.lock").close();

@@ -44,6 +44,15 @@ seed_range only(std::uint64_t seed) {
   return range;
 }
 
+ended run_writer_of(const char* key) {
+  seed_range seeds = only(7);
+  seeds.count = 12;  // Only some scenarios read earlier revisions.
+  return run(seeds, [key](application_host& host) {
+    host.after(std::chrono::seconds(1),
+               [&host, key] { host.put(key, "1", [](std::error_code, std::uint64_t) {}); });
+  });
+}
+
 }  // namespace
 
 TEST_CASE("an application that aborts names the seed and how to see it again") {
@@ -56,17 +65,12 @@ TEST_CASE("an application that aborts names the seed and how to see it again") {
   CHECK(end.says("shrink: my_program --mine --shrink 7\n"));
 }
 
-TEST_CASE("an application may write all keys but those of the simulator's clients") {
-  const auto write = [](const char* key) {
-    seed_range seeds = only(7);
-    seeds.count = 12;  // Only some scenarios read earlier revisions.
-    return run(seeds, [key](application_host& host) {
-      host.after(std::chrono::seconds(1),
-                 [&host, key] { host.put(key, "1", [](std::error_code, std::uint64_t) {}); });
-    });
-  };
-  CHECK(write("/kafka/brokers").status == 0);
-  CHECK(write("/k1").says("an application writes to a key of the world's clients"));
+TEST_CASE("an application may write a key that begins like those of the simulator's clients") {
+  CHECK(run_writer_of("/kafka/brokers").status == 0);
+}
+
+TEST_CASE("an application that writes a key of the simulator's clients is told so") {
+  CHECK(run_writer_of("/k1").says("an application writes to a key of the world's clients"));
 }
 
 TEST_CASE("an application that follows a wild pointer names its seed" *

@@ -1,8 +1,12 @@
 // The client service divides its CPU time among the classes of work, and keeps large answers apart.
+#include "confman/detail/platform/timer_step.hpp"
 #include "unit/service_world.hpp"
 
 namespace service_test {
 namespace {
+
+// Where the CPU clock is coarse, as on Windows, each class of work begins with 31 ms more credit.
+constexpr bool has_coarse_clock = confman::detail::timer_step.count() != 0;
 
 // Keeps `in_flight` requests pending from now on.
 test_peer& flood(served_world& w, const p::request_body& request, int in_flight, const p::hello& hello = {}) {
@@ -212,7 +216,7 @@ TEST_CASE("service: large answers to an old client are paced, but do not hold up
   (void)old.next<p::lock_answer>(lock);
   for (int i = 0; i < 10; ++i) old.send(p::get{"/large"});
   w.loop.run_for(300ms);
-  CHECK(old.answers.size() < 4);
+  CHECK(old.answers.size() < (has_coarse_clock ? 8 : 4));
   CHECK(time_of(peer, p::get{"/start"}) < 5ms);
   CHECK(time_of(old, p::renew_lock{lock}) < 30ms);
   w.loop.run_for(3s);
@@ -229,12 +233,13 @@ TEST_CASE("service: handshakes get the larger share while holders of leases arri
     w.loop.run_for(2s);
     return std::count_if(w.peers.begin(), w.peers.end(), [](auto& each) { return each.received != 0; });
   };
-  CHECK(greeted_in_two_seconds(1000, true) < 35);
-  CHECK(greeted_in_two_seconds(1, false) < 35);
+  constexpr int few = has_coarse_clock ? 46 : 35;
+  CHECK(greeted_in_two_seconds(1000, true) < few);
+  CHECK(greeted_in_two_seconds(1, false) < few);
   for (const int one_holder_in : {1, 10}) {
     const auto greeted = greeted_in_two_seconds(one_holder_in, true);
     CHECK(greeted > 280);
-    CHECK(greeted < 385);
+    if (!has_coarse_clock) CHECK(greeted < 385);  // The extra credit suffices for all 400.
   }
 }
 
