@@ -38,7 +38,7 @@ bool may_be_typed(int signal) {
 }
 
 // The guard is a process of its own, which waits until confman or the command ends.
-[[noreturn]] void guard(pid_t parent, pid_t command) noexcept {
+[[noreturn]] void watch_parent(pid_t parent, pid_t command) noexcept {
   ::setsid();  // out of reach of the terminal's signals
   // Whoever reads a pipe of confman waits until all processes have closed it. confman has few descriptors.
   for (int descriptor = 0; descriptor < 1024; ++descriptor) ::close(descriptor);
@@ -101,7 +101,7 @@ void keep_orphans() {}  // macOS can't
 void prepare_child(pid_t parent) noexcept {
   const pid_t command = ::getpid(), between = ::fork();
   if (between == 0) {
-    if (::fork() == 0) guard(parent, command);
+    if (::fork() == 0) watch_parent(parent, command);
     ::_exit(0);
   }
   if (between > 0) ::waitpid(between, nullptr, 0);
