@@ -303,7 +303,7 @@ TEST_CASE_FIXTURE(with_backup, "a recovery that fails removes only what it has c
   }
 #endif
   SUBCASE("the survivor is the copy of an interrupted recovery") {
-    std::filesystem::create_directories(copy);
+    std::filesystem::create_directories(o.directory + ".recovery");
     std::ofstream(o.directory + ".recovery/confman-recovery.lock").close();
     std::filesystem::copy(c.directory(1), copy);
     const auto before = image_of(copy);
