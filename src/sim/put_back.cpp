@@ -135,6 +135,9 @@ void world::lose_history(node& n, dice& own) {
 // is asked.
 void world::check_history(bool forked, bool replaced) {
   const auto said = [](const auto& n) { return static_cast<bool>(n->said()); };
+  // A large snapshot that is sent in the smallest pieces needs more than the usual time.
+  if (!forked && !agreed() && std::none_of(nodes_.begin(), nodes_.end(), said))
+    run_until(shared_.time.now() + 800 * shared_.plan.election_timeout(), [this] { return agreed(); });
   if (std::any_of(nodes_.begin(), nodes_.end(), said)) return shared_.counts.add(counted::lost_histories);
   if (forked && (replaced || !agreed())) return;
   if (!agreed())
