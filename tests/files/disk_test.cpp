@@ -230,11 +230,12 @@ TEST_CASE("new files are their owner's alone, also in a directory that everybody
   fs::create_directory(dir / "open");
   CHECK_FALSE(write_file(dir / "a.env", {{{"/A", "x"}}}));
   CHECK_FALSE(write_file(dir / "open", {{{"/a", "x"}, {"/b/c", "x"}}}));
-  ::umask(0177);  // Daemons set this for their files.
   CHECK_FALSE(write_file(dir / "new/", {{{"/a", "x"}}}));
+  ::umask(0177);  // Daemons set this for their files.
+  CHECK_FALSE(write_file(dir / "masked/", {{{"/b/c", "x"}}}));
   ::umask(usual);
   for (const char* name : {"a.env", "open/a", "open/b/c", "new/a"}) CHECK(mode(name) == 0600);
-  for (const char* name : {"open/b", "new"}) CHECK(mode(name) == 0700);
+  for (const char* name : {"open/b", "new", "masked", "masked/b"}) CHECK(mode(name) == 0700);
   CHECK(mode("open") == 0777);
 }
 
