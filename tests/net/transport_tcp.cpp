@@ -182,14 +182,20 @@ TEST_CASE("a wrong node at an address, and a stranger, are refused") {
   REQUIRE(run_until(io, [&] { return !c.transport.connected(node_id(2)); }));
 }
 
-TEST_CASE("a node that dials itself reports that once, as the dialling side") {
+TEST_CASE("only the dialling side reports that it reached another node than it wanted") {
   asio::io_context io;
-  tcp_node a(io, 1);
-  REQUIRE_FALSE(a.transport.listen());
-  (void)a.transport.add_peer(node_id(2), a.address());
-  a.start();
+  tcp_node a(io, 1), b(io, 2);
+  for (tcp_node* n : {&a, &b}) REQUIRE_FALSE(n->transport.listen());
+  SUBCASE("itself") {
+    (void)a.transport.add_peer(node_id(3), a.address());
+  }
+  SUBCASE("a third node") {
+    (void)a.transport.add_peer(node_id(3), b.address());
+  }
+  for (tcp_node* n : {&a, &b}) n->start();
   REQUIRE(run_until(io, [&] { return a.reported(errc::wrong_node); }));
   CHECK(a.events.size() == 1);
+  CHECK(b.events.empty());
   CHECK(a.text_of(errc::wrong_node).find("refused a connection") == std::string::npos);
 }
 

@@ -81,12 +81,15 @@ CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
   ours.peer_known = context_->known.count(theirs->from) != 0;
   ours.where = where_;
   ours.least = context_->least_format;
-  // A guessed address can be this node's own if peers share a machine. The dialling side decides what to
-  // report.
-  if (theirs->from == ours.self && theirs->to != ours.self && theirs->incarnation == context_->incarnation)
-    return refuse_quietly(context_->check(*theirs, ours));
-  if (failure wrong = context_->check(*theirs, ours))
+  if (failure wrong = context_->check(*theirs, ours)) {
+    // A member that looks for another one also tries a guessed address, which can be this node's. Only the
+    // dialling side knows whether it guessed, so that side reports a wrong address.
+    if (wrong.code == errc::wrong_node && theirs->to != ours.self) {
+      context_->count_refusal(wrong.code);
+      return refuse_quietly(wrong);
+    }
     return wrong.code == errc::unknown_peer && awaits_member_list() ? defer(*theirs) : refuse(wrong);
+  }
   if (failure other = taken(*theirs)) return refuse(other);
   guest_ = !ours.peer_known;
   if (guest_ && context_->guests.count(theirs->from) == 0 && !room_for_guest())
