@@ -7,6 +7,7 @@ import signal
 import socket
 
 from harness import PATIENCE, equal, next_line, require
+from proxies import behind_proxy
 
 BINARY = bytes(range(256))
 
@@ -101,6 +102,22 @@ def case_history_diff_and_rollback(c):
     equal(c("export", "/h/").out, c("export", "/h/", "--revision", good).out)
     equal(c("get", "/h/b", "--json").json()["comment"], f"rollback to revision {good}")
     c("rollback", "/h/", good).says("nothing to change")
+
+
+def case_diff_while_writes_evict_the_history(c):
+    evicting = False
+
+    def write(_):
+        if evicting:
+            one.put("/busy/key", os.urandom(2000).hex(), "--address", direct)
+
+    with behind_proxy(c, "evicting", write, history=256 << 10) as (one, direct):
+        first = one.start().put("/busy/key", "first")
+        while one("get", "/busy/key", "--revision", first, "--address", direct, code=None).code == 0:
+            one.put("/busy/key", os.urandom(2000).hex())
+        evicting = True
+        equal([x["key"] for x in one("diff", "/busy/", "--json").json()["changes"]], ["/busy/key"])
+        one("diff", "/busy/", first, code=1).says(str(first))
 
 
 def case_watch(c):

@@ -1,17 +1,13 @@
 """Catalogs, validation, --wait and secrets, with members and readers that name their program."""
 
-import contextlib
 import json
 import os
-import select
 import signal
-import socket
-import socketserver
 import subprocess
-import threading
 
 from fleets import BILLING, catalog_file, reader, wait_for_anonymous_reader, wait_for_fleet, wait_for_users
-from harness import PATIENCE, equal, eventually, free_port, require
+from harness import PATIENCE, equal, eventually, require
+from proxies import behind_proxy
 
 OPTIONS = BILLING
 
@@ -320,17 +316,7 @@ def case_a_trial_without_an_answer(c):
 
 
 def case_a_large_value_is_uploaded_once(c):
-    port, uploaded, size = free_port(), [], 1 << 20
-
-    class Forward(socketserver.BaseRequestHandler):
-        def handle(self):
-            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as member:
-                while ready := select.select([self.request, member], [], [], PATIENCE)[0]:
-                    if not (data := ready[0].recv(65536)):
-                        return
-                    if ready[0] is self.request:
-                        uploaded.append(len(data))
-                    (member if ready[0] is self.request else self.request).sendall(data)
+    uploaded, size = [], 1 << 20
 
     def uploads_once(*words, name=""):
         def attempt():  # On a busy machine the client may have to send a request again.
@@ -340,25 +326,16 @@ def case_a_large_value_is_uploaded_once(c):
 
         eventually(attempt, f"one upload by {words}")
 
-    with (
-        c.another("counted", [1], listen=f"127.0.0.1:{port}", **BILLING) as one,
-        socketserver.ThreadingTCPServer(("127.0.0.1", 0), Forward) as forward,
-    ):
-        forward.daemon_threads = True
-        threading.Thread(target=forward.serve_forever, daemon=True).start()
-        one.addresses[1] = one.environment["CONFMAN_ADDRESS"] = f"127.0.0.1:{forward.server_address[1]}"
-        try:
-            wait_for_fleet(one.start(), 1)
-            uploads_once("put", "/blob")
-            uploads_once("import", "-", "--format", "env", "-y", name="blob=")
-            uploads_once("put", "/billing/password", "--force")
-            # The verdicts are those on the real value.
-            large = 70_000  # The trial of this value has only 5 s.
-            one("put", "/billing/quota", "--now", "-n", stdin='{"rate": 1' + " " * large + "}")
-            one("put", "/billing/timeout", "-n", stdin="x" * size, code=1).says("not a duration")
-            one("put", "/billing/unknown", "-n", stdin="x" * size, code=1).says("no such setting")
-            one("put", "/billin/mode", "-n", stdin="x" * size).says("resembles")
-            one("put", "/billing/legacy", "--force", stdin="x" * large)
-            equal(one("put", "/billing/legacy", stdin="x" * large).err, "")  # The value is unchanged.
-        finally:
-            forward.shutdown()
+    with behind_proxy(c, "counted", lambda data: uploaded.append(len(data)), **BILLING) as (one, _):
+        wait_for_fleet(one.start(), 1)
+        uploads_once("put", "/blob")
+        uploads_once("import", "-", "--format", "env", "-y", name="blob=")
+        uploads_once("put", "/billing/password", "--force")
+        # The verdicts are those on the real value.
+        large = 70_000  # The trial of this value has only 5 s.
+        one("put", "/billing/quota", "--now", "-n", stdin='{"rate": 1' + " " * large + "}")
+        one("put", "/billing/timeout", "-n", stdin="x" * size, code=1).says("not a duration")
+        one("put", "/billing/unknown", "-n", stdin="x" * size, code=1).says("no such setting")
+        one("put", "/billin/mode", "-n", stdin="x" * size).says("resembles")
+        one("put", "/billing/legacy", "--force", stdin="x" * large)
+        equal(one("put", "/billing/legacy", stdin="x" * large).err, "")  # The value is unchanged.
