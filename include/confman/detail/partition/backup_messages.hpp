@@ -9,7 +9,8 @@
 #include <utility>
 
 #include "confman/detail/partition/backup_file.hpp"
-#include "confman/detail/partition/backup_service.hpp"
+#include "confman/detail/partition/backup_options.hpp"
+#include "confman/detail/partition/backup_stream.hpp"
 #include "confman/detail/partition/host.hpp"
 #include "confman/detail/wire/archive.hpp"
 

@@ -1,7 +1,6 @@
 // The backup service takes a consistent backup of all partitions while writes continue.
 #pragma once
 
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -9,19 +8,12 @@
 #include "confman/api/core/shared_bytes.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/group/operation.hpp"
+#include "confman/detail/partition/backup_options.hpp"
 #include "confman/detail/partition/backup_stream.hpp"
 
 namespace confman::detail {
 
 class host;
-
-inline constexpr std::uint8_t backup_service_number = 3;
-
-struct backup_options {
-  std::chrono::microseconds tick = std::chrono::milliseconds(10);  // A tick of the host lasts this long.
-  std::size_t max_streams = 2;  // This host coordinates at most this many backups at a time.
-  std::size_t max_pinned = 8;   // This host keeps captures for at most this many backups at a time.
-};
 
 // The service has no I/O, threads or clocks, and docs/format/backup.md explains its protocol. Every host runs
 // one: it coordinates the backups that are pulled here, and captures the local replicas for any coordinator.

@@ -7,6 +7,7 @@
 
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/core/request_numbers.hpp"
+#include "confman/detail/group/cluster_metadata.hpp"
 #include "confman/detail/group/lease_renewals.hpp"
 
 namespace confman::detail {

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/monitor/lag_times.hpp"
 #include "confman/detail/partition/health_text.hpp"
 #include "confman/detail/partition/shard_texts.hpp"
