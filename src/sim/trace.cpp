@@ -143,7 +143,7 @@ std::string describe(const trace_record& r) {
     if (name[0] == 'm') {
       text += message_name(v & 0xff);
       text += " term=" + std::to_string(v >> 8);
-    } else if (name == std::string_view("why")) {
+    } else if (name == std::string_view("why") && v < std::size(detail::reasons)) {
       text += detail::reasons[v];
     } else if (name[0] == 'd') {
       size = std::snprintf(line, sizeof line, "%llu:%llu:%llu", static_cast<unsigned long long>(v >> 48),

@@ -28,6 +28,9 @@ CPP = ('.cpp', '.hpp', '.ipp', '.h', '.c')
 LIBRARY = ('src/', 'include/')
 # With its default of 225,000 nodes for each function, the analyzer takes three hours on two cores.
 SHALLOW_ANALYSIS, DEEP_ANALYSIS = 'mode=shallow,max-nodes=1000', 'mode=deep,max-nodes=15000'
+# On long paths, the analyzer loses track of std::function's storage and of atomic reference counts, and
+# reports them as leaks. The shallow analysis and LeakSanitizer still look for leaks.
+DEEP_CHECKS = '--checks=-clang-analyzer-cplusplus.NewDeleteLeaks'
 SHIMS = Path(__file__).resolve().parent / 'shims'
 UNIT_TIMEOUT_S = 3600
 
@@ -143,6 +146,7 @@ class Linter:
         text, origins = unit.text(aliases)
         main.write_text(text)
         command = [CLANG_TIDY, '--quiet', f'--config-file={self.root}/.clang-tidy', '--warnings-as-errors=-*']
+        command += [DEEP_CHECKS] if self.deep else []
         command += ['--use-color=false', f'--vfsoverlay={overlay}', str(main), '--', *self.flags(unit)]
         analysis = DEEP_ANALYSIS if self.deep else SHALLOW_ANALYSIS
         command += ['-Xclang', '-analyzer-config', '-Xclang', analysis]

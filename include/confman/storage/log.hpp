@@ -108,6 +108,7 @@ class log {
     if (failure f = reader_.read(directory_, terms_, places_.find(from, oldest), end, from, std::move(hashes),
                                  max_bytes, found))
       return f;
+    // NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): reader_ uses `found` only during read()
     return found;
   }
 

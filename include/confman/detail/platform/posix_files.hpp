@@ -92,6 +92,7 @@ inline ssize_t write_some(int file, const iovec* pieces, std::size_t count, off_
   if (pieces->iov_len > most_bytes) return ::pwritev(file, &part, 1, offset);
   count = std::min<std::size_t>(count, IOV_MAX);
   std::size_t taken = 0;
+  // NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): the caller passes `count` pieces
   for (; taken < count && pieces[taken].iov_len <= most_bytes; ++taken) most_bytes -= pieces[taken].iov_len;
   return ::pwritev(file, pieces, static_cast<int>(taken), offset);
 }

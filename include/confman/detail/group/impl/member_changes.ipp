@@ -248,6 +248,7 @@ CONFMAN_DECL bool moved_members::drop_doubles(const configuration& members,
                                               std::map<node_id, std::string>& new_addresses) {
   const auto next = [&](node_id id) -> const std::string& {
     const auto found = new_addresses.find(id);
+    // NOLINTNEXTLINE(clang-analyzer-core.uninitialized.UndefReturn): the id comes from `members`
     return found == new_addresses.end() ? members.find_member(id)->address : found->second;
   };
   std::vector<node_id> double_ones;

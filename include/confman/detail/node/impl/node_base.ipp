@@ -50,6 +50,7 @@ CONFMAN_DECL node_base::~node_base() {
 }
 
 CONFMAN_DECL asio::any_io_executor node_base::executor() const noexcept {
+  // NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): an executor points into itself
   return own_callbacks_ && forked() ? executor_of_child() : callbacks_;
 }
 

@@ -16,6 +16,7 @@ CONFMAN_DECL void system_difference(const map_view* before, const map_view& afte
     if (next.after != nullptr)
       into.push_back({change_kind::put, next.after->at(), map_entry(*next.after)});
     else
+      // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): a difference has at least one side
       into.push_back({change_kind::erase, after.at(), map_entry(*next.before)});
   }
 }

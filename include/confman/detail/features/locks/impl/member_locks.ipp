@@ -144,6 +144,7 @@ class member_locks final : public lock_manager, public part_of_map {
 
   [[nodiscard]] asio::any_io_executor application() const override {
     const std::shared_ptr<any_node> node = node_.lock();
+    // NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): an executor points into itself
     return node ? node->executor() : application_;  // The child of a fork may have another.
   }
   void report(const failure& event) override {

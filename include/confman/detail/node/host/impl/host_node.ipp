@@ -292,6 +292,7 @@ CONFMAN_DECL bool host_node::work() {
   more = backups_->pump() || more;
   health_.work(*host_);
   runtime_.batching_queue().follow_answers();
+  // NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): ~post_batch() removes that reference
   return more || (!might_become_ready && may_become_ready());
 }
 
