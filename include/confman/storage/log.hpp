@@ -105,12 +105,10 @@ class log {
     const detail::frame_place oldest{first_index(), segments_.front().sequence,
                                      detail::log_format::segment_header_bytes};
     const detail::frame_place end{{}, active().sequence, offset_};
-    // NOLINTBEGIN(clang-analyzer-core.StackAddressEscape): reader_ uses `found` only during read()
     if (failure f = reader_.read(directory_, terms_, places_.find(from, oldest), end, from, std::move(hashes),
                                  max_bytes, found))
       return f;
     return found;
-    // NOLINTEND(clang-analyzer-core.StackAddressEscape)
   }
 
   // Does optional idle work, and returns true if more remains. It records on disk that the last batch was

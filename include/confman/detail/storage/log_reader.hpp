@@ -36,13 +36,12 @@ class log_reader {
     wanted_ = from;
     hashes_ = std::move(hashes);
     left_ = max_bytes;
-    into_ = &into;
     done_ = 0;
     for (;;) {
       if (failure f = open(at.sequence)) return f;
       bool sealed = false;
       while (!finished() && !sealed && (at.sequence != end.sequence || at.offset < end.offset))
-        if (failure f = frame(at, sealed)) return f;
+        if (failure f = frame(at, sealed, into)) return f;
       if (finished()) return {};
       if (!sealed || at.sequence >= end.sequence)
         return log_replay::damage(path_, at.offset,
@@ -92,7 +91,7 @@ class log_reader {
   }
 
   // One frame; moves `at` behind it.
-  [[nodiscard]] failure frame(frame_place& at, bool& sealed) {
+  [[nodiscard]] failure frame(frame_place& at, bool& sealed, std::vector<entry>& into) {
     const result<std::string_view> head = bytes(at.offset, log_format::frame_header_bytes);
     if (!head) return head.error();
     log_format::frame_header header;
@@ -102,14 +101,14 @@ class log_reader {
     const std::uint64_t begin = at.offset + log_format::frame_header_bytes;
     std::uint64_t left = header.body_bytes;
     for (std::uint32_t i = 0; i < header.records && !finished(); ++i)
-      if (failure f = record(begin + header.body_bytes - left, left)) return f;
+      if (failure f = record(begin + header.body_bytes - left, left, into)) return f;
     at.offset = begin + header.body_bytes;
     sealed = (header.flags & log_format::frame_header::seal) != 0;
     return {};
   }
 
   // One record; takes what it is long from `left`, the rest of the frame.
-  [[nodiscard]] failure record(std::uint64_t offset, std::uint64_t& left) {
+  [[nodiscard]] failure record(std::uint64_t offset, std::uint64_t& left, std::vector<entry>& into) {
     if (left < log_format::record_head_bytes)
       return log_replay::damage(path_, offset, "a batch holds fewer records than its header declares");
     const std::size_t looked_at = std::min<std::uint64_t>(left, log_format::entry_head_bytes);
@@ -133,10 +132,10 @@ class log_reader {
     if (e.term != terms_->at(e.index))
       return log_replay::damage(path_, offset,
                                 "entry " + std::to_string(e.index.value()) + " has an unexpected term");
-    return take(std::move(e), offset, static_cast<std::size_t>(length - fields));
+    return take(std::move(e), offset, static_cast<std::size_t>(length - fields), into);
   }
 
-  [[nodiscard]] failure take(entry e, std::uint64_t offset, std::size_t size) {
+  [[nodiscard]] failure take(entry e, std::uint64_t offset, std::size_t size, std::vector<entry>& into) {
     if (done_ != 0 && size + sizeof(entry) > left_) {
       left_ = 0;
       return {};
@@ -146,7 +145,7 @@ class log_reader {
       return log_replay::damage(path_, offset,
                                 "entry " + std::to_string(e.index.value()) + " does not match its hash");
     left_ -= std::min(left_, cost(e));
-    into_->push_back(std::move(e));
+    into.push_back(std::move(e));
     ++done_;
     return {};
   }
@@ -179,7 +178,6 @@ class log_reader {
   std::vector<chain_hash> hashes_;  // of the entry before it, and of each entry asked for
   std::size_t left_ = 0;
   std::uint64_t done_ = 0;
-  std::vector<entry>* into_ = nullptr;
 };
 
 }  // namespace confman::detail
