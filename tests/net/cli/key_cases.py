@@ -6,7 +6,7 @@ import os
 import signal
 import socket
 
-from harness import PATIENCE, equal, next_line, require
+from harness import PATIENCE, equal, eventually, next_line, require
 from proxies import behind_proxy
 
 BINARY = bytes(range(256))
@@ -113,8 +113,13 @@ def case_diff_while_writes_evict_the_history(c):
 
     with behind_proxy(c, "evicting", write, history=256 << 10) as (one, direct):
         first = one.start().put("/busy/key", "first")
-        while one("get", "/busy/key", "--revision", first, "--address", direct, code=None).code == 0:
-            one.put("/busy/key", os.urandom(2000).hex())
+
+        def evicted():
+            for _ in range(10):
+                one.put("/busy/key", os.urandom(2000).hex())
+            return one("get", "/busy/key", "--revision", first, "--address", direct, code=None).code != 0
+
+        eventually(evicted, "the history evicts the first revision")
         evicting = True
         equal([x["key"] for x in one("diff", "/busy/", "--json").json()["changes"]], ["/busy/key"])
         one("diff", "/busy/", first, code=1).says(str(first))
