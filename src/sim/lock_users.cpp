@@ -63,6 +63,7 @@ void lock_account::on_write(unsigned lock, std::uint64_t fence, bool holds) {
 // A session's time to live, in the shortest election timeouts: less could cost a lock with each change of
 // leader.
 constexpr std::uint64_t least_timeouts = 10, most_timeouts = 20;
+constexpr std::uint64_t max_backoff = 8;
 // Of the queues: one below it for each lock.
 constexpr std::string_view all_locks = "/lock/";
 
@@ -77,11 +78,12 @@ struct lock_users::user {
   std::unique_ptr<request> asked;
   std::uint64_t places = 0;  // that it has asked for
   unsigned lock = 0;
-  std::string place;        // its key in the queue; empty: it stands in none
-  std::uint64_t fence = 0;  // 0: it doesn't have the lock
-  std::uint64_t turns = 0;  // for which it waits or works
-  bool anew = false;        // it has begun its last round
-  bool done = false;        // ... and ended it
+  std::string place;          // its key in the queue; empty: it stands in none
+  std::uint64_t fence = 0;    // 0: it doesn't have the lock
+  std::uint64_t turns = 0;    // for which it waits or works
+  std::uint64_t backoff = 1;  // the factor of its requests' timeouts
+  bool anew = false;          // it has begun its last round
+  bool done = false;          // ... and ended it
 
   // All that ends with its session.
   void forget() {
@@ -113,6 +115,9 @@ class lock_users::request final : public write_operation {
         opened->opened(result.revision, result.previous_revision);
     }
     failed_ = static_cast<bool>(code);
+    // Otherwise the users' retries can arrive faster than a slow cluster commits them, so that none succeeds.
+    if (code == errc::outcome_unknown && all_.last_round_)
+      by_.backoff = std::min(2 * by_.backoff, max_backoff);
     // Where a member has stopped for good, a cluster that has no live sessions yet gets none.
     if (code == errc::format_unsupported && all_.last_round_) by_.done = true;
   }
@@ -327,7 +332,7 @@ void lock_users::submit(user& u, history::call_id number, command_view command) 
   command.author = u.at->id();
   command.timestamp = world_.clients.stamp(number, u.at->id());
   u.asked->command = encode(command);
-  u.asked->deadline = u.at->now() + u.own.between(1, 6) * world_.plan.election_ticks;
+  u.asked->deadline = u.at->now() + u.own.between(1, 6) * u.backoff * world_.plan.election_ticks;
   u.asked->begin(*u.at, number);
   u.at->submit(static_cast<write_operation&>(*u.asked));
 }

@@ -19,6 +19,8 @@ bool world::may_wipe(const node& victim) const {
   for (unsigned i = 1; i <= founders; ++i)
     if (node_id(i) != victim.id() && judge.durable_last(node_id(i))) ++left;
   if (left < (shared_.plan.founded_by_majority ? founders - founders / 2 : 1)) return false;
+  // A delayed request can make a removed node a learner again, and its delayed answers can get it promoted.
+  const bool may_return = shared_.net.carries_join_request(victim.id());
   // A learner may have asked to become a voter, and be made one after it was wiped. And as long as a voter
   // isn't bound to a directory, the next directory passes for the one that has acknowledged.
   const auto holds = [&](configuration c) {
@@ -26,6 +28,7 @@ bool world::may_wipe(const node& victim) const {
     if (known && !known->incarnation && c.is_voter(victim.id())) return false;
     for (const member& learner : std::exchange(c.learners, {}))
       if (learner.id == victim.id()) c.incoming.push_back(learner);
+    if (may_return && !known) c.incoming.emplace_back().id = victim.id();
     return can_decide(c, [&](const node& n) { return &n != &victim; });
   };
   return judge.for_possible_members(holds) && for_waiting_changes(holds);

@@ -194,6 +194,16 @@ void network::send(message&& m) {
   post(std::move(travelling), from, to, draw_delay(from, to), hurt);
 }
 
+bool network::carries_join_request(node_id from) const {
+  const auto joins = [](const message& m) { return std::holds_alternative<join_request>(m.body); };
+  return std::any_of(slots_.begin(), slots_.end(), [&](const carried& c) {
+    if (c.from != from) return false;
+    if (const message* plain = std::get_if<message>(&c.m)) return joins(*plain);
+    const result<message> decoded = decode_message(std::get<shared_bytes>(c.m), newest_format);
+    return decoded && joins(*decoded);
+  });
+}
+
 std::optional<result<message>> network::take(std::uint32_t slot) {
   carried taken = std::exchange(slots_[slot], carried{});
   free_.push_back(slot);

@@ -200,6 +200,7 @@ void world::dispatch_to(node& n, const event& e) {
       const auto* piece = std::get_if<snapshot_piece>(&(*m)->body);
       const bool last = piece && piece->offset + piece->bytes.size() == piece->total;
       n.receive(std::move(**m));
+      if (stands) handed_over_at_ = shared_.time.now();
       if (!troubled_ || replays_) return;
       if (stands) react_to_hand_over(n);
       if (last) react_to_last_piece(n);
@@ -352,6 +353,8 @@ void world::check_stability() {
   const micros timeout = shared_.plan.election_timeout();
   const micros healed = healed_at_;
   run_until(shared_.time.now() + 3 * timeout, [] { return false; });
+  // A leadership transfer starts another election, which may take as long as the first one.
+  if (handed_over_at_ > healed) run_until(handed_over_at_ + 10 * timeout, [] { return false; });
   const node* before = leader();
   const term_t term = before ? before->core().term() : term_t{};
   const bool removed = before && leads_removed(*before);

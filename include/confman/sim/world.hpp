@@ -280,6 +280,7 @@ class world {
   std::vector<node_id> quorum_;
   micros healed_at_ = 0;                   // The quorum's last member was healed at this time.
   micros behind_at_ = 0;                   // A quorum member was last seen to need a snapshot then.
+  micros handed_over_at_ = 0;              // A timeout_now last arrived at this time.
   node_id hidden_;                         // This quorum member does not hear the leader.
   std::pair<term_t, log_index> judged_{};  // The quorum was last compared with this leader and configuration.
   bool troubled_ = true;

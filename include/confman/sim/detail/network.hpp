@@ -48,6 +48,8 @@ class network {
   // The message that a deliver event brings; taken once. Nothing: it was lost with its connection.
   // errc::bad_frame when the codec can't read what it wrote, or reads what was damaged on the way.
   [[nodiscard]] std::optional<result<message>> take(std::uint32_t slot);
+  // Returns true if a join_request of this node is in flight.
+  [[nodiscard]] bool carries_join_request(node_id from) const;
   // Whether a stream of these bytes gives its reader a frame.
   [[nodiscard]] static bool gives_frame(std::string_view bytes);
 
