@@ -14,6 +14,10 @@ build=${BUILD_DIR:-build/release}
 source tests/net/programs.sh
 require_program "$build/examples/cluster/confmand" confmand
 require_program "$build/tools/confman/confman" confman_cli
+if [ -n "${OLD_CONFMAND:-}" ] && [ ! -x "$OLD_CONFMAND" ]; then
+  echo "error: OLD_CONFMAND names $OLD_CONFMAND, which is no program; build it with releases.sh" >&2
+  exit 1
+fi
 if [ "$*" != upgrade ]; then require_program "$build/tests/confman_cli_host" confman_cli_host; fi
 exec timeout --kill-after=5 600 python3 -B tests/net/runbooks/main.py --build "$build" \
   --old "${OLD_CONFMAND:-$build/../releases/newest/confmand}" "$@"

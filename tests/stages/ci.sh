@@ -165,15 +165,16 @@ stage_surface() {
 stage_build_releases() {
   link_quickly
   install_missing git=git
-  CXX=clang++ ./tests/promises/releases.sh build "$build/tests"
+  CXX=clang++ ./tests/promises/releases.sh build "$build/releases"
 }
 
 stage_releases() {
   link_quickly
   local status=0
-  run_counted mixed ./tests/promises/releases.sh run "$build/tests" "$prefix" \
+  run_counted mixed ./tests/promises/releases.sh run "$build/releases" "$prefix" \
     "$build/test/examples/cluster/confmand" || status=1
-  BUILD_DIR=$PWD/$build/test tests/net/runbooks_test.sh upgrade || status=1
+  OLD_CONFMAND=$PWD/$build/releases/newest/confmand BUILD_DIR=$PWD/$build/test \
+    tests/net/runbooks_test.sh upgrade || status=1
   return "$status"
 }
 
