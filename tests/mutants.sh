@@ -10,6 +10,7 @@
 #     --starts S      how many first seeds: 1, 100001, 200001, ... (5)
 #     --seeds N       at most so many from each (50000)
 #     --seconds T     and at most so long, of processor time (60)
+#     --repeat-below N   no further start once a mutant has taken N seeds in all
 #     --jobs J        mutants at a time (as many as there are processors)
 #     --smoke         one start, at most 60 s in all: those that the table in tests/mutants/results.md shows
 #                     to fall within a few seeds; says which it leaves out, and fails if it is not even
@@ -24,7 +25,7 @@ cd "$(dirname "$0")/.."
 
 case " $* " in
   *" --help "* | *" -h "*)
-    sed -n '2,21s/^# \{0,1\}//p' "$0"
+    sed -n '2,22s/^# \{0,1\}//p' "$0"
     exit 0
     ;;
 esac

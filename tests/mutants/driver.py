@@ -111,6 +111,8 @@ def hunt_all(binary, mutant, options):
         runs.append(hunt(binary, mutant, first, options))
         if runs[-1].caught is None:
             break  # it survives, however the others end
+        if sum(run.seeds() for run in runs) >= options.repeat_below:
+            break
     return runs
 
 
@@ -179,6 +181,7 @@ def parse():
     parser.add_argument('--starts', type=int, default=5)
     parser.add_argument('--seeds', type=int, default=50000)
     parser.add_argument('--seconds', type=float, default=60)
+    parser.add_argument('--repeat-below', type=int, default=math.inf)
     parser.add_argument('--jobs', type=int, default=os.cpu_count() or 1)
     parser.add_argument('--smoke', action='store_true')
     parser.add_argument('--write', default='')
