@@ -36,6 +36,26 @@ class warning_log {
   std::vector<std::string> lines_;
 };
 
+struct custom_storage : memory_storage_for<custom_storage> {};
+
+// Runs a member of the cluster `name`, which must log `expected` warnings about its storage.
+template <class Storage>
+void check_storage_warnings(const std::string& name, std::ptrdiff_t expected) {
+  CAPTURE(name);
+  const std::string warning = "custom storage will refuse its directory";
+  warning_log log;
+  tcp_cluster c(1);
+  options o = log.logging(c.options_of(1));
+  o.cluster = name;
+  {
+    basic_config_map<tcp_transport, Storage> map(o);
+    REQUIRE_FALSE(map.start());
+    REQUIRE_FALSE(map.wait_until_ready(60s));
+    CHECK(eventually([&] { return log.count(warning) == expected; }, 60s));
+  }
+  CHECK(log.count(warning) == expected);
+}
+
 }  // namespace
 
 TEST_CASE("a member with auto_join warns until its list has all voters") {
@@ -71,6 +91,12 @@ TEST_CASE("a member warns that a priority in its options has no effect after the
   REQUIRE_FALSE(c.start(o));
   CHECK(log.gets("options.priorities gives this member 9, but its priority in the cluster is 5"));
   CHECK(log.count("options.priorities") == 1);
+}
+
+TEST_CASE("a member with a custom storage warns if its cluster has no name") {
+  check_storage_warnings<custom_storage>("", 1);
+  check_storage_warnings<custom_storage>("billing", 0);
+  check_storage_warnings<file_storage>("", 0);
 }
 
 TEST_CASE("a member without a leader warns that its backup may be stale") {

@@ -122,6 +122,12 @@ std::optional<std::string> read_small_file(FileSystem& fs, const std::string& pa
   return bytes;
 }
 
+// The built-in log writes this file, and a custom storage does not.
+template <file_system FileSystem>
+bool has_identity_file(FileSystem& fs, const std::string& directory) {
+  return detail::read_small_file(fs, directory + '/' + log_format::identity_name).has_value();
+}
+
 template <file_system FileSystem>
 std::optional<cluster_record> read_cluster_record(FileSystem& fs, const std::string& directory) {
   const auto text = detail::read_small_file(fs, directory + '/' + cluster_record::file_name);
@@ -220,7 +226,7 @@ template <class StorageTraits, class Options>
 void remember_cluster(const Options& options, const StorageTraits& traits = {}) {
   const auto& fs = traits.make_file_system();
   const std::string path = options.directory + '/' + cluster_record::file_name;
-  if (!detail::read_small_file(*fs, options.directory + '/' + log_format::identity_name)) return;
+  if (!detail::has_identity_file(*fs, options.directory)) return;
   const auto before = detail::read_cluster_record(*fs, options.directory);
   const auto self = options.cluster.members.find(options.log.node.value());
   cluster_record now{options.log.cluster, options.cluster.began_unnamed,

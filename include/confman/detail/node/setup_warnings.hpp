@@ -14,6 +14,9 @@ namespace confman::detail {
 // The directory must exist, and the call may block. A member on loopback is probably a test, and passes.
 [[nodiscard]] CONFMAN_DECL std::optional<event> warn_of_volatile_directory(const node_options& options);
 
+// The data directory has no identity file, from which settle_cluster() could read the cluster id.
+[[nodiscard]] CONFMAN_DECL std::optional<event> warn_of_unnamed_custom_storage(const node_options& options);
+
 // `members` is the cluster's current configuration.
 [[nodiscard]] CONFMAN_DECL std::optional<event> warn_of_unlisted_voters(const node_options& options,
                                                                         const configuration& members);

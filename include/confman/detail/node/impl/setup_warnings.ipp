@@ -30,6 +30,16 @@ CONFMAN_DECL std::optional<event> warn_of_volatile_directory(const node_options&
   return event{severity::warning, event_kind::disk, {}, std::move(what)};
 }
 
+CONFMAN_DECL std::optional<event> warn_of_unnamed_custom_storage(const node_options& options) {
+  if (!options.cluster.name.empty()) return std::nullopt;
+  return event{severity::warning,
+               event_kind::host,
+               {},
+               "options.cluster is empty, so this member's custom storage will refuse its directory if "
+               "options.members changes. Keep both options unchanged in this cluster, and set "
+               "options.cluster when you bootstrap a new one"};
+}
+
 // A member with options.join never bootstraps, so its list may be short.
 CONFMAN_DECL std::optional<event> warn_of_unlisted_voters(const node_options& options,
                                                           const configuration& members) {

@@ -107,9 +107,11 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     auto opened = storage_.open(options_.directory, options_.log, log);
     if (!opened) return opened;
     remember_cluster(options_, storage_);
+    files_ = storage_.make_file_system();
     if constexpr (std::same_as<typename traits::file_system, native_file_system>)
       if (auto warning = warn_of_volatile_directory(options_)) base::report(*std::move(warning));
-    files_ = storage_.make_file_system();
+    if (traits::blocks && !detail::has_identity_file(*files_, options_.directory))
+      if (auto warning = warn_of_unnamed_custom_storage(options_)) base::report(*std::move(warning));
     recovered_.metadata = detail::load_metadata(*files_, options_.directory, log.incarnation);
     auto store = worker::open(files_, options_.directory, options_.snapshots, cancelled);
     if (!store) return store.error();
