@@ -192,6 +192,9 @@ node* lock_users::turn(std::uint32_t who, bool hold_only) {
   if (world_.judge.retired() || u.done || (hold_only && !last_round_)) return nullptr;
   if (!u.at) u.at = pick(u);
   if (!u.at || u.at->paused() || u.at->dead() || u.asked->waits()) return nullptr;
+  // While nobody calls holds(), the member still tries to renew an expired lease.
+  if (u.lease && u.lease->until().count() > 0 && !u.believes() && !last_round_ && u.own.chance(900))
+    return nullptr;
   node& at = *u.at;
   act(u);
   return &at;

@@ -173,6 +173,14 @@ void world::dispatch(const event& e) {
   after(n);
 }
 
+// Few partitions outlast a lease. In runs with partitions, the keep-alives of node 1 therefore arrive only
+// just after a leader has written the end of a lease, while that entry may still be uncommitted.
+bool world::loses_keep_alive(const message& m) const {
+  return troubled_ && (shared_.plan.faults & fault::partition) != 0 && m.from == node_id(1) &&
+         std::holds_alternative<live_request>(m.body) &&
+         shared_.time.now() > lease_ended_at_ + shared_.plan.election_timeout();
+}
+
 void world::dispatch_to(node& n, const event& e) {
   switch (e.kind) {
     case event_kind::tick:
@@ -196,6 +204,7 @@ void world::dispatch_to(node& n, const event& e) {
         const loss why = n.up() ? loss::cut : loss::nobody;
         return shared_.net.lose(from, n.id(), why, counted::cut_messages);
       }
+      if (loses_keep_alive(**m)) return;
       const bool stands = std::holds_alternative<timeout_now>((*m)->body);
       const auto* piece = std::get_if<snapshot_piece>(&(*m)->body);
       const bool last = piece && piece->offset + piece->bytes.size() == piece->total;
@@ -222,7 +231,10 @@ void world::after(node& n) {
   if (!n.leads()) return;
   if (!quorum_.empty()) keep_quorum(n);
   if (troubled_ && !replays_) react_to_change(n);
-  if (n.ends_sessions() && troubled_ && !replays_) react_to_end(n);
+  if (n.ends_sessions()) {
+    lease_ended_at_ = shared_.time.now();
+    if (troubled_ && !replays_) react_to_end(n);
+  }
   if (led_[n.id().value()] == n.core().term()) return;
   led_[n.id().value()] = n.core().term();
   shared_.net.haunt(n.id());

@@ -101,6 +101,7 @@ class world {
   template <class Done>
   bool run_until(micros end, Done&& done);
   void dispatch(const detail::event& e);
+  [[nodiscard]] bool loses_keep_alive(const message& m) const;
   void dispatch_to(detail::node& n, const detail::event& e);
   void after(detail::node& n);
 
@@ -281,6 +282,7 @@ class world {
   micros healed_at_ = 0;                   // The quorum's last member was healed at this time.
   micros behind_at_ = 0;                   // A quorum member was last seen to need a snapshot then.
   micros handed_over_at_ = 0;              // A timeout_now last arrived at this time.
+  micros lease_ended_at_ = 0;              // A leader last wrote the end of a lease at this time.
   node_id hidden_;                         // This quorum member does not hear the leader.
   std::pair<term_t, log_index> judged_{};  // The quorum was last compared with this leader and configuration.
   bool troubled_ = true;
