@@ -196,7 +196,7 @@ void rollout_oracle::on_end(intended_change& one, const std::optional<proposer>&
   ++w_.met[fmt::format("{} by {}", rollout::phase_name(one.outcome), by ? "the controller" : "an operator")];
   if (one.outcome == phase::rolled_back)
     ++w_.met[fmt::format("effect {} rolled back", static_cast<int>(one.does))];
-  if (stored->shown.reason.starts_with("it held")) ++w_.met["hold ends"];
+  if (stored->shown.reason.starts_with("it was on hold")) ++w_.met["hold ends"];
   if (w_.tracing) fmt::print("{:>9} rollout {} ends: {}\n", w_.now(), one.id, stored->shown.reason);
   const bool passes = one.outcome == phase::promoted || one.outcome == phase::accepted;
   if (one.outcome == phase::promoted) {
