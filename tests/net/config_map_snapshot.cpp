@@ -102,7 +102,9 @@ TEST_CASE("snapshots come by themselves, and the log's files before them are fre
   for (std::uint64_t id = 1; id <= 3; ++id) {
     CHECK(eventually([&] { return c[id].status().first.value() > 1000; }));
     CHECK(c[id].status().snapshot.value() > 1000);
-    CHECK(eventually([&] { return log_segments(c.directory(id)) < 20; }));  // 3 MB were 50
+    // The writes filled 50 segments. A state of this size raises the snapshot threshold to 1 MiB, which is 17
+    // segments, and the log's tail and its spare files remain too.
+    CHECK(eventually([&] { return log_segments(c.directory(id)) < 25; }));
   }
   const std::uint64_t hash = c[leader].read().state_hash();
   c.stop_all();
