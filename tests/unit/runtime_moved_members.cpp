@@ -125,6 +125,31 @@ TEST_CASE("nothing flaps: an address that was left twice, or that a person repla
   CHECK(a.of(3) == "third:3");
 }
 
+TEST_CASE("a member that is added again at a wrong address may return to its earlier one") {
+  addressed a;
+  const auto submit = [&](member_change change) {
+    test_cluster_operation o(cluster_operation::action::change_members);
+    o.changes.push_back(std::move(change));
+    a.c[1]->submit(o);
+    a.c.tick(3);
+    REQUIRE(o.ended_with({}));
+  };
+  // Like a member that catches up from a snapshot, this observer misses the removal.
+  moved_members observer({}, node_id(1), "");
+  REQUIRE(observer.tick(a.c[1]->core(), 0).empty());
+  a.c.lost = [](const message& m) { return m.to == node_id(3); };
+  submit({member_change::action::remove, {node_id(3), {}}});
+  submit({member_change::action::add_learner, {node_id(3), {}, "wrong:3"}});
+  REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
+  a.c.lost = nullptr;
+  a.c.tick(10);
+  REQUIRE(a.c[1]->core().members().find_member(node_id(3))->incarnation);
+  observer.heard_at(a.c[1]->core(), node_id(3), "host:3");
+  const std::vector<member_change> corrections = observer.tick(a.c[1]->core(), 2);
+  REQUIRE(corrections.size() == 1);
+  CHECK(corrections[0].who.address == "host:3");
+}
+
 TEST_CASE("that the log says otherwise than a member's options is no replacement") {
   driven_cluster c(3);
   c[3].bootstrap.incoming[1].address = "other:2";  // it has moved before the first election

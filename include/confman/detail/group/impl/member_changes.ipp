@@ -238,7 +238,8 @@ CONFMAN_DECL void moved_members::follow(const configuration& members, tick_count
     // A member that has moved by itself may move back. Only an address that is left twice suggests flapping,
     // so the first departure is recorded without an id, and prevents nothing.
     if (has_moved && replaced_.insert_or_assign({node_id(), address}, now).second) continue;
-    if (known) replaced_[{id, address}] = now;
+    // An unbound member was added anew, and a snapshot may have hidden the removal of its predecessor.
+    if (known && known->incarnation) replaced_[{id, address}] = now;
   }
   addresses_.clear();
   for (const node_id id : members.ids()) addresses_.emplace(id, members.find_member(id)->address);
