@@ -97,7 +97,8 @@ bool world::put_back(const decision& d) {
   for (const auto& n : nodes_)
     if (back(n->id())) n->keep_image();
   write_for_a_while(own, own.between(1, 10));
-  if (!run_until(shared_.time.now() + 200 * timeout, [this] { return agreed(); }))
+  // A snapshot that is sent in the smallest pieces takes several hundred timeouts.
+  if (!run_until(shared_.time.now() + 1000 * timeout, [this] { return agreed(); }))
     shared_.log.fail(invariant::liveness,
                      "the members don't agree, although nothing was put back yet" + describe_nodes());
   for (const auto& n : nodes_)
