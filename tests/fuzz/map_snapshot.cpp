@@ -131,7 +131,8 @@ class stream_builder {
       put(item, a.sequence), put(item, a.at.term.value()), put(item, a.at.index.value());
       put(item, a.previous_revision), put(item, a.code);
     }
-    (void)sessions_->restore(s);
+    // The table relies on the loader's check of this limit.
+    if (s.time_to_live <= static_cast<std::int64_t>(max_session_ttl_ms) * 1000) (void)sessions_->restore(s);
     items_.push_back(item);
   }
 
