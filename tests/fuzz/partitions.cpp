@@ -264,7 +264,9 @@ FUZZ_TARGET(shared_log) {
   if (const failure refused = one.start()) return fuzz::expect(!refused.what.empty(), "a refusal says why");
   const bool failed = static_cast<bool>(one.groups->failed());
   one.end();
-  fuzz::expect(failed || !one.start(), "a host that has run can open its log again");
+  if (failed) return;
+  const failure refused = one.start();
+  fuzz::expect(!refused, ("a host that has run can open its log again: " + refused.what).c_str());
 }
 
 FUZZ_TARGET(hosts) {
