@@ -17,9 +17,15 @@ struct addressed {
     set({{1, "host:1"}, {2, "host:2"}, {3, "host:3"}});
   }
   void set(const std::vector<std::pair<std::uint64_t, std::string>>& addresses) {
-    test_cluster_operation o(cluster_operation::action::change_members);
+    std::vector<member_change> updates;
+    updates.reserve(addresses.size());
     for (const auto& [id, address] : addresses)
-      o.changes.push_back({member_change::action::update, {node_id(id), {}, address}});
+      updates.push_back({member_change::action::update, {node_id(id), {}, address}});
+    apply(std::move(updates));
+  }
+  void apply(std::vector<member_change> changes) {
+    test_cluster_operation o(cluster_operation::action::change_members);
+    o.changes = std::move(changes);
     c[1]->submit(o);
     c.tick(3);
     REQUIRE(o.ended_with({}));
@@ -127,19 +133,12 @@ TEST_CASE("nothing flaps: an address that was left twice, or that a person repla
 
 TEST_CASE("a member that is added again at a wrong address may return to its earlier one") {
   addressed a;
-  const auto submit = [&](member_change change) {
-    test_cluster_operation o(cluster_operation::action::change_members);
-    o.changes.push_back(std::move(change));
-    a.c[1]->submit(o);
-    a.c.tick(3);
-    REQUIRE(o.ended_with({}));
-  };
   // Like a member that catches up from a snapshot, this observer misses the removal.
   moved_members observer({}, node_id(1), "");
   REQUIRE(observer.tick(a.c[1]->core(), 0).empty());
   a.c.lost = [](const message& m) { return m.to == node_id(3); };
-  submit({member_change::action::remove, {node_id(3), {}}});
-  submit({member_change::action::add_learner, {node_id(3), {}, "wrong:3"}});
+  a.apply({{member_change::action::remove, {node_id(3), {}}}});
+  a.apply({{member_change::action::add_learner, {node_id(3), {}, "wrong:3"}}});
   REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
   a.c.lost = nullptr;
   a.c.tick(10);
