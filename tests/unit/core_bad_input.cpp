@@ -163,6 +163,18 @@ TEST_CASE("bad input: a recovered log whose terms fall, or are too high to go on
   CHECK_FALSE(check_recovered(disk_of(highest_term.value(), {1, highest_term.value()})));
 }
 
+TEST_CASE("bad input: a node in the highest term starts no election") {
+  test_node alone(1, voters(1), {}, disk_of(highest_term.value(), {}));
+  alone->campaign();
+  alone.tick(100);
+  CHECK(alone->term() == highest_term);
+
+  test_node successor(2, voters(3));
+  CHECK_FALSE(successor.receive(1, highest_term.value(), heartbeat{}));
+  CHECK_FALSE(successor.receive(1, highest_term.value(), timeout_now{}));
+  CHECK(successor->term() == highest_term);
+}
+
 TEST_CASE("bad input: rejections with impossible places move next only within the log") {
   test_node node(1, voters(3), {}, disk_of(4, {1, 4, 4}));
   lead(node);

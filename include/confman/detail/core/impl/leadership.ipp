@@ -12,6 +12,7 @@ namespace confman::detail {
 // election timeouts, or for one if a candidate's log was behind its own or its configuration may not be
 // committed. Later it hands over, like any leader of a low priority.
 CONFMAN_DECL bool raft_core::may_campaign() const noexcept {
+  if (state_.term == highest_term) return false;  // no peer, and no later start, would accept the next one
   const member* me = self_as_voter();
   return me && (me->priority != 0 || missed_leaders_ > 1 ||
                 (missed_leaders_ > 0 && (refused_behind_ || members_at() > state_.commit)));
@@ -110,7 +111,7 @@ CONFMAN_DECL void raft_core::tick_priority(leader_role& self) {
 // Only the leader of our term may ask for an election at its own cost. It has checked that our log is whole;
 // the voters check it again.
 CONFMAN_DECL std::error_code raft_core::on_timeout_now(const message& m) {
-  if (m.from != leader_ || is_leader() || !self_as_voter()) return {};
+  if (m.from != leader_ || is_leader() || !self_as_voter() || state_.term == highest_term) return {};
   become_candidate(true);
   return {};
 }
