@@ -1,6 +1,7 @@
 // Members that are reached at other addresses than the log has for them.
 #include <doctest/doctest.h>
 
+#include <functional>
 #include <string>
 
 #include "runtime_group.hpp"
@@ -12,7 +13,7 @@ using namespace confman::testing;
 namespace {
 
 struct addressed {
-  addressed() : c(3) {
+  explicit addressed(const std::function<void(group_options&)>& change = {}) : c(3, change) {
     c.elect(1);
     set({{1, "host:1"}, {2, "host:2"}, {3, "host:3"}});
   }
@@ -132,17 +133,35 @@ TEST_CASE("nothing flaps: an address that was left twice, or that a person repla
 }
 
 TEST_CASE("a member that is added again at a wrong address may return to its earlier one") {
-  addressed a;
-  // Like a member that catches up from a snapshot, this observer misses the removal.
+  // Like a member that catches up, the observer sees the removal only together with later changes.
+  bool snapshot = false, cached = true;
+  SUBCASE("from the log") {}
+  SUBCASE("from a snapshot") {
+    snapshot = true;
+  }
+  SUBCASE("from entries that have left the memory") {
+    cached = false;
+  }
+  addressed a([&](group_options& o) {
+    o.snapshots.tail_entries = 0;
+    if (!cached) o.raft.max_cached_bytes = 0;
+  });
   moved_members observer({}, node_id(1), "");
   REQUIRE(observer.tick(a.c[1]->core(), 0).empty());
   a.c.lost = [](const message& m) { return m.to == node_id(3); };
   a.apply({{member_change::action::remove, {node_id(3), {}}}});
   a.apply({{member_change::action::add_learner, {node_id(3), {}, "wrong:3"}}});
-  REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
+  if (!cached) REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
   a.c.lost = nullptr;
   a.c.tick(10);
   REQUIRE(a.c[1]->core().members().find_member(node_id(3))->incarnation);
+  if (snapshot) {
+    test_cluster_operation o(cluster_operation::action::snapshot);
+    a.c[1]->submit(o);
+    a.c.tick(3);
+    REQUIRE(a.c[1]->core().log().floor().index >= a.c[1]->core().members_at());
+  }
+  REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
   observer.heard_at(a.c[1]->core(), node_id(3), "host:3");
   const std::vector<member_change> corrections = observer.tick(a.c[1]->core(), 2);
   REQUIRE(corrections.size() == 1);

@@ -186,7 +186,7 @@ CONFMAN_DECL std::optional<join_response> moved_members::address_report(const ra
   const auto found = heard_.find(core.leader());
   const member* leader = core.members().find_member(core.leader());
   if (found == heard_.end() || !leader || !found->second.corrects(*leader)) return {};
-  if (now < next_report_ || core.members_at() != followed_) return {};
+  if (now < next_report_ || core.members_at() > followed_) return {};
   next_report_ = now + core.options().election_ticks;
   return join_response{join_status::not_leader, 0, leader->id, found->second.address};
 }
@@ -199,8 +199,17 @@ CONFMAN_DECL void moved_members::told(const raft_core& core, const join_response
 CONFMAN_DECL std::vector<member_change> moved_members::tick(const raft_core& core, tick_count now) {
   if (core.change_under_way()) return {};
   // The first configuration of the log replaces only what this node's options say: nobody decided on that.
-  if (core.members_at() != followed_) follow(core.members(), now);
-  followed_ = core.members_at();
+  if (core.members_at() > followed_) {
+    // A removal and a new addition must not pass for a change of address. A snapshot hides which one it was.
+    const log_view& log = core.log();
+    if (followed_ < log.floor().index) addresses_.clear();
+    for (log_index i = std::max(followed_, log.base().index) + 1; i < core.members_at(); ++i) {
+      if (addresses_.empty() || log.at(i).type != entry_type::configuration) continue;
+      if (const auto between = decode_configuration(log.at(i).payload.view())) follow(*between, now);
+    }
+    follow(core.members(), now);
+  }
+  followed_ = core.commit();
   if (!may_correct(core)) return {};
   const tick_count memory = lately * core.options().election_ticks;
   std::erase_if(replaced_, [&](const auto& old) { return now - old.second > memory; });
@@ -238,7 +247,7 @@ CONFMAN_DECL void moved_members::follow(const configuration& members, tick_count
     // A member that has moved by itself may move back. Only an address that is left twice suggests flapping,
     // so the first departure is recorded without an id, and prevents nothing.
     if (has_moved && replaced_.insert_or_assign({node_id(), address}, now).second) continue;
-    // An unbound member was added anew, and a snapshot may have hidden the removal of its predecessor.
+    // An unbound member was added anew, although its removal may no longer be in memory.
     if (known && known->incarnation) replaced_[{id, address}] = now;
   }
   addresses_.clear();
