@@ -68,6 +68,14 @@ bool world::agreed() {
          });
 }
 
+// Returns whether agreed() became true in time. A snapshot in the smallest pieces needs five times as long.
+bool world::await_agreement() {
+  const bool slow =
+      std::any_of(nodes_.begin(), nodes_.end(), [](const auto& n) { return sends_crumbs(n->settings()); });
+  const micros wait = (slow ? 1000 : 200) * shared_.plan.election_timeout();
+  return run_until(shared_.time.now() + wait, [this] { return agreed(); });
+}
+
 // Every member is there, with all that it has promised.
 bool world::sound(const configuration& members) const {
   const std::vector<node_id> ids = members.ids();
@@ -92,13 +100,11 @@ bool world::put_back(const decision& d) {
   // From here on two histories are possible, and only what is said of them counts.
   shared_.judge.retire();
   quorum_.clear();
-  const micros timeout = shared_.plan.election_timeout();
   dice own(d.seed);
   for (const auto& n : nodes_)
     if (back(n->id())) n->keep_image();
   write_for_a_while(own, own.between(1, 10));
-  // A snapshot that is sent in the smallest pieces takes several hundred timeouts.
-  if (!run_until(shared_.time.now() + 1000 * timeout, [this] { return agreed(); }))
+  if (!await_agreement())
     shared_.log.fail(invariant::liveness,
                      "the members don't agree, although nothing was put back yet" + describe_nodes());
   for (const auto& n : nodes_)
@@ -117,7 +123,7 @@ bool world::put_back(const decision& d) {
   for (const auto& n : nodes_)
     for (const auto& other : nodes_)
       if (back(n->id()) && other != n && other->up()) other->unreachable(n->id());
-  run_until(shared_.time.now() + 200 * timeout, [this] { return agreed(); });
+  await_agreement();
   check_history(forked, shared_.counts[counted::snapshots_installed] != installed);
   return true;
 }
@@ -136,9 +142,6 @@ void world::lose_history(node& n, dice& own) {
 // is asked.
 void world::check_history(bool forked, bool replaced) {
   const auto said = [](const auto& n) { return static_cast<bool>(n->said()); };
-  // A large snapshot that is sent in the smallest pieces needs more than the usual time.
-  if (!forked && !agreed() && std::none_of(nodes_.begin(), nodes_.end(), said))
-    run_until(shared_.time.now() + 800 * shared_.plan.election_timeout(), [this] { return agreed(); });
   if (std::any_of(nodes_.begin(), nodes_.end(), said)) return shared_.counts.add(counted::lost_histories);
   if (forked && (replaced || !agreed())) return;
   if (!agreed())

@@ -204,7 +204,7 @@ void world::dispatch_to(node& n, const event& e) {
         const loss why = n.up() ? loss::cut : loss::nobody;
         return shared_.net.lose(from, n.id(), why, counted::cut_messages);
       }
-      if (loses_keep_alive(**m)) return;
+      if (loses_keep_alive(**m)) return shared_.net.lose(from, n.id(), loss::drawn, counted::lost_messages);
       const bool stands = std::holds_alternative<timeout_now>((*m)->body);
       const auto* piece = std::get_if<snapshot_piece>(&(*m)->body);
       const bool last = piece && piece->offset + piece->bytes.size() == piece->total;

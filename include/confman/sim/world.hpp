@@ -241,6 +241,7 @@ class world {
   void write_late(detail::dice& own);
   void write_for_a_while(detail::dice& own, std::uint64_t writes);
   [[nodiscard]] bool agreed();
+  bool await_agreement();
   void check_history(bool forked, bool replaced);
 
   detail::environment shared_;
