@@ -46,9 +46,11 @@ def case_every_writing_command_is_validated(c):
     c("put", "/billing/timeout", "5oo", "--dry-run", code=1).says("refused")
     c("put", "/billing/timeout", "2h", code=1).says("refused")
     # This value is too large for the command's own check, so the member refuses the write.
-    c("put", "/billing/timeout", "-", stdin="x" * (17 << 20), code=1).says(
-        "confman: refused: '/billing/timeout'", "\nconfman: nothing was changed. --force"
-    )
+    # After a lost attempt, the command reports an unknown outcome (4), and is repeated.
+    attempts = (c("put", "/billing/timeout", "-", stdin="x" * (17 << 20), code=None) for _ in range(3))
+    large = next((ended for ended in attempts if ended.code != 4), None)
+    equal(large and large.code, 1)
+    large.says("confman: refused: '/billing/timeout'", "\nconfman: nothing was changed. --force")
     c("put", "/billing/timeuot", "5s", code=1).says("/billing/timeout")
     c("put", "/billing/quota", '{"rtae": 9}', "--now", code=1).says("rtae")
     bad = c.file("bad.yaml", "timeout: soon\ntimeuot: 1s\nmode: fine\n")
