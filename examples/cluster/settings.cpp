@@ -164,7 +164,7 @@ variables of the `confman` command also need CONFMAN_MEMBERS or CONFMAN_CONFIG.
   --election-ms N         election timeout: time without contact with the leader
                           before an election starts (300)
   --request-timeout-ms N  time limit for a write or a linearizable read (5000)
-  --max-value-bytes N     largest value; the same on all members (134217728)
+  --max-value-bytes N     largest value that this member accepts (134217728)
   --max-state-bytes N     memory limit of the map; puts beyond it are refused
                           (0: no limit)
   --history-bytes N       memory for earlier values of all keys, in addition to
