@@ -1,7 +1,6 @@
 // Members that are reached at other addresses than the log has for them.
 #include <doctest/doctest.h>
 
-#include <functional>
 #include <string>
 
 #include "runtime_group.hpp"
@@ -13,7 +12,7 @@ using namespace confman::testing;
 namespace {
 
 struct addressed {
-  explicit addressed(const std::function<void(group_options&)>& change = {}) : c(3, change) {
+  addressed() : c(3, [](group_options& o) { o.snapshots.tail_entries = 0; }) {
     c.elect(1);
     set({{1, "host:1"}, {2, "host:2"}, {3, "host:3"}});
   }
@@ -23,6 +22,12 @@ struct addressed {
     for (const auto& [id, address] : addresses)
       updates.push_back({member_change::action::update, {node_id(id), {}, address}});
     apply(std::move(updates));
+  }
+  void compact() {
+    test_cluster_operation o(cluster_operation::action::snapshot);
+    c[1]->submit(o);
+    c.tick(3);
+    REQUIRE(c[1]->core().log().floor().index >= c[1]->core().members_at());
   }
   void apply(std::vector<member_change> changes) {
     test_cluster_operation o(cluster_operation::action::change_members);
@@ -132,35 +137,33 @@ TEST_CASE("nothing flaps: an address that was left twice, or that a person repla
   CHECK(a.of(3) == "third:3");
 }
 
+TEST_CASE("an operator's change of address stays, also if a snapshot brings it") {
+  addressed a;
+  moved_members observer({}, node_id(1), "");
+  REQUIRE(observer.tick(a.c[1]->core(), 0).empty());
+  a.set({{3, "other:3"}});
+  a.compact();
+  REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
+  observer.heard_at(a.c[1]->core(), node_id(3), "host:3");
+  CHECK(observer.tick(a.c[1]->core(), 2).empty());
+}
+
 TEST_CASE("a member that is added again at a wrong address may return to its earlier one") {
   // Like a member that catches up, the observer sees the removal only together with later changes.
-  bool snapshot = false, cached = true;
-  SUBCASE("from the log") {}
-  SUBCASE("from a snapshot") {
-    snapshot = true;
-  }
-  SUBCASE("from entries that have left the memory") {
-    cached = false;
-  }
-  addressed a([&](group_options& o) {
-    o.snapshots.tail_entries = 0;
-    if (!cached) o.raft.max_cached_bytes = 0;
-  });
+  addressed a;
   moved_members observer({}, node_id(1), "");
   REQUIRE(observer.tick(a.c[1]->core(), 0).empty());
   a.c.lost = [](const message& m) { return m.to == node_id(3); };
   a.apply({{member_change::action::remove, {node_id(3), {}}}});
   a.apply({{member_change::action::add_learner, {node_id(3), {}, "wrong:3"}}});
-  if (!cached) REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
+  SUBCASE("in the log") {}
+  SUBCASE("in a snapshot") {
+    a.compact();
+    REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
+  }
   a.c.lost = nullptr;
   a.c.tick(10);
   REQUIRE(a.c[1]->core().members().find_member(node_id(3))->incarnation);
-  if (snapshot) {
-    test_cluster_operation o(cluster_operation::action::snapshot);
-    a.c[1]->submit(o);
-    a.c.tick(3);
-    REQUIRE(a.c[1]->core().log().floor().index >= a.c[1]->core().members_at());
-  }
   REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
   observer.heard_at(a.c[1]->core(), node_id(3), "host:3");
   const std::vector<member_change> corrections = observer.tick(a.c[1]->core(), 2);

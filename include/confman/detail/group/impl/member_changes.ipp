@@ -200,9 +200,8 @@ CONFMAN_DECL std::vector<member_change> moved_members::tick(const raft_core& cor
   if (core.change_under_way()) return {};
   // The first configuration of the log replaces only what this node's options say: nobody decided on that.
   if (core.members_at() > followed_) {
-    // A removal and a new addition must not pass for a change of address. A snapshot hides which one it was.
+    // A removal and a new addition must not pass for a change of address.
     const log_view& log = core.log();
-    if (followed_ < log.floor().index) addresses_.clear();
     for (log_index i = std::max(followed_, log.base().index) + 1; i < core.members_at(); ++i) {
       if (addresses_.empty() || log.at(i).type != entry_type::configuration) continue;
       if (const auto between = decode_configuration(log.at(i).payload.view())) follow(*between, now);
@@ -247,7 +246,8 @@ CONFMAN_DECL void moved_members::follow(const configuration& members, tick_count
     // A member that has moved by itself may move back. Only an address that is left twice suggests flapping,
     // so the first departure is recorded without an id, and prevents nothing.
     if (has_moved && replaced_.insert_or_assign({node_id(), address}, now).second) continue;
-    // An unbound member was added anew, although its removal may no longer be in memory.
+    // A snapshot may have hidden a removal. An unbound member was added anew; a bound one counts as changed
+    // by an operator, because reverting such a change would do more harm than a late correction.
     if (known && known->incarnation) replaced_[{id, address}] = now;
   }
   addresses_.clear();
