@@ -70,10 +70,12 @@ bool world::agreed() {
 
 // Returns whether agreed() became true in time. A snapshot in the smallest pieces needs five times as long.
 bool world::await_agreement() {
-  const bool slow =
-      std::any_of(nodes_.begin(), nodes_.end(), [](const auto& n) { return sends_crumbs(n->settings()); });
-  const micros wait = (slow ? 1000 : 200) * shared_.plan.election_timeout();
-  return run_until(shared_.time.now() + wait, [this] { return agreed(); });
+  const auto within = [this](micros timeouts) {
+    return run_until(shared_.time.now() + timeouts * shared_.plan.election_timeout(),
+                     [this] { return agreed(); });
+  };
+  const auto slow = [](const auto& n) { return sends_crumbs(n->settings()); };
+  return within(200) || (std::any_of(nodes_.begin(), nodes_.end(), slow) && within(800));
 }
 
 // Every member is there, with all that it has promised.
