@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "runtime_group.hpp"
+#include "runtime_snapshots.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -24,8 +24,7 @@ struct addressed {
     apply(std::move(updates));
   }
   void compact() {
-    test_cluster_operation o(cluster_operation::action::snapshot);
-    c[1]->submit(o);
+    snapshot_of(c[1]);
     c.tick(3);
     REQUIRE(c[1]->core().log().floor().index >= c[1]->core().members_at());
   }
