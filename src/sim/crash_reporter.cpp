@@ -57,7 +57,7 @@ void crash_reporter::on_signal(int signal) {
   char line[64];
   const int size = std::snprintf(line, sizeof line, "\nseed %" PRIu64 ": signal %d\n", only_->seed_, signal);
   if (!detail::write_at_once({line, static_cast<std::size_t>(size)})) std::_Exit(1);
-  const std::string late = "no end after " + std::to_string(detail::longest_world) + " s of processor time";
+  const std::string late = "no end after " + std::to_string(detail::longest_world) + " s of CPU time";
   const char* const why = signal == detail::out_of_time ? late.c_str() : detail::signal_text(signal);
   const crash_reporter& self = *only_;
   std::printf("\nFAILED seed %" PRIu64 ": %s\n", self.seed_, why);
