@@ -7,9 +7,9 @@ namespace confman::sim {
 
 using namespace detail;
 
-// A client that is answered by the node that executed its write may read there at once.
+// A client whose write has succeeded may read it at once on the node that answered.
 void world::check_visible(const node& at, log_index written) const {
-  if (at.executed() < written || at.map().revision() >= written.value()) return;
+  if (at.map().revision() >= written.value()) return;
   shared_.log.fail(invariant::read_your_writes,
                    "node " + std::to_string(at.id().value()) + " answers the write at " +
                        std::to_string(written.value()) + ", readers there see the map at " +

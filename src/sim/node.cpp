@@ -164,7 +164,7 @@ bool node::start() {
   world_.judge.on_recovered(id_, found, false, disk_.rotten());
   synced_state_ = found.state;
   tail_syncs_ = 0;
-  published_ = executed_ = log_index{};
+  published_ = log_index{};
   was_member_ = false;
   quiet_ = 0;
   snapshotting_ = false;
@@ -473,7 +473,6 @@ void node::write(write_batch&& batch) {
 void node::on_applied(const entry& e, const apply_result& result) {
   const effect_fuse::spark spark = fuse_.burn();
   if (spark == effect_fuse::spark::before || failed_) return;
-  executed_ = e.index;
   if (world_.judge.retired()) return;
   world_.clients.on_applied(id_, e, result);
 }

@@ -1,6 +1,8 @@
 // A write that is completed on a follower can be read there.
 #include <doctest/doctest.h>
 
+#include <array>
+#include <cstdint>
 #include <string>
 
 #include "runtime_group.hpp"
@@ -18,6 +20,28 @@ void keep_in_the_dark(driven_cluster& c) {
            (std::holds_alternative<commit_notice>(m.body) || std::holds_alternative<heartbeat>(m.body) ||
             std::holds_alternative<append_request>(m.body));
   };
+}
+
+enum class ending : std::uint8_t { deadline, cancellation, stop, stop_without_leader };
+constexpr std::array endings{ending::deadline, ending::cancellation, ending::stop,
+                             ending::stop_without_leader};
+
+// Submits the write to a follower that gets the leader's answer but not the entry, and then ends the wait.
+void end_before_it_is_applied(test_write& write, ending how) {
+  driven_cluster c(3);
+  c.elect(1);
+  c.tick(3);
+  keep_in_the_dark(c);
+  write.deadline = c[2]->now() + 5;
+  c[2]->submit(write);
+  c.settle();
+  REQUIRE(write.waits());
+  if (how == ending::deadline) c[2].tick(8);
+  if (how == ending::cancellation)
+    c[2]->cancel(write.id, std::make_error_code(std::errc::operation_canceled));
+  if (how == ending::stop_without_leader) c[2]->unreachable(node_id(1));
+  if (how == ending::stop || how == ending::stop_without_leader) c[2]->stop();
+  REQUIRE_FALSE(c[2].value("/a"));
 }
 
 }  // namespace
@@ -73,23 +97,27 @@ TEST_CASE("a comparison that failed completes when the write it lost against is 
   CHECK(c[2].value("/a"));
 }
 
-TEST_CASE("what the leader has answered is told at the deadline, when cancelled and at the end") {
-  for (const int how : {0, 1, 2, 3}) {
-    driven_cluster c(3);
-    c.elect(1);
-    c.tick(3);
-    keep_in_the_dark(c);
-    test_write w("/a", "1", 17);
-    w.deadline = c[2]->now() + 5;
-    c[2]->submit(w);
-    c.settle();
-    REQUIRE(w.waits());
-    if (how == 0) c[2].tick(8);
-    if (how == 1) c[2]->cancel(17, std::make_error_code(std::errc::operation_canceled));
-    if (how == 2) c[2]->stop();
-    if (how == 3) c[2]->unreachable(node_id(1)), c[2]->stop();
+TEST_CASE("a committed write that ends before its follower has applied it does not succeed") {
+  for (const ending how : endings) {
     CAPTURE(how);
-    CHECK(w.ended_with({}));
-    CHECK(w.result.at.index > log_index{});
+    test_write w("/a", "1", 17);
+    end_before_it_is_applied(w, how);
+    CHECK(w.ended_with(how == ending::cancellation ? std::make_error_code(std::errc::operation_canceled)
+                                                   : make_error_code(errc::outcome_unknown)));
+  }
+}
+
+TEST_CASE("a failed comparison that ends before its follower has applied it keeps its error") {
+  for (const ending how : endings) {
+    CAPTURE(how);
+    command_view compare;
+    compare.kind = command_kind::compare_exchange;
+    compare.key = "/a";
+    compare.value = "1";
+    compare.expected_revision = 1000;
+    test_write w("/a", "1", 17);
+    w.command = encode(compare);
+    end_before_it_is_applied(w, how);
+    CHECK(w.ended_with(errc::compare_failed));
   }
 }

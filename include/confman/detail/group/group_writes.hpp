@@ -279,13 +279,14 @@ class group_writes {
   // --- termination ---
 
   // Completes the writes that `pick(operation)` chooses: with `sent` those that may be applied, with `unsent`
-  // those that certainly aren't, and with the leader's outcome those that are only not visible here yet.
+  // those that certainly aren't, and with the leader's error those that have failed there. A committed write
+  // that is not applied here also gets `sent`, because a success promises that local reads see the write.
   template <class Pick>
   void finish(Pick&& pick, std::error_code sent, std::error_code unsent) {
     const taken writes = take(pick);
     for (write_operation* w : writes.sent) w->complete(sent, {});
     for (write_operation* w : writes.unsent) w->complete(unsent, {});
-    for (const answered_write& k : writes.done) k.operation->complete(k.result.code, k.result);
+    for (const answered_write& k : writes.failed) k.operation->complete(k.result.code, k.result);
   }
   CONFMAN_DECL void abandon() noexcept;
 
@@ -304,7 +305,7 @@ class group_writes {
   struct taken {
     std::vector<write_operation*> sent;
     std::vector<write_operation*> unsent;
-    std::vector<answered_write> done;
+    std::vector<answered_write> failed;
   };
   template <class Pick>
   taken take(Pick&& pick) {
@@ -322,8 +323,9 @@ class group_writes {
     }
     unsent_ = std::move(kept);
     std::erase_if(unseen_, [&](const auto& waiting) {
-      if (!pick(*waiting.second.operation)) return false;
-      found.done.push_back(waiting.second);
+      const answered_write& w = waiting.second;
+      if (!pick(*w.operation)) return false;
+      w.result.code ? found.failed.push_back(w) : found.sent.push_back(w.operation);
       return true;
     });
     return found;

@@ -166,8 +166,6 @@ class node final : private group_owner {
   [[nodiscard]] tick_count now() const noexcept { return group_->now(); }
   // By the clock of its machine, which goes on whatever the process does, at a pace of its own.
   [[nodiscard]] confman::detail::boot_time boot_time() const override;
-  // The entry that this process has executed last, published or not.
-  [[nodiscard]] log_index executed() const noexcept { return executed_; }
   [[nodiscard]] bool leads() const noexcept { return up() && core().role() == role::leader; }
   // It leads, and has just begun to write the end of a live session.
   [[nodiscard]] bool ends_sessions() noexcept { return std::exchange(ends_sessions_, false); }
@@ -302,7 +300,6 @@ class node final : private group_owner {
   std::uint64_t missed_ticks_ = 0;  // while it waits
   failure write_failure_;
   log_index published_;
-  log_index executed_;
   tick_count write_began_ = 0;
   bool was_member_ = false;    // this process knows that it was one
   std::uint64_t effects_ = 0;  // what the group has wanted done, and its changes of role
