@@ -25,7 +25,7 @@ class world::write_call final : public write_operation {
   void complete(std::error_code code, const apply_result& result) override {
     if (at_->dead()) return;  // nobody hears it any more
     if (owner_->shared_.judge.retired()) return lose();
-    if (!code) owner_->check_visible(*at_, result.at.index);
+    if (!code || code == errc::compare_failed) owner_->check_visible(*at_, result.at.index);
     world::client& c = owner_->clients_[who_];
     // Too many answers are kept for it; this client doesn't wait for the one that it lacks.
     const bool full = what_.session == c.session && !c.waiting.empty() &&

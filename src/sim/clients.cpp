@@ -7,7 +7,7 @@ namespace confman::sim {
 
 using namespace detail;
 
-// A client whose write has succeeded may read it at once on the node that answered.
+// On the node that answered, a client may at once read its write, or the one that it lost against.
 void world::check_visible(const node& at, log_index written) const {
   if (at.map().revision() >= written.value()) return;
   shared_.log.fail(invariant::read_your_writes,

@@ -97,27 +97,21 @@ TEST_CASE("a comparison that failed completes when the write it lost against is 
   CHECK(c[2].value("/a"));
 }
 
-TEST_CASE("a committed write that ends before its follower has applied it does not succeed") {
+TEST_CASE("a write that ends before its follower has applied it does not report the leader's answer") {
+  command_view failing;
+  failing.kind = command_kind::compare_exchange;
+  failing.key = "/a";
+  failing.value = "1";
+  failing.expected_revision = 1000;
   for (const ending how : endings) {
-    CAPTURE(how);
-    test_write w("/a", "1", 17);
-    end_before_it_is_applied(w, how);
-    CHECK(w.ended_with(how == ending::cancellation ? std::make_error_code(std::errc::operation_canceled)
-                                                   : make_error_code(errc::outcome_unknown)));
-  }
-}
-
-TEST_CASE("a failed comparison that ends before its follower has applied it keeps its error") {
-  for (const ending how : endings) {
-    CAPTURE(how);
-    command_view compare;
-    compare.kind = command_kind::compare_exchange;
-    compare.key = "/a";
-    compare.value = "1";
-    compare.expected_revision = 1000;
-    test_write w("/a", "1", 17);
-    w.command = encode(compare);
-    end_before_it_is_applied(w, how);
-    CHECK(w.ended_with(errc::compare_failed));
+    for (const bool fails : {false, true}) {
+      CAPTURE(how);
+      CAPTURE(fails);
+      test_write w("/a", "1", 17);
+      if (fails) w.command = encode(failing);
+      end_before_it_is_applied(w, how);
+      CHECK(w.ended_with(how == ending::cancellation ? std::make_error_code(std::errc::operation_canceled)
+                                                     : make_error_code(errc::outcome_unknown)));
+    }
   }
 }

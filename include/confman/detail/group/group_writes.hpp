@@ -279,14 +279,13 @@ class group_writes {
   // --- termination ---
 
   // Completes the writes that `pick(operation)` chooses: with `sent` those that may be applied, with `unsent`
-  // those that certainly aren't, and with the leader's error those that have failed there. A committed write
-  // that is not applied here also gets `sent`, because a success promises that local reads see the write.
+  // those that certainly aren't. A write that the leader has answered also gets `sent` until it is applied
+  // here, because the answer promises that local reads see the write, or the one that it lost against.
   template <class Pick>
   void finish(Pick&& pick, std::error_code sent, std::error_code unsent) {
     const taken writes = take(pick);
     for (write_operation* w : writes.sent) w->complete(sent, {});
     for (write_operation* w : writes.unsent) w->complete(unsent, {});
-    for (const answered_write& k : writes.failed) k.operation->complete(k.result.code, k.result);
   }
   CONFMAN_DECL void abandon() noexcept;
 
@@ -305,7 +304,6 @@ class group_writes {
   struct taken {
     std::vector<write_operation*> sent;
     std::vector<write_operation*> unsent;
-    std::vector<answered_write> failed;
   };
   template <class Pick>
   taken take(Pick&& pick) {
@@ -323,9 +321,8 @@ class group_writes {
     }
     unsent_ = std::move(kept);
     std::erase_if(unseen_, [&](const auto& waiting) {
-      const answered_write& w = waiting.second;
-      if (!pick(*w.operation)) return false;
-      w.result.code ? found.failed.push_back(w) : found.sent.push_back(w.operation);
+      if (!pick(*waiting.second.operation)) return false;
+      found.sent.push_back(waiting.second.operation);
       return true;
     });
     return found;

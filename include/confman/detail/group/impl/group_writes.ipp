@@ -147,7 +147,6 @@ CONFMAN_DECL void group_writes::abandon() noexcept {
   const taken writes = take([](const write_operation&) { return true; });
   for (write_operation* w : writes.sent) w->abandon();
   for (write_operation* w : writes.unsent) w->abandon();
-  for (const answered_write& k : writes.failed) k.operation->abandon();
 }
 
 CONFMAN_DECL bool group_writes::offer(write_operation& operation) {
