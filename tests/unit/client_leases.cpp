@@ -332,6 +332,15 @@ TEST_CASE_FIXTURE(with_leases, "client leases: a member holds the lock while the
   CHECK(!holds(one));
 }
 
+TEST_CASE_FIXTURE(with_leases, "client leases: a single attempt is repeated if an old member's lease ends") {
+  use_release_0_2();
+  const asked_lock& one = ask("/l", {.wait = 0ms});
+  refuse(only_request(), errc::session_expired);
+  REQUIRE_FALSE(one.result);
+  refuse(only_request(), errc::lock_taken);
+  CHECK((one.result && one.result->code == errc::lock_taken));
+}
+
 TEST_CASE_FIXTURE(with_leases, "client leases: a waiter from before the upgrade gets a lease after it") {
   const asked_lock& one = ask("/l");
   refuse(only_request(), errc::format_unsupported);

@@ -140,6 +140,24 @@ TEST_CASE_FIXTURE(two_lockers, "lock_core: a short wait gets the grace period to
   }
 }
 
+TEST_CASE_FIXTURE(two_lockers, "lock_core: a single attempt that is not confirmed ends with timed_out") {
+  SUBCASE("the opening's answer is lost") {
+    a.port.script = {fate::answer_lost};
+  }
+  SUBCASE("the put's answer is lost") {
+    a.port.script = {fate::answered, fate::answer_lost};
+  }
+  SUBCASE("the lease ends before the put") {
+    cluster.after_each_entry = [this] {
+      if (cluster.map.revision() == 1) cluster.end(1);
+    };
+  }
+  const lock_outcome& tried = take(a, "/l", {.wait = 0ms});
+  CHECK(tried.error.code == errc::timed_out);
+  CHECK(tried.says("is not held"));
+  CHECK(take(b, "/l", {.wait = 0ms}).granted());
+}
+
 TEST_CASE_FIXTURE(two_lockers, "lock_core: a confirmation does not revive a lease that has expired") {
   int warnings = 0;
   const lock_outcome& lost = take(a, "/l", {.at_risk = [&] { ++warnings; }});

@@ -104,8 +104,8 @@ CONFMAN_DECL void lock_router::answered(std::uint64_t number, failure why, lock_
   if (stopped_) return;
   request& r = requests_.at(number);
   if (!why) return std::exchange(r.asked.done, nullptr)({}, std::move(granted));
-  if (r.call == 0 && r.asked.use == lock_use::client) {
-    if (why.code == errc::format_unsupported) return ask_member(number, false);
+  if (r.asked.use == lock_use::client) {
+    if (r.call == 0 && why.code == errc::format_unsupported) return ask_member(number, false);
     // A caller that does not wait for the lock still has request_timeout to get through a failover.
     if (why.code == errc::outcome_unknown || why.code == errc::session_expired) {
       if (core_->loop().now() < r.began + core_->options().request_timeout) return ask_member(number, true);

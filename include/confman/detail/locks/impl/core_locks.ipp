@@ -168,14 +168,20 @@ CONFMAN_DECL void lock_core::leave_queue(request& r) {
   }
 }
 
-// A caller that does not want to wait gets only one attempt.
+// A caller that does not want to wait gets only one attempt. A client repeats an unconfirmed attempt itself.
 CONFMAN_DECL void lock_core::try_again(request& r, const failure& why) {
   const bool transient = is_transient(why.code);
+  const bool unconfirmed = why.code == errc::outcome_unknown || why.code == errc::session_expired;
   if (transient && r.patient) {
     leave_queue(r);
     back_off(r.retry, with_request(r, [this](request& still) { join(still); }));
   } else if (transient && r.deadline) {
     time_out(r);
+  } else if (unconfirmed && r.asked.use != lock_use::client) {
+    const char* const what =
+        "the cluster did not confirm the request in time, so the lock is not held: try again, or set "
+        "lock_options.wait";
+    give_up(r, of_call("lock", r.asked.key, {errc::timed_out, what}));
   } else {
     give_up(r, of_call("lock", r.asked.key, why));
   }
