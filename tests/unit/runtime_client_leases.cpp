@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <ostream>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "unit/runtime_mixed_cluster.hpp"
+#include "unit/runtime_snapshots.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -40,7 +42,8 @@ lease_outcome finish_lease_call(Cluster& c, const lease_result& outcome) {
 
 // Node 1 leads. The leases' clock advances with the ticks, which have 10 ms.
 struct leasing_cluster : driven_cluster {
-  leasing_cluster() : driven_cluster(3) {
+  explicit leasing_cluster(const std::function<void(group_options&)>& change = {})
+      : driven_cluster(3, change) {
     elect(1);
     tick(5);
   }
@@ -270,6 +273,27 @@ TEST_CASE("client leases: a revoked lease is not renewed, and lasts as long as i
   CHECK(lasted >= 122);
   CHECK(lasted <= 127);
   CHECK(c.run(3, lease_call::revoke(lease.id)).error.code == errc::session_expired);
+}
+
+TEST_CASE("client leases: a resent revocation does not deny the effect of its first attempt") {
+  leasing_cluster c(manual);
+  const lease_proof lease = c.open(2);
+  c.lost = [](const message& m) { return m.to == node_id(3); };
+  const lease_result revoked = begin_lease_call(c[3], lease_call::revoke(lease.id), 5000);
+  c.settle();
+  REQUIRE_FALSE(c.renews(1, lease));
+  REQUIRE(c.ticks_until_gone(lease) < 1000);
+  // Node 3 cannot learn the outcome from the new leader, whose snapshot replaces that part of the log.
+  c.lost = [](const message& m) { return m.to == node_id(3) || m.from == node_id(3); };
+  test_cluster_operation transfer(cluster_operation::action::transfer);
+  transfer.target = node_id(2);
+  c[1]->submit(transfer);
+  c.tick(5);
+  REQUIRE(transfer.ended_with({}));
+  put(c, 2, 0, 20);
+  snapshot_of(c[2]);
+  c.lost = nullptr;
+  CHECK(finish_lease_call(c, revoked).error.code == errc::outcome_unknown);
 }
 
 TEST_CASE("client leases: the limit holds when all members open leases at once, and bad calls are refused") {

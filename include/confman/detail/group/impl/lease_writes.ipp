@@ -35,6 +35,8 @@ class lease_writes::write final : public write_operation {
     if (code == errc::busy && opens)
       why = "no lease was opened: the cluster is overloaded, or its clients already have " +
             std::to_string(max_client_leases) + " leases; retry later, or raise options.clients.max_leases";
+    // An earlier attempt of this revocation may be what has ended the lease.
+    if (code == errc::session_expired && in_doubt) code = errc::outcome_unknown;
     if (code) return done_({failure(code, why.empty() ? code.message() : why)});
     done_({{}, result.at, opens ? result.revision : 0, result.previous_revision});
   }
