@@ -257,6 +257,36 @@ TEST_CASE_FIXTURE(fixture, "client core: a control request that comes too early 
   CHECK_FALSE(asked.result);
 }
 
+TEST_CASE_FIXTURE(fixture, "client core: a control request's refusal counts only if no attempt is in doubt") {
+  o.learn_members = false;
+  failure told;
+  const auto call = std::make_shared<single_call>(call_kind::read, protocol::control_call{},
+                                                  [&told](protocol::answer&& got) { told = got.error; });
+  call->record.idempotent_change = true;
+  core().submit(core().next_number(), call, {});
+  net.run();
+  const received first = a.take();
+  errc expected = errc::outcome_unknown;
+  SUBCASE("the answer is lost") {
+    net.cut(a);
+  }
+  SUBCASE("the member does not know the outcome") {
+    refuse(first, errc::outcome_unknown);
+  }
+  SUBCASE("the answer is too large") {
+    net.answer(first, protocol::use_bulk{});
+  }
+  SUBCASE("the member has no leader") {
+    refuse(first, errc::no_leader);
+    expected = errc::state_full;
+  }
+  for (const errc refusal : {errc::busy, errc::state_full}) {
+    for (int waited = 0; a.asked.empty() && waited < 500; ++waited) net.pass(10ms);
+    refuse(a.take(), refusal);
+  }
+  CHECK(told.code == expected);
+}
+
 TEST_CASE_FIXTURE(fixture, "client core: use_bulk moves a read, and a watch until it has no more need") {
   const started_call& read = get("/k");
   net.answer(a.take(), protocol::use_bulk{});

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <deque>
 #include <functional>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <string>
@@ -80,8 +81,7 @@ class two_members {
     [[nodiscard]] bool sends_rows(node_id) const override { return true; }
     void commit(const transaction& t, completion done) override {
       all_.later.emplace_back([this, t, done] {
-        ++all_.commits;
-        if (all_.commits_fail) return done(failure(errc::storage_failed), 0);
+        if (++all_.commits > all_.commits_fail_after) return done(failure(errc::storage_failed), 0);
         const apply_result answer = map_test::commit_published(all_.map, t);
         for (member& each : all_.members) each.control.on_change();
         done(answer.code ? failure(answer.code, "the commit failed") : failure(), answer.revision);
@@ -156,7 +156,7 @@ class two_members {
   std::size_t size = 2;  // The membership has the first members.
   instant time = 1h;
   int commits = 0;
-  bool commits_fail = false;
+  int commits_fail_after = std::numeric_limits<int>::max();
   std::deque<std::function<void()>> later;
   std::vector<std::string> events;
   std::deque<member> members;
@@ -183,7 +183,8 @@ TEST_CASE(
   CHECK(c.ask(upgrade{}, role_for("/", "/")).error().code == errc::not_allowed);
   CHECK_FALSE(c.at(2).own_catalog_settled());
 
-  REQUIRE(c.ask(upgrade{}));
+  const std::uint64_t upgraded_at = c.ask(upgrade{})->revision;
+  CHECK(c.ask(upgrade{})->revision >= upgraded_at);
   c.pass(200ms);
   CHECK(c.at(2).own_catalog_settled());
   // The table may still lack rows, so nobody can wait for all processes.
@@ -250,6 +251,16 @@ TEST_CASE("control: catalogs are added and forgotten by those who may declare th
   CHECK(c.ask(forget_catalogs{"billing", "2"})->revision != 0);
   CHECK(c.ask(forget_catalogs{"billing", "2"})->revision == 0);
   CHECK(c.ask(list_catalogs{})->catalogs.size() == 1);
+}
+
+TEST_CASE("control: a request that fails after its first commit does not say that nothing was done") {
+  two_members c;
+  for (const char* const version : {"1", "2"})
+    REQUIRE(c.ask(add_catalog{catalog_json({.program = "vault", .version = version})}));
+  c.commits_fail_after = c.commits + 1;
+  CHECK(c.ask(forget_catalogs{"vault"}).error().code == errc::outcome_unknown);
+  CHECK(c.ask(list_catalogs{})->catalogs.size() == 2);
+  CHECK(c.ask(forget_catalogs{"vault"}).error().code == errc::storage_failed);
 }
 
 TEST_CASE("control: a verdict depends on no value that the caller may not read") {
@@ -374,7 +385,7 @@ TEST_CASE("control: the controller pauses before it repeats a step that the log 
   c.report({.id = 10});
   c.pass(1s);
   REQUIRE(c.ask(start_rollout{put_items("/billing/workers", "2"), {*rollout::parse_stages("1")}, 5}));
-  c.commits_fail = true;
+  c.commits_fail_after = 0;
   c.commits = 0;
   c.pass(10s);
   CHECK((c.commits >= 2 && c.commits <= 6));

@@ -265,6 +265,24 @@ def case_a_new_build_is_checked_before_it_runs(c):
     eventually(lambda: c("put", "/billing/timeout", "5s", "-n", code=None).code == 0, "the catalog is gone")
 
 
+def case_a_resent_forget_does_not_deny_that_the_catalog_existed(c):
+    armed = False
+
+    def lose_the_answer(data):
+        nonlocal armed
+        if armed and b"billing" in data:
+            armed = False
+            one("settings", "forget", "billing", "2.0", "--address", direct)
+            raise ConnectionResetError
+
+    with behind_proxy(c, "lossy", lose_the_answer, **BILLING) as (one, direct):
+        wait_for_fleet(one.start(), 1)
+        one("settings", "add", catalog_file(one, "new.json", settings=2))
+        armed = True
+        one("settings", "forget", "billing", "2.0", code=4).says("earlier attempt")
+        one("settings", "forget", "billing", "2.0", code=1).says("there is no catalog")
+
+
 def case_a_pipeline_needs_no_cluster(c):
     with c.another("nothing", (1,)) as alone:
         build = catalog_file(alone, "build.json")

@@ -152,7 +152,6 @@ class client_call : public std::enable_shared_from_this<client_call> {
   bool holds_writes = false;       // It is a watch "from now on" that does not know its revision yet.
   bool prefers_leader = false;     // A member without a leader serves it only if no other does.
   bool urgent = false;             // It concerns a lease, and is sent before the calls of the user.
-  bool changes_cluster = false;    // It has an effect, although it may be repeated like a read.
   which_member target{};
   client_time deadline{};
   client_time waits_until{};  // Until this time it waits even if all breakers are open.

@@ -82,10 +82,17 @@ struct command_line {
     return control::answer_to<Request>(ask_any(through, control::request(std::move(asked))));
   }
   static result<control::answer> ask_any(client& through, const control::request& asked) {
-    call_outcome<std::string> got =
+    call_outcome<control_reply> got =
         wait_for(through.engine_, plan_control(control::encode(asked), changes_cluster(asked)));
     if (got.error) return std::move(got.error);
-    return control::decode_answer(got.value);
+    result<control::answer> answer = control::decode_answer(got.value.encoded);
+    // The other changes also report success if an earlier attempt has done their work.
+    if (answer && got.value.resent && std::holds_alternative<control::forget_catalogs>(asked))
+      if (const auto* const done = std::get_if<control::done>(&*answer); done && done->revision == 0)
+        return failure(errc::outcome_unknown,
+                       "no such catalog is stored now, but an earlier attempt that got no answer may have "
+                       "erased it: see `confman settings catalogs`");
+    return answer;
   }
 
  private:

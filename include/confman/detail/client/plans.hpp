@@ -71,9 +71,13 @@ struct full_status : member_status {
 [[nodiscard]] CONFMAN_DECL client_plan<version> plan_change(std::vector<member_change> changes, bool force);
 [[nodiscard]] CONFMAN_DECL client_plan<no_result> plan_transfer(std::uint64_t to);
 [[nodiscard]] CONFMAN_DECL client_plan<version> plan_snapshot(which_member of);
-// Sends an encoded control::request, and returns the encoded answer. If the request `changes` the cluster and
-// no attempt is answered, the error is outcome_unknown.
-[[nodiscard]] CONFMAN_DECL client_plan<std::string> plan_control(std::string request, bool changes);
+struct control_reply {
+  std::string encoded;
+  bool resent = false;  // An earlier attempt may have had an effect.
+};
+// Sends an encoded control::request. If the request `changes` the cluster and fails after an attempt
+// that may have had its effect, the error is outcome_unknown.
+[[nodiscard]] CONFMAN_DECL client_plan<control_reply> plan_control(std::string request, bool changes);
 [[nodiscard]] CONFMAN_DECL client_plan<version> plan_backup(std::string path);
 
 class client_engine;

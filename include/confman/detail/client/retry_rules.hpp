@@ -48,9 +48,11 @@ struct call_record {
   call_kind kind = call_kind::read;
   bool in_doubt = false;     // a try may have had its effect, or may still have it
   bool sessionless = false;  // It is a write that no session could recognize, so it must not be done twice.
+  bool idempotent_change = false;  // It has an effect, although it may be repeated like a read.
 
   [[nodiscard]] bool has_effect() const noexcept {
-    return kind == call_kind::write || kind == call_kind::change || kind == call_kind::lease;
+    return kind == call_kind::write || kind == call_kind::change || kind == call_kind::lease ||
+           idempotent_change;
   }
   [[nodiscard]] bool lasts() const noexcept { return kind == call_kind::watch || kind == call_kind::lock; }
 
@@ -79,7 +81,7 @@ struct call_record {
         (code == errc::busy && lasts()))
       return next_step::again;
     if (is_of_member(code)) return next_step::elsewhere;
-    if (kind != call_kind::write) return next_step::deliver;
+    if (kind != call_kind::write) return in_doubt ? next_step::unknown : next_step::deliver;
     if (code == errc::session_expired) return in_doubt ? next_step::unknown : next_step::new_session;
     // The session has one answer for all tries. A refusal speaks for its own try alone.
     return in_doubt && !from_log ? next_step::unknown : next_step::deliver;

@@ -193,8 +193,7 @@ CONFMAN_DECL void client_core::avoid_old_member(client_call& call, const known_m
 // Sends the call to this member, unless it has to wait.
 CONFMAN_DECL void client_core::send(client_call& call, client_link& ordinary, turn_state& look) {
   const bool writes = call.record.kind == call_kind::write;
-  const bool changes =
-      call.record.has_effect() || call.record.kind == call_kind::lock || call.changes_cluster;
+  const bool changes = call.record.has_effect() || call.record.kind == call_kind::lock;
   if (ordinary.welcome().version < 2 && protocol::concerns_leases(call.request))
     return avoid_old_member(call, ordinary.member, look.now);
   // Failing over would not help, because this old member prevents the upgrade of the cluster's format.
@@ -273,6 +272,7 @@ CONFMAN_DECL void client_core::transmit(client_call& call, client_link& link, cl
 
 CONFMAN_DECL void client_core::answered(client_call& call, protocol::answer&& answer, client_time now) {
   if (!answer.error && std::holds_alternative<protocol::use_bulk>(answer.body)) {
+    (void)call.record.lost();  // The member has carried out the request, but did not send the result.
     call.redirected();
     return take_back(call, now);
   }
@@ -505,7 +505,8 @@ CONFMAN_DECL void client_core::fail(client_call& call, const failure& why) {
   failure told(why.code, name.empty() ? why.what : name + ": " + why.what);
   if (may_have_happened && !call.cancelled)
     told = {errc::outcome_unknown,
-            name + " may or may not have happened, so check before you retry. Cause: " + why.what};
+            (name.empty() ? "the change" : name) +
+                " may or may not have happened, so check before you retry. Cause: " + why.what};
   if (call.counted && !call.cancelled) owner_.on_failure(told);
   finish(call);
   call.fail(*this, std::move(told));

@@ -15,7 +15,8 @@ namespace confman::detail {
 
 [[nodiscard]] inline bool answer_fits(const client_call& call, const protocol::answer& answer) {
   if (std::holds_alternative<protocol::use_bulk>(answer.body))
-    return !call.bulk && call.repeatable && !call.record.has_effect() && call.record.kind != call_kind::lock;
+    return !call.bulk && call.repeatable && (!call.record.has_effect() || call.record.idempotent_change) &&
+           call.record.kind != call_kind::lock;
   return std::visit(
       [&](const auto& body) {
         using type = std::decay_t<decltype(body)>;

@@ -304,39 +304,26 @@ CONFMAN_DECL client_plan<version> plan_snapshot(which_member of) {
 
 class control_request_call final : public client_call {
  public:
-  control_request_call(std::string encoded, owned_reply<std::string> reply)
+  control_request_call(std::string encoded, owned_reply<control_reply> reply)
       : client_call(call_kind::read, protocol::control_call{std::move(encoded)}), reply_(std::move(reply)) {}
 
-  void prepare(client_core&, const client_link&, client_time) override {
-    earlier_in_doubt_ = in_doubt();
-    last = {};
-  }
   void take(client_core& core, protocol::answer&& answer, client_time) override {
     core.finish(*this);
     if (answer.error) return reply_(std::move(answer.error));
-    reply_({}, std::move(std::get<protocol::control_answer>(answer.body).bytes));
+    reply_({}, {std::move(std::get<protocol::control_answer>(answer.body).bytes), record.in_doubt});
   }
-  void fail(client_core&, failure why) override {
-    if (!changes_cluster || !in_doubt()) return reply_(std::move(why));
-    reply_({errc::outcome_unknown,
-            "the change may or may not have happened, so check before you retry. Cause: " + why.what});
-  }
+  void fail(client_core&, failure why) override { reply_(std::move(why)); }
 
  private:
-  [[nodiscard]] bool in_doubt() const noexcept {
-    return earlier_in_doubt_ || (attempt != 0 && last.code != errc::busy);
-  }
-
-  owned_reply<std::string> reply_;
-  bool earlier_in_doubt_ = false;
+  owned_reply<control_reply> reply_;
 };
 
-CONFMAN_DECL client_plan<std::string> plan_control(std::string request, bool changes) {
-  return plan_by<std::string>(
+CONFMAN_DECL client_plan<control_reply> plan_control(std::string request, bool changes) {
+  return plan_by<control_reply>(
       [encoded = std::move(request), changes](client_engine& engine, std::uint64_t number,
-                                              owned_reply<std::string> reply) mutable {
+                                              owned_reply<control_reply> reply) mutable {
         auto call = std::make_shared<control_request_call>(std::move(encoded), std::move(reply));
-        call->changes_cluster = changes;
+        call->record.idempotent_change = changes;
         engine.submit(number, std::move(call), {});
       },
       changes);

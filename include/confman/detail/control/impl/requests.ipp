@@ -53,17 +53,23 @@ class member_control::call : public std::enable_shared_from_this<call> {
 
   void run() {
     outcome next = std::visit([this](const auto& r) { return handle(r, moment(home_)); }, asked_);
-    if (auto* const failed = std::get_if<failure>(&next)) return done_(std::move(*failed));
+    if (auto* const failed = std::get_if<failure>(&next)) return fail(std::move(*failed));
     if (auto* const whole = std::get_if<answer>(&next)) return done_(std::move(*whole));
     auto then = home_.guarded([self = shared_from_this()](const failure& failed, std::uint64_t revision) {
       self->home_.on_change();
       if (!failed) self->written_ = revision;
-      if (failed && failed.code != errc::compare_failed) return self->done_(failed);
+      if (failed && failed.code != errc::compare_failed) return self->fail(failed);
       if (failed && ++self->conflicts_ > max_conflicts)
-        return self->done_(failure(errc::busy, "other changes kept interfering with the request: try again"));
+        return self->fail(failure(errc::busy, "other changes kept interfering with the request: try again"));
       self->run();
     });
     home_.owner_.commit(std::get<transaction>(next), std::move(then));
+  }
+
+  // Any error but outcome_unknown would say that nothing was changed.
+  void fail(failure why) {
+    if (written_ != 0) why = {errc::outcome_unknown, "only a part of the request may be done: " + why.what};
+    done_(std::move(why));
   }
 
   [[nodiscard]] failure denied(const std::string& what, const std::string& permission) const {
@@ -326,7 +332,8 @@ class member_control::call : public std::enable_shared_from_this<call> {
 
   outcome handle(const upgrade&, const moment& m) const {
     if (!who_.administer) return denied("upgrade the cluster", "administer");
-    if (m.upgraded || written_ != 0) return answer(control::done{written_});
+    if (m.upgraded || written_ != 0)
+      return answer(control::done{written_ != 0 ? written_ : m.map.revision()});
     return format_raise();
   }
 
