@@ -71,12 +71,12 @@ done
 if [ "${#chosen[@]}" -eq 0 ]; then chosen=("${all[@]}"); fi
 
 build() {
-  install_build_packages clang=clang++-14,clang++ \
-    libclang-rt-14-dev=/usr/lib/llvm-14/lib/clang/14.0.6/lib/linux,/usr/lib/clang
+  install_build_packages clang=clang++-14,clang++
   mkdir -p build
   local log=build/fuzz-build.log compiler=()
   # The preset names clang++.
   if ! command -v clang++ >/dev/null; then compiler=(-DCMAKE_CXX_COMPILER=clang++-14); fi
+  install_missing "libclang-rt-dev=$("$(command -v clang++ || echo clang++-14)" -print-runtime-dir)"
   if ! { cmake --preset fuzz "${compiler[@]}" &&
     cmake --build build/fuzz --parallel "$jobs" --target "${chosen[@]/#/confman_fuzz_}"; } >"$log" 2>&1; then
     tail -n 40 "$log" >&2
