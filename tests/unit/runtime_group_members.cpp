@@ -191,7 +191,7 @@ TEST_CASE("a stopped or failed group ends what waits for changes: what was begun
   c[1]->submit(to.operation);
   c[1]->stop();
   CHECK(remove.operation.ended_with(errc::outcome_unknown));
-  CHECK(to.operation.ended_with(errc::stopped));
+  CHECK(to.operation.ended_with(errc::outcome_unknown));
   asked_change after(change_action::remove, 3);
   c[1]->submit(after.operation);
   CHECK(after.operation.ended_with(errc::stopped));

@@ -552,9 +552,9 @@ CONFMAN_DECL void group::finish_all(std::error_code reason) {
   finish_reads([](const read_operation&) { return true; }, reason);
   live_.of_clients().fail_all({reason, reason.message()});
   lease_writes_.fail_all({reason, reason.message()});
-  // A change that was begun may still be committed.
-  for (cluster_operation* o : changes_.take_if([](const cluster_operation&) { return true; }))
-    o->complete(failure(errc::outcome_unknown), {});
+  // The other members can still complete a membership change or a leadership transfer that has begun.
+  finish_cluster([](const cluster_operation& o) { return o.what != cluster_operation::action::snapshot; },
+                 errc::outcome_unknown);
   finish_cluster([](const cluster_operation&) { return true; }, reason);
 }
 
