@@ -117,15 +117,16 @@ void check_move(cluster& in, const member& who, const std::string& address) {
       fmt::format("this cluster is partitioned, so `confman members {}` does not apply: {}", verb, remedy));
 }
 
-// Nothing: the member is as wanted already.
-std::optional<member_change> change_asked_for(cluster& in, const invocation& asked) {
+// Returns nothing if the member already has the requested setting. Stores the cluster's status in `before`.
+std::optional<member_change> change_asked_for(cluster& in, const invocation& asked, node_status& before) {
   const std::string_view verb = split(asked.command->name, ' ').back();
   member who{checked_id(asked.arguments[0]), {}};
   if (verb == "add" || verb == "address") who.address = checked_address(asked.arguments[1]);
   if (verb == "priority") who.priority = checked_priority(asked.arguments[1]);
   if (asked.has("priority")) who.priority = checked_priority(asked.text("priority"));
   if (in.is_partitioned()) refuse_on_hosts(verb, who.id);
-  const configuration members = overview_of_cluster(in).members;
+  before = overview_of_cluster(in);
+  const configuration& members = before.members;
   if (verb == "add") {
     // The library would take this for a promotion or demotion, and keep the old address.
     const member* const there = members.find_member(who.id);
@@ -163,14 +164,34 @@ std::optional<member_change> change_asked_for(cluster& in, const invocation& ask
   return member_change{action::update, who};
 }
 
-// What to add to the library's sentence.
-std::string hint_for(const command_error& error, const member_change& change) {
-  if (error.cause() == errc::majority_at_risk) return " (--force)";
-  if (error.cause() == errc::outcome_unknown && change.what == action::add_voter)
-    return fmt::format(
+// A new voter is added as a learner first, and a failure after that step does not remove it. Only the leader
+// knows for certain, so the answer is also yes if the leader was lost in the meantime.
+bool may_have_added(cluster& in, const node_status& before, const member_change& change,
+                    std::error_code cause) {
+  if (change.what != action::add_voter || before.members.contains(change.who.id)) return false;
+  if (cause == errc::learner_behind) return true;
+  try {
+    const node_status now = in.overview();
+    const bool lost_leader = before.leader == before.id && now.leader != now.id;
+    return now.members.contains(change.who.id) || lost_leader;
+  } catch (const command_error&) {
+    return bool(before.leader);
+  }
+}
+
+// Adds advice to the library's message, and corrects the exit code of a change that was partly made.
+[[noreturn]] void fail_change(cluster& in, const node_status& before, const member_change& change,
+                              const command_error& error) {
+  const bool partly =
+      error.code() == exit_code::not_done && may_have_added(in, before, change, error.cause());
+  const exit_code code = partly ? exit_code::unknown : error.code();
+  std::string what = error.what();
+  if (error.cause() == errc::majority_at_risk) what += " (--force)";
+  if (code == exit_code::unknown && change.what == action::add_voter && error.cause() != errc::learner_behind)
+    what += fmt::format(
         ". Node {} becomes a voter only when it is running and has caught up: see `confman status`",
         change.who.id.value());
-  return {};
+  throw command_error(code, what);
 }
 
 // Returns what the members say once another one leads: `to`, unless that is 0. Nothing: the hand-over is
@@ -260,12 +281,13 @@ void run_members(const invocation& asked) {
   cluster in(asked);
   const bool changes = asked.command->name != "members";
   if (changes) {
-    const std::optional<member_change> change = change_asked_for(in, asked);
+    node_status before;
+    const std::optional<member_change> change = change_asked_for(in, asked, before);
     if (!change) tell("there is nothing to change: the member already has the requested setting");
     try {
       if (change) in.change_members(*change, asked.has("force"));
     } catch (const command_error& error) {
-      throw command_error(error.code(), error.what() + hint_for(error, *change));
+      fail_change(in, before, *change, error);
     }
     if (change && change->what == action::remove)
       tell("the member was removed: stop its process if it is still running");

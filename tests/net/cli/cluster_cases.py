@@ -83,6 +83,11 @@ def case_members(c):
     c("members", "remove", 4, "--yes", code=1)
     c.kill(4)
     del c.addresses[4]
+    # Nothing listens there, so the first attempt adds only a learner, and later attempts change nothing.
+    add = ("members", "add", 5, moved, "--timeout", "20s")
+    eventually(lambda: c(*add, code=None).code == 4, "the addition is reported as partly done")
+    eventually(lambda: (o := c(*add, code=None)).code == 3 and "stays a learner" in o.err, "nothing is done")
+    change("remove", 5, "--yes")
 
 
 def case_backup(c):
