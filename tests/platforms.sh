@@ -35,6 +35,7 @@ for argument in "$@"; do
 done
 if [ "${#platforms[@]}" -eq 0 ]; then platforms=(windows arm64 musl macos); fi
 build=build/platforms
+suite_seconds=5400  # under qemu, a slow processor needs half an hour for one suite
 
 # Those that take longest come first.
 declare -A suites=(

@@ -7,6 +7,7 @@ jobs=${JOBS:-$(nproc)}
 emulator=()  # platforms.sh sets these two for the suites of another platform
 suffix=
 suite_options=()  # options for doctest
+suite_seconds=1500  # the time limit of a suite, which ends one that hangs
 # With huge pages and larger caches in glibc's allocator, clang takes about a tenth less time. Tests that use
 # real time keep the default allocator, as users' processes do.
 export COMPUTE_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432:glibc.malloc.tcache_count=4096
@@ -132,7 +133,7 @@ run_suite() {  # suite[:part/parts]
   output=$(suite_log "$1")
   local -a range=()
   if [[ "$1" == *:* ]]; then mapfile -t range < <(range_of "$program" "${1#*:}"); fi
-  run_logged "$output" timeout --kill-after=10 1500 "${emulator[@]}" "$program" \
+  run_logged "$output" timeout --kill-after=10 "$suite_seconds" "${emulator[@]}" "$program" \
     "${suite_options[@]}" "${range[@]}"
 }
 
