@@ -56,6 +56,11 @@ use_platform() {  # platform
       # A Wine of our own, which downloads no add-ons, adds no menus, and opens no debugger after a crash.
       emulator=(env "WINEPREFIX=$cross/wine" "WINEPATH=$cross/windows/Library/bin" WINEDEBUG=-all
         LC_ALL=C.UTF-8 "WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe,winedbg.exe=" wine)
+      # Debian's Wine server exits with its last program, and a program that starts at that moment fails. This
+      # one waits for a minute. Wine's services start here, so that they do not keep a test's pipes open.
+      mkdir -p "$cross/wine"
+      WINEPREFIX=$cross/wine wineserver -p60 </dev/null &>/dev/null || true  # one may be running already
+      "${emulator[@]}" cmd /c exit </dev/null &>/dev/null
       ;;
   esac
 }
