@@ -123,6 +123,41 @@ TEST_CASE("service: the retry of an applied write is not refused by a newer cata
   CHECK(peer.ask(workers_of("5oo", {{session, 0}, 2, 0})).error.code == errc::bad_value);
 }
 
+TEST_CASE("service: a member that lags does not refuse a write that the cluster's state allows") {
+  served_world w;
+  raise_to_system_keys(w);
+  test_peer& peer = w.connect();
+  REQUIRE(ask_control(peer, control::add_catalog{catalog_of_billing()}));
+  command_view open;
+  open.kind = command_kind::session_open;
+  open.time_to_live_ms = 60'000;
+  p::once_token token{{w.backend.apply(open).revision, 0}, 1, 0};
+  SUBCASE("with a session") {}
+  SUBCASE("without a session") {
+    token = {};
+  }
+  // A closed directory accepts an undeclared key only if the key exists.
+  const auto lack = [&w](std::string key) {
+    w.backend.catch_up = [&w, key = std::move(key)] { (void)w.backend.put(key, "forced"); };
+  };
+  const p::write write{command_kind::put, "/billing/first", "new", 0, token};
+  CHECK(peer.ask(write).error.code == errc::bad_value);
+
+  w.backend.written.clear();
+  w.backend.lacks_majority = true;
+  CHECK(peer.ask(write).error.code == errc::no_leader);
+  CHECK(w.backend.written.empty());
+  w.backend.lacks_majority = false;
+
+  lack("/billing/first");
+  CHECK_FALSE(peer.ask(write).error);
+  lack("/billing/second");
+  transaction t;
+  t.put("/billing/second", "new");
+  CHECK_FALSE(peer.ask(p::commit{t.encoded(), token}).error);
+  CHECK(w.backend.written.size() == 2);
+}
+
 TEST_CASE("service: the first writes wait in order for the member's own catalog") {
   served_world w(name_program);
   raise_to_system_keys(w);

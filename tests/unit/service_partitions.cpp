@@ -1,7 +1,10 @@
 // The client service checks requests about partitioned keys, and bounds what they cost a host.
+#include "confman/detail/catalog/store.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/partition/health_codec.hpp"
 #include "confman/detail/service/partition_requests.hpp"
 #include "confman/detail/service/served_partitions.hpp"
+#include "confman/setting.hpp"
 #include "unit/service_world.hpp"
 
 namespace service_test {
@@ -123,6 +126,34 @@ TEST_CASE_FIXTURE(host_world,
   (void)world.connect({.session = {.time_to_live_ms = 60'000, .config_space = true}});
   world.loop.run_for(5ms);
   CHECK(world.backend.map.sessions().size() == 1);
+}
+
+TEST_CASE_FIXTURE(host_world, "service: a host that lags does not refuse a key of a forgotten catalog") {
+  command_view raise;
+  raise.kind = command_kind::raise_format;
+  raise.format = system_keys_format;
+  (void)world.backend.apply(raise);
+  settings group;
+  const setting<int> workers{group, "/billing/workers", 4};
+  const catalog::entry billing = *catalog::parse_entry(group.catalog({.program = "billing"}));
+  catalog::store catalogs;
+  transaction t;
+  t.put("/billing/workers", "5");
+  test_peer& peer = world.connect();
+  for (const p::request_body& asked :
+       {p::request_body(p::write{.key = "/billing/workers", .partitioned = true}),
+        p::request_body(p::commit{.items = t.encoded(), .partitioned = true})}) {
+    (void)world.backend.apply_items(catalogs.publish(world.backend.map.snapshot(), billing)->value());
+    CHECK(peer.ask(asked).error.code == errc::bad_value);
+    world.backend.lacks_majority = true;
+    CHECK(peer.ask(asked).error.code == errc::no_leader);
+    world.backend.lacks_majority = false;
+    world.backend.catch_up = [&] {
+      (void)world.backend.apply_items(catalogs.erase(world.backend.map.snapshot(), billing.hash).value());
+    };
+    CHECK_FALSE(peer.ask(asked).error);
+  }
+  CHECK(host->requests == 2);
 }
 
 TEST_CASE_FIXTURE(host_world, "service: a host without the shard map is not ready") {

@@ -253,6 +253,7 @@ class fake_member final : public service::served_map {
 
   void read_barrier(consistency freshness, std::function<void(std::error_code)> done) override {
     if (lacks_majority) return later([done] { done(errc::timed_out); });
+    if (catch_up) later(std::exchange(catch_up, {}));
     if (freshness.token.index.value() <= map.revision()) return later([done] { done({}); });
     barriers_.emplace(freshness.token.index.value(), std::move(done));
   }
@@ -336,6 +337,7 @@ class fake_member final : public service::served_map {
   std::vector<std::pair<std::string, std::uint64_t>> written;  // Each write has its key and its `after`.
   std::chrono::nanoseconds write_cost = 5us;
   std::chrono::milliseconds raft_round{};  // A plain write or a change of a session takes this much longer.
+  std::function<void()> catch_up;          // The next read barrier applies what this member lacks.
   std::error_code renewal_error;
   std::size_t renewal_batches = 0;
   bool busy = false;

@@ -290,10 +290,12 @@ class named_write : public std::enable_shared_from_this<named_write> {
   std::uint64_t earlier_ = forgotten_revision;  // The key had this revision just before the write.
 };
 
-inline void handle_on_host(const request_context& o, protocol::write&& r) {
+[[nodiscard]] inline failure check_puts(const connection& client, const protocol::write& r) {
+  return named_write::puts(r) ? check_not_a_setting(client, r.key) : failure();
+}
+
+inline void route_write(const request_context& o, protocol::write&& r) {
   const bool puts = named_write::puts(r);
-  if (failure mistake = puts ? check_not_a_setting(o.client, r.key) : failure())
-    return o.refuse(std::move(mistake));
   const result<call_pointer> waits =
       begin_write(o, r.once.session, partition_of(r.key, o.client.home.partitions->count()));
   if (!waits) return o.refuse(waits.error());
@@ -312,9 +314,9 @@ inline void handle_on_host(const request_context& o, protocol::write&& r) {
         [](const call_pointer& waiting, route_answer&& done) { answer_write(*waiting, std::move(done)); });
 }
 
-[[nodiscard]] inline failure check_puts(const connection& client, std::string_view items) {
+[[nodiscard]] inline failure check_puts(const connection& client, const protocol::commit& r) {
   transaction_item item;
-  for (transaction_reader reader(items); reader.next(item);) {
+  for (transaction_reader reader(r.items); reader.next(item);) {
     if (item.kind != item_kind::put) continue;
     if (failure wrong = validate_value(item.key, item.value.size(), client.home.settings.max_value_bytes))
       return wrong;
@@ -323,12 +325,8 @@ inline void handle_on_host(const request_context& o, protocol::write&& r) {
   return {};
 }
 
-inline void handle_on_host(const request_context& o, protocol::commit&& r) {
-  if (forces(o.client)) r.items = control::mark_as_forced(r.items);
-  const result<transaction> t = transaction::decoded(r.items, o.client.who().actor);
-  if (failure wrong = t ? t->problem() : t.error()) return o.refuse(std::move(wrong));
-  const std::string items = t->encoded();
-  if (failure wrong = check_puts(o.client, items)) return o.refuse(std::move(wrong));
+inline void route_write(const request_context& o, const protocol::commit& r) {
+  const std::string& items = r.items;
   const std::optional<partition_id> partition =
       protocol::sole_partition(items, o.client.home.partitions->count());
   if (!partition && r.once.session.id != 0)
@@ -343,6 +341,31 @@ inline void handle_on_host(const request_context& o, protocol::commit&& r) {
           waiting->answer(std::move(done.error),
                           protocol::commit_answer{done.committed, placement_in(waiting->client->home, done)});
         });
+}
+
+template <class Write>
+void route_if_valid(const request_context& o, Write r) {
+  failure wrong = check_puts(o.client, r);
+  if (!wrong) return route_write(o, std::move(r));
+  if (wrong.code != errc::bad_value) return o.refuse(std::move(wrong));
+  // This host may not have applied the removal of the catalog.
+  o.when_fresh({protocol::freshness::level::linearizable, {}},
+               [o, asked = std::move(r)](const failure& stale) mutable {
+                 failure refused = stale ? cannot_validate(stale.code) : check_puts(o.client, asked);
+                 refused ? o.refuse(std::move(refused)) : route_write(o, std::move(asked));
+               });
+}
+
+inline void handle_on_host(const request_context& o, protocol::write&& r) {
+  route_if_valid(o, std::move(r));
+}
+
+inline void handle_on_host(const request_context& o, protocol::commit&& r) {
+  if (forces(o.client)) r.items = control::mark_as_forced(r.items);
+  const result<transaction> t = transaction::decoded(r.items, o.client.who().actor);
+  if (failure wrong = t ? t->problem() : t.error()) return o.refuse(std::move(wrong));
+  r.items = t->encoded();
+  route_if_valid(o, std::move(r));
 }
 
 // --- the hosts

@@ -231,9 +231,10 @@ inline void refuse_write(const call& waiting, failure why) {
   waiting.answer(std::move(why), {});
 }
 
+// The member has completed a linearizable read since the write arrived, so a refusal is final.
 template <class Write>
-void propose_if_valid(const call_pointer& waiting, Write r) {
-  failure refused = forces(*waiting->client) ? failure() : find_refusal(*waiting->client, r);
+void propose_or_refuse(const call_pointer& waiting, Write r) {
+  failure refused = find_refusal(*waiting->client, r);
   if (!refused) return propose(waiting, std::move(r));
   if (r.once.session.id == 0) return refuse_write(*waiting, std::move(refused));
   // The write may be the retry of one that was applied before a catalog or the key changed. Proposing it
@@ -244,6 +245,19 @@ void propose_if_valid(const call_pointer& waiting, Write r) {
         waiting->finish([&] {
           if (waiting->client->home.ended()) return refuse_write(*waiting, failure(errc::stopped));
           decided ? propose(waiting, std::move(asked)) : refuse_write(*waiting, std::move(why));
+        });
+      });
+}
+
+template <class Write>
+void propose_if_valid(const call_pointer& waiting, Write r) {
+  if (forces(*waiting->client) || !find_refusal(*waiting->client, r)) return propose(waiting, std::move(r));
+  // This member may not have applied the change that makes the write valid.
+  waiting->client->home.map().read_barrier(
+      linearizable, [waiting, asked = std::move(r)](std::error_code code) mutable {
+        waiting->finish([&] {
+          if (waiting->client->home.ended()) return refuse_write(*waiting, failure(errc::stopped));
+          code ? refuse_write(*waiting, cannot_validate(code)) : propose_or_refuse(waiting, std::move(asked));
         });
       });
 }
