@@ -86,6 +86,7 @@ class http_api final : private http_handler {
 
   // --- http_write.cpp ---
   void write(const route& r, const call& c);
+  void catch_up_and_validate(const job& w);
   void validate_write(const job& w);
   void write_validated(const job& w);
   void write_at_current(const job& w);

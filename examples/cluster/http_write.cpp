@@ -31,6 +31,7 @@ struct http_api::write_job {
   check_wishes wishes;
   catalog::verdict found{};
   std::optional<problem> refusal{};
+  bool caught_up = false;  // A linearizable read has preceded the validation.
   int attempts = 0;
 
   [[nodiscard]] bool puts() const { return c->req.method == "PUT"; }
@@ -58,9 +59,17 @@ void http_api::write(const route& r, const call& c) {
     throw bad_request(
         "this condition can't be combined with an Idempotency-Key, because a retry might compare against a "
         "different revision. Send If-Match with one revision, or send If-None-Match: *");
-  // A member that has just started may not have the catalogs yet.
-  if (map_.ready() && !w->wishes.dry_run) return validate_write(w);
-  when_fresh(c, {true, std::nullopt}, [this, w] { validate_write(w); });
+  // A member that has just started may not have the catalogs yet, and one that lags would check a setting
+  // against old values. Other writes need no linearizable read.
+  const bool is_checked = !w->wishes.force && checks_.catalogs()->may_cover(w->key);
+  if (map_.ready() && !is_checked && !w->wishes.dry_run) return validate_write(w);
+  catch_up_and_validate(w);
+}
+
+void http_api::catch_up_and_validate(const job& w) {
+  w->caught_up = true;
+  w->refusal.reset();
+  when_fresh(w->c, {true, std::nullopt}, [this, w] { validate_write(w); });
 }
 
 void http_api::validate_write(const job& w) {
@@ -85,6 +94,7 @@ void http_api::validate_write(const job& w) {
   // The write may be the retry of one that was applied before a catalog or another key changed. Submitting it
   // again then only repeats the first answer.
   const auto checked = [this, w, try_out] {
+    if (w->refusal && !w->caught_up) return catch_up_and_validate(w);  // The catalog has only just arrived.
     if (!w->token || w->wishes.dry_run || !(w->refusal || w->found.needs_trial)) return try_out();
     const auto next = [this, w, try_out](bool decided) { decided ? write_validated(w) : try_out(); };
     confman::detail::control_access::is_decided(map_, *w->token, guarded<bool>(w->c, next));

@@ -1,8 +1,10 @@
 """Cases about declared settings: validation, the fleet, rollouts and durable history."""
 
 import json
+import os
+import signal
 
-from cluster import GUESTS, equal, eventually, require
+from cluster import GUESTS, answer_on, equal, eventually, require
 
 CASES = []
 LONE = GUESTS[1]
@@ -158,6 +160,34 @@ def settings_are_listed_and_writes_are_validated(c):
         equal(versions[-1]["value_kept"], False, "a secret's history")
         c.ask(1, "POST", started.headers["Location"] + "/abort").expect(200)
         equal(stored(c, "/shop/password"), "second-secret", "a read of the key")
+
+
+@case
+def a_member_that_lags_validates_against_the_current_state(c):
+    quota = "/v1/kv/shop/quota"
+
+    def put_rate_after(method, body=None):
+        """A paused follower finds the request waiting, and has not applied the leader's last write."""
+        leader, follower = c.leader(), c.follower()
+        stored_here = f"{quota}?consistency=linearizable"
+        c.ask(follower, "GET", stored_here)
+        c.processes[follower].send_signal(signal.SIGSTOP)
+        try:
+            os.waitid(os.P_PID, c.processes[follower].pid, os.WSTOPPED)
+            changed = c.ask(leader, method, quota + "?force=1&actor=ann", body)
+            require(changed.status in (200, 201), changed.body)
+            request = f"PUT {quota}/rate?now=1 HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1\r\n\r\n7"
+            connection = c.connect(follower, request.encode())
+        finally:
+            c.processes[follower].send_signal(signal.SIGCONT)
+        with connection:
+            return answer_on(connection, quota + "/rate?now=1")
+
+    with c.shops():
+        for _ in range(5):
+            equal(refusal(put_rate_after("PUT", b'{"rate": 9}'))[0], "hidden_field", "below a new value")
+            put_rate_after("DELETE").expect(201)
+            c.ask(1, "DELETE", quota + "/rate?force=1&actor=ann").expect(200)
 
 
 @case
