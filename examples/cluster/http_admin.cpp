@@ -235,7 +235,6 @@ bool http_api::sent_to_leader(const call& c) const {
 
 void http_api::on_leader(const call& c, std::function<confman::failure()> change,
                          std::function<void()> done) {
-  if (sent_to_leader(c)) return;
   administrators_.require_room();
   require_condition(c->req, find_route(c->req.target).what == resource::members);
   const auto error = std::make_shared<confman::failure>();
@@ -250,6 +249,7 @@ void http_api::on_leader(const call& c, std::function<confman::failure()> change
 
 void http_api::change_members(const route& r, const call& c) {
   using action = confman::member_change::action;
+  if (sent_to_leader(c)) return;  // A follower may not know a new member yet.
   const confman::configuration now = map_.members();
   std::vector<confman::member_change> changes;
   if (r.what == resource::members) {
@@ -272,6 +272,7 @@ void http_api::change_members(const route& r, const call& c) {
 }
 
 void http_api::transfer(const call& c) {
+  if (sent_to_leader(c)) return;  // A follower may not know a new voter yet.
   allow_parameters(c->req, {"to"});
   const std::uint64_t to = number_parameter(c->req, "to").value_or(0);
   if (to != 0 && !map_.members().is_voter(confman::node_id(to)))

@@ -226,7 +226,10 @@ def changes_of_members_that_make_no_sense_are_refused(c):
     c.ask(lead, "POST", "/v1/members?remove=1&demote=1").expect_problem(400, "bad_change")
     c.ask(lead, "POST", "/v1/leader?to=9").expect_problem(404, "not_a_member")
     for method, target in (("POST", "/v1/members?remove=1"), ("DELETE", "/v1/members/1"),
-                           ("POST", "/v1/leader")):
+                           ("POST", "/v1/leader"),
+                           # The leader may know a member that the follower does not know yet.
+                           ("POST", "/v1/members?promote=9"), ("DELETE", "/v1/members/9"),
+                           ("POST", "/v1/leader?to=9")):
         c.ask(follower, method, target).expect(307, Location=f"http://127.0.0.1:{c.http[lead]}{target}")
     equal(c.ask(lead, "GET", "/v1/members").json(), before, "the members after refused changes")
 
