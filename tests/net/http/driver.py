@@ -274,6 +274,8 @@ def status_tells_about_the_node(c):
     hashes = set()
     for i in NODES:
         c.ask(i, "GET", f"/v1/kv/status?at_least={at}").expect(200)
+        eventually(lambda i=i: c.ask(i, "GET", "/v1/status").json()["applied"] >= int(at.split(":")[1]),
+                   f"the status of node {i} has the write")
         answer = c.ask(i, "GET", "/v1/status").expect(200)
         said = answer.json()
         equal((said["id"], said["leader"], said["running"], said["version"]), (i, lead, True, answer.version),
