@@ -32,7 +32,7 @@ void add_siblings(catalog::value_map& to, cluster& in, const std::string& direct
 }  // namespace
 
 void require_upgrade(cluster& in, std::string_view what) {
-  if (in.is_upgraded()) return;
+  if (in.holds_now([&] { return in.is_upgraded(); })) return;
   throw command_error(
       exit_code::not_done,
       fmt::format("{} needs an upgraded cluster, so nothing was done: run `confman upgrade`, which names any "

@@ -339,6 +339,14 @@ bool cluster::is_upgraded() {
   return state_->kind().metrics.format >= detail::system_keys_format;
 }
 
+bool cluster::holds_now(const std::function<bool()>& holds) {
+  if (holds()) return true;
+  // Every role may send this request, and it begins with a linearizable read. Release 0.2.0 refuses it.
+  (void)ask(control::list_rollouts{});
+  state_->first_status.reset();
+  return holds();
+}
+
 result<control::answer> cluster::ask_any(const control::request& request) {
   return detail::command_line::ask_any(state_->through, request);
 }

@@ -118,6 +118,9 @@ class cluster {
   // Returns whether the cluster can store catalogs. It asks only once, in a way that every release
   // understands.
   [[nodiscard]] bool is_upgraded();
+  // Returns holds(), which may use is_upgraded() and the catalogs. A member gives those from its own copy, so
+  // if the result is false, this asks again after a linearizable read.
+  [[nodiscard]] bool holds_now(const std::function<bool()>& holds);
   // Sends a request about catalogs, the fleet or rollouts.
   template <class Request>
   [[nodiscard]] result<typename Request::answer> ask(Request request) {

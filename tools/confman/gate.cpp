@@ -156,9 +156,10 @@ gate::gate(cluster& to, const invocation& asked)
 
 bool gate::has_catalogs() {
   const std::string_view flag = planned_ ? "--stages" : asked_.has("wait") ? "--wait" : "";
-  if (!flag.empty()) require_upgrade(to_, flag);
-  if (!catalog_summaries(to_).empty()) return true;
-  if (flag.empty()) return false;
+  const auto has_any = [this] { return !catalog_summaries(to_).empty(); };
+  if (flag.empty()) return has_any();
+  require_upgrade(to_, flag);
+  if (to_.holds_now(has_any)) return true;
   throw command_error(
       exit_code::not_done,
       fmt::format(

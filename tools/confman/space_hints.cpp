@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "catalogs.hpp"
 #include "exit_code.hpp"
 #include "terminal.hpp"
@@ -49,17 +51,20 @@ void mention_config_space(cluster& in, const invocation& asked, const std::strin
 
 void refuse_settings(cluster& in, const invocation& asked, const std::vector<std::string>& keys) {
   if (asked.has("force") || keys.empty()) return;
-  std::vector<std::string> declared;
-  for (setting_row& row : setting_rows(read_catalogs(in), "/", {}))
-    declared.push_back(std::move(row.declared.key));
-  const secret_keys settings(declared);  // It also covers the fields below a setting.
-  for (const std::string& key : keys)
-    if (settings.covers(key))
-      throw command_error(
-          exit_code::no,
-          fmt::format("{} is declared as a setting, but settings do not read partitioned keys, so "
-                      "nothing was changed: add --space config, or --force to write it anyway",
-                      word(key)));
+  auto found = keys.end();
+  const auto none_is_declared = [&] {
+    std::vector<std::string> declared;
+    for (setting_row& row : setting_rows(read_catalogs(in), "/", {}))
+      declared.push_back(std::move(row.declared.key));
+    const secret_keys settings(declared);  // It also covers the fields below a setting.
+    found = std::ranges::find_if(keys, [&](const std::string& key) { return settings.covers(key); });
+    return found == keys.end();
+  };
+  if (in.holds_now(none_is_declared)) return;
+  throw command_error(
+      exit_code::no, fmt::format("{} is declared as a setting, but settings do not read partitioned keys, so "
+                                 "nothing was changed: add --space config, or --force to write it anyway",
+                                 word(*found)));
 }
 
 void require_config_history(cluster& in, const invocation& asked, const std::string& name) {

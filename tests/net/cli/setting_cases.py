@@ -283,6 +283,32 @@ def case_a_resent_forget_does_not_deny_that_the_catalog_existed(c):
         one("settings", "forget", "billing", "2.0", code=1).says("there is no catalog")
 
 
+def case_a_stale_answer_does_not_refuse_a_command(c):
+    """The member learns of a change only after it has answered the command's first requests."""
+    skipped, late = 0, ()
+
+    def catch_up(data):
+        nonlocal skipped, late
+        is_control_request = data[4:5] + data[17:18] == bytes([4, 31])
+        if late and is_control_request and (skipped := skipped - 1) < 0:
+            words, late, waiting = late, (), one.started[-1]
+            waiting.send_signal(signal.SIGSTOP)  # It would otherwise reconnect and overtake the change.
+            try:
+                one(*words, "--address", direct)
+            finally:
+                waiting.send_signal(signal.SIGCONT)
+
+    with behind_proxy(c, "stale", catch_up, partitions=2) as (one, direct):
+        one.start().put("/a", "1")
+        build = catalog_file(one, "build.json")
+        skipped, late = 0, ("upgrade", "--yes")
+        one("settings", "add", build, "--timeout", "50s").prints("stored the catalog")
+        skipped, late = 2, ("settings", "forget", "billing")  # The command first lists and reads the catalog.
+        one("put", "/billing/timeout", "5s", "--dry-run")
+        skipped, late = 1, ("settings", "add", build)
+        one("put", "/billing/timeout", "5oo", "--wait", "--space", "config", code=1).says("refused")
+
+
 def case_a_pipeline_needs_no_cluster(c):
     with c.another("nothing", (1,)) as alone:
         build = catalog_file(alone, "build.json")
