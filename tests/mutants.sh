@@ -9,7 +9,7 @@
 #     --mutant NAME   this one alone (may be given more than once); --list names them
 #     --starts S      how many first seeds: 1, 100001, 200001, ... (5)
 #     --seeds N       at most so many from each (50000)
-#     --seconds T     and at most so long, of processor time (60)
+#     --seconds T     and at most so long, of processor time (600)
 #     --repeat-below N   no further start once a mutant has taken N seeds in all
 #     --jobs J        mutants at a time (as many as there are processors)
 #     --smoke         one start, at most 60 s in all: those that the table in tests/mutants/results.md shows

@@ -86,16 +86,17 @@ def simulate_until(binary, mutant, first, seeds, seconds):
         output, status, more = simulate(binary, mutant, first + done, piece, seconds)
         done, used = done + piece, used + more
         if status != 0 or done >= seeds or used >= seconds:
-            return output, status
+            return output, status, status == 0 and done < seeds
 
 
 def hunt(binary, mutant, first, options):
-    output, status = simulate_until(binary, mutant.name, first, options.seeds, options.seconds)
+    output, status, out_of_time = simulate_until(binary, mutant.name, first, options.seeds, options.seconds)
     failed = FAILED.search(output)
     if not failed:
         if status == 2:
             sys.exit(f'error: {binary} does not take the mutant {mutant.name}: {output.strip()}')
-        return Run(first, None, '', '')
+        limit = f'; the {options.seconds:g} s of --seconds ran out, so try more' if out_of_time else ''
+        return Run(first, None, '', limit)
     invariant = INVARIANT.search(output)
     if invariant:
         return Run(first, int(failed.group(1)), invariant.group(1), invariant.group(2))
@@ -131,7 +132,8 @@ def cells(mutant, runs):
     fell = ', '.join((f'{b} ' if b != names[b] and b != 'A' else '') + names[b] +
                      ('' if b in mutant.falls else ' *') for b in order)
     if survived(runs):
-        return '-', '-', f'SURVIVED start {runs[-1].first}' + (f' (fell: {fell})' if fell else '')
+        last = runs[-1]
+        return '-', '-', f'SURVIVED start {last.first}{last.name}' + (f' (fell: {fell})' if fell else '')
     seeds = [run.seeds() for run in caught]
     return f'{statistics.median(seeds):g}', str(max(seeds)), fell
 
@@ -180,7 +182,7 @@ def parse():
     parser.add_argument('--mutant', action='append', default=[])
     parser.add_argument('--starts', type=int, default=5)
     parser.add_argument('--seeds', type=int, default=50000)
-    parser.add_argument('--seconds', type=float, default=60)
+    parser.add_argument('--seconds', type=float, default=600)
     parser.add_argument('--repeat-below', type=int, default=math.inf)
     parser.add_argument('--jobs', type=int, default=os.cpu_count() or 1)
     parser.add_argument('--smoke', action='store_true')
@@ -190,6 +192,7 @@ def parse():
     if options.smoke:
         options.starts = 1
         options.seeds = SMOKE_SEEDS
+        options.seconds = SMOKE_SECONDS
     if options.starts < 1 or options.seeds < 1 or options.jobs < 1:
         parser.error('--starts, --seeds and --jobs take a number above 0')
     options.firsts = [1 + i * STRIDE for i in range(options.starts)]
