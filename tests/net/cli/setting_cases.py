@@ -283,14 +283,22 @@ def case_a_resent_forget_does_not_deny_that_the_catalog_existed(c):
         one("settings", "forget", "billing", "2.0", code=1).says("there is no catalog")
 
 
+def has_control_request(frames):
+    """A ping may arrive in the same read as the request."""
+    while frames:
+        if frames[4:5] + frames[17:18] == bytes([4, 31]):
+            return True
+        frames = frames[9 + int.from_bytes(frames[:4], "little") :]
+    return False
+
+
 def case_a_stale_answer_does_not_refuse_a_command(c):
     """The member learns of a change only after it has answered the command's first requests."""
     skipped, late = 0, ()
 
     def catch_up(data):
         nonlocal skipped, late
-        is_control_request = data[4:5] + data[17:18] == bytes([4, 31])
-        if late and is_control_request and (skipped := skipped - 1) < 0:
+        if late and has_control_request(data) and (skipped := skipped - 1) < 0:
             words, late, waiting = late, (), one.started[-1]
             waiting.send_signal(signal.SIGSTOP)  # It would otherwise reconnect and overtake the change.
             try:
