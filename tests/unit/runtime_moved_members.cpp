@@ -170,6 +170,21 @@ TEST_CASE("a member that is added again at a wrong address may return to its ear
   CHECK(corrections[0].who.address == "host:3");
 }
 
+TEST_CASE("the address of another data directory is corrected, also if one snapshot hides its addition") {
+  addressed a;
+  moved_members observer({}, node_id(1), "");
+  REQUIRE(observer.tick(a.c[1]->core(), 0).empty());
+  a.c.lost = [](const message& m) { return m.to == node_id(3); };
+  a.apply({{member_change::action::remove, {node_id(3), {}}}});
+  a.apply({{member_change::action::add_learner, {node_id(3), incarnation_id(303), "wrong:3"}}});
+  a.compact();
+  REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
+  observer.heard_at(a.c[1]->core(), node_id(3), "host:3");
+  const std::vector<member_change> corrections = observer.tick(a.c[1]->core(), 2);
+  REQUIRE(corrections.size() == 1);
+  CHECK(corrections[0].who.address == "host:3");
+}
+
 TEST_CASE("that the log says otherwise than a member's options is no replacement") {
   driven_cluster c(3);
   c[3].bootstrap.incoming[1].address = "other:2";  // it has moved before the first election

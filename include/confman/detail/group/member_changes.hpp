@@ -71,7 +71,7 @@ class moved_members {
   std::string own_;  // this member's address in its own options
   tick_count next_report_ = 0;
   std::map<node_id, sighting> heard_;
-  std::map<node_id, std::string> addresses_;  // as of the last committed configuration, at `followed_`
+  std::vector<member> listed_;  // as of the last committed configuration, at `followed_`
   log_index followed_;
   std::map<std::pair<node_id, std::string>, tick_count> replaced_;
 };

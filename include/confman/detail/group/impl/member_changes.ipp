@@ -203,7 +203,7 @@ CONFMAN_DECL std::vector<member_change> moved_members::tick(const raft_core& cor
     // A removal and a new addition must not pass for a change of address.
     const log_view& log = core.log();
     for (log_index i = std::max(followed_, log.base().index) + 1; i < core.members_at(); ++i) {
-      if (addresses_.empty() || log.at(i).type != entry_type::configuration) continue;
+      if (listed_.empty() || log.at(i).type != entry_type::configuration) continue;
       if (const auto between = decode_configuration(log.at(i).payload.view())) follow(*between, now);
     }
     follow(core.members(), now);
@@ -237,21 +237,22 @@ CONFMAN_DECL std::map<node_id, std::string> moved_members::wanted(const configur
 }
 
 CONFMAN_DECL void moved_members::follow(const configuration& members, tick_count now) {
-  for (const auto& [id, address] : addresses_) {
-    const member* known = members.find_member(id);
-    if (known && known->address == address) continue;
-    const auto seen = heard_.find(id);
+  for (const member& old : listed_) {
+    const member* known = members.find_member(old.id);
+    if (known && known->address == old.address) continue;
+    const auto seen = heard_.find(old.id);
     const bool has_moved = known != nullptr && seen != heard_.end() && seen->second.address == known->address;
-    heard_.erase(id);
+    heard_.erase(old.id);
     // A member that has moved by itself may move back. Only an address that is left twice suggests flapping,
     // so the first departure is recorded without an id, and prevents nothing.
-    if (has_moved && replaced_.insert_or_assign({node_id(), address}, now).second) continue;
-    // A snapshot may have hidden a removal. An unbound member was added anew; a bound one counts as changed
-    // by an operator, because reverting such a change would do more harm than a late correction.
-    if (known && known->incarnation) replaced_[{id, address}] = now;
+    if (has_moved && replaced_.insert_or_assign({node_id(), old.address}, now).second) continue;
+    // A snapshot may have hidden a removal, so only a member that has kept its data directory counts as
+    // changed by an operator.
+    if (known && known->incarnation && known->incarnation == old.incarnation)
+      replaced_[{old.id, old.address}] = now;
   }
-  addresses_.clear();
-  for (const node_id id : members.ids()) addresses_.emplace(id, members.find_member(id)->address);
+  listed_.clear();
+  for (const node_id id : members.ids()) listed_.push_back(*members.find_member(id));
 }
 
 CONFMAN_DECL bool moved_members::drop_doubles(const configuration& members,
