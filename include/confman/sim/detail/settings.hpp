@@ -20,9 +20,11 @@ namespace confman::sim::detail {
   const std::size_t appends = s.max_window_bytes < 5000 ? 1 : s.max_window_appends;
   return per_append * appends < 64;
 }
-// A follower that needs a snapshot gets so little of it in a round trip that other limits of time are right.
+// Returns whether a small window or a low rate limit slows snapshots so much that checks must wait longer.
 [[nodiscard]] inline bool sends_crumbs(const scenario& s) noexcept {
-  return s.piece_bytes * s.piece_window < 4000;
+  constexpr std::size_t few_bytes = 4000;
+  return s.piece_bytes * s.piece_window < few_bytes ||
+         (s.transfer_bytes_per_tick != 0 && s.transfer_bytes_per_tick < few_bytes);
 }
 
 }  // namespace confman::sim::detail
