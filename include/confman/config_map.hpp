@@ -522,7 +522,7 @@ class any_config_map : public past_reads<any_config_map>,
   // Signature: void(std::error_code).
   // Errors: not_leader, not_a_member (`to` is not a voter, or it is 0 and no other voter has been heard from
   // yet), busy, stopped, transfer_failed (the leadership did not pass to `to`), outcome_unknown (no leader
-  // was seen in time).
+  // was seen in time, or this member stopped or failed during the transfer).
   // Cancellation: It ends only the wait, and the transfer continues.
   template <class CompletionToken>
   auto async_transfer_leadership(std::uint64_t to, CompletionToken&& token);
