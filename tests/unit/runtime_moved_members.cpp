@@ -139,7 +139,18 @@ TEST_CASE("nothing flaps: an address that was left twice, or that a person repla
 TEST_CASE("an operator's change of address stays, also if a snapshot brings it") {
   addressed a;
   moved_members observer({}, node_id(1), "");
+  bool is_new = false;
+  SUBCASE("the member was bound") {}
+  SUBCASE("the member had only just been added") {
+    is_new = true;
+    a.c.lost = [](const message& m) { return m.to == node_id(3); };
+    a.apply({{member_change::action::remove, {node_id(3), {}}}});
+    a.apply({{member_change::action::add_learner, {node_id(3), {}, "host:3"}}});
+  }
+  REQUIRE(static_cast<bool>(a.c[1]->core().members().find_member(node_id(3))->incarnation) != is_new);
   REQUIRE(observer.tick(a.c[1]->core(), 0).empty());
+  a.c.lost = nullptr;
+  a.c.tick(10);
   a.set({{3, "other:3"}});
   a.compact();
   REQUIRE(observer.tick(a.c[1]->core(), 1).empty());

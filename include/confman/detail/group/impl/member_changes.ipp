@@ -246,9 +246,9 @@ CONFMAN_DECL void moved_members::follow(const configuration& members, tick_count
     // A member that has moved by itself may move back. Only an address that is left twice suggests flapping,
     // so the first departure is recorded without an id, and prevents nothing.
     if (has_moved && replaced_.insert_or_assign({node_id(), old.address}, now).second) continue;
-    // A snapshot may have hidden a removal, so only a member that has kept its data directory counts as
-    // changed by an operator.
-    if (known && known->incarnation && known->incarnation == old.incarnation)
+    // A snapshot may have hidden a removal, so only a member that may have kept its data directory counts as
+    // changed by an operator. Reverting such a change would do more harm than a late correction.
+    if (known && known->incarnation && (!old.incarnation || known->incarnation == old.incarnation))
       replaced_[{old.id, old.address}] = now;
   }
   listed_.clear();
