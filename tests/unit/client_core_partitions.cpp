@@ -87,6 +87,21 @@ TEST_CASE_FIXTURE(hosts_fixture, "client core: a timeout on partitioned keys bla
   CHECK_MESSAGE(what.find("each partition needs a majority of its replicas") != what.npos, what);
 }
 
+TEST_CASE_FIXTURE(hosts_fixture, "client core: each write that gets no session reports the cause") {
+  for (auto& [name, m] : net.members) m.opens_sessions = false;
+  // The request for the session runs out of time after the first write, and before the second.
+  put(key_of(1), "1");
+  std::string other = "/other";
+  while (partition_of(other, 4) != 1) other += 'o';
+  put(other, "2");
+  net.pass(60s);
+  for (const started_call& write : calls) {
+    const failure why = write.result.value_or(protocol::answer()).error;
+    CHECK_MESSAGE(why.code == errc::no_leader, why.what);
+    CHECK_MESSAGE(why.what.find("each partition needs a majority") != why.what.npos, why.what);
+  }
+}
+
 TEST_CASE_FIXTURE(hosts_fixture, "client core: only a new cluster is said to need all of its founders") {
   bool is_new = true;
   SUBCASE("the cluster has never had a leader") {}

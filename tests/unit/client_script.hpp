@@ -51,6 +51,7 @@ struct fake_member {
   enum class state { up, down, hung, closes };
   state is = state::up;
   bool takes_bulk = true;
+  bool opens_sessions = true;  // Otherwise it leaves these requests to the test.
   protocol::welcome welcome{};
   log_index members_at{};
   std::uint64_t revision = 0;
@@ -200,7 +201,7 @@ class network final : public confman_test::manual_loop {
       told.node.id = w.member, told.node.leader = w.leader, told.node.members = w.members;
       told.ready = w.ready, told.timeline = w.timeline;
       reply(told);
-    } else if (std::holds_alternative<protocol::open_session>(r.body)) {
+    } else if (m.opens_sessions && std::holds_alternative<protocol::open_session>(r.body)) {
       reply(protocol::session_answer{{++sessions, 1}});
     } else if (std::holds_alternative<protocol::close_session>(r.body)) {
       reply(protocol::write_answer{});

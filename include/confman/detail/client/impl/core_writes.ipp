@@ -91,6 +91,8 @@ CONFMAN_DECL protocol::session_hint client_core::announce_session() const {
 }
 
 CONFMAN_DECL void client_core::session_opened(session_slot& slot, const protocol::answer& answer) {
+  slot.unopened = answer.error;
+  slot.unopened_at = loop_.now();
   if (!answer.error) {
     slot.open = std::make_shared<write_session>();
     slot.open->name = std::get<protocol::session_answer>(answer.body).session;
