@@ -74,8 +74,7 @@ bool world::await_agreement() {
     return run_until(shared_.time.now() + timeouts * shared_.plan.election_timeout(),
                      [this] { return agreed(); });
   };
-  const auto slow = [](const auto& n) { return sends_crumbs(n->settings()); };
-  return within(200) || (std::any_of(nodes_.begin(), nodes_.end(), slow) && within(800));
+  return within(200) || (has_slow_snapshots() && within(800));
 }
 
 // Every member is there, with all that it has promised.

@@ -456,19 +456,21 @@ void world::wait_for_convergence() {
   }
 }
 
+bool world::has_slow_snapshots() const {
+  return std::any_of(nodes_.begin(), nodes_.end(), [](const auto& n) { return sends_crumbs(n->settings()); });
+}
+
 // Whoever has gone, and however: each lock can be had again, and nothing is left of those who had one.
 void world::check_locks() {
   if (shared_.plan.lockers == 0 || applications_.used()) return;
   lock_users_.begin_last_round();
-  const auto slow = [](const auto& n) { return sends_crumbs(n->settings()); };
   for (int waits = 1;; ++waits) {
     const std::uint64_t pieces = shared_.counts[counted::snapshot_pieces];
     const micros end = shared_.time.now() + lock_users_.last_round_timeout();
     if (run_until(end, [this] { return lock_users_.is_over(); })) return;
     // A user cannot learn of its turn while its member receives one slow snapshot after another.
     const bool receives = shared_.counts[counted::snapshot_pieces] > pieces;
-    if (waits == 5 || !receives || std::none_of(nodes_.begin(), nodes_.end(), slow))
-      return lock_users_.fail_last_round();
+    if (waits == 5 || !receives || !has_slow_snapshots()) return lock_users_.fail_last_round();
   }
 }
 

@@ -242,6 +242,7 @@ class world {
   void write_for_a_while(detail::dice& own, std::uint64_t writes);
   [[nodiscard]] bool agreed();
   bool await_agreement();
+  [[nodiscard]] bool has_slow_snapshots() const;
   void check_history(bool forked, bool replaced);
 
   detail::environment shared_;
