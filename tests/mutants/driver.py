@@ -33,11 +33,12 @@ HANG = 70
 class Run:
     """One mutant from one start: `caught` is the seed, or None; `by` an invariant's number, A or a signal."""
 
-    def __init__(self, first, caught, by, name):
+    def __init__(self, first, caught, by, name, out_of_time=False):
         self.first = first
         self.caught = caught
         self.by = by
         self.name = name
+        self.out_of_time = out_of_time
 
     def seeds(self):
         return self.caught - self.first + 1
@@ -95,8 +96,7 @@ def hunt(binary, mutant, first, options):
     if not failed:
         if status == 2:
             sys.exit(f'error: {binary} does not take the mutant {mutant.name}: {output.strip()}')
-        limit = f'; the {options.seconds:g} s of --seconds ran out, so try more' if out_of_time else ''
-        return Run(first, None, '', limit)
+        return Run(first, None, '', '', out_of_time)
     invariant = INVARIANT.search(output)
     if invariant:
         return Run(first, int(failed.group(1)), invariant.group(1), invariant.group(2))
@@ -132,8 +132,8 @@ def cells(mutant, runs):
     fell = ', '.join((f'{b} ' if b != names[b] and b != 'A' else '') + names[b] +
                      ('' if b in mutant.falls else ' *') for b in order)
     if survived(runs):
-        last = runs[-1]
-        return '-', '-', f'SURVIVED start {last.first}{last.name}' + (f' (fell: {fell})' if fell else '')
+        limit = '; the time of --seconds ran out, so try more' if runs[-1].out_of_time else ''
+        return '-', '-', f'SURVIVED start {runs[-1].first}{limit}' + (f' (fell: {fell})' if fell else '')
     seeds = [run.seeds() for run in caught]
     return f'{statistics.median(seeds):g}', str(max(seeds)), fell
 
