@@ -215,16 +215,19 @@ void http_api::when_fresh(const call& c, const freshness& wanted, std::function<
   map_.async_read_barrier(
       wanted.linearizable ? confman::linearizable : confman::at_least(*wanted.at_least),
       guarded<std::error_code>(c, [this, c, wanted, next = std::move(next)](std::error_code error) {
-        if (error == confman::errc::timed_out && wanted.linearizable && !leader_known())
-          error = confman::errc::no_leader;
-        // A write has not been sent yet, and 504 would leave its outcome open.
-        if (error == confman::errc::timed_out && c->req.method != "GET" && c->req.method != "HEAD")
-          throw not_ready(
-              "this member could not catch up with the leader in time, so nothing was changed: retry, or use "
-              "another member");
-        if (error) throw problem_of(error);
+        check_read_barrier(c, wanted.linearizable, error);
         when_fresh(c, {false, wanted.linearizable ? wanted.at_least : std::nullopt}, next);
       }));
+}
+
+void http_api::check_read_barrier(const call& c, bool linearizable, std::error_code error) const {
+  if (error == confman::errc::timed_out && linearizable && !leader_known()) error = confman::errc::no_leader;
+  // A write has not been sent yet, and 504 would leave its outcome open.
+  if (error == confman::errc::timed_out && c->req.method != "GET" && c->req.method != "HEAD")
+    throw not_ready(
+        "this member could not catch up with the leader in time, so nothing was changed: retry, or use "
+        "another member");
+  if (error) throw problem_of(error);
 }
 
 void http_api::require_ready() const {

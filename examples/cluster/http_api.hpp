@@ -53,6 +53,8 @@ class http_api final : private http_handler {
   void dispatch(const route& r, const call& c);
   // Calls `next` when this node is as fresh as asked.
   void when_fresh(const call& c, const freshness& wanted, std::function<void()> next);
+  // Throws the problem that answers the request if its read barrier has failed.
+  void check_read_barrier(const call& c, bool linearizable, std::error_code error) const;
   // For JSON that may be large: a worker makes it, and it counts as memory until it is sent.
   void answer_by_worker(const call& c, std::function<void()> fill);
   // 307 to the leader. False if this node leads, or doesn't know the leader's HTTP address.
@@ -86,8 +88,7 @@ class http_api final : private http_handler {
 
   // --- http_write.cpp ---
   void write(const route& r, const call& c);
-  void catch_up_and_validate(const job& w);
-  void validate_write(const job& w);
+  void validate_write(const job& w, std::shared_ptr<const catalog::catalog_set> catalogs, bool decided);
   void write_validated(const job& w);
   void write_at_current(const job& w);
   void attempt(const job& w, std::optional<std::uint64_t> expected);

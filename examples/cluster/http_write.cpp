@@ -31,7 +31,6 @@ struct http_api::write_job {
   check_wishes wishes;
   catalog::verdict found{};
   std::optional<problem> refusal{};
-  bool caught_up = false;  // A linearizable read has preceded the validation.
   int attempts = 0;
 
   [[nodiscard]] bool puts() const { return c->req.method == "PUT"; }
@@ -59,30 +58,36 @@ void http_api::write(const route& r, const call& c) {
     throw bad_request(
         "this condition can't be combined with an Idempotency-Key, because a retry might compare against a "
         "different revision. Send If-Match with one revision, or send If-None-Match: *");
+  if (map_.ready() && !w->wishes.dry_run) {
+    if (w->wishes.force) return write_validated(w);
+    if (auto all = checks_.catalogs(); !all->may_cover(w->key))
+      return validate_write(w, std::move(all), false);
+  }
   // A member that has just started may not have the catalogs yet, and one that lags would check a setting
-  // against old values. Other writes need no linearizable read.
-  const bool is_checked = !w->wishes.force && checks_.catalogs()->may_cover(w->key);
-  if (map_.ready() && !is_checked && !w->wishes.dry_run) return validate_write(w);
-  catch_up_and_validate(w);
+  // against old values, so the validation follows a linearizable read.
+  const auto caught_up = [this, w](std::error_code error, bool decided) {
+    check_read_barrier(w->c, true, error);
+    validate_write(w, checks_.catalogs(), decided && !w->wishes.dry_run);
+  };
+  confman::detail::control_access::is_decided(map_, w->token.value_or(confman::once{}),
+                                              guarded<std::error_code, bool>(c, caught_up));
 }
 
-void http_api::catch_up_and_validate(const job& w) {
-  w->caught_up = true;
-  w->refusal.reset();
-  when_fresh(w->c, {true, std::nullopt}, [this, w] { validate_write(w); });
-}
-
-void http_api::validate_write(const job& w) {
-  const auto check = [this, w] {
+// A write that is `decided` is the retry of one that was applied, perhaps before a catalog or another key
+// changed. Submitting it only repeats the first answer.
+void http_api::validate_write(const job& w, std::shared_ptr<const catalog::catalog_set> catalogs,
+                              bool decided) {
+  const auto check = [this, w, all = std::move(catalogs)] {
     catalog::change one{w->key};
     if (w->puts()) one.value = w->c->req.body;
     try {
-      w->found = checks_.check(one, w->wishes);
+      w->found = checks_.check(*all, one, w->wishes);
     } catch (const problem& refusal) {
       w->refusal = refusal;
     }
   };
-  const auto try_out = [this, w] {
+  const auto checked = [this, w, decided] {
+    if (decided) return write_validated(w);
     if (w->refusal) throw problem(*w->refusal);
     if (!w->found.needs_trial || w->wishes.skip_trial) return write_validated(w);
     confman::transaction t;
@@ -90,14 +95,6 @@ void http_api::validate_write(const job& w) {
       w->found = found;
       write_validated(w);
     });
-  };
-  // The write may be the retry of one that was applied before a catalog or another key changed. Submitting it
-  // again then only repeats the first answer.
-  const auto checked = [this, w, try_out] {
-    if (w->refusal && !w->caught_up) return catch_up_and_validate(w);  // The catalog has only just arrived.
-    if (!w->token || w->wishes.dry_run || !(w->refusal || w->found.needs_trial)) return try_out();
-    const auto next = [this, w, try_out](bool decided) { decided ? write_validated(w) : try_out(); };
-    confman::detail::control_access::is_decided(map_, *w->token, guarded<bool>(w->c, next));
   };
   if (w->c->req.body.size() > quick_bytes) return workers_.run(w->c, check, checked);
   check();

@@ -74,12 +74,12 @@ std::shared_ptr<const catalog::catalog_set> write_checks::catalogs() {
   return store_.refresh(map_.read());
 }
 
-catalog::verdict write_checks::check(const catalog::change& one, const check_wishes& wishes) {
+catalog::verdict write_checks::check(const catalog::catalog_set& all, const catalog::change& one,
+                                     const check_wishes& wishes) {
   if (wishes.force) return {};
-  const auto all = catalogs();
   catalog::check_options options = options_for(wishes);
   options.warnings = true;  // The response to a real write has them too.
-  return accepted(catalog::check_changes(*all, {&one, 1}, map_.read(), options));
+  return accepted(catalog::check_changes(all, {&one, 1}, map_.read(), options));
 }
 
 catalog::verdict write_checks::check(const confman::transaction& t, const check_wishes& wishes) {

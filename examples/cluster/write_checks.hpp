@@ -27,7 +27,8 @@ class write_checks {
 
   // Any thread may call these three. The checks throw the problem `bad_value` if the write is refused.
   [[nodiscard]] std::shared_ptr<const catalog::catalog_set> catalogs();
-  [[nodiscard]] catalog::verdict check(const catalog::change& one, const check_wishes& wishes);
+  [[nodiscard]] catalog::verdict check(const catalog::catalog_set& all, const catalog::change& one,
+                                       const check_wishes& wishes);
   [[nodiscard]] catalog::verdict check(const confman::transaction& t, const check_wishes& wishes);
 
   // Lets running processes check the values of `t` without using them. If they accept, it calls `next` with

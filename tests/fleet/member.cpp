@@ -292,7 +292,7 @@ class member_process final : public process,
   void take_snapshot(std::string, cluster_done) override { std::abort(); }
 
   // The catalog declares no key, so no write is refused.
-  void is_decided(const once&, std::function<void(bool)>) override { std::abort(); }
+  void is_decided(const once&, std::function<void(std::error_code, bool)>) override { std::abort(); }
 
   // --- lock_port
   void open_lease(std::chrono::milliseconds time_to_live, lease_holder used_by, open_handler done) override {

@@ -25,10 +25,7 @@ std::string catalog_of_billing(std::size_t further_settings = 0) {
 }
 
 void raise_to_system_keys(served_world& w) {
-  command_view raise;
-  raise.kind = command_kind::raise_format;
-  raise.format = system_keys_format;
-  (void)w.backend.apply(raise);
+  w.backend.raise_to_system_keys();
   w.backend.shown.id = w.backend.shown.leader = node_id(1);
   w.front->control->on_change();
 }
@@ -108,10 +105,7 @@ TEST_CASE("service: a forced note marks every branch, and stays valid at the lim
 TEST_CASE("service: the retry of an applied write is not refused by a newer catalog") {
   served_world w;
   raise_to_system_keys(w);
-  command_view open;
-  open.kind = command_kind::session_open;
-  open.time_to_live_ms = 60'000;
-  const std::uint64_t session = w.backend.apply(open).revision;
+  const std::uint64_t session = w.backend.open_session();
   command_view first = map_test::command(command_kind::put, "/billing/workers", "5oo");
   first.session = session;
   first.sequence = 1;
@@ -128,10 +122,7 @@ TEST_CASE("service: a member that lags does not refuse a write that the cluster'
   raise_to_system_keys(w);
   test_peer& peer = w.connect();
   REQUIRE(ask_control(peer, control::add_catalog{catalog_of_billing()}));
-  command_view open;
-  open.kind = command_kind::session_open;
-  open.time_to_live_ms = 60'000;
-  p::once_token token{{w.backend.apply(open).revision, 0}, 1, 0};
+  p::once_token token{{w.backend.open_session(), 0}, 1, 0};
   SUBCASE("with a session") {}
   SUBCASE("without a session") {
     token = {};

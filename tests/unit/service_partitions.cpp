@@ -1,6 +1,5 @@
 // The client service checks requests about partitioned keys, and bounds what they cost a host.
 #include "confman/detail/catalog/store.hpp"
-#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/partition/health_codec.hpp"
 #include "confman/detail/service/partition_requests.hpp"
 #include "confman/detail/service/served_partitions.hpp"
@@ -129,10 +128,7 @@ TEST_CASE_FIXTURE(host_world,
 }
 
 TEST_CASE_FIXTURE(host_world, "service: a host that lags does not refuse a key of a forgotten catalog") {
-  command_view raise;
-  raise.kind = command_kind::raise_format;
-  raise.format = system_keys_format;
-  (void)world.backend.apply(raise);
+  world.backend.raise_to_system_keys();
   settings group;
   const setting<int> workers{group, "/billing/workers", 4};
   const catalog::entry billing = *catalog::parse_entry(group.catalog({.program = "billing"}));

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "confman/detail/map/lock_queue.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/service/service.hpp"
 #include "unit/map_entries.hpp"
 
@@ -225,6 +226,18 @@ class fake_member final : public service::served_map {
   apply_result apply_items(const transaction& t) {
     return apply(map_test::command(command_kind::transaction, {}, t.encoded()));
   }
+  std::uint64_t open_session() {
+    command_view open;
+    open.kind = command_kind::session_open;
+    open.time_to_live_ms = 60'000;
+    return apply(open).revision;
+  }
+  void raise_to_system_keys() {
+    command_view raise;
+    raise.kind = command_kind::raise_format;
+    raise.format = system_keys_format;
+    (void)apply(raise);
+  }
   apply_result apply_live(command_kind kind, const std::vector<std::uint64_t>& numbers,
                           std::chrono::milliseconds time_to_live = {}) {
     const std::string value = pack_numbers(numbers);
@@ -313,8 +326,10 @@ class fake_member final : public service::served_map {
   bool is_old(node_id) const override { return false; }
   void send_control(node_id, std::string) override {}
   void show(const control::figures& figures) override { shown_figures = figures; }
-  void is_decided(const once& token, std::function<void(bool)> done) override {
-    later([this, token, done] { done(!map.sessions().awaits(token.session, token.sequence)); });
+  void is_decided(const once& token, std::function<void(std::error_code, bool)> done) override {
+    read_barrier(linearizable, [this, token, done](std::error_code code) {
+      done(code, !code && token.session != 0 && !map.sessions().awaits(token.session, token.sequence));
+    });
   }
 
   void session(command_kind kind, std::uint64_t id, std::chrono::milliseconds time_to_live,

@@ -48,9 +48,11 @@ struct control_access {
   // Errors: those of transaction::decoded().
   [[nodiscard]] CONFMAN_DECL static result<transaction> forced(const transaction& t);
 
-  // Posts done(true) to the map's executor if a linearizable read shows that a write with this token can have
-  // no further effect, and done(false) otherwise. Precondition: the map is a member.
-  CONFMAN_DECL static void is_decided(any_config_map& map, const once& token, std::function<void(bool)> done);
+  // Makes a linearizable read, and posts its error to the map's executor, together with whether a write with
+  // this token can have no further effect. That is false for an empty token. Precondition: the map is a
+  // member.
+  CONFMAN_DECL static void is_decided(any_config_map& map, const once& token,
+                                      std::function<void(std::error_code, bool)> done);
 
   // Gives the attached settings the stored values now, unless the map has caught up.
   CONFMAN_DECL static void take_stored_settings(any_config_map& map);

@@ -134,7 +134,7 @@ struct request_context {
   return e ? wire_bytes(*e) : 1;
 }
 
-// Returns the answer to a write whose validation has waited in vain for a linearizable read.
+// Returns the answer to a write whose validation has waited in vain for the member to catch up.
 [[nodiscard]] inline failure cannot_validate(std::error_code of_read) {
   if (of_read != errc::timed_out) return {of_read, of_read.message()};
   return {errc::no_leader,

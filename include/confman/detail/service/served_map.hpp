@@ -164,8 +164,9 @@ class served_map : public served_source {
   virtual void catalog_settled() {}
   // Makes measure() return these figures from now on.
   virtual void show(const control::figures& fleet) = 0;
-  // Calls done(true) if a linearizable read shows that a write with this token can have no further effect.
-  virtual void is_decided(const once& token, std::function<void(bool)> done) = 0;
+  // Makes a linearizable read, and tells whether a write with this token can have no further effect. That is
+  // false for an empty token.
+  virtual void is_decided(const once& token, std::function<void(std::error_code, bool)> done) = 0;
 
   virtual void change_members(std::vector<member_change> changes, bool by_force, cluster_done done) = 0;
   virtual void transfer_leadership(node_id to, cluster_done done) = 0;

@@ -222,7 +222,8 @@ class client_service final : public member_service,
 
     template <class Bound>
     void operator()(Bound bound, std::error_code code) const {
-      Bound::post(std::move(bound), !code && !node->awaits_write(token.session, token.sequence));
+      Bound::post(std::move(bound), code,
+                  !code && token.session != 0 && !node->awaits_write(token.session, token.sequence));
     }
   };
   // Runs a function on the Raft thread.
@@ -472,7 +473,7 @@ class client_service final : public member_service,
     const std::lock_guard lock(shown_mutex_);
     shown_ = figures;
   }
-  void is_decided(const once& token, std::function<void(bool)> done) override {
+  void is_decided(const once& token, std::function<void(std::error_code, bool)> done) override {
     read_decided(map_, token, on_service_thread(std::move(done)));
   }
 
@@ -535,7 +536,7 @@ CONFMAN_DECL result<transaction> control_access::forced(const transaction& t) {
 }
 
 CONFMAN_DECL void control_access::is_decided(any_config_map& map, const once& token,
-                                             std::function<void(bool)> done) {
+                                             std::function<void(std::error_code, bool)> done) {
   client_service::read_decided(map, token, std::move(done));
 }
 

@@ -231,33 +231,19 @@ inline void refuse_write(const call& waiting, failure why) {
   waiting.answer(std::move(why), {});
 }
 
-// The member has completed a linearizable read since the write arrived, so a refusal is final.
-template <class Write>
-void propose_or_refuse(const call_pointer& waiting, Write r) {
-  failure refused = find_refusal(*waiting->client, r);
-  if (!refused) return propose(waiting, std::move(r));
-  if (r.once.session.id == 0) return refuse_write(*waiting, std::move(refused));
-  // The write may be the retry of one that was applied before a catalog or the key changed. Proposing it
-  // again then only repeats the first answer.
-  const once token = token_of(r.once);
-  waiting->client->home.map().is_decided(
-      token, [waiting, asked = std::move(r), why = std::move(refused)](bool decided) mutable {
-        waiting->finish([&] {
-          if (waiting->client->home.ended()) return refuse_write(*waiting, failure(errc::stopped));
-          decided ? propose(waiting, std::move(asked)) : refuse_write(*waiting, std::move(why));
-        });
-      });
-}
-
 template <class Write>
 void propose_if_valid(const call_pointer& waiting, Write r) {
   if (forces(*waiting->client) || !find_refusal(*waiting->client, r)) return propose(waiting, std::move(r));
-  // This member may not have applied the change that makes the write valid.
-  waiting->client->home.map().read_barrier(
-      linearizable, [waiting, asked = std::move(r)](std::error_code code) mutable {
+  // This member may not have applied the change that makes the write valid. The write may also be the retry
+  // of one that was applied before a catalog or the key changed; proposing it only repeats the first answer.
+  const once token = token_of(r.once);
+  waiting->client->home.map().is_decided(
+      token, [waiting, asked = std::move(r)](std::error_code code, bool decided) mutable {
         waiting->finish([&] {
           if (waiting->client->home.ended()) return refuse_write(*waiting, failure(errc::stopped));
-          code ? refuse_write(*waiting, cannot_validate(code)) : propose_or_refuse(waiting, std::move(asked));
+          if (code) return refuse_write(*waiting, cannot_validate(code));
+          failure refused = decided ? failure() : find_refusal(*waiting->client, asked);
+          refused ? refuse_write(*waiting, std::move(refused)) : propose(waiting, std::move(asked));
         });
       });
 }
@@ -270,10 +256,7 @@ void submit_write(const call_pointer& waiting, Write r) {
     waiting->finish([&] {
       if (waiting->client->home.ended()) return refuse_write(*waiting, failure(errc::stopped));
       if (waiting->client->home.control->holds_writes())
-        return refuse_write(*waiting,
-                            {errc::no_leader,
-                             "this member has not caught up with a leader since its start, so it cannot "
-                             "validate the write: check that a majority of the voters is running"});
+        return refuse_write(*waiting, cannot_validate(errc::timed_out));
       propose_if_valid(waiting, std::move(asked));
     });
   });
