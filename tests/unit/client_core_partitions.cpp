@@ -12,8 +12,7 @@ struct hosts_fixture : fixture {
     for (auto& [name, m] : net.members) m.welcome.partitioned = true, m.welcome.partitions = m.partitions = 4;
   }
 
-  [[nodiscard]] static std::string key_of(partition_id partition) {
-    std::string key = "/k";
+  [[nodiscard]] static std::string key_of(partition_id partition, std::string key = "/k") {
     while (partition_of(key, 4) != partition) key += 'k';
     return key;
   }
@@ -91,14 +90,13 @@ TEST_CASE_FIXTURE(hosts_fixture, "client core: each write that gets no session r
   for (auto& [name, m] : net.members) m.opens_sessions = false;
   // The request for the session runs out of time after the first write, and before the second.
   put(key_of(1), "1");
-  std::string other = "/other";
-  while (partition_of(other, 4) != 1) other += 'o';
-  put(other, "2");
+  put(key_of(1, "/other"), "2");
   net.pass(60s);
   for (const started_call& write : calls) {
     const failure why = write.result.value_or(protocol::answer()).error;
     CHECK_MESSAGE(why.code == errc::no_leader, why.what);
     CHECK_MESSAGE(why.what.find("each partition needs a majority") != why.what.npos, why.what);
+    CHECK_MESSAGE(why.what.find("gave up") == why.what.rfind("gave up"), why.what);
   }
 }
 

@@ -175,8 +175,6 @@ class client_core final : public client_dispatcher,
     std::shared_ptr<write_session> open{};
     std::uint64_t opening = 0;  // The number of the call that opens it.
     std::optional<partition_id> partition{};
-    failure unopened{};  // The last such call has ended with this error, at `unopened_at`.
-    client_time unopened_at{};
   };
   struct pinned_cluster {
     std::string name{};

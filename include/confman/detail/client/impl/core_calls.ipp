@@ -457,15 +457,6 @@ CONFMAN_DECL void client_core::time_is_up(client_call& call, client_time now) {
   if (opening && opening->link)
     return fail(call, {errc::no_leader, "the write was not applied: " + opening->link->member.name() +
                                             " could not open a session within " + time + advice});
-  // A write that waits for its session may have made no attempt of its own. The call that opens the session
-  // knows the cause, and often runs out of time just before the write.
-  if (lacks_session && !(opening && opening->last) && roster_.serving(true, now)) {
-    const session_slot& slot = slot_of(call);
-    const std::error_code code = slot.unopened.code;
-    if (code && slot.unopened_at > call.began)
-      return fail(call, {code == errc::timed_out ? make_error_code(errc::no_leader) : code,
-                         "no session could be opened for it: " + slot.unopened.what});
-  }
   const client_call& attempted = opening && opening->last ? *opening : call;
   failure why = call.has_target() ? call.last : why_unserved(attempted, now);
   if (!why)
@@ -475,8 +466,10 @@ CONFMAN_DECL void client_core::time_is_up(client_call& call, client_time now) {
   const bool is_promised = why.code == errc::busy || why.code == errc::unreachable ||
                            (why.code == errc::timed_out && !call.record.has_effect()) ||
                            (needs_operator(why.code) && !call.has_target());
-  fail(call, {is_promised ? why.code : make_error_code(errc::no_leader),
-              "gave up after " + time + ": " + why.what});
+  // The writes that wait for a session quote this error, and state their own time.
+  if (!std::holds_alternative<protocol::open_session>(call.request))
+    why.what = "gave up after " + time + ": " + why.what;
+  fail(call, {is_promised ? why.code : make_error_code(errc::no_leader), why.what});
 }
 
 // The call waits again, and answers to its request are dropped.

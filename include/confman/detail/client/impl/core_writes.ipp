@@ -91,8 +91,6 @@ CONFMAN_DECL protocol::session_hint client_core::announce_session() const {
 }
 
 CONFMAN_DECL void client_core::session_opened(session_slot& slot, const protocol::answer& answer) {
-  slot.unopened = answer.error;
-  slot.unopened_at = loop_.now();
   if (!answer.error) {
     slot.open = std::make_shared<write_session>();
     slot.open->name = std::get<protocol::session_answer>(answer.body).session;
@@ -102,12 +100,17 @@ CONFMAN_DECL void client_core::session_opened(session_slot& slot, const protocol
   }
   const std::error_code code = answer.error.code;
   // After these errors each write keeps its own deadline, and asks for another session.
-  if (code == errc::timed_out || code == errc::no_leader || code == errc::busy || code == errc::unreachable)
-    return;
-  for (const auto& [number, call] : std::map(calls_))
-    if (call->record.kind == call_kind::write && !call->ended && !call->session &&
-        !call->record.sessionless && &slot_of(*call) == &slot)
+  const bool is_temporary =
+      code == errc::timed_out || code == errc::no_leader || code == errc::busy || code == errc::unreachable;
+  for (const auto& [number, call] : std::map(calls_)) {
+    if (call->record.kind != call_kind::write || call->ended || call->session || call->record.sessionless ||
+        &slot_of(*call) != &slot)
+      continue;
+    if (is_temporary)
+      call->last = {code, "no session could be opened for it: " + answer.error.what};
+    else
       fail(*call, answer.error);
+  }
 }
 
 CONFMAN_DECL void client_core::close_session(session_slot& slot) {
