@@ -170,9 +170,9 @@ void take_replies(fuzz::input& in) {
   call.request.key = "/a";
   call.request.value = items;
   call.request.keys = {"/a", "/b", "/c", "/d"};
-  // The client service routes a request about a session only with a valid id or time to live.
-  if (call.request.kind == route_kind::open_session) call.request.expected = 60'000;
-  if (call.request.kind == route_kind::close_session) call.request.session.id = 1;
+  // The router refuses a time to live or a session id of 0.
+  if (call.request.kind == route_kind::open_session) call.request.expected = in.flip() ? 60'000 : 0;
+  if (call.request.kind == route_kind::close_session) call.request.session.id = in.below(2);
   empty_host below;
   hybrid_clock clock(std::chrono::seconds(1), [] { return std::chrono::microseconds(1); });
   router routes({}, below, clock);

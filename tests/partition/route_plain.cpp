@@ -293,6 +293,12 @@ TEST_CASE("router: refusals, bounds and ends") {
         errc::value_too_large);
   CHECK(w.begin(5, w.make(route_kind::commit, {}, "no items")).code() == errc::bad_command);
   CHECK(w.begin(5, w.commit({})).code() == errc::bad_option);
+  CHECK(w.begin(5, w.make(route_kind::close_session, {})).code() == errc::bad_option);
+  for (const std::uint64_t time_to_live : {std::uint64_t{0}, max_session_ttl_ms + 1}) {
+    asked& open = w.make(route_kind::open_session, {});
+    open.request.expected = time_to_live;
+    CHECK(w.begin(5, open).code() == errc::bad_option);
+  }
 
   asked& cancelled = w.begin(5, w.put("/a", "v"));
   asked& read = w.begin(5, w.read(route_kind::get, "/a"));

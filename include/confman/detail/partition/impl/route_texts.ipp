@@ -67,7 +67,15 @@ namespace route_texts {
 
 CONFMAN_DECL failure check_request(const route_request& request) {
   if (request.kind == route_kind::commit) return request.value.empty() ? transaction().problem() : failure();
-  if (request.kind == route_kind::open_session || request.kind == route_kind::close_session) return {};
+  if (request.kind == route_kind::open_session) {
+    if (request.expected >= 1 && request.expected <= max_session_ttl_ms) return {};
+    return {errc::bad_option, "no session was opened: choose a time to live of 1 to " +
+                                  std::to_string(max_session_ttl_ms) + " ms"};
+  }
+  if (request.kind == route_kind::close_session) {
+    if (request.session.id != 0) return {};
+    return {errc::bad_option, "no session was closed, because 0 is not an id: name an open session"};
+  }
   if (request.kind == route_kind::list || request.kind == route_kind::barrier) {
     if (std::max(request.key.size(), request.start_after.size()) <= max_key_bytes) return {};
     return {errc::key_too_long, "the list's prefix or start key is too long: each may have at most " +
