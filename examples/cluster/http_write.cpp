@@ -67,6 +67,7 @@ void http_api::write(const route& r, const call& c) {
   // against old values, so the validation follows a linearizable read.
   const auto caught_up = [this, w](std::error_code error, bool decided) {
     check_read_barrier(w->c, true, error);
+    if (w->wishes.force) return write_validated(w);
     validate_write(w, checks_.catalogs(), decided && !w->wishes.dry_run);
   };
   confman::detail::control_access::is_decided(map_, w->token.value_or(confman::once{}),

@@ -98,6 +98,9 @@ def settings_are_listed_and_writes_are_validated(c):
         )
         c.ask(1, "PUT", "/v1/kv/shop/timeout?dry_run=1", b"6s", If_Match='"1"').expect(412)
         c.ask(1, "DELETE", "/v1/kv/shop/timeout?dry_run=1").expect(200)
+        forced = "/v1/kv/shop/timeout?dry_run=1&force=1&actor=ann&comment=why"
+        c.ask(1, "PUT", forced, b"5oo").expect(200)
+        c.ask(1, "PUT", forced, b"5oo", If_Match='"1"').expect(412)
         for query in ("force=1", "skip_trial=1", "now=yes", "dry_run=1&actor="):
             c.ask(1, "PUT", "/v1/kv/shop/timeout?" + query, b"6s").expect_problem(400, "bad_request")
         equal(stored(c, "/shop/timeout"), "5s", "after refusals and dry runs")
