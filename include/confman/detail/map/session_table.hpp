@@ -2,10 +2,12 @@
 #pragma once
 
 #include <array>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <list>
 #include <set>
+#include <string>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -15,8 +17,18 @@
 #include "confman/api/map/limits.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/map/shared_piece.hpp"
+#include "confman/error.hpp"
 
 namespace confman::detail {
+
+// Returns bad_option if no session can have this time to live. Durations are signed, and requests are not.
+template <std::integral Integer>
+[[nodiscard]] failure check_session_ttl(Integer milliseconds) {
+  if (milliseconds >= 1 && std::cmp_less_equal(milliseconds, max_session_ttl_ms)) return {};
+  return {errc::bad_option, "a session's time to live is " + std::to_string(milliseconds) +
+                                " ms, which is out of range: choose 1 to " +
+                                std::to_string(max_session_ttl_ms) + " ms (7 days)"};
+}
 
 // An answer as it was given, for the client that asks again.
 struct kept_answer {
@@ -61,12 +73,10 @@ class session_image {
 //      session_expired, no effect.
 //   2. Its `acknowledged` lets go of all answers to lower sequences.
 //   3. Its sequence is below what was ever acknowledged: session_expired, no effect. Only a late duplicate
-//   can
-//      be there, and nobody waits for its answer. The session lives on.
+//      can be there, and nobody waits for its answer. The session lives on.
 //   4. Its sequence has an answer: that one again, no effect.
 //   5. max_kept_answers are kept: busy, no effect, and no answer is kept: send it again with the same
-//   sequence
-//      after acknowledging more.
+//      sequence after acknowledging more.
 //   6. It is applied, whatever the order of sequences, and its answer is kept; but for upload_expired, after
 //      which the value is sent again with the same sequence.
 // All of it depends on the entries alone. Thread safety: the writer's thread; image() is made there.

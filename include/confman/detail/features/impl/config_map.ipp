@@ -7,6 +7,7 @@
 
 #include "confman/config_map.hpp"
 #include "confman/detail/features/config_map_events.hpp"
+#include "confman/detail/map/session_table.hpp"
 #include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/node/expected_cluster.hpp"
@@ -193,11 +194,7 @@ CONFMAN_DECL result<prepared_write> prepare_session(const options& o, command_ki
                                                     std::chrono::milliseconds time_to_live) {
   command_view command = command_by(o, kind);
   if (kind == command_kind::session_open) {
-    const auto limit = static_cast<std::int64_t>(max_session_ttl_ms);
-    if (time_to_live.count() < 1 || time_to_live.count() > limit)
-      return failure(errc::bad_option, "a session's time to live is " + std::to_string(time_to_live.count()) +
-                                           " ms, which is out of range: choose 1 to " +
-                                           std::to_string(limit) + " ms (7 days)");
+    if (failure wrong = check_session_ttl(time_to_live.count())) return wrong;
     command.time_to_live_ms = static_cast<std::uint64_t>(time_to_live.count());
   } else if (session == 0) {
     return failure(errc::bad_option, "0 is not a valid session id: open a session with async_open_session()");

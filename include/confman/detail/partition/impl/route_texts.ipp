@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "confman/detail/map/session_table.hpp"
 #include "confman/detail/partition/route_texts.hpp"
 #include "confman/detail/partition/transaction_records.hpp"
 
@@ -67,11 +68,7 @@ namespace route_texts {
 
 CONFMAN_DECL failure check_request(const route_request& request) {
   if (request.kind == route_kind::commit) return request.value.empty() ? transaction().problem() : failure();
-  if (request.kind == route_kind::open_session) {
-    if (request.expected >= 1 && request.expected <= max_session_ttl_ms) return {};
-    return {errc::bad_option, "no session was opened: choose a time to live of 1 to " +
-                                  std::to_string(max_session_ttl_ms) + " ms"};
-  }
+  if (request.kind == route_kind::open_session) return check_session_ttl(request.expected);
   if (request.kind == route_kind::close_session) {
     if (request.session.id != 0) return {};
     return {errc::bad_option, "no session was closed, because 0 is not an id: name an open session"};

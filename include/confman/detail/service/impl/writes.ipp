@@ -9,6 +9,7 @@
 
 #include "confman/detail/control/forced_note.hpp"
 #include "confman/detail/map/lock_queue.hpp"
+#include "confman/detail/map/session_table.hpp"
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/service/requests.hpp"
 
@@ -365,10 +366,7 @@ CONFMAN_DECL void handle(const request_context& o, protocol::commit&& r) {
 // --- sessions
 
 CONFMAN_DECL void handle(const request_context& o, protocol::open_session&& r) {
-  if (r.time_to_live_ms < 1 || r.time_to_live_ms > max_session_ttl_ms)
-    return o.refuse({errc::bad_option, "a session's time to live is " + std::to_string(r.time_to_live_ms) +
-                                           " ms, which is out of range: choose 1 to " +
-                                           std::to_string(max_session_ttl_ms) + " ms (7 days)"});
+  if (failure wrong = check_session_ttl(r.time_to_live_ms)) return o.refuse(std::move(wrong));
   if (o.client.claim_early_session(o.id, r)) return;
   if (r.partition) return handle_partitioned(o, r);
   const result<call_pointer> waits = begin_write(o, {});
