@@ -126,6 +126,10 @@ class client_call : public std::enable_shared_from_this<client_call> {
   virtual void client_ends() {}
 
   [[nodiscard]] bool has_target() const noexcept { return target.id || !target.address.empty(); }
+  // Returns whether this is a write that needs a session and has none yet.
+  [[nodiscard]] bool lacks_session() const noexcept {
+    return record.kind == call_kind::write && !record.sessionless && !session;
+  }
   // Returns the prefix of the call's error messages, such as: put "/a"
   [[nodiscard]] std::string name() const {
     if (!title_.empty()) return title_;

@@ -451,9 +451,7 @@ CONFMAN_DECL void client_core::time_is_up(client_call& call, client_time now) {
     return fail(call, {errc::busy, "gave up after " + time +
                                        ": an earlier write of this client to the same key is still pending; "
                                        "wait for that write to complete, or allow more time"});
-  const bool lacks_session =
-      call.record.kind == call_kind::write && !call.record.sessionless && !call.session;
-  const client_call* const opening = lacks_session ? find(slot_of(call).opening) : nullptr;
+  const client_call* const opening = call.lacks_session() ? find(slot_of(call).opening) : nullptr;
   if (opening && opening->link)
     return fail(call, {errc::no_leader, "the write was not applied: " + opening->link->member.name() +
                                             " could not open a session within " + time + advice});

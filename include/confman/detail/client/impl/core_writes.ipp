@@ -103,9 +103,7 @@ CONFMAN_DECL void client_core::session_opened(session_slot& slot, const protocol
   const bool is_temporary =
       code == errc::timed_out || code == errc::no_leader || code == errc::busy || code == errc::unreachable;
   for (const auto& [number, call] : std::map(calls_)) {
-    if (call->record.kind != call_kind::write || call->ended || call->session || call->record.sessionless ||
-        &slot_of(*call) != &slot)
-      continue;
+    if (call->ended || !call->lacks_session() || &slot_of(*call) != &slot) continue;
     if (is_temporary)
       call->last = {code, "no session could be opened for it: " + answer.error.what};
     else
