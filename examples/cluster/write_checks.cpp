@@ -76,7 +76,6 @@ std::shared_ptr<const catalog::catalog_set> write_checks::catalogs() {
 
 catalog::verdict write_checks::check(const catalog::catalog_set& all, const catalog::change& one,
                                      const check_wishes& wishes) {
-  if (wishes.force) return {};
   catalog::check_options options = options_for(wishes);
   options.warnings = true;  // The response to a real write has them too.
   return accepted(catalog::check_changes(all, {&one, 1}, map_.read(), options));

@@ -27,6 +27,7 @@ class write_checks {
 
   // Any thread may call these three. The checks throw the problem `bad_value` if the write is refused.
   [[nodiscard]] std::shared_ptr<const catalog::catalog_set> catalogs();
+  // This overload ignores `wishes.force`, because a forced write loads no catalogs.
   [[nodiscard]] catalog::verdict check(const catalog::catalog_set& all, const catalog::change& one,
                                        const check_wishes& wishes);
   [[nodiscard]] catalog::verdict check(const confman::transaction& t, const check_wishes& wishes);
