@@ -6,7 +6,9 @@
 #include <confman/detail/partition/backup_messages.hpp>
 #include <confman/detail/partition/health_codec.hpp>
 #include <confman/detail/partition/health_report.hpp>
+#include <confman/detail/partition/route_messages.hpp>
 #include <confman/detail/partition/shared_round.hpp>
+#include <confman/detail/partition/watch_messages.hpp>
 #include <confman/detail/reader/feed_items.hpp>
 #include <confman/detail/reader/feed_messages.hpp>
 
@@ -48,7 +50,7 @@ inline std::vector<sample> control_requests() {
       one("get_catalog", get_catalog{52}),
       one("add_catalog", add_catalog{"{}"}),
       one("forget_catalogs", forget_catalogs{"billing", "2.4.1"}),
-      one("check_change", check_change{"items", skipped_checks::staging}),
+      one("check_change", control::check_change{"items", skipped_checks::staging}),
       one("summarize_fleet", summarize_fleet{"/a/", {"/a/b"}, "/a/a", 18, 19, true}),
       one("list_processes", list_processes{"/a", 50}),
       one("start_rollout", start_rollout{"items", rollout_plan(true), 13, true}),
@@ -172,6 +174,99 @@ inline std::vector<sample> feed_messages() {
     all.push_back(answer(std::string("refusal.") + name, refusal));
   }
   return all;
+}
+
+// --- docs/format/fleet.md
+
+inline std::string encode_peer_message(const fleet::peer_message& m) {
+  std::string bytes;
+  bounded_writer{bytes}(m);
+  return bytes;
+}
+
+inline result<fleet::peer_message> decode_peer_message(std::string_view bytes) {
+  bounded_reader in(bytes);
+  fleet::peer_message m;
+  if (!in(m).ok()) return in.error(errc::bad_frame, "the message");
+  return m;
+}
+
+inline std::vector<sample> fleet_messages() {
+  const fleet::peer_message m{.epoch = 84,
+                              .sent = fleet_report(),
+                              .urgent = true,
+                              .confirmed_epoch = 85,
+                              .confirmed = fleet_receipt()};
+  return {sample_of("fleet.peer_message", m, encode_peer_message, decode_peer_message, growth::at_the_end)};
+}
+
+// --- docs/format/routes.md and partition_watches.md
+
+// This receiver appends each request or reply to a new batch.
+struct batch_copier final : route_receiver {
+  std::string batch;
+
+  void receive(node_id, routed_write&& request) override { append_routed(batch, request); }
+  void receive(node_id, write_reply&& reply) override { append_routed(batch, reply); }
+  void receive(node_id, routed_query&& request) override { append_routed(batch, request); }
+  void receive(node_id, query_reply&& reply) override { append_routed(batch, reply); }
+};
+
+inline std::string recode_route_batch(std::string_view bytes) {
+  const shared_bytes batch = shared_bytes::copy(bytes);
+  batch_copier copier;
+  begin_batch(copier.batch, batch_number(batch));
+  return read_batch(node_id(1), batch, copier) ? copier.batch : "the batch is malformed";
+}
+
+inline std::vector<sample> route_messages() {
+  const auto one = [](const std::string& name, const auto& message) {
+    std::string batch;
+    begin_batch(batch, 10);
+    append_routed(batch, message);
+    return sample{"routes." + name, batch, recode_route_batch};
+  };
+  const request_head head{11, 3, 12};
+  write_reply written{11, node_id(2), true, {}};
+  written.result.code = errc::compare_failed;
+  written.result.at = position;
+  written.result.previous_revision = 13;
+  written.result.stamp = 14;
+  const partition_query read{query_kind::read, true, 15, 16, {"/a", "/b"}, "", "", 0, 17};
+  const partition_query list{query_kind::list, false, 15, 16, {}, "/a/", "/a/b", 18, 17};
+  const query_reply whole{
+      11, node_id(2), {}, position, 14, true, true, {19, 20, 21}, {noted_entry("/a", "1")}};
+  query_reply withholding = whole;
+  withholding.entries.push_back(noted_entry("/b", ""));
+  withholding.withheld = {0, 22};
+  return {one("write", routed_write{head, shared_bytes::copy("a command")}),
+          one("write_reply", written),
+          one("read_with_budget", routed_query{head, read}),
+          one("list_with_budget", routed_query{head, list}),
+          one("query_reply", whole),
+          one("withholding_reply", withholding)};
+}
+
+inline std::vector<sample> partition_watch_messages() {
+  const auto one = [](const std::string& name, const watch_message& message) {
+    return sample_of(
+        "partition_watch." + name, message,
+        [](const watch_message& m) { return std::string(encode_watch_message(m).view()); },
+        decode_watch_message, growth::none);
+  };
+  watch_question opening{11, 0, false, 3};
+  opening.what.keys = {"/a"};
+  opening.what.prefixes = {"/b/"};
+  opening.what.after = 12;
+  opening.what.every_change = true;
+  watch_answer answer{11, 0, stream_fate::in_part, true};
+  answer.batch.changes = put_and_erase();
+  answer.batch.before = {noted_entry("/a", "old"), noted_entry("/b", "old")};
+  answer.batch.through = 41;
+  answer.batch.from_snapshot = true;
+  watch_question confirming{11, 1};
+  confirming.what.after = receipt_for(answer.batch);
+  return {one("opening", opening), one("answer", answer), one("receipt", confirming)};
 }
 
 // --- docs/format/health.md, backup.md and hosts.md

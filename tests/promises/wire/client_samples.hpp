@@ -243,7 +243,8 @@ inline std::vector<sample> key_answers() {
   const placement placed{3, hybrid_time(1'700'000'000'000'019), two_versions(), timeline};
   const map_entry a = noted_entry("/a", "1");
   const auto watched = [&](bool more, bool from_snapshot, bool anew) {
-    return watch_answer{{{put_and_erase(), 40, 41, 42, more, from_snapshot, anew, {}, 43}, {a}, timeline}};
+    return protocol::watch_answer{
+        {{put_and_erase(), 40, 41, 42, more, from_snapshot, anew, {}, 43}, {a}, timeline}};
   };
   return {
       client_answer("error", nothing{}, {errc::bad_value, "a reason"}),

@@ -33,7 +33,8 @@ static std::vector<sample> all_samples() {
   std::vector<sample> all;
   for (const std::vector<sample>& some :
        {key_requests(), other_requests(), key_answers(), other_answers(), control_requests(),
-        control_answers(), feed_messages(), host_messages()})
+        control_answers(), feed_messages(), host_messages(), fleet_messages(), route_messages(),
+        partition_watch_messages()})
     all.insert(all.end(), some.begin(), some.end());
   return all;
 }

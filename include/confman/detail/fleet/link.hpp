@@ -75,6 +75,23 @@ struct receipt {
   }
 };
 
+// Between members, one message carries a report and the receipt for the opposite direction.
+struct peer_message {
+  static constexpr std::uint8_t newest = 1;
+
+  std::uint8_t version = newest;
+  std::uint64_t epoch = 0;
+  report sent{};
+  bool urgent = false;  // The sender waits for a receipt.
+  std::uint64_t confirmed_epoch = 0;
+  receipt confirmed{};
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(version, epoch, sent, urgent, confirmed_epoch, confirmed);
+  }
+};
+
 // A sender has one batch in flight at a time. Make a new one for each connection.
 class sender {
  public:

@@ -163,22 +163,6 @@ CONFMAN_DECL void receiver::dismiss(instant now) {
 
 // --- between members
 
-struct peer_message {
-  static constexpr std::uint8_t newest = 1;
-
-  std::uint8_t version = newest;
-  std::uint64_t epoch = 0;
-  report sent{};
-  bool urgent = false;  // The sender waits for a receipt.
-  std::uint64_t confirmed_epoch = 0;
-  receipt confirmed{};
-
-  template <class Archive>
-  void serialize(Archive& archive) {
-    archive(version, epoch, sent, urgent, confirmed_epoch, confirmed);
-  }
-};
-
 CONFMAN_DECL peer_links::peer_links(table& rows, send_function send, std::uint64_t seed)
     : rows_(rows), send_(std::move(send)), next_epoch_(random_source(seed).next() / 2 + 1) {}
 
