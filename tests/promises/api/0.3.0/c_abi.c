@@ -73,6 +73,23 @@ int confman_watch_start(confman_node*, const char*, const confman_watch_options*
                         void (*)(void*, const confman_batch*), void*, confman_watch**);
 void confman_watch_free(confman_watch*);
 
+// Source code may also name these types. A name that is gone, or whose type has changed, fails to compile.
+extern confman_change_callback change_callback;
+extern void (*change_callback)(void*, const confman_setting*);
+extern confman_log_callback log_callback;
+extern void (*log_callback)(void*, int, int, const char*);
+extern confman_health_callback health_callback;
+extern int (*health_callback)(void*, char*, size_t);
+extern confman_lock_callback lock_callback;
+extern void (*lock_callback)(void*, confman_lock*);
+extern confman_watch_callback watch_callback;
+extern void (*watch_callback)(void*, const confman_batch*);
+struct enumerations {
+  enum confman_error error;
+  enum confman_severity severity;
+  enum confman_node_kind kind;
+};
+
 static int differences = 0;
 
 static void expect_pinned(int holds, const char* what) {
