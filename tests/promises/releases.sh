@@ -6,13 +6,14 @@
 #
 # The releases are those with a file data/VERSION/commit. WORK/VERSION keeps each build, and WORK/newest links
 # to the latest release. `run` builds what is missing, and waits for a `build` that is still running.
+# Without a VERSION, all releases are used. The VERSION `newest` stands for the latest one.
 # PREFIX needs the library, confman::tls and bin/confman. CMake reads CXX, CXXFLAGS, LDFLAGS and
 # CMAKE_CXX_COMPILER_LAUNCHER. JOBS limits the number of compiler processes.
 set -u
 # shellcheck source=/dev/null
 . "$(dirname "$0")/common.sh"
 : "${kit:?}"
-usage() { die "$(sed -n '2,10s/^# \{0,1\}//p' "$0")"; }
+usage() { die "$(sed -n '2,11s/^# \{0,1\}//p' "$0")"; }
 
 jobs=${JOBS:-$(nproc)}
 cheaply=(-G Ninja --no-warn-unused-cli -DCMAKE_BUILD_TYPE=Debug '-DCMAKE_CXX_FLAGS_DEBUG=-O0 -g0 -w')
@@ -103,7 +104,8 @@ run_all() {  # prefix confmand
     roll_confmand "$version" "$2" &
     rolling[$version]=$!
   done
-  build_peer "$work/today" "$1" || compiled=
+  # Concurrent runs for different releases share today's programs.
+  (flock 9 && build_peer "$work/today" "$1" 9>&-) 9> "$work/today.lock" || compiled=
   for version in "${versions[@]}"; do
     wait "${rolling[$version]}"
     count "confmand $version" "$work/$version/rolling.log" $?
@@ -125,6 +127,10 @@ case ${1:-} in
 esac
 mapfile -t released < <(cd "$kit/data" && dirname -- */commit | sort -V)
 [ ${#versions[@]} -gt 0 ] || versions=("${released[@]}")
+versions=("${versions[@]/#newest/${released[-1]}}")
+for version in "${versions[@]}"; do
+  [ -f "$kit/data/$version/commit" ] || die "error: '$version' is no release; choose from: ${released[*]} newest"
+done
 mkdir -p "$2" && work=$(realpath "$2") || exit 2
 
 if (flock 9 && build_all 9>&-) 9> "$work/lock"; then

@@ -1,10 +1,11 @@
-"""These scenarios use the config space of 0.3.0 beside hosts of 0.2.0, which know only its shard map."""
+"""These scenarios use the config space beside older hosts. Those of 0.2.0 know only its shard map."""
 
 import glob
 import os
 import re
 
-from peers import Refused, equal, eventually, require
+from members import LONG_TTL_MS
+from peers import Refused, equal, eventually, lead, require, there_and_back
 
 SHAPE = {"partitions": 2, "replicas": 3, "snapshot_bytes": 1024}  # Only peer.cpp reads `snapshot_bytes`.
 TIME_TO_LIVE = 10_000  # This is the minimum in milliseconds for an election timeout of a second.
@@ -116,3 +117,34 @@ def downgrade_until_the_format_is_raised(site, old, new):
     eventually(lambda: all(host.status()["format"] == "3" for host in hosts.values()), "the format is raised")
     all_rest(hosts.values())
     equal(set(hosts[3].entries("list", "/")), {"/partitioned"})
+
+
+def rolling_upgrade_and_downgrade(site, old, new):
+    """Hosts and command lines of both versions use the config space, while each version leads it in turn."""
+    shells = {build.name: site.command_line(build, [1, 2, 3]) for build in (old, new)}
+    old, new = with_config(old), with_config(new)
+    hosts = site.cluster("host", [old] * 3, **SHAPE)
+    shells["old"]("upgrade", "--yes")
+    hosts[1]("put", "/partitioned", 1)
+    expected = {}
+    for step, (number, build, kill) in enumerate(there_and_back(old, new)):
+        holder = hosts[number % 3 + 1]
+        fence = holder.number("lock", f"/locks/{step}", LONG_TTL_MS)
+        if not kill:
+            hosts[number]("snapshot")
+        hosts[number].restart(build, kill)
+        lead(hosts, number)
+        equal(holder.number("held"), fence)
+        for host in hosts.values():
+            key = f"/keys/{step}/{host.name}"
+            expected[key] = (host.number("config_put", key, 1), "1")
+        for name, confman in shells.items():
+            key = f"/keys/{step}/{name}"
+            expected[key] = (confman.put(key, "1", "--space", "config"), "1")
+            confman("lock", f"/locks/{step}", "--wait", "0", "--", "true", code=1)
+            equal(confman.value("/partitioned"), "1")
+        for host in hosts.values():
+            equal(host.entries("config_list", "/keys/"), expected)
+        eventually(
+            lambda: len({host("config_hash")[0] for host in hosts.values()}) == 1, "the replicas agree"
+        )

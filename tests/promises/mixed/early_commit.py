@@ -1,4 +1,4 @@
-"""This scenario delays the links, so that members commit early beside a confmand that cannot."""
+"""This scenario delays the links, so that members commit early beside an older confmand."""
 
 import collections
 import contextlib
@@ -77,7 +77,7 @@ class Daemon(auto_join.Daemon):
         members = ",".join(f"{i}={self.site.address(i)}" for i in (1, 2, 3))
         command = [build.confmand, "--id", str(self.number), "--members", members, "--listen", self.listen]
         command += ["--http", self.http, "--directory", self.directory, "--election-ms", "1000"]
-        command += ["--keep-format"] if build.name == "new" else []
+        command += [] if build.before_0_3 else ["--keep-format"]
         with self.log.open("a") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         return self
@@ -86,9 +86,6 @@ class Daemon(auto_join.Daemon):
         self.process.kill()
         self.process.wait()
         return self
-
-    def leader(self):
-        return json.loads(self("GET", "/v1/status") or "{}").get("leader")
 
 
 class Writers:
@@ -134,28 +131,22 @@ def keys_at(node, prefix):
 def beside_an_old_member(site, old, new):
     nodes = {i: Daemon(site, i).start(build) for i, build in enumerate((new, new, old), 1)}
 
-    def lead(wanted):
-        def leads():
-            for node in nodes.values():
-                if node.leader() == node.number != wanted:
-                    node("POST", f"/v1/leader?to={wanted}", "")
-            return all(node.leader() == wanted for node in nodes.values())
-
-        eventually(leads, f"node {wanted} leads")
-
-    def commit_early():
-        goal = nodes[2].link.received[DURABLE_NOTICE] + 10
+    def commit_early(leader=1, follower=2):
+        goal = nodes[follower].link.received[DURABLE_NOTICE] + 10
 
         def has_notices():
-            lead(1)
-            return nodes[2].link.received[DURABLE_NOTICE] >= goal
+            auto_join.lead(nodes, leader)
+            return nodes[follower].link.received[DURABLE_NOTICE] >= goal
 
-        eventually(has_notices, "node 2 receives notices")
+        eventually(has_notices, f"node {follower} receives notices")
         writers.progress(1, 2, 3)
 
     with Writers(nodes) as writers:
         commit_early()
-        lead(3)
+        if not old.before_0_3:
+            commit_early(follower=3)
+            commit_early(leader=3)
+        auto_join.lead(nodes, 3)
         writers.progress(1, 2, 3)
         commit_early()
         # The old member and the one that has committed early must keep every write without the leader.
@@ -167,7 +158,10 @@ def beside_an_old_member(site, old, new):
         writers.progress(1, 2, 3)
 
     equal(writers.missed, [])
-    require(nodes[3].link.received and DURABLE_NOTICE not in nodes[3].link.received, "node 3 got a notice")
+    if old.before_0_3:
+        require(
+            nodes[3].link.received and DURABLE_NOTICE not in nodes[3].link.received, "node 3 got a notice"
+        )
     written = set(itertools.chain(*writers.acknowledged.values()))
     for node in nodes.values():
         eventually(lambda node=node: written <= (keys_at(node, "/") or set()), "no write is lost")

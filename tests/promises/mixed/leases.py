@@ -1,9 +1,9 @@
-"""These scenarios use the leases and timelines of 0.3.0 beside processes of 0.2.0, which has neither."""
+"""These scenarios use clients' leases and timelines, beside a release that has both or (0.2.0) neither."""
 
 import os
 
 from members import LONG_TTL_MS, TTL_MS, WAIT_MS
-from peers import equal, eventually, lead, require
+from peers import equal, eventually, lead, require, there_and_back
 
 COMPACTED, WRONG_CLUSTER = "16", "20"  # peer.cpp prints these errors as numbers.
 
@@ -28,6 +28,15 @@ def check_held(tokens, rival):
         require(holder("held", key) == token, holder, "has lost", key)
         holder("guarded", key)
         rival.refuses("lock_taken", "lock", key, TTL_MS, 0)
+
+
+def restore(site, member, build):
+    """Replaces a cluster of one member with a successor, from the file `backup`."""
+    member.stop()
+    member.options.update(cluster="restored", directory=site.path("restored"))
+    restorer = site.peer("restore", "restorer", **member.options)
+    restorer.start(with_leases(build), backup=site.path("backup"), replaces="mixed").stop()
+    return member.start(build).ready()
 
 
 def leases_begin_after_upgrade(site, old, new):
@@ -107,11 +116,7 @@ def restore_under_old_users(site, old, new):
     followers[0]("backup", site.path("backup"))
     lost = reader.number("put", "/shop/lost", 1)
 
-    member.stop()
-    member.options.update(cluster="restored", directory=site.path("restored"))
-    restorer = site.peer("restore", "restorer", **member.options)
-    restorer.start(with_leases(new), backup=site.path("backup"), replaces="mixed").stop()
-    skipped = member.start(new).ready().number("put", "/shop/new", 1)
+    skipped = restore(site, member, new).number("put", "/shop/new", 1)
     require(skipped > 2**40, "the restore continues at revision", skipped)
     expected = member.entries("list", "/shop/")
     equal(sorted(expected), ["/shop/kept", "/shop/new"])
@@ -136,3 +141,69 @@ def restore_under_old_users(site, old, new):
     expected["/shop/downgraded"] = (revision, "1")
     for peer in (member, client, reader):
         eventually(lambda p=peer: p.entries("list", "/shop/") == expected, f"{peer} sees the last write")
+
+
+def lease_users(site, builds, members):
+    return [
+        site.user(role, f"{role}-{build.name}", with_leases(build), members)
+        for role in ("client", "reader")
+        for build in builds
+    ]
+
+
+def rolling_upgrade_and_downgrade(site, old, new):
+    """Clients and readers of both versions keep their locks, elections and ephemeral keys throughout."""
+    members = site.cluster("member", [old] * 3)
+    confman = site.command_line(new, members)
+    holders = lease_users(site, (old, new), members)
+    for holder in holders:
+        holder("announce", f"/services/{holder.name}", "here", LONG_TTL_MS)
+        holder("elect", f"/jobs/{holder.name}", LONG_TTL_MS)
+        eventually(lambda h=holder: h("leads", f"/jobs/{h.name}") == ["yes"], f"{holder} is elected")
+    eventually(lambda: len(keys(members[1], "/services/")) == len(holders), "the announcements appear")
+    tokens = {holder: take(holder, LONG_TTL_MS) for holder in holders}
+    # A key that had expired and returned would have another revision.
+    owned = {prefix: members[1]("list", prefix) for prefix in ("/services/", "/jobs/")}
+
+    for number, build, kill in there_and_back(old, new):
+        member = members[number]
+        if not kill:  # The killed member recovers the leases from its log.
+            member("snapshot")
+        member.restart(build, kill)
+        lead(members, number)
+        confman.wait_healthy("disk,versions")
+        check_held(tokens, member)
+        equal({prefix: member("list", prefix) for prefix in owned}, owned)
+        for holder in holders:
+            require(holder("leads", f"/jobs/{holder.name}") == ["yes"], holder, "is no longer elected")
+
+
+def renewal_and_expiry(site, ours, theirs):
+    """Our leader renews, expires and revokes the leases of their clients and readers."""
+    members = site.cluster("member", [ours, theirs, theirs])
+    lead(members, 1)
+    client, reader = lease_users(site, [theirs], members)
+    tokens = {holder: take(holder, TTL_MS) for holder in (client, reader)}
+    dead, revoked = (site.user("client", name, with_leases(theirs), members) for name in ("dead", "revoked"))
+    ended = {holder.name: int(take(holder, TTL_MS)[0]) for holder in (dead, revoked)}
+    dead.stop(kill=True)
+    client("revoke", "/locks/revoked", ended["revoked"])
+    for name, fence in ended.items():
+        require(
+            members[1].number("lock", f"/locks/{name}", TTL_MS, WAIT_MS) > fence, "the token did not grow"
+        )
+    require(revoked("held", "/locks/revoked") == ["no"], "the lock has two holders")
+    check_held(tokens, members[1])  # These leases are older, so only renewals can have kept them.
+
+
+def users_follow_a_restore(site, old, new):
+    """The new version restores an old backup, and running clients and readers follow the successor."""
+    member = site.cluster("member", [old])[1]
+    users = lease_users(site, (old, new), [1])
+    member("put", "/shop/kept", 1)
+    users[0]("backup", site.path("backup"))
+    for user in users:
+        user("put", "/shop/lost", 1)
+    restore(site, member, new)("put", "/shop/new", 1)
+    for user in users:
+        eventually(lambda u=user: keys(u, "/shop/") == ["/shop/kept", "/shop/new"], f"{user} follows")

@@ -16,6 +16,7 @@ import custom_transport
 import early_commit
 import leases
 import members
+import node_fleet
 import partitions
 import readers
 import safe_changes
@@ -29,10 +30,10 @@ UPGRADES = (
     members.rolling_upgrade_and_downgrade,
     partitions.rolling_upgrade_and_downgrade,
     custom_transport.rolling_upgrade_and_downgrade,
-    members.client_lock_survives_upgrade,
 )
 # These start with a release that has no leases for clients, no timelines and no catalogs.
 BEFORE_LEASES = (
+    members.client_lock_survives_upgrade,
     leases.downgrade_after_leases,
     leases.leases_begin_after_upgrade,
     leases.restore_under_old_users,
@@ -40,6 +41,14 @@ BEFORE_LEASES = (
     safe_changes.old_users_of_a_raised_format,
     config_space.under_an_old_leader,
     config_space.downgrade_until_the_format_is_raised,
+)
+# These start with release 0.3.0 or later, which has all three.
+SINCE_LEASES = (
+    node_fleet.rolling_upgrade_and_downgrade,
+    node_fleet.rollout_survives_upgrade_and_downgrade,
+    leases.rolling_upgrade_and_downgrade,
+    config_space.rolling_upgrade_and_downgrade,
+    leases.users_follow_a_restore,
 )
 # These run twice, and the versions swap their roles.
 PAIRINGS = (
@@ -49,6 +58,7 @@ PAIRINGS = (
     partitions.join_by_snapshot,
     members.tls,
 )
+PAIRINGS_SINCE_LEASES = (leases.renewal_and_expiry,)
 
 
 def run(directory, name, scenario, builds):
@@ -85,14 +95,14 @@ def main():
     parser.add_argument("only", nargs="*", help="selects scenarios by a part of their names")
     given = parser.parse_args()
     old, new = Build("old", *given.old), Build("new", *given.new)
-    plan = [(scenario, (old, new)) for scenario in UPGRADES]
-    if not leases.with_leases(old):
-        plan += [(scenario, (old, new)) for scenario in BEFORE_LEASES]
-        if given.confmand:
-            daemons = tuple(map(auto_join.Release, ("old", "new"), given.confmand))
-            plan.insert(0, (auto_join.wipe_and_scale_up_during_an_upgrade, daemons))
-            plan.append((early_commit.beside_an_old_member, daemons))
-    plan += [(scenario, builds) for scenario in PAIRINGS for builds in ((old, new), (new, old))]
+    before_0_3 = not leases.with_leases(old)
+    plan = [(scenario, (old, new)) for scenario in UPGRADES + (BEFORE_LEASES if before_0_3 else SINCE_LEASES)]
+    if given.confmand:
+        daemons = tuple(map(auto_join.Release, ("old", "new"), given.confmand, (before_0_3, False)))
+        plan.insert(0, (auto_join.wipe_and_scale_up_during_an_upgrade, daemons))
+        plan.append((early_commit.beside_an_old_member, daemons))
+    pairings = PAIRINGS if before_0_3 else PAIRINGS_SINCE_LEASES + PAIRINGS
+    plan += [(scenario, builds) for scenario in pairings for builds in ((old, new), (new, old))]
 
     directory = tempfile.mkdtemp(prefix="confman-mixed-", dir=place())
     with concurrent.futures.ThreadPoolExecutor(given.jobs) as pool:

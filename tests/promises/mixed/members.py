@@ -11,7 +11,7 @@ LARGE = "0123456789" * 60_000  # A value of this size travels in pieces.
 
 
 class Locks:
-    """A member, an old client and a new client each hold a lock. The clients hold theirs at that member."""
+    """A member, an old client and a new client each hold a lock. The clients connect only to that member."""
 
     def __init__(self, site, builds):
         self.site, self.builds, self.holders, self.fences = site, builds, {}, {}

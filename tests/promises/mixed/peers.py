@@ -201,3 +201,8 @@ def lead(members, wanted):
         return set(known.values()) == {wanted}
 
     eventually(leads, f"{members[wanted]} becomes the leader")
+
+
+def there_and_back(old, new):
+    """Returns the restarts that upgrade and downgrade three nodes, as (number, build, whether to kill it)."""
+    return [(number, build, number == 2) for build in (new, old) for number in (1, 2, 3)]

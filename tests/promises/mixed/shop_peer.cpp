@@ -2,12 +2,17 @@
 // otherwise uses only the API of release 0.2.0. It speaks the line protocol of peer.cpp.
 //
 //   shop_peer member|reader NAME=VALUE...       a reader with `listen` is a relay
+//   shop_peer node NAME=VALUE...                a confman::node of 0.3.0, with its own option names
 #include <confman/config_map.hpp>
 #include <confman/reader.hpp>
 #include <confman/setting.hpp>
+#ifdef SHOP_HAS_NODE
+#include <confman/node.hpp>
+#endif
 
 #include <fmt/format.h>
 
+#include <atomic>
 #include <chrono>
 #include <cstdio>
 #include <functional>
@@ -50,19 +55,28 @@ void complete(Options& o, arguments& given) {
     o.process = {.program = "shop", .version = "1.0", .closed = {"/shop/"}};
 }
 
-// "modes" lists every value that the mode has had. "state" has the number of keys and their hash.
-template <class Map>
-int serve(Map& map, confman::any_config_map& data, commands known) {
+struct shop_settings {
   const confman::setting<int> limit{"/shop/limit", 1, {.min = 1, .max = 1000}};
   const confman::setting<std::string> mode{"/shop/mode", "normal"};
   std::mutex mutex;
   std::string modes;
-  const confman::subscription following = mode.follow([&](const std::string& now) {
+  std::atomic<bool> harmed{false};
+  const confman::subscription following = mode.follow([this](const std::string& now) {
     const std::lock_guard lock(mutex);
     modes += now + " ";
+    harmed = now == "harmful";
   });
+};
+
+template <class Map>
+void start(Map& map) {
   check(map.attach(confman::settings::of_process()));
   check(map.start());
+}
+
+// "modes" lists every value that the mode has had. "state" has the number of keys and their hash.
+template <class Map>
+int serve(shop_settings& shop, Map& map, confman::any_config_map& data, commands known) {
   const auto fresh = [&] {
     std::error_code code;
     data.read_barrier(confman::linearizable, code);
@@ -71,10 +85,10 @@ int serve(Map& map, confman::any_config_map& data, commands known) {
   };
   known["ready"] = [&](const words&) { return check(map.wait_until_ready(patience)); };
   known["put"] = [&](const words& w) { return std::to_string(map.put(w.at(0), w.at(1)).revision); };
-  known["limit"] = [&](const words&) { return std::to_string(*limit); };
+  known["limit"] = [&](const words&) { return std::to_string(*shop.limit); };
   known["modes"] = [&](const words&) {
-    const std::lock_guard lock(mutex);
-    return modes;
+    const std::lock_guard lock(shop.mutex);
+    return shop.modes;
   };
   known["state"] = [&](const words&) {
     const confman::map_snapshot now = fresh();
@@ -102,7 +116,18 @@ int serve(Map& map, confman::any_config_map& data, commands known) {
   return 0;
 }
 
-int run_member(arguments& given) {
+commands member_commands(confman::any_config_map& map) {
+  commands known;
+  known["transfer"] = [&](const words& w) { return check(map.transfer_leadership(std::stoull(w.at(0)))); };
+  known["status"] = [&](const words&) { return fmt::format("leader={}", map.status().leader.value()); };
+  known["snapshot"] = [&](const words&) {
+    const auto taken = map.take_snapshot();
+    return taken ? "" : check(taken.error());
+  };
+  return known;
+}
+
+int run_member(shop_settings& shop, arguments& given) {
   confman::options o;
   complete(o, given);
   o.self = std::stoull(given.at("id"));
@@ -112,26 +137,40 @@ int run_member(arguments& given) {
   o.election_timeout = 1s;
   o.segment_bytes = 4 << 20;
   confman::config_map map(o);
-  commands known;
-  known["transfer"] = [&](const words& w) { return check(map.transfer_leadership(std::stoull(w.at(0)))); };
-  known["status"] = [&](const words&) { return fmt::format("leader={}", map.status().leader.value()); };
-  known["snapshot"] = [&](const words&) {
-    const auto taken = map.take_snapshot();
-    return taken ? "" : check(taken.error());
-  };
-  return serve(map, map, known);
+  start(map);
+  return serve(shop, map, map, member_commands(map));
 }
 
-int run_reader(arguments& given) {
+int run_reader(shop_settings& shop, arguments& given) {
   confman::reader_options o;
   complete(o, given);
   o.addresses = split(given.at("addresses"));
   o.listen = given["listen"];
   o.start_timeout = patience;
   confman::reader reader(o);
-  return serve(reader, reader.as_map(),
+  start(reader);
+  return serve(shop, reader, reader.as_map(),
                {{"status", [&](const words&) { return "source=" + reader.status().source; }}});
 }
+
+#ifdef SHOP_HAS_NODE
+// The node does not wait for its cluster, because a scenario starts the members one after another.
+int run_node(shop_settings& shop, arguments& given) {
+  given.insert({{"ready-timeout", "0s"},
+                {"election-ms", "1000"},
+                {"request-timeout-ms", "30000"},
+                {"timeout", "30s"},
+                {"time-percent", "100"},
+                {"busy-time-percent", "100"},
+                {"log-level", "info"}});
+  const confman::process_options process{
+      .program = "shop", .version = "1.0", .closed = {"/shop/"}, .health = [&] {
+        return shop.harmed ? "the mode does harm" : "";
+      }};
+  const confman::node node(confman::option_sources{.process = process, .defaults = given});
+  return serve(shop, node.map(), node.map(), member_commands(node.map()));
+}
+#endif
 
 }  // namespace
 
@@ -141,7 +180,11 @@ int main(int argc, char** argv) try {
   for (const std::string& word : given)
     if (const std::size_t at = word.find('='); at != std::string::npos)
       named[word.substr(0, at)] = word.substr(at + 1);
-  return given.at(0) == "member" ? run_member(named) : run_reader(named);
+  shop_settings shop;
+#ifdef SHOP_HAS_NODE
+  if (given.at(0) == "node") return run_node(shop, named);
+#endif
+  return given.at(0) == "member" ? run_member(shop, named) : run_reader(shop, named);
 } catch (const std::exception& failed) {
   std::cout << "error fatal " << failed.what() << '\n';
   return 1;

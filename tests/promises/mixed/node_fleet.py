@@ -1,0 +1,120 @@
+"""These scenarios mix the versions of confman::node processes, which validate changes and roll them out."""
+
+import shutil
+
+from peers import equal, eventually, lead, require, there_and_back
+from safe_changes import shop
+
+
+class Fleet:
+    """Three members begin with the old version. Each version also has a reader and a command line."""
+
+    def __init__(self, site, old, new):
+        listed = ",".join(site.address(i) for i in (1, 2, 3))
+        self.members = {
+            i: site.peer("node", f"member{i}", id=i, members=listed).start(shop(old)) for i in (1, 2, 3)
+        }
+        for member in self.members.values():
+            member.ready()
+        self.readers, self.shells = {}, {}
+        for build in (old, new):
+            reader = site.peer("node", f"reader-{build.name}", address=listed, labels=f"side={build.name}")
+            self.readers[build.name] = reader.start(shop(build)).ready()
+            self.shells[build.name] = site.command_line(build, self.members)
+        self.everybody = [*self.members.values(), *self.readers.values()]
+        self.all_report()
+
+    def all_report(self):
+        for confman in self.shells.values():
+            eventually(lambda c=confman: c("fleet", "--json").json()["live"] == 5, "five processes report")
+
+    def users_of(self, mode):
+        return [peer for peer in self.everybody if peer("modes")[-1] == mode]
+
+    def all_use(self, mode):
+        eventually(lambda: self.users_of(mode) == self.everybody, f"all processes use the mode {mode}")
+
+    def stage(self, side, mode, stages):
+        plan = ("--stages", stages, "--bake", "1h", "--detach", "--json")
+        return self.shells[side]("put", "/shop/mode", mode, *plan).json()["id"]
+
+    def reaches(self, rollout, state):
+        for confman in self.shells.values():
+            eventually(
+                lambda c=confman: c("rollout", rollout, "--json").json()["state"] == state,
+                f"rollout {rollout} is {state}",
+            )
+
+
+def bad_values_are_refused(fleet):
+    for key, value in (("/shop/limit", "9oo"), ("/shop/limt", "9")):
+        for side, confman in fleet.shells.items():
+            confman("put", key, value, code=1).says("/shop/limit")
+            fleet.readers[side].refuses("bad_value", "put", key, value)
+
+
+def rollouts_under_our_leader(fleet, ours, theirs):
+    """Both followers have their version, so the leader must judge reports of that version."""
+    fleet.all_report()
+    good = f"good-{ours}"
+    fleet.shells[theirs]("put", "/shop/mode", good, "--stages", "1,100%", "--bake", "1s")
+    fleet.all_use(good)
+
+    before = {peer: peer("modes") for peer in fleet.everybody}
+    fleet.reaches(fleet.stage(ours, "harmful", f"side={theirs},100%"), "rolled_back")
+    fleet.all_use(good)
+    equal([peer.name for peer in before if peer("modes") != before[peer]], [f"reader-{theirs}"])
+
+    rollout = fleet.stage(theirs, "wide", "4,100%")
+    eventually(lambda: len(fleet.users_of("wide")) >= 3, "the stage reaches both readers and a voter")
+    for member in fleet.members.values():
+        equal(member.entries("list", "/shop/mode")["/shop/mode"].value, good)
+    require(len(fleet.users_of("wide")) == 3, "the stage has reached a majority of the voters")
+    fleet.shells[ours]("rollout", "abort", rollout)
+    fleet.all_use(good)
+
+
+def rolling_upgrade_and_downgrade(site, old, new):
+    fleet, revisions = Fleet(site, old, new), []
+    for limit, (number, build, kill) in enumerate(there_and_back(old, new), 2):
+        member, theirs = fleet.members[number], "old" if build is new else "new"
+        if not kill:
+            member("snapshot")
+        member.restart(shop(build), kill)
+        lead(fleet.members, number)
+        bad_values_are_refused(fleet)
+        revisions.append(fleet.shells[theirs].put("/shop/limit", str(limit)))
+        for peer in fleet.everybody:
+            eventually(lambda p=peer, n=limit: p.number("limit") == n, f"{peer} has the new limit")
+        history = fleet.shells[theirs]("history", "/shop/limit", "--json", "-a", site.address(number)).json()
+        equal([change["revision"] for change in history["changes"]], revisions)
+        if number == 1:
+            rollouts_under_our_leader(fleet, build.name, theirs)
+
+    # Each reader opens the state that the other version has saved, and a wiped member joins by itself.
+    fleet.readers["old"].restart(shop(new))
+    fleet.readers["new"].restart(shop(old))
+    fleet.members[1].stop()
+    shutil.rmtree(fleet.members[1].options["directory"])
+    fleet.members[1].start(shop(new)).ready()
+    lead(fleet.members, 1)
+    equal(len({tuple(peer("state")) for peer in fleet.everybody}), 1)
+
+
+def rollout_survives_upgrade_and_downgrade(site, old, new):
+    """Each version continues and promotes a rollout that a leader of the other one has started."""
+    fleet = Fleet(site, old, new)
+    canaries = list(fleet.readers.values())
+    for first, second in ((old, new), (new, old)):
+        mode = f"from-{first.name}"
+        rollout = fleet.stage(first.name, mode, "2,100%")
+        eventually(lambda m=mode: fleet.users_of(m) == canaries, "the readers take the candidate")
+        for number, member in fleet.members.items():
+            member("snapshot")
+            member.restart(shop(second))
+            lead(fleet.members, number)
+            fleet.reaches(rollout, "running")
+            eventually(lambda m=mode: fleet.users_of(m) == canaries, "only the readers have the candidate")
+        fleet.all_report()
+        fleet.shells[second.name]("rollout", "promote", rollout)
+        fleet.all_use(mode)
