@@ -1,12 +1,19 @@
 #!/usr/bin/env python3
-"""Follows README.md and the tutorial as a user would, with an installed confman.
+"""Follows the transcripts of README.md and the manual as a user would, with an installed confman.
 
     tests/tutorial.py PREFIX DIRECTORY [PAGE...]
 
 A block after <!-- file: NAME --> is saved as NAME in a folder below DIRECTORY. The `$ ` lines of the
 ```console blocks run in one shell. Each must succeed, and must print the lines that follow it, if there are
-any. A command whose output begins with a refusal must exit with 1 instead. In the output
-`...` stands for any text, and a revision stands for any revision.
+any. A command whose output shows a refusal or a rollback must exit with 1 instead. In the output, `...`
+stands for any text, or for any lines if it is alone. Revisions, ids, times and sizes may differ.
+
+    <!-- files from: PAGE -->   also saves the files of PAGE
+    <!-- run: COMMAND -->       runs a command that the page does not show; see transcripts/setup.bash
+    <!-- numbers vary -->       lets all numbers differ in the output of the next block
+    <!-- from: PAGE -->         marks the next block as a quotation: PAGE must run the same steps
+
+By default, all pages with a `$ ` line are followed. Such a line outside a ```console block fails.
 
 The pages' 127.0.0.1 is replaced by another loopback address, so that a developer's own cluster is not used.
 """
@@ -14,6 +21,7 @@ The pages' 127.0.0.1 is replaced by another loopback address, so that a develope
 import os
 import re
 import select
+import shlex
 import shutil
 import signal
 import socket
@@ -21,15 +29,25 @@ import subprocess
 import sys
 import time
 import zlib
+from pathlib import Path
 
-PAGES = ['README.md', 'docs/start/tutorial.md']
+ROOT = Path(__file__).resolve().parents[1]
 PORTS = [7401, 7402, 7403]
 FILE = re.compile(r'^<!-- file: (\S+) -->\n```\w*\n(.*?)^```$', re.MULTILINE | re.DOTALL)
-CONSOLE = re.compile(r'^```console\n(.*?)^```$', re.MULTILINE | re.DOTALL)
+FILES_FROM = re.compile(r'^<!-- files from: (\S+) -->$', re.MULTILINE)
+BLOCK = re.compile(
+    r'^<!-- run: ([^\n]+) -->$|^(?:<!-- (?:from: (\S+)|(numbers vary)) -->\n)?```console\n(.*?)^```$',
+    re.MULTILINE | re.DOTALL,
+)
 STEP = re.compile(r'^\$ (.*)\n((?:(?!\$ ).*\n)*)', re.MULTILINE)
-REVISION = re.compile(r'(?<=^revision )\d+|^\d+(?=  )', re.MULTILINE)  # also the first column of a table
-BUILDS = re.compile(r'(cmake|g\+\+) ')
-READS = re.compile(r'(cat|tail|grep|confman (check|history)) ')
+VARIES = re.compile(
+    r'(?<=^revision )\d+|(?<=rollout )\d+|^\d+(?=  )'  # The first column of a table is a revision, too.
+    r'|\b[0-9a-f]{16}\b|\b[\d-]{10}T[\d:]{8}Z|\b[\d.]+ ?(?:[KM]i)?B\b',
+    re.MULTILINE,
+)
+FAILS = re.compile(r'^confman: (refused|rollout \d+ rolled back)', re.MULTILINE)
+BUILDS = re.compile(r'(cmake|g\+\+|compile\w*)( |$)')
+READS = re.compile(r'(cat|tail|grep|confman (check|history|leases|status))\b')
 BUILD_SECONDS = 900  # The stage runs at the lowest priority, concurrently with other tests.
 STEP_SECONDS = 120
 NOT_APPLIED = 3  # This exit code of the command line says that a retry is safe.
@@ -73,21 +91,25 @@ class Shell:
         self.process.wait()
 
 
-def matches(expected, output):
+def matches(expected, output, numbers_vary):
     def normal(text):
-        text = REVISION.sub('N', text)
-        return [' '.join(line.split()) for line in text.strip().splitlines()]
+        text = VARIES.sub('N', text)
+        text = re.sub(r'\d+', 'N', text) if numbers_vary else text
+        return [' '.join(line.split()) + '\n' for line in text.strip().splitlines()]
 
-    pattern = '\n'.join(re.escape(line).replace(re.escape('...'), '.+') for line in normal(expected))
-    return not expected or re.fullmatch(pattern, '\n'.join(normal(output)))
+    pattern = ''.join(
+        r'(?:.*\n)*' if line == '...\n' else re.escape(line).replace(re.escape('...'), '.+')
+        for line in normal(expected)
+    )
+    return not expected or re.fullmatch(pattern, ''.join(normal(output)))
 
 
-def run_step(shell, command, expected):
+def run_step(shell, command, expected, numbers_vary):
     """Waits for the servers where a person would, by repeating a command that has changed nothing."""
     deadline = time.monotonic() + STEP_SECONDS
     while True:
         status, output = shell.run(command, BUILD_SECONDS if BUILDS.match(command) else STEP_SECONDS)
-        if status == int(expected.startswith('confman: refused')) and matches(expected, output):
+        if status == bool(FAILS.search(expected)) and matches(expected, output, numbers_vary):
             print(f'$ {command}\n{output}', end='', flush=True)
             return
         repeatable = READS.match(command) or (command.startswith('confman ') and status == NOT_APPLIED)
@@ -125,24 +147,58 @@ def environment_for(prefix, address):
     return environment
 
 
+def read(page):
+    return (ROOT / page).read_text(encoding='utf-8')
+
+
+def pages_with_transcripts():
+    paths = [ROOT / 'README.md', *sorted(ROOT.glob('docs/**/*.md')), *sorted(ROOT.glob('examples/**/*.md'))]
+    return [str(path.relative_to(ROOT)) for path in paths if STEP.search(read(path))]
+
+
+def steps_of(text):
+    """Returns (command, output, whether numbers vary) for each step that runs."""
+    steps = []
+    for hidden, source, numbers_vary, block in BLOCK.findall(text):
+        if hidden:
+            steps.append((hidden, '', False))
+        elif not source:
+            steps += [(*step, bool(numbers_vary)) for step in STEP.findall(block)]
+    return steps
+
+
+def check_steps_that_do_not_run(text):
+    if stray := STEP.search(BLOCK.sub('', text)):
+        raise Failure(f'$ {stray[1]}\nis never run; put it into a ```console block')
+    for _, source, _, block in BLOCK.findall(text):
+        for step in STEP.findall(block) if source else ():
+            if step not in [original[:2] for original in steps_of(read(source))]:
+                raise Failure(f'$ {step[0]}\ndoes not run with this output in {source}')
+
+
 def follow(page, prefix, directory):
     shutil.rmtree(directory, ignore_errors=True)
     os.makedirs(directory)
     address = free_address(directory)
-    with open(page, encoding='utf-8') as file:
-        text = file.read().replace('127.0.0.1', address)
+    text = read(page)
+    check_steps_that_do_not_run(text)
+    text += ''.join(
+        file[0] + '\n' for other in FILES_FROM.findall(text) for file in FILE.finditer(read(other))
+    )
+    text = text.replace('127.0.0.1', address)
     text = text.replace('--confman-dev', f'--confman-dev --confman-listen {address}:{PORTS[0]}')
     files = FILE.findall(text)
-    steps = [step for block in CONSOLE.findall(text) for step in STEP.findall(block)]
-    if not files or not any(expected for _, expected in steps):
+    steps = steps_of(text)
+    if not files or not any(expected for _, expected, _ in steps):
         raise Failure('the page has no program, or no command with output')
     for name, content in files:
         with open(os.path.join(directory, name), 'w', encoding='utf-8') as file:
             file.write(content)
     shell = Shell(directory, environment_for(prefix, address))
     try:
-        for command, expected in steps:
-            run_step(shell, command, expected)
+        shell.run(shlex.join(['source', str(ROOT / 'tests/transcripts/setup.bash')]), STEP_SECONDS)
+        for step in steps:
+            run_step(shell, *step)
     finally:
         shell.close()
 
@@ -151,13 +207,12 @@ def main():
     if len(sys.argv) < 3:
         sys.exit(__doc__)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # The `finally` above then stops the servers.
-    root = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
     prefix, work = map(os.path.abspath, sys.argv[1:3])
-    pages, failed = sys.argv[3:] or PAGES, 0
+    pages, failed = sys.argv[3:] or pages_with_transcripts(), 0
     for page in pages:
         directory = os.path.join(work, os.path.splitext(os.path.basename(page))[0])
         try:
-            follow(os.path.join(root, page), prefix, directory)
+            follow(page, prefix, directory)
         except Failure as failure:
             failed += 1
             print(f'error: {page}: {failure}\nThe files are in {directory}.')
