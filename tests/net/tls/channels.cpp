@@ -18,6 +18,11 @@ struct channel_end {
   failure error{};
   bool open = false;
 
+  // A certificate can expire between two calls, so a write may be the first call that fails.
+  void write(std::string_view plain, std::string& to_other) {
+    if (failure refused = channel->write(plain, to_other)) error = std::move(refused);
+  }
+
   // Goes on with the handshake, or reads.
   std::string step(std::string& to_other) {
     std::string plain(1 << 16, '\0');
@@ -45,9 +50,9 @@ struct channel_pair {
   }
   // Whether a word gets there, and one back.
   bool talk() {
-    (void)caller.channel->write("there", called.inbox);
+    caller.write("there", called.inbox);
     const bool there = called.step(caller.inbox) == "there";
-    (void)called.channel->write("back", caller.inbox);
+    called.write("back", caller.inbox);
     return caller.step(called.inbox) == "back" && there;
   }
   channel_end caller, called;
