@@ -443,10 +443,7 @@ std::string help_text(const command_usage* command) {
       fmt::format("confman {}: {}\n\nUsage: confman {} {}{}[FLAGS]\n", command->name, command->summary,
                   command->name, command->arguments, command->arguments.empty() ? "" : " ");
   if (!command->details.empty()) text += fmt::format("\n{}\n", command->details);
-  // Scripts that read the help of 0.2.0 expect "Commands:" only in the overview and for `members`.
-  if (!commands_below(command->name).empty())
-    text +=
-        (command->name == "members" ? "\nCommands:\n" : "\nSubcommands:\n") + commands_help(command->name);
+  if (!commands_below(command->name).empty()) text += "\nCommands:\n" + commands_help(command->name);
   if (!command->flags.empty()) text += "\nFlags:\n" + flags_help(flags_named(command->flags));
   if (command->writes) text += "\nFlags for declared settings:\n" + flags_help(flags_for_writes());
   text += "\nFlags of all commands:\n" + flags_help(flags_named(common_flags)) + "\nExamples:\n";

@@ -153,10 +153,11 @@ TEST_CASE("cli: a mistake gets a sentence that says what to type") {
     check_has(refusal_of({"ls", "-a", address}), "HOST:PORT");
 }
 
-TEST_CASE("cli: the heading Commands stands only where 0.2.0 had it") {
+TEST_CASE("cli: every list of commands has the heading Commands") {
   check_has(help_text(nullptr), "\nCommands:\n");
   for (const command_usage& command : all_commands())
-    CHECK((help_text(&command).find("\nCommands:\n") != std::string::npos) == (command.name == "members"));
+    CHECK((help_text(&command).find("\nCommands:\n") != std::string::npos) ==
+          !commands_below(command.name).empty());
 }
 
 TEST_CASE("cli: every command has help, and its examples are accepted") {
