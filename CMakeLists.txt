@@ -64,7 +64,7 @@ set_target_properties(confman PROPERTIES
 confman_own_target(confman)
 # Otherwise g++ inlines no function of a position-independent library into another one of the same file.
 target_compile_options(confman PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
-set(confman_asio_sources client config_map host_backups host_clients host_node local_cluster lock own_policies
+set(confman_asio_sources client config_map host_backups host_clients host_node local_cluster lock
                          partitioned_client partitioned_map reader_adapter runtime service service_partitions
                          transport)
 list(TRANSFORM confman_asio_sources REPLACE ".+" "${PROJECT_SOURCE_DIR}/src/\\0.cpp")

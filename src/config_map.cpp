@@ -19,7 +19,7 @@ namespace confman {
 
 using namespace detail;
 
-template std::shared_ptr<any_node> detail::make_node(node_plan<tcp_transport, file_storage>&&);
+template std::shared_ptr<any_node> detail::make_node(node_plan<any_transport, any_storage>&&);
 template class basic_config_map<tcp_transport, file_storage>;
 
 }  // namespace confman

@@ -41,7 +41,7 @@ endforeach()
 file(GLOB fleet_tests CONFIGURE_DEPENDS "${root}/tests/fleet/*.cpp")
 file(GLOB fleet_logic CONFIGURE_DEPENDS "${copy}/src/*.cpp")
 list(FILTER fleet_logic EXCLUDE REGEX
-     "/(host_[a-z]*|local_cluster|own_policies|partitioned_[a-z]*|prometheus|restore)\\.cpp$")
+     "/(host_[a-z]*|local_cluster|partitioned_[a-z]*|prometheus|restore)\\.cpp$")
 set(fleet_connections reader_adapter service transport)
 set(fleet_shells client config_map lock runtime)
 foreach(batch fleet_connections fleet_shells)

@@ -38,7 +38,7 @@ struct no_transport {
   void stop() {}
   void send(message&&) {}
 };
-using lone_node = member_node<no_transport, memory_storage>;
+using lone_node = member_node<no_transport, any_storage>;
 
 std::shared_ptr<lone_node> make_node(const asio::any_io_executor& host, const failure& invalid = {}) {
   node_options o;
@@ -53,7 +53,8 @@ std::shared_ptr<lone_node> make_node(const asio::any_io_executor& host, const fa
   o.directory = "/data";
   o.tick = std::chrono::milliseconds(1);
   return std::make_shared<lone_node>(
-      host, std::move(o), [](const asio::any_io_executor&) { return std::make_unique<no_transport>(); });
+      host, std::move(o), [](const asio::any_io_executor&) { return std::make_unique<no_transport>(); },
+      any_traits_of<memory_storage>());
 }
 
 std::error_code put_into(detail::any_node& member, std::string_view key) {

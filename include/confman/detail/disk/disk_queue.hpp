@@ -28,6 +28,7 @@
 #include "confman/detail/transport/quiet_thread.hpp"
 #include "confman/error.hpp"
 #include "confman/storage/file_system.hpp"
+#include "confman/storage/log.hpp"
 
 namespace confman::detail {
 
@@ -305,15 +306,25 @@ class disk_queue {
   ~disk_queue() { close(); }
 
  private:
-  static constexpr bool preallocates = requires(Storage & s) { s.prepare_beside(); };
+  // Returns the object whose segments a second thread prepares, or null if the storage has no segments.
+  [[nodiscard]] static auto* segments_of(Storage& storage) noexcept {
+    if constexpr (requires { storage.built_in_log(); })
+      return storage.built_in_log();
+    else
+      return &storage;
+  }
+  using segments = std::remove_pointer_t<decltype(segments_of(std::declval<Storage&>()))>;
+  static constexpr bool preallocates = requires(segments & s) { s.prepare_beside(); };
   struct no_preallocator {};
-  using preallocator = std::conditional_t<preallocates, segment_preallocator<Storage>, no_preallocator>;
+  using preallocator = std::conditional_t<preallocates, segment_preallocator<segments>, no_preallocator>;
 
   void start_preallocator() {
     if constexpr (preallocates) {
-      storage_->prepare_beside();
+      segments* const own = segments_of(*storage_);
+      if (!own) return;
+      own->prepare_beside();
       preallocator_ = std::make_unique<preallocator>(
-          *storage_, [this](const failure& what, bool fatal) { notify(what, fatal); });
+          *own, [this](const failure& what, bool fatal) { notify(what, fatal); });
     }
   }
 
@@ -378,10 +389,11 @@ class disk_queue {
     if (!storage_) return failure(errc::stopped);
     failure error = caught("to write to the log", [&] { return append_and_sync(batch); });
     if constexpr (preallocates) {
-      if (preallocator_) preallocator_->wrote();
+      if (!preallocator_) return error;
+      preallocator_->wrote();
       // If the directory is gone, any step can fail, so the lost directory is reported as the cause.
       if (error)
-        if (failure lost = storage_->check_place()) return lost;
+        if (failure lost = segments_of(*storage_)->check_place()) return lost;
     }
     return error;
   }

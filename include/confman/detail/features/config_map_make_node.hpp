@@ -1,13 +1,11 @@
 // Defines make_node(), and so includes the whole implementation of a member.
 #pragma once
 
-#include <concepts>
 #include <memory>
 #include <utility>
 
 #include "confman/detail/features/config_map_node.hpp"
 #include "confman/detail/node/member/member_node.hpp"
-#include "confman/detail/storage/log_traits.hpp"
 
 namespace confman::detail {
 
@@ -18,12 +16,8 @@ template <class Transport, class Storage>
 std::shared_ptr<any_node> make_node(node_plan<Transport, Storage>&& plan) {
   node_options o = translate(plan.o);
   o.own_callbacks = plan.own_callbacks;
-  if constexpr (std::same_as<Storage, file_storage>)
-    return std::make_shared<member_node<Transport, log<native_file_system>>>(
-        std::move(plan.application), std::move(o), std::move(plan.make_transport));
-  else
-    return std::make_shared<member_node<Transport, Storage>>(
-        std::move(plan.application), std::move(o), std::move(plan.make_transport), std::move(plan.storage));
+  return std::make_shared<member_node<Transport, Storage>>(
+      std::move(plan.application), std::move(o), std::move(plan.make_transport), std::move(plan.storage));
 }
 
 }  // namespace confman::detail

@@ -1,7 +1,6 @@
 // Defines the constructors of basic_config_map, which create the node behind a map.
 #pragma once
 
-#include <concepts>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -29,23 +28,19 @@ struct node_plan {
   storage_traits<Storage> storage;
 };
 
-// Creates a member's node. config_map_make_node.hpp defines it. The library compiles three instances: one for
-// TCP with files, and two for type-erased policies, whose storage either blocks or does not.
+// Creates a member's node. config_map_make_node.hpp defines it. The library compiles one instance, for
+// type-erased policies, so that a program contains one copy of the member.
 template <class Transport, class Storage>
 [[nodiscard]] std::shared_ptr<any_node> make_node(node_plan<Transport, Storage>&& plan);
 
 template <class Transport, class Storage>
 [[nodiscard]] std::shared_ptr<any_node> make_node_of(asio::any_io_executor application, const options& o,
                                                      bool own_callbacks, transport_maker<Transport> make) {
-  if constexpr (std::same_as<Transport, tcp_transport> && std::same_as<Storage, file_storage>) {
-    return make_node<Transport, Storage>({std::move(application), o, own_callbacks, std::move(make), {}});
-  } else {
-    const auto behind = [make = std::move(make)](asio::any_io_executor queue) {
-      return std::make_unique<transport_behind<Transport>>(make(std::move(queue)));
-    };
-    return make_node<any_transport, any_storage<storage_traits<Storage>::blocks>>(
-        {std::move(application), o, own_callbacks, behind, any_traits_of<Storage>()});
-  }
+  const auto behind = [make = std::move(make)](asio::any_io_executor queue) {
+    return std::make_unique<transport_behind<Transport>>(make(std::move(queue)));
+  };
+  return make_node<any_transport, any_storage>(
+      {std::move(application), o, own_callbacks, behind, any_traits_of<Storage>()});
 }
 
 // Replaces a custom transport when options.tls is set, because that transport would silently use plain text.

@@ -244,7 +244,7 @@ class group_node : public Base, protected request_receiver, private upload_port 
   // founder's metadata is durable before its first vote. Only the snapshot thread may use a custom file
   // system, so it stores the metadata in that case.
   template <class FileSystem>
-  void store_metadata(FileSystem& files) {
+  void store_metadata(FileSystem& files, bool native) {
     auto store = [this, &files, bytes = encode_metadata(metadata_, incarnation_)] {
       return caught("to store the cluster's metadata",
                     [&] { return detail::store_metadata(files, options_.directory, bytes); });
@@ -256,7 +256,7 @@ class group_node : public Base, protected request_receiver, private upload_port 
       node().raft()->storage_failed(error);
       node().runtime_.pump();
     };
-    if constexpr (std::is_same_v<FileSystem, native_file_system>)
+    if (native)
       node().runtime_.disk().run_latest(this->queue(), std::move(store), done);
     else
       (void)node().runtime_.snapshot_thread().run(this->queue(), std::move(store), done);

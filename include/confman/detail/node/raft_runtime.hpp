@@ -92,7 +92,7 @@ class maintenance_timer {
 //   publish()           updates the status and the readiness after that work.
 //   continue_leaving()  takes the next step of a graceful shutdown.
 //   is_member(id)       returns whether a peer is in the current configuration.
-//   maintains_disk      is a constant that is true if the storage needs maintenance while it is idle.
+//   maintains_disk()    returns whether the storage needs maintenance while it is idle.
 //
 // Thread safety: any thread may call enqueue() and the functions that the returned objects allow. Everything
 // else runs on the Raft thread.
@@ -210,7 +210,7 @@ class raft_runtime {
       detail::remove_peer(*transport_, peer);
       return true;
     });
-    if constexpr (Owner::maintains_disk) maintain_disk(passed);
+    if (owner_.maintains_disk()) maintain_disk(passed);
   }
 
   // Lets the machine act on its inputs, sends its messages, and schedules the next wake-up.
@@ -239,7 +239,7 @@ class raft_runtime {
 
   // The owner calls this before each disk write.
   void note_write() noexcept {
-    if constexpr (Owner::maintains_disk) maintenance_.wrote();
+    if (owner_.maintains_disk()) maintenance_.wrote();
   }
   // The owner calls this instead of pump() after the result of a disk job, because release() may be waiting.
   void after_disk_job() { base().state_ == state::stopping ? base().finish_stop() : pump(); }

@@ -120,8 +120,7 @@ class file_system_behind final : public any_file_system {
   const std::shared_ptr<FileSystem> own_;
 };
 
-// A type-erased storage, as the concept `storage` specifies it. `Blocks` is storage_traits::blocks.
-template <bool Blocks>
+// A type-erased storage, as the concept `storage` specifies it.
 class any_storage {
  public:
   any_storage() = default;
@@ -137,26 +136,29 @@ class any_storage {
   [[nodiscard]] virtual result<bool> maintain() = 0;
   // Returns the log's size for the metrics, or 0 if the wrapped storage lacks this function.
   [[nodiscard]] virtual std::uint64_t stored_bytes() = 0;
+  // Returns the built-in log, whose segments a second thread prepares, or null for any other storage.
+  [[nodiscard]] virtual log<native_file_system>* built_in_log() noexcept { return nullptr; }
 };
 
 }  // namespace detail
 
 // Each node has its own instance of these traits, which holds the functions of the wrapped type.
-template <bool Blocks>
-struct storage_traits<detail::any_storage<Blocks>> {
-  static constexpr bool blocks = Blocks;
+template <>
+struct storage_traits<detail::any_storage> {
   using file_system = detail::any_file_system;
-  using opening = result<std::unique_ptr<detail::any_storage<Blocks>>>(const std::string& directory,
-                                                                       const log_options&, recovered_log&);
+  using opening = result<std::unique_ptr<detail::any_storage>>(const std::string& directory,
+                                                               const log_options&, recovered_log&);
 
   std::function<std::shared_ptr<file_system>()> make_file_system;
   std::function<opening> open;
+  bool blocks = true;
+  bool built_in = false;  // The storage is file_storage, so its files are in a real directory.
 };
 
 namespace detail {
 
-template <class Storage, bool Blocks>
-class storage_behind final : public any_storage<Blocks> {
+template <class Storage>
+class storage_behind final : public any_storage {
  public:
   explicit storage_behind(std::unique_ptr<Storage> own) : own_(std::move(own)) {}
 
@@ -178,38 +180,48 @@ class storage_behind final : public any_storage<Blocks> {
     else
       return 0;
   }
+  [[nodiscard]] log<native_file_system>* built_in_log() noexcept override {
+    if constexpr (std::is_same_v<Storage, log<native_file_system>>)
+      return own_.get();
+    else
+      return nullptr;
+  }
 
  private:
   std::unique_ptr<Storage> own_;
 };
 
 // Wraps the functions of storage_traits<Storage> in type-erased traits.
-template <class Storage, bool Blocks>
-[[nodiscard]] storage_traits<any_storage<Blocks>> make_any_traits() {
+template <class Storage>
+[[nodiscard]] storage_traits<any_storage> make_any_traits() {
   using traits = storage_traits<Storage>;
   using file_system = file_system_behind<typename traits::file_system>;
-  return {[]() -> std::shared_ptr<any_file_system> {
-            return std::make_shared<file_system>(traits::make_file_system());
-          },
-          [](const std::string& directory, const log_options& options,
-             recovered_log& recovered) -> result<std::unique_ptr<any_storage<Blocks>>> {
-            result<std::unique_ptr<Storage>> opened = traits::open(directory, options, recovered);
-            if (!opened) return opened.error();
-            return std::unique_ptr<any_storage<Blocks>>(
-                std::make_unique<storage_behind<Storage, Blocks>>(*std::move(opened)));
-          }};
+  return {
+      []() -> std::shared_ptr<any_file_system> {
+        return std::make_shared<file_system>(traits::make_file_system());
+      },
+      [](const std::string& directory, const log_options& options,
+         recovered_log& recovered) -> result<std::unique_ptr<any_storage>> {
+        result<std::unique_ptr<Storage>> opened = traits::open(directory, options, recovered);
+        if (!opened) return opened.error();
+        return std::unique_ptr<any_storage>(std::make_unique<storage_behind<Storage>>(*std::move(opened)));
+      },
+      traits::blocks, std::is_same_v<Storage, log<native_file_system>>};
 }
 
-// The library compiles this, so that users of memory_storage need not. It is not a specialisation of the
+// The library compiles these, so that users of its storages need not. They are not specialisations of the
 // template below, because g++ and clang give such a specialisation different symbol names.
-[[nodiscard]] CONFMAN_DECL storage_traits<any_storage<false>> any_traits_of_memory_storage();
+[[nodiscard]] CONFMAN_DECL storage_traits<any_storage> any_traits_of_file_storage();
+[[nodiscard]] CONFMAN_DECL storage_traits<any_storage> any_traits_of_memory_storage();
 
 template <class Storage>
-[[nodiscard]] storage_traits<any_storage<storage_traits<Storage>::blocks>> any_traits_of() {
-  if constexpr (std::is_same_v<Storage, memory_storage>)
+[[nodiscard]] storage_traits<any_storage> any_traits_of() {
+  if constexpr (std::is_same_v<Storage, file_storage>)
+    return any_traits_of_file_storage();
+  else if constexpr (std::is_same_v<Storage, memory_storage>)
     return any_traits_of_memory_storage();
   else
-    return make_any_traits<Storage, storage_traits<Storage>::blocks>();
+    return make_any_traits<Storage>();
 }
 
 }  // namespace detail

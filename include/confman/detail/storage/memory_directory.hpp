@@ -24,14 +24,14 @@ class memory_directory final : public any_file_system {
   explicit memory_directory(std::string path) : path_(std::move(path)) {}
 
   // Returns the storage of a member that runs on `directory`.
-  [[nodiscard]] static storage_traits<any_storage<true>> traits(
+  [[nodiscard]] static storage_traits<any_storage> traits(
       const std::shared_ptr<memory_directory>& directory) {
     return {[directory]() -> std::shared_ptr<any_file_system> { return directory; },
             [directory](const std::string&, const log_options& options,
-                        recovered_log& recovered) -> result<std::unique_ptr<any_storage<true>>> {
+                        recovered_log& recovered) -> result<std::unique_ptr<any_storage>> {
               if (!directory->incarnation_) directory->incarnation_ = options.fresh_incarnation;
               recovered = directory->log_.recover(options.cluster, directory->incarnation_);
-              return std::unique_ptr<any_storage<true>>(std::make_unique<open_log>(directory));
+              return std::unique_ptr<any_storage>(std::make_unique<open_log>(directory));
             }};
   }
 
@@ -66,7 +66,7 @@ class memory_directory final : public any_file_system {
   failure sync_gently(file& f) override { return of(f).system->sync_gently(of(f).own); }
 
  private:
-  class open_log final : public any_storage<true> {
+  class open_log final : public any_storage {
    public:
     explicit open_log(std::shared_ptr<memory_directory> directory) : directory_(std::move(directory)) {}
 

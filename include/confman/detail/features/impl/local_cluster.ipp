@@ -88,7 +88,7 @@ CONFMAN_DECL local_map::local_map(std::shared_ptr<detail::local_machine> machine
     return std::make_unique<detail::transport_behind<tcp_transport>>(
         std::make_unique<tcp_transport>(std::move(queue), tcp));
   };
-  live_as_member(detail::make_node<detail::any_transport, detail::any_storage<true>>(
+  live_as_member(detail::make_node<detail::any_transport, detail::any_storage>(
       {own_executor(), given_options(), true, make_transport,
        detail::memory_directory::traits(machine_->data)}));
 }

@@ -67,7 +67,7 @@ class host_node final : public group_node<host_node, any_host_node>, private hos
   friend runtime;
   friend group_node;
   using group_node::send;
-  static constexpr bool maintains_disk = true;
+  [[nodiscard]] static bool maintains_disk() noexcept { return true; }
 
   struct leadership {
     confman::role role = confman::role::follower;

@@ -7,7 +7,6 @@
 #include <asio/steady_timer.hpp>
 #include <atomic>
 #include <chrono>
-#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -35,19 +34,20 @@
 #include "confman/detail/node/node_options.hpp"
 #include "confman/detail/node/raft_runtime.hpp"
 #include "confman/detail/node/setup_warnings.hpp"
-#include "confman/storage/storage_traits.hpp"
+#include "confman/detail/storage/any_storage.hpp"
 
 namespace confman::detail {
 
 // node_base describes the threads and the lifetime. A member has a second, standby thread, which runs the
-// event loop while the first one is blocked in a disk write.
+// event loop while the first one is blocked in a disk write. The traits of `Storage` have the fields of
+// storage_traits<any_storage>.
 template <class Transport, class Storage>
 class member_node final : public group_node<member_node<Transport, Storage>>, private group_owner {
  public:
   using transport_factory = std::function<std::unique_ptr<Transport>(asio::any_io_executor)>;
 
   member_node(asio::any_io_executor callbacks, node_options options, transport_factory make_transport,
-              storage_traits<Storage> storage = {})
+              storage_traits<Storage> storage)
       : base(std::move(callbacks), std::move(options), 2),
         make_transport_(std::move(make_transport)),
         storage_(std::move(storage)) {
@@ -68,7 +68,6 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   using base::active, base::bridge_, base::machine_, base::monitor_, base::options_, base::post, base::queue,
       base::ready_, base::report_failure, base::running, base::self, base::send;
 
-  static constexpr bool maintains_disk = traits::blocks && requires(Storage & s) { s.maintain(); };
   static constexpr std::size_t collect_per_tick = 4096;
 
   // The disk thread fills this in for create_group().
@@ -108,9 +107,9 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     if (!opened) return opened;
     remember_cluster(options_, storage_);
     files_ = storage_.make_file_system();
-    if constexpr (std::same_as<typename traits::file_system, native_file_system>)
+    if (storage_.built_in)
       if (auto warning = warn_of_volatile_directory(options_)) base::report(*std::move(warning));
-    if (traits::blocks && !detail::has_identity_file(*files_, options_.directory))
+    if (storage_.blocks && !detail::has_identity_file(*files_, options_.directory))
       if (auto warning = warn_of_unnamed_custom_storage(options_)) base::report(*std::move(warning));
     recovered_.metadata = detail::load_metadata(*files_, options_.directory, log.incarnation);
     auto store = worker::open(files_, options_.directory, options_.snapshots, cancelled);
@@ -122,7 +121,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
       log.snapshot = (*loaded)->meta;
       recovered_.snapshot = (*loaded)->file;
       // A custom file system has no modification times.
-      if constexpr (std::same_as<typename traits::file_system, native_file_system>)
+      if (storage_.built_in)
         recovered_.snapshot_time = detail::modified_at(snapshots_->store().newest()->path);
       machine_->adopt(std::move((*loaded)->map));
     } else if (log.base.index) {
@@ -208,6 +207,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     return group_->core().members().contains(id) ||
            (!ready_.ready() && options_.group.join.addresses.contains(id));
   }
+  [[nodiscard]] bool maintains_disk() const noexcept { return storage_.blocks; }
   [[nodiscard]] tick_count quiet_ticks() const { return collecting_ ? 1 : group_->quiet_ticks(); }
   [[nodiscard]] std::size_t waiting_writes() const noexcept { return group_->waiting_writes(); }
   void reclaim_memory() {
@@ -223,7 +223,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     monitor_.look_at_queues(*group_);
     runtime_.batching_queue().follow_answers();
     bool more = group_->pump();
-    if constexpr (!traits::blocks) {
+    if (!storage_.blocks) {
       while (written_) {
         group_->persisted(*std::exchange(written_, std::nullopt), std::exchange(write_failure_, {}));
         more = group_->pump() || more;
@@ -352,7 +352,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
 
   void write(write_batch&& batch) override {
     runtime_.note_write();
-    if constexpr (traits::blocks) {
+    if (storage_.blocks) {
       if (should_write_inline(batch)) return write_inline(std::move(batch));
       runtime_.disk().write(queue(), std::move(batch),
                             [this](write_seq seq, const failure& error) { persisted(seq, error); });
@@ -407,7 +407,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
       group_->fetched(what, std::move(entries));
       runtime_.pump();
     };
-    if constexpr (traits::blocks)
+    if (storage_.blocks)
       runtime_.disk().read(queue(), what, std::move(done));
     else
       post([done, entries = runtime_.disk().read_now(what)]() mutable { done(std::move(entries)); });
@@ -466,7 +466,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   void on_metadata(const cluster_metadata& known, bool offers) override {
     if (!base::publish_metadata(known, offers)) return;
     machine_->set_timeline(known.timeline);
-    if constexpr (traits::blocks) base::store_metadata(*files_);
+    if (storage_.blocks) base::store_metadata(*files_, storage_.built_in);
   }
   void on_leases(const lease_view& all) override { base::publish_leases(all); }
 

@@ -83,7 +83,7 @@ CONFMAN_DECL void host_node::update_status() {
 }
 
 CONFMAN_DECL void host_node::on_metadata(const cluster_metadata& known, bool offers) {
-  if (publish_metadata(known, offers)) store_metadata(*files_);
+  if (publish_metadata(known, offers)) store_metadata(*files_, /*native=*/true);
 }
 
 }  // namespace confman::detail
