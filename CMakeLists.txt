@@ -29,7 +29,7 @@ set(CONFMAN_ZSTD "AUTO" CACHE STRING "Snapshots compressed with zstd: AUTO (if i
 set_property(CACHE CONFMAN_ZSTD PROPERTY STRINGS AUTO ON OFF)
 option(CONFMAN_REDUCE_SIZE "Optimise cold code for size, and give each function its own section" ON)
 option(CONFMAN_CCACHE "Compile through ccache where it is installed" OFF)
-option(CONFMAN_LIBRARY_BATCHES "Compile the library in two pieces: less in all, more after a change" OFF)
+option(CONFMAN_LIBRARY_BATCHES "Join the library's units: less time if unoptimised, but more memory" OFF)
 option(CONFMAN_PCH "Compile tests, examples and tools with one precompiled header" OFF)
 option(CONFMAN_OPTIMISE_LOOPS "In an unoptimised build, optimise the code that the tests spend time in" OFF)
 # These two only speed up confman's own tests, and may change in any release.
@@ -40,11 +40,12 @@ set(CONFMAN_SANITIZE "" CACHE STRING "Sanitizers for confman's own build: addres
 include(GNUInstallDirs)
 include(cmake/confman-build.cmake)
 include(cmake/confman-dependencies.cmake)
+include(cmake/confman-size.cmake)
 include(cmake/confman-testing.cmake)
+include(cmake/confman-units.cmake)
 confman_find_dependencies(GLOBAL)
 
 # The compiled library. BUILD_SHARED_LIBS decides between static and shared, except on Windows.
-file(GLOB confman_sources CONFIGURE_DEPENDS src/*.cpp)
 if(WIN32)
   # A DLL and its user would each have their own copy of the headers' static variables, such as the category
   # of errors.
@@ -64,25 +65,16 @@ set_target_properties(confman PROPERTIES
 confman_own_target(confman)
 # Otherwise g++ inlines no function of a position-independent library into another one of the same file.
 target_compile_options(confman PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
-set(confman_asio_sources client config_map host_backups host_clients host_node local_cluster lock
-                         partitioned_client partitioned_map reader_adapter runtime service service_partitions
-                         transport)
-list(TRANSFORM confman_asio_sources REPLACE ".+" "${PROJECT_SOURCE_DIR}/src/\\0.cpp")
+target_compile_options(confman PRIVATE ${confman_sections})
+# A consumer's CMAKE_UNITY_BUILD must not join the units, because the compiler would run out of memory.
+set_target_properties(confman PROPERTIES UNITY_BUILD ${CONFMAN_LIBRARY_BATCHES} UNITY_BUILD_MODE GROUP)
 if(CONFMAN_LIBRARY_BATCHES)
-  # The simulation's suite replaces the core, so that stays apart from the batches.
-  set_target_properties(confman PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
-  set_source_files_properties(${confman_sources} PROPERTIES UNITY_GROUP plain)
-  # One batch of all sources without Asio would take minutes after each change, and leave a core idle.
-  set(confman_partition_sources ${confman_sources})
-  list(FILTER confman_partition_sources INCLUDE REGEX
-       "/(partition_|router|shared_|health|config_space|restore)[^/]*$")
-  set_source_files_properties(${confman_partition_sources} PROPERTIES UNITY_GROUP plain_partitions)
-  set_source_files_properties(${confman_asio_sources} PROPERTIES UNITY_GROUP asio)
-  set_source_files_properties(src/catalog.cpp src/control.cpp src/process.cpp src/rollout.cpp
-                              PROPERTIES UNITY_GROUP changes)
-  set_source_files_properties(src/core.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  confman_batch_units()
+else()
+  # CMake would exclude a source with its own compile options from its batch.
+  set_source_files_properties(${confman_cold_sources} PROPERTIES COMPILE_OPTIONS "${confman_small_code}")
+  set_source_files_properties(${confman_warm_sources} PROPERTIES COMPILE_OPTIONS "${confman_less_inlining}")
 endif()
-include(cmake/confman-size.cmake)
 
 # For tests: no server links them.
 if(CONFMAN_SIM)

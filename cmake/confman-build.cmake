@@ -1,5 +1,14 @@
 # How confman builds its own targets. Nothing here reaches a consumer: no flag is PUBLIC or INTERFACE.
 
+get_property(confman_multi_config GLOBAL PROPERTY GENERATOR_IS_MULTI_CONFIG)
+get_directory_property(confman_inherited_options COMPILE_OPTIONS)
+if(NOT confman_multi_config AND NOT CMAKE_BUILD_TYPE AND
+   NOT " ${CMAKE_CXX_FLAGS} ${confman_inherited_options}" MATCHES "[ ;:][-/]O")
+  message(WARNING "confman is compiled without optimisation, because CMAKE_BUILD_TYPE is empty. It will be "
+                  "several times slower and larger. Configure with -DCMAKE_BUILD_TYPE=Release, or with "
+                  "-DCMAKE_BUILD_TYPE=Debug if you intend this.")
+endif()
+
 if(CONFMAN_CCACHE)
   find_program(CONFMAN_CCACHE_PROGRAM ccache)
   if(CONFMAN_CCACHE_PROGRAM)

@@ -18,6 +18,20 @@ function(_confman_link_iconv)  # include directory...
   endif()
 endfunction()
 
+# The last of these files defines a macro `toml`, so no other may follow it in a batch.
+set(confman_toml_sources document.cpp text.cpp toml_limits.cpp read_toml.cpp)
+list(TRANSFORM confman_toml_sources PREPEND "${PROJECT_SOURCE_DIR}/src/files/")
+
+# The TOML parser is a batch of its own, because confman::node links no other format.
+function(confman_add_toml_parser target)
+  target_sources(${target} PRIVATE ${confman_toml_sources})
+  set_source_files_properties(${confman_toml_sources} TARGET_DIRECTORY ${target} PROPERTIES UNITY_GROUP toml)
+  target_include_directories(${target} SYSTEM PRIVATE "${TOMLPLUSPLUS_INCLUDE_DIR}")
+  if(NOT EXISTS "${TOMLPLUSPLUS_INCLUDE_DIR}/toml++/toml.hpp")
+    target_compile_definitions(${target} PRIVATE CONFMAN_TOML_3_3)
+  endif()
+endfunction()
+
 function(confman_add_files directory)
   set(CONFMAN_RAPIDJSON AUTO)  # OFF is meant for confman::check, which can do without
   confman_find_rapidjson()
@@ -46,6 +60,7 @@ function(confman_add_files directory)
   else()
     list(FILTER sources EXCLUDE REGEX "_windows\\.cpp$")
   endif()
+  list(REMOVE_ITEM sources ${confman_toml_sources})
   add_library(confman_files STATIC ${sources})
   add_library(confman::files ALIAS confman_files)
   target_link_libraries(confman_files PUBLIC confman::confman
@@ -59,16 +74,12 @@ function(confman_add_files directory)
     _confman_link_iconv(${includes})
   endif()
   target_include_directories(confman_files SYSTEM PRIVATE ${includes})
-  if(NOT EXISTS "${TOMLPLUSPLUS_INCLUDE_DIR}/toml++/toml.hpp")
-    set_property(SOURCE "${directory}/read_toml.cpp" APPEND PROPERTY COMPILE_DEFINITIONS CONFMAN_TOML_3_3)
-  endif()
-  set_target_properties(confman_files PROPERTIES EXPORT_NAME files POSITION_INDEPENDENT_CODE ON)
-  if(PROJECT_IS_TOP_LEVEL)
-    # Compiling the common headers once for each file would take most of the time.
-    set_target_properties(confman_files PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 8)
-    # toml_library.hpp has a macro `toml`.
-    set_source_files_properties("${directory}/read_toml.cpp" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-  endif()
+  # Compiling the common headers once for each file would take most of the time.
+  set_target_properties(confman_files PROPERTIES EXPORT_NAME files POSITION_INDEPENDENT_CODE ON
+                                                 UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+  set_source_files_properties(${sources} PROPERTIES UNITY_GROUP formats)
+  confman_add_toml_parser(confman_files)
+  target_compile_options(confman_files PRIVATE ${confman_small_code} ${confman_sections})
   if(CONFMAN_SANITIZE MATCHES "undefined")
     # RapidJSON 1.1 adds to a null pointer where its stack has no room yet.
     target_compile_options(confman_files PRIVATE -fno-sanitize=pointer-overflow)

@@ -19,11 +19,10 @@ if(CONFMAN_FILES)
   target_link_libraries(confman_node PRIVATE confman::files)
   target_compile_definitions(confman_node PRIVATE CONFMAN_NODE_HAS_TOML)
 endif()
-if(PROJECT_IS_TOP_LEVEL)
-  # Compiling the common headers once for each file would take most of the time. confmand links only the
-  # first batch, and so neither a reader nor a local_map.
-  set_target_properties(confman_node PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
-  set_source_files_properties(${confman_node_sources} PROPERTIES UNITY_GROUP options)
-  set_source_files_properties(src/startup/node.cpp src/startup/node_config.cpp PROPERTIES UNITY_GROUP node)
-endif()
+# Compiling the common headers once for each file would take most of the time. confmand links only the first
+# batch, and so neither a reader nor a local_map.
+set_target_properties(confman_node PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+set_source_files_properties(${confman_node_sources} PROPERTIES UNITY_GROUP options)
+set_source_files_properties(src/startup/node.cpp src/startup/node_config.cpp PROPERTIES UNITY_GROUP node)
+target_compile_options(confman_node PRIVATE ${confman_small_code} ${confman_sections})
 confman_own_target(confman_node)

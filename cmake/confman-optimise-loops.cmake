@@ -1,22 +1,12 @@
 # CONFMAN_OPTIMISE_LOOPS: in an unoptimised build, -O1 for the code that the tests run for longer than it
-# takes to optimise. That is the library without its Asio parts, the simulator, the checkers, and
-# confmand's JSON.
+# takes to optimise. That is the simulated units, the simulator, the checkers, and confmand's JSON.
 
 function(confman_optimise_sources target)  # source...
   set_source_files_properties(${ARGN} TARGET_DIRECTORY ${target}
                               PROPERTIES COMPILE_OPTIONS -O1 SKIP_PRECOMPILE_HEADERS ON)
 endfunction()
 
-if(CONFMAN_LIBRARY_BATCHES)
-  # A source with options of its own would leave its batch, so the batch gets them.
-  set(confman_batches "${PROJECT_BINARY_DIR}/CMakeFiles/confman.dir/Unity")
-  confman_optimise_sources(confman src/core.cpp "${confman_batches}/unity_plain_cxx.cxx"
-                           "${confman_batches}/unity_plain_partitions_cxx.cxx")
-else()
-  set(confman_plain_sources ${confman_sources})
-  list(REMOVE_ITEM confman_plain_sources ${confman_asio_sources})
-  confman_optimise_sources(confman ${confman_plain_sources})
-endif()
+confman_optimise_sources(confman ${confman_simulated_sources})
 if(TARGET confmand)
   confman_optimise_sources(confmand "${PROJECT_SOURCE_DIR}/examples/cluster/json.cpp")
 endif()
@@ -41,6 +31,6 @@ foreach(suite IN LISTS confman_suites)
     target_link_options(${suite} PRIVATE "$<TARGET_OBJECTS:confman_checker>")
   endif()
   if("confman::confman" IN_LIST libraries)
-    target_link_options(${suite} PRIVATE "$<FILTER:$<TARGET_OBJECTS:confman>,INCLUDE,unity_plain>")
+    target_link_options(${suite} PRIVATE "$<FILTER:$<TARGET_OBJECTS:confman>,INCLUDE,src/(map|group)[.]>")
   endif()
 endforeach()

@@ -1,31 +1,20 @@
-# CONFMAN_REDUCE_SIZE: keeps the code that the library adds to a program small.
+# CONFMAN_REDUCE_SIZE: the flags that keep programs small and builds short. They are empty without it.
 
-if(NOT CONFMAN_REDUCE_SIZE OR CONFMAN_SANITIZE OR NOT CMAKE_CXX_COMPILER_ID MATCHES "GNU|Clang" OR MSVC)
-  return()
+set(confman_small_code "")
+set(confman_quick_build "")
+set(confman_less_inlining "")
+set(confman_sections "")
+if(CONFMAN_REDUCE_SIZE AND NOT CONFMAN_SANITIZE AND CMAKE_CXX_COMPILER_ID MATCHES "GNU|Clang" AND NOT MSVC)
+  set(confman_small_code $<$<CONFIG:Release,RelWithDebInfo>:-Os>)
+  # This is for programs that spend their time in the libraries.
+  set(confman_quick_build $<$<CONFIG:Release,RelWithDebInfo>:-Og>)
+  # By default g++ inlines until a unit has grown by 40%, and begins with the most profitable calls.
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    set(confman_less_inlining --param=inline-unit-growth=3 -fno-reorder-blocks-and-partition)
+  endif()
+  # With one section per function, --gc-sections drops the functions that a program never calls. The program
+  # must choose that flag itself, because it also applies to the program's own sections.
+  if(LINUX)
+    set(confman_sections -ffunction-sections -fdata-sections)
+  endif()
 endif()
-
-# With one section per function, --gc-sections drops the functions that a program never calls. The program
-# must choose that flag itself, because it also applies to the program's own sections.
-get_target_property(confman_type confman TYPE)
-if(LINUX AND confman_type STREQUAL "STATIC_LIBRARY")
-  target_compile_options(confman PRIVATE -ffunction-sections -fdata-sections)
-endif()
-
-# CMake would exclude a source with its own compile options from the unity batches.
-if(CONFMAN_LIBRARY_BATCHES)
-  return()
-endif()
-
-# These sources take a negligible share of the CPU time of reads and writes, and -Os shrinks them by a third.
-set(confman_cold_sources catalog control fleet gossip lock lock_core process prometheus rollout setting_values
-                         settings)
-list(TRANSFORM confman_cold_sources REPLACE ".+" "${PROJECT_SOURCE_DIR}/src/\\0.cpp")
-set_source_files_properties(${confman_cold_sources}
-                            PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release,RelWithDebInfo>:-Os>)
-
-# The linker keeps the first copy of each template instance, which should be a fast one. GNU ld loads objects
-# in the archive's order once they are needed, so the upper layers come first and the cold sources last.
-set(confman_link_order ${confman_asio_sources} ${confman_sources})
-list(REMOVE_DUPLICATES confman_link_order)
-list(REMOVE_ITEM confman_link_order ${confman_cold_sources})
-set_property(TARGET confman PROPERTY SOURCES ${confman_link_order} ${confman_cold_sources})

@@ -13,8 +13,7 @@ add_library(confman::tls ALIAS confman_tls)
 target_link_libraries(confman_tls PUBLIC confman::confman PRIVATE OpenSSL::SSL OpenSSL::Crypto
                                   ${CMAKE_DL_LIBS})
 set_target_properties(confman_tls PROPERTIES EXPORT_NAME tls POSITION_INDEPENDENT_CODE ON)
-if(PROJECT_IS_TOP_LEVEL)
-  # Compiling the common headers once for each file would take most of the time.
-  set_target_properties(confman_tls PROPERTIES UNITY_BUILD ON)
-endif()
+# Compiling the common headers once for each file would take most of the time.
+set_target_properties(confman_tls PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+target_compile_options(confman_tls PRIVATE ${confman_small_code} ${confman_sections})
 confman_own_target(confman_tls)

@@ -1,16 +1,1 @@
-// The compiled bodies of the host of many groups.
-#include "confman/api/partition/shard_map.hpp"
-#include "confman/detail/partition/coalesced_heartbeat.hpp"
-#include "confman/detail/partition/host.hpp"
-#include "confman/detail/partition/host_groups.hpp"
-#include "confman/detail/partition/shard_controller.hpp"
-
-#include "confman/detail/partition/impl/coalesced_heartbeat.ipp"
-#include "confman/detail/partition/impl/host.ipp"
-#include "confman/detail/partition/impl/host_groups.ipp"
-#include "confman/detail/partition/impl/host_quiescing.ipp"
-#include "confman/detail/partition/impl/host_replica.ipp"
-#include "confman/detail/partition/impl/host_rounds.ipp"
-#include "confman/detail/partition/impl/shard_controller.ipp"
-#include "confman/detail/partition/impl/shard_map.ipp"
-#include "confman/detail/partition/impl/shard_reconciler.ipp"
+#include "confman/impl/detail/partition_host.hpp"

@@ -1,6 +1,1 @@
-// The compiled bodies of the safety checks and of the recovery of partitions.
-#include "confman/detail/partition/impl/shard_recovery.ipp"
-#include "confman/detail/partition/impl/shard_requests.ipp"
-#include "confman/detail/partition/impl/shard_restart.ipp"
-#include "confman/detail/partition/impl/shard_safety.ipp"
-#include "confman/detail/partition/impl/shard_survey.ipp"
+#include "confman/impl/detail/partition_operations.hpp"

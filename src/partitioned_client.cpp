@@ -1,4 +1,1 @@
-// The compiled bodies of confman::partitioned_client.
-#include "confman/partitioned_client.hpp"
-
-#include "confman/detail/client/impl/partitioned_client.ipp"
+#include "confman/impl/detail/partitioned_client.hpp"

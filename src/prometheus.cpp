@@ -1,4 +1,1 @@
-// The compiled bodies of confman/prometheus.hpp.
-#include "confman/prometheus.hpp"
-
-#include "confman/detail/monitor/impl/prometheus.ipp"
+#include "confman/impl/detail/prometheus.hpp"

@@ -1,5 +1,1 @@
-// The compiled bodies of restore and recovery.
-#include "confman/restore.hpp"
-
-#include "confman/detail/features/impl/restore.ipp"
-#include "confman/detail/features/impl/restore_hosts.ipp"
+#include "confman/impl/detail/restore.hpp"

@@ -43,7 +43,7 @@ build_from_tag() {
   write_project follow "$work/user" tested
   write_project billing "$work/user/billing" tested
   echo 'add_subdirectory(billing)' >>"$work/user/CMakeLists.txt"
-  cmake -S "$work/user" -B "$work/build" -G Ninja -DCONFMAN_LIBRARY_BATCHES=ON
+  cmake -S "$work/user" -B "$work/build" -G Ninja
   cmake --build "$work/build" --parallel "${JOBS:-$(nproc)}"
 }
 

@@ -46,7 +46,7 @@ tools/write_data.cpp
 ORDER = ['core clock platform', 'wire', 'storage', 'transport', 'gossip', 'map', 'group settings fleet',
          'catalog', 'rollout', 'async conformance', 'monitor', 'control', 'disk', 'node',
          'node/member watch reader partition', 'protocol locks',
-         'client service', 'features', 'node/reader node/host', 'startup', 'c']
+         'client service', 'features', 'node/reader node/host', 'startup', 'c', 'impl']
 RANKS = {layer: rank for rank, layers in enumerate(ORDER) for layer in layers.split()}
 # The top-level headers have no folder, so this table states their layers. Every layer may include `base`.
 FRONTS = {
@@ -57,8 +57,8 @@ FRONTS = {
 }
 FRONT_LAYERS = {name + '.hpp': layer for layer, names in FRONTS.items() for name in names.split()}
 FRONT_LAYERS['confman.h'] = 'base'
-TOP_FOLDERS = {'api', 'detail', 'check', 'clock', 'conformance', 'files', 'settings', 'sim', 'storage',
-               'transport', 'wire'}
+TOP_FOLDERS = {'api', 'detail', 'check', 'clock', 'conformance', 'files', 'impl', 'settings', 'sim',
+               'storage', 'transport', 'wire'}
 # Three parts stand apart: sim sees what it drives, check sees nothing of confman, since it judges it, and
 # files needs only the map.
 SIM_SEES = {'core', 'clock', 'platform', 'wire', 'storage', 'transport', 'gossip', 'map', 'group', 'settings',
@@ -244,18 +244,19 @@ def check_functions(report, path, text):
 
 
 def check_bodies_are_compiled(report, root, paths):
-    """Each .ipp belongs to exactly one file in src/, or the compiled library lacks its bodies."""
-    users = {}
-    for path in paths:
-        if path.startswith('src/') and path.endswith('.cpp'):
-            for line in read(root, path).splitlines():
-                match = INCLUDE.match(line)
-                if match and match.group(2).endswith('.ipp'):
-                    users.setdefault('include/' + match.group(2), []).append(path)
-    for path in paths:
-        if path.startswith('include/') and path.endswith('.ipp'):
-            count = len(users.get(path, []))
-            report.check(count == 1, path, 1, f'included by {count} files in src/, must be exactly one')
+    """The library and the implementation headers must each compile every body exactly once."""
+    units = [path for path in paths if path.startswith('include/confman/impl/detail/')]
+    sources = [path for path in paths if path.startswith('src/') and path.endswith('.cpp')]
+    fronts = [path for path in paths if os.path.dirname(path) == 'include/confman/impl']
+    bodies = [path for path in paths if path.startswith('include/') and path.endswith('.ipp')]
+    checkers = [path for path in sources if path.startswith('src/check/')]
+    for included, users, name in [(bodies, units + checkers, 'units in impl/detail/'),
+                                  (units, sources, 'files in src/'), (units, fronts, 'headers in impl/')]:
+        lines = [line for user in users for line in read(root, user).splitlines()]
+        targets = ['include/' + match.group(2) for match in map(INCLUDE.match, lines) if match]
+        for path in included:
+            count = targets.count(path)
+            report.check(count == 1, path, 1, f'included by {count} {name}, must be exactly one')
 
 
 def check_versions(report, root, paths):

@@ -4,6 +4,7 @@ import os
 import tempfile
 
 FUNCTION = '#pragma once\nint f(int a) {{\n{body}}}\n'
+UNIT = '#include "confman/impl/detail/a.hpp"'
 LONG_BODY = '  ++a;\n' * 80
 
 
@@ -26,7 +27,8 @@ CASES = [
      {'include/confman/detail/map/a.hpp': header('#include "confman/detail/core/b.hpp"')}, None),
     ('ipp counts as its folder',
      {'include/confman/detail/core/impl/a.ipp': header('#include "confman/wire/b.hpp"'),
-      'src/core.cpp': '#include "confman/detail/core/impl/a.ipp"\n'},
+      'include/confman/impl/detail/a.hpp': header('#include "confman/detail/core/impl/a.ipp"'),
+      'include/confman/impl/a.hpp': header(UNIT), 'src/a.cpp': UNIT + '\n'},
      'core may not include wire/b.hpp'),
     ('core includes error',
      {'include/confman/detail/core/a.hpp': header('#include "confman/error.hpp"')}, None),
@@ -145,7 +147,13 @@ CASES = [
      {'packaging/vcpkg/ports/confman/vcpkg.json': '{"supports": "linux"}\n',
       'packaging/vcpkg/overlay/confman/vcpkg.json': '{}\n'}, 'differs from'),
     ('body not compiled',
-     {'include/confman/detail/core/impl/a.ipp': header('int a();')}, 'included by 0 files in src/'),
+     {'include/confman/detail/core/impl/a.ipp': header('int a();')}, 'included by 0 units'),
+    ('a unit that the library lacks',
+     {'include/confman/impl/detail/a.hpp': header('int a();'), 'include/confman/impl/a.hpp': header(UNIT)},
+     'included by 0 files in src/'),
+    ('a unit that the implementation headers lack',
+     {'include/confman/impl/detail/a.hpp': header('int a();'), 'src/a.cpp': UNIT + '\n'},
+     'included by 0 headers in impl/'),
 ]
 
 FORMAT_CASES = [

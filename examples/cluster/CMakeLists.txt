@@ -35,16 +35,9 @@ target_include_directories(confmand PRIVATE .)
 target_link_libraries(confmand PRIVATE confman::confman confman::node confmand_libraries)
 if(NOT TARGET confman::files)
   # confmand always takes --config, so confman::node gets the TOML parser without the rest of confman::files.
-  set(toml document.cpp read_toml.cpp text.cpp toml_limits.cpp)
-  list(TRANSFORM toml PREPEND "${PROJECT_SOURCE_DIR}/src/files/")
-  target_sources(confman_node PRIVATE ${toml})
-  set_source_files_properties(${toml} TARGET_DIRECTORY confman_node
-                              PROPERTIES COMPILE_OPTIONS ${confman_unoptimised})
-  target_include_directories(confman_node SYSTEM PRIVATE "${TOMLPLUSPLUS_INCLUDE_DIR}")
+  include("${PROJECT_SOURCE_DIR}/cmake/confman-files.cmake")
+  confman_add_toml_parser(confman_node)
   target_compile_definitions(confman_node PRIVATE CONFMAN_NODE_HAS_TOML)
-  if(NOT EXISTS "${TOMLPLUSPLUS_INCLUDE_DIR}/toml++/toml.hpp")
-    target_compile_definitions(confman_node PRIVATE CONFMAN_TOML_3_3)
-  endif()
 endif()
 confman_own_target(confmand)
 
@@ -81,6 +74,7 @@ add_executable(confman_load
   load_client.cpp
   load_writes.cpp
   percent.cpp)
+set_target_properties(confman_load PROPERTIES UNITY_BUILD ON)
 target_compile_features(confman_load PRIVATE cxx_std_20)
 find_package(Threads REQUIRED)
 target_link_libraries(confman_load PRIVATE httplib::httplib confmand_libraries Threads::Threads)

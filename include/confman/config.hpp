@@ -28,7 +28,8 @@
 #define CONFMAN_VERSION_STRING "0.3.0"
 
 // The library is header-only unless CONFMAN_COMPILED is defined, as it is by the CMake target
-// confman::confman. In that case the definitions in impl/*.ipp are compiled once, in src/.
+// confman::confman. In that case the definitions in impl/*.ipp are compiled once, by the library or by
+// confman/impl/src.hpp.
 #if defined(CONFMAN_COMPILED)
 #define CONFMAN_DECL
 #else

@@ -52,10 +52,10 @@ endif()
 
 foreach(target confman_cli_parts confman_cli)
   confman_own_target(${target})
+  target_compile_options(${target} PRIVATE ${confman_quick_build})
   # Most of the time of each file would go into the headers that all read.
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 endforeach()
-set_source_files_properties(arguments.cpp cluster.cpp surveys.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # It runs once, on a few words; optimising CLI11 takes long.
 set_source_files_properties(arguments.cpp PROPERTIES
                             COMPILE_OPTIONS $<$<CXX_COMPILER_ID:GNU,Clang>:${confman_unoptimised}>)

@@ -45,25 +45,6 @@ std::shared_ptr<security> security_of(const invocation& asked) {
 #endif
 }
 
-// The client's thread stores here what becomes of the announced key.
-struct announcement_box {
-  void take(const detail::announcement_news& news) {
-    using step = detail::announcement_news::step;
-    const std::lock_guard lock(mutex);
-    if (news.what == step::stored && known.first_revision == 0) known.first_revision = news.revision;
-    if (news.what == step::stored || news.what == step::occupied || news.what == step::erased)
-      known.exists = news.what == step::stored;
-    known.withdrawn = news.what == step::withdrawn;
-    known.occupied = news.what == step::occupied;
-    known.delay = news.what == step::delayed ? news.why : failure();
-    known.refusal = news.what == step::refused ? news.why : failure();
-  }
-
-  std::mutex mutex;
-  announced_key known;
-  std::atomic<bool> tells_problems{false};
-};
-
 client_options options_of(const invocation& asked, const std::function<void()>& on_unserved) {
   client_options o;
   o.addresses = asked.addresses();
@@ -150,6 +131,25 @@ void require_past_position(const version_vector& after, const version_vector& no
 }
 
 }  // namespace
+
+// The client's thread stores here what becomes of the announced key.
+struct announcement_box {
+  void take(const detail::announcement_news& news) {
+    using step = detail::announcement_news::step;
+    const std::lock_guard lock(mutex);
+    if (news.what == step::stored && known.first_revision == 0) known.first_revision = news.revision;
+    if (news.what == step::stored || news.what == step::occupied || news.what == step::erased)
+      known.exists = news.what == step::stored;
+    known.withdrawn = news.what == step::withdrawn;
+    known.occupied = news.what == step::occupied;
+    known.delay = news.what == step::delayed ? news.why : failure();
+    known.refusal = news.what == step::refused ? news.why : failure();
+  }
+
+  std::mutex mutex;
+  announced_key known;
+  std::atomic<bool> tells_problems{false};
+};
 
 struct cluster::state {
   state(const invocation& asked, const std::function<void()>& on_unserved)

@@ -1,0 +1,26 @@
+// This unit defines confman::client.
+#pragma once
+
+#include "confman/client.hpp"
+
+#include "confman/detail/client/impl/backup_file.ipp"
+#include "confman/detail/client/impl/client.ipp"
+#include "confman/detail/client/impl/core.ipp"
+#include "confman/detail/client/impl/core_calls.ipp"
+#include "confman/detail/client/impl/core_cluster.ipp"
+#include "confman/detail/client/impl/core_links.ipp"
+#include "confman/detail/client/impl/core_partitions.ipp"
+#include "confman/detail/client/impl/core_writes.ipp"
+#include "confman/detail/client/impl/engine.ipp"
+#include "confman/detail/client/impl/handles.ipp"
+#include "confman/detail/client/impl/lease_port.ipp"
+#include "confman/detail/client/impl/lock_router.ipp"
+#include "confman/detail/client/impl/member_link.ipp"
+#include "confman/detail/client/impl/member_roster.ipp"
+#include "confman/detail/client/impl/members_file.ipp"
+#include "confman/detail/client/impl/options.ipp"
+#include "confman/detail/client/impl/paged_calls.ipp"
+#include "confman/detail/client/impl/plans.ipp"
+#include "confman/detail/client/impl/watch_consumers.ipp"
+#include "confman/detail/client/impl/watch_stream.ipp"
+#include "confman/detail/client/impl/write_order.ipp"

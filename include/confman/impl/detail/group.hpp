@@ -1,0 +1,22 @@
+// This unit defines a Raft group.
+#pragma once
+
+#include "confman/detail/group/impl/auto_join.ipp"
+#include "confman/detail/group/impl/cluster_clock.ipp"
+#include "confman/detail/group/impl/cluster_format.ipp"
+#include "confman/detail/group/impl/cluster_metadata.ipp"
+#include "confman/detail/group/impl/forwarding.ipp"
+#include "confman/detail/group/impl/founding_guard.ipp"
+#include "confman/detail/group/impl/group.ipp"
+#include "confman/detail/group/impl/group_joining.ipp"
+#include "confman/detail/group/impl/group_snapshots.ipp"
+#include "confman/detail/group/impl/group_writes.ipp"
+#include "confman/detail/group/impl/joining.ipp"
+#include "confman/detail/group/impl/keep_alive.ipp"
+#include "confman/detail/group/impl/lease_renewals.ipp"
+#include "confman/detail/group/impl/lease_writes.ipp"
+#include "confman/detail/group/impl/live_sessions.ipp"
+#include "confman/detail/group/impl/member_changes.ipp"
+#include "confman/detail/group/impl/metadata_exchange.ipp"
+#include "confman/detail/group/impl/read_waiters.ipp"
+#include "confman/detail/group/impl/snapshot_transfer.ipp"

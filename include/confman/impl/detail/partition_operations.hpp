@@ -1,0 +1,21 @@
+// This unit defines the placement, health, backup and recovery of partitions.
+#pragma once
+
+#include "confman/detail/node/host/impl/host_monitor.ipp"
+#include "confman/detail/partition/impl/backup_captures.ipp"
+#include "confman/detail/partition/impl/backup_coordinator.ipp"
+#include "confman/detail/partition/impl/backup_restore.ipp"
+#include "confman/detail/partition/impl/backup_service.ipp"
+#include "confman/detail/partition/impl/backup_survivors.ipp"
+#include "confman/detail/partition/impl/health_events.ipp"
+#include "confman/detail/partition/impl/health_monitor.ipp"
+#include "confman/detail/partition/impl/health_sampler.ipp"
+#include "confman/detail/partition/impl/health_view.ipp"
+#include "confman/detail/partition/impl/shard_controller.ipp"
+#include "confman/detail/partition/impl/shard_reconciler.ipp"
+#include "confman/detail/partition/impl/shard_recovery.ipp"
+#include "confman/detail/partition/impl/shard_requests.ipp"
+#include "confman/detail/partition/impl/shard_restart.ipp"
+#include "confman/detail/partition/impl/shard_safety.ipp"
+#include "confman/detail/partition/impl/shard_survey.ipp"
+#include "confman/detail/partition/impl/shard_survivors.ipp"

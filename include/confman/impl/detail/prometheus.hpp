@@ -1,0 +1,4 @@
+// This unit defines the Prometheus text format.
+#pragma once
+
+#include "confman/detail/monitor/impl/prometheus.ipp"

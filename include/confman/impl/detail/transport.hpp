@@ -1,0 +1,21 @@
+// This unit defines the transports.
+#pragma once
+
+#include "confman/detail/transport/impl/asio_loop.ipp"
+#include "confman/detail/transport/impl/cluster_question.ipp"
+#include "confman/detail/transport/impl/framing.ipp"
+#include "confman/detail/transport/impl/loopback_transport.ipp"
+#include "confman/detail/transport/impl/name_lookup.ipp"
+#include "confman/detail/transport/impl/outbox.ipp"
+#include "confman/detail/transport/impl/peer_formats.ipp"
+#include "confman/detail/transport/impl/socket_calls_posix.ipp"
+#include "confman/detail/transport/impl/socket_calls_windows.ipp"
+#include "confman/detail/transport/impl/stream.ipp"
+#include "confman/detail/transport/impl/tcp_acceptor.ipp"
+#include "confman/detail/transport/impl/tcp_context.ipp"
+#include "confman/detail/transport/impl/tcp_dial.ipp"
+#include "confman/detail/transport/impl/tcp_engine.ipp"
+#include "confman/detail/transport/impl/tcp_link.ipp"
+#include "confman/detail/transport/impl/tcp_listener.ipp"
+#include "confman/detail/transport/impl/tcp_session.ipp"
+#include "confman/detail/transport/impl/tcp_transport.ipp"

@@ -1,0 +1,1 @@
+#include "confman/impl/detail/partitions.hpp"
