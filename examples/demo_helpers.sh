@@ -81,7 +81,8 @@ build() {  # DIRECTORY PROGRAM 'TARGET...' [CMAKE_OPTION...]
   exec 9>"$built/demo.lock"
   flock 9  # another demo may be building
   if [ ! -f "$built/CMakeCache.txt" ]; then
-    options=(-G Ninja -DCMAKE_BUILD_TYPE=Release "-DCMAKE_CXX_FLAGS_RELEASE=-O2 -DNDEBUG" -DCONFMAN_CCACHE=ON
+    echo "The first build takes a few minutes. It is lightly optimised, so an installed confman is faster."
+    options=(-G Ninja -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_CXX_FLAGS_DEBUG=-Og -DNDEBUG" -DCONFMAN_CCACHE=ON
       -DCONFMAN_BUILD_TESTS=OFF -DCONFMAN_BUILD_BENCHMARKS=OFF -DCONFMAN_WARNINGS_AS_ERRORS=OFF "${@:4}")
   fi
   if ! { cmake -S . -B "$built" "${options[@]}" &&

@@ -367,7 +367,8 @@ install_missing g++=g++ cmake=cmake ninja-build=ninja pkg-config=pkg-config curl
   libtomlplusplus-dev=toml++/toml.h libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h
 
 say "building"
-build build/demo examples/cluster/confmand "confmand confman_load"
+build build/demo examples/cluster/confmand "confmand confman_load" \
+  '-DCONFMAN_OMITTED_UNITS=client;local_cluster;partition_host;partition_service;partitioned_client;reader'
 bin=$built/examples/cluster
 began=$SECONDS
 make_work_directory
