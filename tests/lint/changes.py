@@ -35,6 +35,12 @@ def require_history(root, base):
         )
 
 
+def last_release(root):
+    """Returns the commit of the newest release that tests/promises records."""
+    records = (root / 'tests/promises/data').glob('*/commit')
+    return max(records, key=lambda path: [*map(int, path.parent.name.split('.'))]).read_text().strip()
+
+
 def current_files(root, suffixes):
     """Returns the tracked and untracked files, except for those that git ignores."""
     listed = git(root, 'ls-files', '-z', '--cached', '--others', '--exclude-standard').split('\0')

@@ -20,7 +20,7 @@ from fnmatch import fnmatch
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from changes import BASE, ROOT, changes_since, current_files
+from changes import BASE, ROOT, changes_since, current_files, last_release
 from units import Database, Unit, plan_units
 
 CLANG_TIDY, CLANG = 'clang-tidy-22', 'clang++-22'
@@ -56,6 +56,7 @@ ALIASES = {'.h': '.cc', '.hpp': '.cc', '.ipp': '.cxx'}
 RAPIDJSON = Path('/usr/include/rapidjson/document.h')
 RAPIDJSON_FAULT = re.compile(r'GenericStringRef& operator=\(.*length = rhs.length; \}')
 
+CODE = re.compile(r'^(?!$|//|#include|#pragma once)', re.MULTILINE)
 DIAGNOSTIC = re.compile(r'^(?:(\S.*?):(\d+):\d+: )?(warning|error|note): (.*)$', re.MULTILINE)
 
 
@@ -72,6 +73,16 @@ def select(root, base):
     changed = changes_since(root, base, CPP)
     selected = {path: None if change.added else change.lines for path, change in changed.items()}
     return selected | {path: None for path in current_files(root, CPP) if path.startswith(LIBRARY)}
+
+
+def select_new(root, base):
+    """Selects the files that have changed since `base`, except for those that only include others."""
+    changed = changes_since(root, base, CPP)
+    return {
+        path: None if change.added or path.startswith(LIBRARY) else change.lines
+        for path, change in changed.items()
+        if CODE.search((root / path).read_text())
+    }
 
 
 def is_selected(selected, path, line):
@@ -234,9 +245,13 @@ def main():
     parser.add_argument('build', metavar='BUILD', type=Path, help='the directory of compile_commands.json')
     parser.add_argument('paths', metavar='PATH', nargs='*', type=Path, help='check only files at these paths')
     parser.add_argument('--deep', action='store_true', help='let the static analyzer follow longer paths')
-    parser.add_argument('--since', default=BASE, metavar='COMMIT', help='compare with this commit instead')
+    parser.add_argument('--new', action='store_true', help='check only the changes since the last release')
+    parser.add_argument('--since', metavar='COMMIT', help='compare with this commit instead')
     arguments = parser.parse_intermixed_args()
-    selected = select(ROOT, arguments.since)
+    if arguments.new:
+        selected = select_new(ROOT, arguments.since or last_release(ROOT))
+    else:
+        selected = select(ROOT, arguments.since or BASE)
     for tool in (CLANG_TIDY, CLANG):
         if not shutil.which(tool):
             sys.exit(f'error: {tool} is missing. On Debian 12, run: apt-get install clang-tidy-22 clang-22')

@@ -56,6 +56,12 @@ class Selection(Repository):
         self.assertEqual(clang_tidy.select(self.root, base), expected)
         self.assertIn('?? ', git(self.root, 'status', '--short', 'tests/new é.cpp'))
 
+    def test_new_code_omits_the_unchanged_library_and_lists_of_includes(self):
+        base = self.commit({'src/a.cpp': 'int a;\n', 'src/b.cpp': TEN_LINES, 'tests/a.cpp': 'long a;\n'})
+        self.write({'src/b.cpp': TEN_LINES + 'int b;\n', 'tests/a.cpp': 'long a;\nlong b;\n'})
+        self.write({'src/list.cpp': '// A list.\n\n#include "a.ipp"\n'})
+        self.assertEqual(clang_tidy.select_new(self.root, base), {'src/b.cpp': None, 'tests/a.cpp': {2}})
+
     def test_a_moved_file_has_only_its_changed_lines(self):
         base = self.commit({'tests/a.cpp': TEN_LINES, 'tests/b.cpp': 'long b;\n'})
         git(self.root, 'mv', 'tests/b.cpp', 'tests/moved.cpp')
