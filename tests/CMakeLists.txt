@@ -251,14 +251,16 @@ add_custom_target(confman_suites)
 if(confman_suites)
   add_dependencies(confman_suites ${confman_suites})
 endif()
-list(JOIN confman_suites "\n" confman_suite_lines)
-file(CONFIGURE OUTPUT suites.txt CONTENT "${confman_suite_lines}\n")  # tests/run.sh checks that it runs each
+
+include(features.cmake)
 
 # Every public header, compiled alone and header-only, so that its impl/*.ipp is compiled alone as well (but
 # for the simulator's). All are linked into one program: a function that is not inline shows as defined twice.
 # Not part of `all`: tests/run.sh builds it as a step of its own.
 file(GLOB_RECURSE confman_public_headers CONFIGURE_DEPENDS
      RELATIVE "${PROJECT_SOURCE_DIR}/include" "${PROJECT_SOURCE_DIR}/include/confman/*.hpp")
+# These need CONFMAN_COMPILED. tests/consumer/header_only compiles them.
+list(FILTER confman_public_headers EXCLUDE REGEX "^confman/impl/|/require_compiled")
 if(NOT CONFMAN_HAS_RAPIDJSON)
   list(REMOVE_ITEM confman_public_headers confman/check/history_file.hpp)
 endif()

@@ -48,15 +48,19 @@ install_missing() {
   "${apt[@]}" update && "${apt[@]}" install -y --no-install-recommends "${missing[@]}" >/dev/null
 }
 
-# What building the library, the tests and the examples takes.
-install_build_packages() {
+# The libraries, the command line and their feature tests need these packages.
+install_library_packages() {
   install_missing g++=g++ ccache=ccache cmake=cmake ninja-build=ninja pkg-config=pkg-config \
     libasio-dev=asio/version.hpp libfmt-dev=fmt/core.h libcereal-dev=cereal/cereal.hpp \
     rapidjson-dev=rapidjson/document.h,cereal/external/rapidjson/document.h \
-    nlohmann-json3-dev=nlohmann/json.hpp \
     libtomlplusplus-dev=toml++/toml.h libyaml-dev=/usr/include/yaml.h,/usr/local/include/yaml.h \
-    doctest-dev=doctest/doctest.h libsqlite3-dev=/usr/include/sqlite3.h,/usr/local/include/sqlite3.h \
-    libssl-dev=openssl/ssl.h openssl=openssl libcli11-dev=CLI/App.hpp \
+    doctest-dev=doctest/doctest.h libssl-dev=openssl/ssl.h openssl=openssl libcli11-dev=CLI/App.hpp "$@"
+}
+
+# The other tests, confmand and the examples need these too.
+install_build_packages() {
+  install_library_packages nlohmann-json3-dev=nlohmann/json.hpp \
+    libsqlite3-dev=/usr/include/sqlite3.h,/usr/local/include/sqlite3.h \
     libboost-dev=boost/beast/version.hpp liburiparser-dev=uriparser/Uri.h \
     libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h "$@"
 }

@@ -54,7 +54,7 @@ start_if_ready() {  # name
   local needed
   for needed in ${needs_of[$1]}; do
     if [ "${state[$needed]}" = failed ]; then
-      printf -- '-- %-18s NOT RUN, because it needs %s\n' "$1" "$needed"
+      printf -- '-- %-20s NOT RUN, because it needs %s\n' "$1" "$needed"
       state[$1]=failed
       failed=$((failed + 1))
       return
@@ -95,7 +95,7 @@ end_descendants() {  # process id
 
 # run_stages RESUME NAME...: with RESUME true, a stage that has passed on these sources is only reported.
 run_stages() {
-  local name ended sources
+  local name ended sources shown=$SECONDS
   local -A state=() running=()
   mkdir -p "$build/logs"
   sources=$(checksum_of_sources)
@@ -106,12 +106,13 @@ run_stages() {
   for name in "${@:2}"; do
     if [ -z "${state[$name]:-}" ]; then report_stage "$name" ", in an earlier run"; fi
   done
+  echo "running ${#state[@]} stages; their logs are in $build/logs"
   while true; do
     for name in "${stages[@]}"; do
       if [ "${state[$name]:-}" = waiting ]; then start_if_ready "$name"; fi
     done
     if [ "${#running[@]}" -eq 0 ]; then break; fi
-    ended=$(first_ended) || { wait -n || true; continue; }
+    ended=$(first_ended) || { wait_and_show_progress; continue; }
     name=${running[$ended]}
     unset "running[$ended]"
     if [ ! -f "$build/logs/$name.end" ]; then echo "137 0" >"$build/logs/$name.end"; fi  # it was killed
@@ -120,7 +121,19 @@ run_stages() {
   done
 }
 
-# `wait -n` does not name a job that ended before the call, so the jobs are looked up.
+# Every PROGRESS_SECONDS this names the running stages, with the count of a build's finished steps.
+wait_and_show_progress() {
+  local name steps line=''
+  sleep 0.2
+  if [ $((SECONDS - shown)) -lt "${PROGRESS_SECONDS:-20}" ]; then return; fi
+  shown=$SECONDS
+  for name in "${running[@]}"; do
+    steps=$(sed -nE '$s/^(\[[0-9]+\/[0-9]+\]).*/ \1/p' "$build/logs/$name.log" 2>/dev/null) || true
+    line+=${line:+, }$name$steps
+  done
+  printf '   %d:%02d running %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$line"
+}
+
 first_ended() {
   local job
   for job in "${!running[@]}"; do

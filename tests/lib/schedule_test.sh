@@ -20,6 +20,11 @@ stage_stopped() {
   timeout 60 sh -c "echo \$\$ >build/child; kill $$; read -r _ <build/never"
 }
 stage_single() { [ -e build/logs/make.end ] && [ -e build/logs/use.end ] && ran; }
+stage_slow() {
+  echo '[3/7] Building'
+  timeout 20 tail -n +1 -f build/output | { grep -qF 'running slow [3/7]' && ran; } || [ -s build/ran ]
+}
+stage usual slow compute
 stage usual make compute
 stage usual use timed make
 stage usual other compute
@@ -54,6 +59,7 @@ expect "make other use" "3 passed, 0 failed" true make use other
 touch build/fail_make
 expect "make other" "1 passed, 2 failed" false make use other
 expect "other" "1 passed, 1 failed" false killed other
+PROGRESS_SECONDS=0 expect "slow" "1 passed, 0 failed" false slow
 
 # A run that is stopped ends its tests, also those under `timeout`.
 bash run.sh false stopped >build/output 2>&1 || true

@@ -63,7 +63,7 @@ perform_stage() {  # name
 report_stage() {  # name [remark]
   local name=$1 log=$build/logs/$1.log status seconds cases="" p=0 f=0
   read -r status seconds _ <"$build/logs/$name.end"
-  printf -- '-- %-18s ' "$name"
+  printf -- '-- %-20s ' "$name"
   if [ -f "$build/logs/$name.cases" ]; then
     while read -r more_passed more_failed; do
       p=$((p + more_passed))

@@ -8,7 +8,7 @@ checkout=$(cd "$1" && pwd)
 # libzstd-dev for compressed snapshots, rapidjson-dev for histories in files and, with the two behind it, for confman::files,
 # nlohmann-json3-dev for settings of its types, the others for this script.
 need_packages "$checkout" g++ cmake ninja-build libasio-dev libfmt-dev libcereal-dev libzstd-dev rapidjson-dev \
-  libtomlplusplus-dev libyaml-dev nlohmann-json3-dev pkg-config xz-utils libssl-dev openssl
+  libtomlplusplus-dev libyaml-dev nlohmann-json3-dev pkg-config xz-utils libssl-dev openssl libcli11-dev
 make_work
 launcher=$(command -v ccache) || launcher=
 
@@ -25,7 +25,8 @@ quietly() {
 
 copy_checkout "$checkout" "$work/src"
 prefix=$work/prefix
-library() (cd "$work/src" && cmake --preset library -DCONFMAN_FILES=ON -DCONFMAN_TLS=ON && cmake --build --preset library && rm -rf "$prefix" &&
+library() (cd "$work/src" && cmake --preset library -DCONFMAN_FILES=ON -DCONFMAN_TLS=ON -DCONFMAN_CLI=ON &&
+  cmake --build --preset library && rm -rf "$prefix" &&
   cmake --install build/library --prefix "$prefix")
 if [ -n "${PROMISES_PREFIX:-}" ]; then
   prefix=$PROMISES_PREFIX  # it is built and installed already

@@ -1,7 +1,7 @@
-# shellcheck shell=bash disable=SC2154  # stages.sh, usual.sh and ci.sh set the variables
+# shellcheck shell=bash disable=SC2154  # stages.sh, suites.sh and ci.sh set the variables
 # The stages that tests/run.sh --all adds.
 
-# --- the usual tests again, optimised by g++ and without the precompiled header ---
+# --- the plain tests again, optimised by g++ and without the precompiled header ---
 
 stage_build_release() { build_release all confman_state_bench; }
 stage_release_suites() { run_suites release "$computing_suites"; }
@@ -33,17 +33,6 @@ stage_browser() { BUILD_DIR=$PWD/$build/test tests/net/page_test.sh; }
 
 # --- other ways to build ---
 
-# The programs of the README and the guides compile, and the tutorial runs.
-stage_guides() {
-  link_quickly
-  rm -rf "$build/readme"
-  python3 tests/readme.py "$build/readme"
-  cmake -S tests/consumer/readme -B "$build/consumer/readme" -G Ninja -DCMAKE_PREFIX_PATH="$prefix" \
-    -DSNIPPETS="$PWD/$build/readme"
-  cmake --build "$build/consumer/readme" --parallel "$jobs"
-  run_counted tutorial python3 tests/tutorial.py "$prefix" "$build/tutorial"
-}
-
 # This only compiles the library. The stage `platforms` runs programs under Wine.
 stage_windows() {
   source tests/lib/platforms.sh
@@ -59,11 +48,6 @@ stage_headers() { build_release confman_headers confman_whole; }
 stage_benchmarks() { build_release benchmarks/all; }
 stage_benchmarks_smoke() { BUILD_DIR=$PWD/$build/release benchmarks/smoke.sh; }
 stage_subdirectory() { build_consumer add_subdirectory; }
-
-stage_header_only() {
-  build_consumer header_only
-  "$build/consumer/header_only/judge"
-}
 
 # Standards, libraries and flags other than the build's.
 stage_surroundings() {

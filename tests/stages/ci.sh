@@ -1,5 +1,5 @@
-# shellcheck shell=bash disable=SC2154,SC2034  # it shares variables with stages.sh and usual.sh
-# The stages that tests/run.sh --ci adds.
+# shellcheck shell=bash disable=SC2154,SC2034  # it shares variables with stages.sh and suites.sh
+# The stages that tests/run.sh --ci adds, apart from those in suites.sh.
 
 # --- sanitizers ---
 
@@ -7,54 +7,33 @@ export ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1 UBSAN
 export TSAN_OPTIONS="second_deadlock_stack=1 suppressions=$PWD/tests/lib/tsan.supp"
 
 # Without llvm-symbolizer the reports name no functions, and the suppressions match nothing.
-configure_sanitizer() {  # preset
+configure_sanitizer() {  # preset [cmake options]
   install_missing llvm=llvm-symbolizer
   install_missing "libclang-rt-dev=$(clang++ -print-runtime-dir)"
-  configure "$1"
+  configure "$@"
 }
 
-stage_build_asan() {
-  configure_sanitizer asan
-  build_targets asan confman_suites
+# The feature set has no long loops, so optimising the library would take longer than it saves.
+build_sanitized_features() {  # preset
+  configure_sanitizer "$1" -DCONFMAN_OPTIMISE_LOOPS=OFF
+  build_targets "$1" confman_features
 }
 
-stage_asan() {
-  local status=0
-  run_suites asan "$computing_suites" || status=1
-  "$build/asan/tests/confman_sim" --seeds 20 || status=1
-  return "$status"
-}
-
-stage_asan_network() { run_suites asan "$timed_suites" "$timed_width"; }
-
-# confman_threads has the other tests that start threads.
-stage_build_tsan() {
-  configure_sanitizer tsan
-  # shellcheck disable=SC2086  # each word is a target
-  build_targets tsan ${timed_suites//:[0-9]/} confman_threads confman_platform
-}
-
-# The sanitizer ends a forked child that starts threads if the parent has some, such as Asio's own. The file
-# that forks therefore runs in confman_platform, and not after the other tests of confman_net.
-stage_tsan() {
-  local status=0
-  run_suites tsan "confman_platform confman_portable" || status=1
-  suite_options=("--dt-source-file-exclude=*platform_threads.cpp")
-  run_suites tsan "${timed_suites/confman_portable/confman_threads}" "$timed_width" || status=1
-  return "$status"
-}
+stage_build_asan_features() { build_sanitized_features asan; }
+stage_build_tsan_features() { build_sanitized_features tsan; }
+stage_asan_features() { run_features asan; }
+stage_tsan_features() { run_features tsan; }
 
 # --- linters and documents ---
 
-# shellcheck disable=SC2120  # all.sh passes the option
-run_clang_tidy() {  # [--deep]
+run_clang_tidy() {  # [option]
   install_missing clang-22=clang++-22 clang-tidy-22=clang-tidy-22 git=git
   run_counted self_test tests/lint/self_test.py
   configure test -B "$build/lint" -DCONFMAN_PCH=OFF
   run_counted run tests/lint/clang_tidy.py "$@" "$build/lint"
 }
 
-stage_clang_tidy() { run_clang_tidy; }
+stage_clang_tidy_new() { run_clang_tidy --new; }
 
 stage_python() {
   install_missing git=git
@@ -146,6 +125,24 @@ stage_pkg_config() {
   asks_for_options "LD_LIBRARY_PATH=$pc/.." "$build/consumer/pkg_config_c"
 }
 
+# The README's installation, by g++ with optimisation. No compiler process may need more than 2 GB.
+stage_size() {
+  local kibibytes
+  install_missing time=/usr/bin/time
+  configure library -B "$build/size" -DCMAKE_CXX_COMPILER=g++ -DCONFMAN_{TLS,FILES,CLI,WARNINGS_AS_ERRORS}=ON
+  /usr/bin/time -f %M -o "$build/size/memory" cmake --build "$build/size" --parallel "$jobs"
+  read -r kibibytes <"$build/size/memory"
+  if [ $((kibibytes * 1024)) -gt 2000000000 ]; then
+    echo "error: a compiler process needed $kibibytes KiB, which is more than 2 GB; split the largest unit"
+    return 1
+  fi
+  rm -rf "$build/size/prefix"
+  cmake --install "$build/size" --prefix "$PWD/$build/size/prefix" >/dev/null
+  run_counted program tests/size.sh "$build/size/prefix"
+}
+
+stage_build_type() { run_counted all tests/consumer/build_type.sh; }
+
 # --- compatibility with the releases (tests/promises/README.md) ---
 
 check_promises() {
@@ -162,38 +159,26 @@ stage_surface() {
   run_counted check tests/promises/surface/check.py "$prefix" "$build/test/examples/cluster/confmand"
 }
 
-stage_build_releases() {
+mapfile -t releases < <(cd tests/promises/data && dirname -- */commit | sort -rV)  # The newest comes first.
+
+build_releases() {  # version...
   link_quickly
   install_missing git=git
-  CXX=clang++ ./tests/promises/releases.sh build "$build/releases"
+  CXX=clang++ ./tests/promises/releases.sh build "$build/releases" "$@"
 }
 
-stage_releases() {
+run_releases() {  # version...
   link_quickly
+  CXX=clang++ run_counted mixed ./tests/promises/releases.sh run "$build/releases" "$prefix" \
+    "$build/test/examples/cluster/confmand" "$@"
+}
+
+stage_build_releases() { build_releases "${releases[0]}"; }
+
+stage_releases() {
   local status=0
-  run_counted mixed ./tests/promises/releases.sh run "$build/releases" "$prefix" \
-    "$build/test/examples/cluster/confmand" || status=1
+  run_releases "${releases[0]}" || status=1
   OLD_CONFMAND=$PWD/$build/releases/newest/confmand BUILD_DIR=$PWD/$build/test \
     tests/net/runbooks_test.sh upgrade || status=1
   return "$status"
-}
-
-# --- other compilers ---
-
-# The compiler checks the targets' sources and generates no code, which takes a third of the time. It skips
-# the generated source of confmand's page, which exists only after a build.
-check_sources() {  # folder target...
-  local commands
-  commands=$(ninja -C "$build/$1" -t commands "${@:2}" |
-    sed -n '/page_files\.cpp/d; s/ -MD -MT .* -c / -fsyntax-only /p')
-  [ -n "$commands" ]
-  (cd "$build/$1" && xargs -d '\n' -n 1 -P "$jobs" sh -c <<<"$commands")
-  echo "checked $(wc -l <<<"$commands") files"
-}
-
-# g++ must accept all that is shipped without a warning. The stage `build_release` builds it with -O2.
-stage_gcc() {
-  configure release -B "$build/gcc" -DCMAKE_CXX_COMPILER=g++ -DCONFMAN_LIBRARY_BATCHES=ON \
-    -DCONFMAN_BUILD_TESTS=OFF
-  check_sources gcc confman_{cli,simulator,checker,c} confmand follow_c
 }

@@ -66,6 +66,9 @@ def main():
                             file_cases, layout_cases, setting_cases, rollout_cases, upgrade_cases,
                             partition_cases, host_cases, sync_cases, service_cases))
         passed = [one for some in results for one in some]
+    if len(passed) < len(set(wanted)):
+        print(f"error: only {len(passed)} of these cases exist: {' '.join(wanted)}")
+        passed.append(False)
     if all(passed):
         shutil.rmtree(directory)
     else:

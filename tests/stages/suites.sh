@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154  # tests/lib/stages.sh sets `build` and `jobs`
-# The stages of tests/run.sh without options. They use the preset `test`.
+# The source rules and all plain tests, which tests/run.sh --ci adds. They use the preset `test`.
 
 # The longest come first. The timed suites use sockets, threads or the clock.
 computing_suites="confman_sim:2 confman_unit:2 confman_storage confman_scale_sim confman_fleet_sim
@@ -33,21 +33,11 @@ stage_build_programs() {
     confman_rollout_process parcels_{1,2} follow_c boost_server confman_boost_first
 }
 
-stage_build_suites() {
-  build_targets test all
-  refuse_unlisted_suites
-}
+stage_build_suites() { build_targets test all; }
 
-# A suite that is in neither list would be built and never run.
-refuse_unlisted_suites() {
-  local suite status=0
-  while read -r suite; do
-    if [[ ! " $computing_suites $timed_suites " =~ [[:space:]]${suite}[[:space:]:] ]]; then
-      echo "error: add the suite $suite to a list in tests/stages/usual.sh"
-      status=1
-    fi
-  done <"$build/test/tests/suites.txt"
-  return "$status"
+stage_tiers() {
+  python3 tests/tiers.py --self-test
+  python3 tests/tiers.py "$build/test"
 }
 
 run_script() {  # script
@@ -98,15 +88,14 @@ stage_exhaustive() {
 
 stage_scripts() {
   local script status=0
-  for script in self_test run; do
-    CONFMAN_SCRIPTS=$build/test/tests/confman_scripts run_counted "$script" "./tests/scripts/$script.sh" ||
-      status=1
+  for script in tests/scripts/self_test.sh tests/scripts/run.sh; do
+    CONFMAN_SCRIPTS=$build/test/tests/confman_scripts run_counted "${script##*/}" "$script" || status=1
   done
   return "$status"
 }
 
 stage_quick() {
-  configure test
+  configure test -DCONFMAN_DAEMON=OFF
   build_targets test confman_unit
   run_suites test confman_unit:2
 }

@@ -1,0 +1,86 @@
+# shellcheck shell=bash disable=SC2154,SC2034  # it shares variables with stages.sh, suites.sh and ci.sh
+# The stages that tests/run.sh --deep adds.
+
+# --- all suites under the sanitizers ---
+
+stage_build_asan() {
+  configure_sanitizer asan
+  build_targets asan confman_suites
+}
+
+stage_asan() {
+  local status=0
+  run_suites asan "$computing_suites" || status=1
+  "$build/asan/tests/confman_sim" --seeds 20 || status=1
+  return "$status"
+}
+
+stage_asan_network() { run_suites asan "$timed_suites" "$timed_width"; }
+
+# confman_threads has the other tests that start threads.
+stage_build_tsan() {
+  configure_sanitizer tsan
+  # shellcheck disable=SC2086  # each word is a target
+  build_targets tsan ${timed_suites//:[0-9]/} confman_threads confman_platform
+}
+
+# The sanitizer ends a forked child that starts threads if the parent has some, such as Asio's own. The file
+# that forks therefore runs in confman_platform, and not after the other tests of confman_net.
+stage_tsan() {
+  local status=0
+  run_suites tsan "confman_platform confman_portable" || status=1
+  suite_options=("--dt-source-file-exclude=*platform_threads.cpp")
+  run_suites tsan "${timed_suites/confman_portable/confman_threads}" "$timed_width" || status=1
+  return "$status"
+}
+
+# --- the whole library under clang-tidy ---
+
+stage_clang_tidy() { run_clang_tidy; }
+
+# --- the releases before the newest ---
+
+stage_build_older_releases() { build_releases "${releases[@]:1}"; }
+stage_older_releases() { run_releases "${releases[@]:1}"; }
+
+# --- other ways to build ---
+
+# The programs of the README and the guides compile, and the tutorial runs.
+stage_guides() {
+  link_quickly
+  rm -rf "$build/readme"
+  python3 tests/readme.py "$build/readme"
+  cmake -S tests/consumer/readme -B "$build/consumer/readme" -G Ninja -DCMAKE_PREFIX_PATH="$prefix" \
+    -DSNIPPETS="$PWD/$build/readme"
+  cmake --build "$build/consumer/readme" --parallel "$jobs"
+  run_counted tutorial python3 tests/tutorial.py "$prefix" "$build/tutorial"
+}
+
+stage_header_only() {
+  build_consumer header_only
+  "$build/consumer/header_only/judge"
+  "$build/consumer/header_only/compiled_once"
+  clang++ -std=c++20 -DCONFMAN_COMPILED -DFMT_HEADER_ONLY -I"$prefix/include" -include confman/impl/src.hpp \
+    tests/consumer/main.cpp -pthread -o "$build/consumer/header_only/one_file"
+  "$build/consumer/header_only/one_file"
+}
+
+# --- other compilers ---
+
+# The compiler checks the targets' sources and generates no code, which takes a third of the time. It skips
+# the generated source of confmand's page, which exists only after a build.
+check_sources() {  # folder target...
+  local commands
+  commands=$(ninja -C "$build/$1" -t commands "${@:2}" |
+    sed -n '/page_files\.cpp/d; s/ -MD -MT .* -c / -fsyntax-only /p')
+  [ -n "$commands" ]
+  (cd "$build/$1" && xargs -d '\n' -n 1 -P "$jobs" sh -c <<<"$commands")
+  echo "checked $(wc -l <<<"$commands") files"
+}
+
+# g++ must accept all that is shipped without a warning. The stage `build_release` builds it with -O2.
+stage_gcc() {
+  configure release -B "$build/gcc" -DCMAKE_CXX_COMPILER=g++ -DCONFMAN_LIBRARY_BATCHES=ON \
+    -DCONFMAN_BUILD_TESTS=OFF
+  check_sources gcc confman_{cli,simulator,checker,c} confmand follow_c
+}
