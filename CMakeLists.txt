@@ -27,7 +27,7 @@ set(CONFMAN_RAPIDJSON "AUTO" CACHE STRING "Histories in files, by RapidJSON: AUT
 set_property(CACHE CONFMAN_RAPIDJSON PROPERTY STRINGS AUTO ON OFF)
 set(CONFMAN_ZSTD "AUTO" CACHE STRING "Snapshots compressed with zstd: AUTO (if it is found), ON or OFF")
 set_property(CACHE CONFMAN_ZSTD PROPERTY STRINGS AUTO ON OFF)
-option(CONFMAN_REDUCE_SIZE "Optimise cold code for size, and give each function its own section" ON)
+option(CONFMAN_REDUCE_SIZE "Optimise cold code less, limit inlining, and give each function a section" ON)
 option(CONFMAN_CCACHE "Compile through ccache where it is installed" OFF)
 option(CONFMAN_LIBRARY_BATCHES "Join the library's units: less time if unoptimised, but more memory" OFF)
 option(CONFMAN_PCH "Compile tests, examples and tools with one precompiled header" OFF)
@@ -71,7 +71,7 @@ set_target_properties(confman PROPERTIES UNITY_BUILD ${CONFMAN_LIBRARY_BATCHES} 
 if(CONFMAN_LIBRARY_BATCHES)
   confman_batch_units()
 else()
-  # CMake would exclude a source with its own compile options from its batch.
+  # Batches get none of these flags, because CMake excludes a source with its own flags from its batch.
   set_source_files_properties(${confman_cold_sources} PROPERTIES COMPILE_OPTIONS "${confman_small_code}")
   set_source_files_properties(${confman_warm_sources} PROPERTIES COMPILE_OPTIONS "${confman_less_inlining}")
 endif()

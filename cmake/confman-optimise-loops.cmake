@@ -18,6 +18,8 @@ endforeach()
 
 # The linker keeps the first copy of each template instance. The optimised objects come first, or they would
 # call the unoptimised copies of the tests; a simulation then takes half as long again.
+# The core is not among them, because confman_sim replaces it.
+set(confman_first "src/(map|group|partitions|partition_formats|partition_operations)[.]")
 get_property(confman_suites GLOBAL PROPERTY CONFMAN_SUITES)
 if(TARGET port_allocator_sim)
   target_link_options(port_allocator_sim PRIVATE "$<TARGET_OBJECTS:confman_simulator>")
@@ -31,6 +33,6 @@ foreach(suite IN LISTS confman_suites)
     target_link_options(${suite} PRIVATE "$<TARGET_OBJECTS:confman_checker>")
   endif()
   if("confman::confman" IN_LIST libraries)
-    target_link_options(${suite} PRIVATE "$<FILTER:$<TARGET_OBJECTS:confman>,INCLUDE,src/(map|group)[.]>")
+    target_link_options(${suite} PRIVATE "$<FILTER:$<TARGET_OBJECTS:confman>,INCLUDE,${confman_first}>")
   endif()
 endforeach()

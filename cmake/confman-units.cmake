@@ -16,7 +16,13 @@ confman_units(confman_cold_sources reader local_cluster restore locks partition_
               control settings prometheus)
 set(confman_sources ${confman_warm_sources} ${confman_hot_sources} ${confman_cold_sources})
 
-# The demos name the units that their programs do not link.
+file(GLOB confman_unlisted_sources "${PROJECT_SOURCE_DIR}/src/*.cpp")
+list(REMOVE_ITEM confman_unlisted_sources ${confman_sources})
+if(confman_unlisted_sources AND CONFMAN_BUILD_TESTS)
+  message(FATAL_ERROR "confman: add ${confman_unlisted_sources} to a list in cmake/confman-units.cmake")
+endif()
+
+# examples/cluster/demo.sh names the units that its programs do not link. The presets reset this variable.
 confman_units(confman_omitted_sources ${CONFMAN_OMITTED_UNITS})
 list(REMOVE_ITEM confman_sources ${confman_omitted_sources})
 

@@ -14,6 +14,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 RUN_BY_PATTERN = re.compile(r'tests/net/\w+_test\.sh')  # The stage `processes` runs each of these.
+OWN_STAGES = {'confman_scripts': 'scripts', 'confman_exhaustive': 'exhaustive'}
 NO_TIER = {
     'tests/promises/add_data.sh': 'it stores the data of a release',
     'tests/promises/tools/*': 'it prepares the data of a release',
@@ -51,8 +52,9 @@ def findings(files, executables, registered, compiled):
     for name in re.findall(r'(?m)^stage_(\w+)\(\)', stages):
         if name not in declared:
             yield f'the stage {name} has no tier: declare it in tests/run.sh'
+    listed = re.findall(r'\w+', ' '.join(re.findall(r'(?m)^\w+_suites="([^"]*)"', stages)))
     for name, labels in registered.items():
-        if 'program' not in labels and not re.search(rf'\b{name}\b', stages):
+        if 'program' not in labels and name not in listed and OWN_STAGES.get(name) not in declared:
             yield f'the test {name} has no tier: add it to a list in tests/stages/suites.sh'
     called = reachable(files)
     for path, text in files.items():
@@ -60,6 +62,11 @@ def findings(files, executables, registered, compiled):
             continue
         if path.endswith('.cpp') and re.search(r'(?m)^TEST_CASE', text) and path not in compiled:
             yield f'{path} has no tier: add it to a suite in tests/CMakeLists.txt'
+        driver = str(Path(path).with_name('driver.py'))
+        if path.endswith('_cases.py') and not re.search(
+            rf'(?m)^(?!import).*\b{Path(path).stem}\b', files.get(driver, '')
+        ):
+            yield f'{path} has no tier: run its cases from {driver}'
         if (path in executables or path.endswith('_test.sh')) and path not in called:
             yield f'{path} has no tier: call it from a stage in tests/stages'
 
@@ -90,7 +97,7 @@ def observe(build):
 def self_test():
     good = {
         'tests/run.sh': 'source tests/stages/a.sh\nstage ci one timed\n',
-        'tests/stages/a.sh': 'stage_one() { ./tests/old.sh suite; }  # tests/new.sh other\n',
+        'tests/stages/a.sh': 'a_suites="suite:2"\nstage_one() { ./tests/old.sh other; }  # tests/new.sh\n',
         'tests/old.sh': '',
         'tests/net/new_test.sh': '',
         'tests/unit/a.cpp': 'TEST_CASE("a") {}\n',
@@ -101,6 +108,7 @@ def self_test():
         ({'tests/new.sh': ''}, {}, ['tests/new.sh']),
         ({'tests/net/sub/new_test.sh': ''}, {}, ['tests/net/sub/new_test.sh']),
         ({'tests/new/a.cpp': 'TEST_CASE("a") {}\n'}, {}, ['tests/new/a.cpp']),
+        ({'tests/a_cases.py': '', 'tests/driver.py': 'import a_cases\n'}, {}, ['tests/a_cases.py']),
         ({'tests/stages/b.sh': 'stage_two() { :; }\n'}, {}, ['the stage two']),
     ]:
         found = findings(good | files, {'tests/old.sh', 'tests/new.sh'}, registered, {'tests/unit/a.cpp'})

@@ -127,15 +127,9 @@ stage_pkg_config() {
 
 # The README's installation, by g++ with optimisation. No compiler process may need more than 2 GB.
 stage_size() {
-  local kibibytes
-  install_missing time=/usr/bin/time
   configure library -B "$build/size" -DCMAKE_CXX_COMPILER=g++ -DCONFMAN_{TLS,FILES,CLI,WARNINGS_AS_ERRORS}=ON
-  /usr/bin/time -f %M -o "$build/size/memory" cmake --build "$build/size" --parallel "$jobs"
-  read -r kibibytes <"$build/size/memory"
-  if [ $((kibibytes * 1024)) -gt 2000000000 ]; then
-    echo "error: a compiler process needed $kibibytes KiB, which is more than 2 GB; split the largest unit"
-    return 1
-  fi
+  echo "Each process may use 2 GB. If the compiler runs out of memory, split that unit."
+  (ulimit -d $((2000000000 / 1024)) && build_targets size all)
   rm -rf "$build/size/prefix"
   cmake --install "$build/size" --prefix "$PWD/$build/size/prefix" >/dev/null
   run_counted program tests/size.sh "$build/size/prefix"
@@ -175,10 +169,13 @@ run_releases() {  # version...
 
 stage_build_releases() { build_releases "${releases[0]}"; }
 
+run_upgrade_runbook() {  # version
+  OLD_CONFMAND=$PWD/$build/releases/$1/confmand BUILD_DIR=$PWD/$build/test tests/net/runbooks_test.sh upgrade
+}
+
 stage_releases() {
   local status=0
   run_releases "${releases[0]}" || status=1
-  OLD_CONFMAND=$PWD/$build/releases/newest/confmand BUILD_DIR=$PWD/$build/test \
-    tests/net/runbooks_test.sh upgrade || status=1
+  run_upgrade_runbook "${releases[0]}" || status=1
   return "$status"
 }

@@ -41,7 +41,13 @@ stage_clang_tidy() { run_clang_tidy; }
 # --- the releases before the newest ---
 
 stage_build_older_releases() { build_releases "${releases[@]:1}"; }
-stage_older_releases() { run_releases "${releases[@]:1}"; }
+
+stage_older_releases() {
+  local status=0
+  run_releases "${releases[@]:1}" || status=1
+  run_upgrade_runbook 0.2.0 || status=1
+  return "$status"
+}
 
 # --- other ways to build ---
 
