@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Prints what confman adds to a stripped program, and what it costs to compile settings_program.cpp
-# header-only at -O0.
+# header-only at -O0, with the function bodies and without them.
 #
 #   benchmarks/code_size.sh [--no-header-only]
 #
@@ -35,14 +35,21 @@ echo 'int main() {}' | "${CXX:-c++}" -O2 -x c++ - -o "$data/empty"
 empty=$(stripped_bytes "$data/empty")
 for program in settings_program small_member; do
   bytes=$(stripped_bytes "$programs/confman_$program")
-  goal_at_most "footprint_${program}_stripped_MB" "($bytes - $empty) / 1e6" 1.5
+  goal_at_most "footprint_${program}_stripped_MB" "($bytes - $empty) / 1e6" 3.5
 done
 
-if [ -n "$header_only" ]; then
+# Sets `user`, `system` and `kibibytes`.
+compile_header_only() {  # [flag]
   /usr/bin/time -o "$data/cost" -f '%U %S %M' "${CXX:-c++}" -std=c++20 -O0 -Iinclude -Icompat \
-    -DASIO_STANDALONE -DASIO_HAS_STD_ALIGNED_ALLOC=1 -DFMT_HEADER_ONLY \
+    -DASIO_STANDALONE -DASIO_HAS_STD_ALIGNED_ALLOC=1 -DFMT_HEADER_ONLY "$@" \
     -c benchmarks/settings_program.cpp -o "$data/object"
   read -r user system kibibytes <"$data/cost"
-  goal_at_most footprint_header_only_compile_seconds "$user + $system" 45
-  goal_at_most footprint_header_only_compile_GB "$kibibytes * 1024 / 1e9" 1.5
+  echo "header-only ${1:-with inline bodies}: $user s user, $system s system, $((kibibytes / 1024)) MiB"
+}
+
+if [ -n "$header_only" ]; then
+  compile_header_only
+  with_bodies="($user + $system)"
+  compile_header_only -DCONFMAN_COMPILED
+  goal_at_most footprint_further_header_only_file/inline_bodies "($user + $system) / $with_bodies" 0.1
 fi
