@@ -20,6 +20,7 @@
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/monitor/node_monitor.hpp"
 #include "confman/detail/node/any_node.hpp"
+#include "confman/detail/node/boot_clock.hpp"
 #include "confman/detail/node/control_bridge.hpp"
 #include "confman/detail/node/large_write.hpp"
 #include "confman/detail/node/metadata_file.hpp"
