@@ -35,7 +35,7 @@ lacks() { # name...
 }
 
 has_one_member() {
-  grep -F 'vtable for confman::detail::member_node<' "$work/symbols" | tee "$work/members"
+  grep 'vtable for confman::detail::member_node<.*>$' "$work/symbols" | tee "$work/members"
   [ "$(wc -l <"$work/members")" -eq 1 ]
 }
 
