@@ -10,7 +10,7 @@ if(CONFMAN_REDUCE_SIZE AND NOT CONFMAN_SANITIZE AND CMAKE_CXX_COMPILER_ID MATCHE
   set(confman_quick_build $<$<CONFIG:Release,RelWithDebInfo>:-Og>)
   # By default g++ inlines until a unit has grown by 40%, and begins with the most profitable calls.
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    set(confman_less_inlining --param=inline-unit-growth=3 -fno-reorder-blocks-and-partition)
+    set(confman_less_inlining --param=inline-unit-growth=10 -fno-reorder-blocks-and-partition)
   endif()
   # With one section per function, --gc-sections drops the functions that a program never calls. The program
   # must choose that flag itself, because it also applies to the program's own sections.

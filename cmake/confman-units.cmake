@@ -8,13 +8,15 @@ endfunction()
 
 # The linker keeps the first copy of each template instance, which should be a fast one. GNU ld loads objects
 # in the archive's order once they are needed, so the upper layers come first and the cold units last.
-confman_units(confman_warm_sources partition_host partition_service partitioned_client client member service
-              transport partitions group)
+confman_units(confman_partition_sources partition_host partition_service partitioned_client partitions)
+# These units get less inlining, because they make up most of a confman::node program.
+confman_units(confman_warm_sources client member service transport group)
 confman_units(confman_hot_sources map core)
 # These units take a negligible share of the CPU time of reads and writes.
 confman_units(confman_cold_sources reader local_cluster restore locks partition_operations partition_formats
               control settings prometheus)
-set(confman_sources ${confman_warm_sources} ${confman_hot_sources} ${confman_cold_sources})
+set(confman_sources ${confman_partition_sources} ${confman_warm_sources} ${confman_hot_sources}
+                    ${confman_cold_sources})
 
 file(GLOB confman_unlisted_sources "${PROJECT_SOURCE_DIR}/src/*.cpp")
 list(REMOVE_ITEM confman_unlisted_sources ${confman_sources})
