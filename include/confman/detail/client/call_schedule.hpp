@@ -45,7 +45,7 @@ class call_schedule {
   // --- calls that wait for a time ---
   void set_due(client_call& call, client_time when) {
     if (when == call.due) return;
-    if (call.due != client_time::max()) due_.erase({call.due, call.place});
+    if (call.due != client_time::max()) erase(due_, {call.due, call.place});
     call.due = when;
     if (when != client_time::max()) due_.emplace_hint(due_.end(), std::pair(when, call.place), &call);
   }
@@ -76,7 +76,7 @@ class call_schedule {
   void dequeue(client_call& call) noexcept {
     call_queue* const queue = std::exchange(call.queue, nullptr);
     if (!queue) return;
-    queue->calls.erase(call.place);
+    erase(queue->calls, call.place);
     auto head = heads_.extract(call.place);
     if (!head || queue->calls.empty()) return;
     head.key() = queue->calls.begin()->first;
@@ -105,6 +105,15 @@ class call_schedule {
   // It has every property of a call that decides whether the call has to wait.
   using needs = std::tuple<call_kind, unsigned, key_space, std::optional<partition_id>, node_id, std::string,
                            std::vector<node_id>>;
+
+  // Calls mostly leave in order, so the first entry is tried before a search.
+  template <class Map>
+  static void erase(Map& all, const typename Map::key_type& key) noexcept {
+    if (!all.empty() && all.begin()->first == key)
+      all.erase(all.begin());
+    else
+      all.erase(key);
+  }
 
   [[nodiscard]] static needs needs_of(const client_call& call, client_time now) {
     unsigned flags = 0;

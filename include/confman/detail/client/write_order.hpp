@@ -28,7 +28,15 @@ class write_order {
   [[nodiscard]] CONFMAN_DECL predecessors before(const client_call& write) const;
 
  private:
-  using index = std::map<std::pair<std::string_view, std::uint64_t>, client_call*>;  // by key and place
+  using key_and_place = std::pair<std::string_view, std::uint64_t>;
+  // This is small enough to be inlined, which the three-way comparison of std::pair is not.
+  struct less {
+    bool operator()(const key_and_place& a, const key_and_place& b) const noexcept {
+      const int order = a.first.compare(b.first);
+      return order != 0 ? order < 0 : a.second < b.second;
+    }
+  };
+  using index = std::map<key_and_place, client_call*, less>;
 
   // Calls use(index, key) for each key of the write.
   template <class Self, class Use>

@@ -32,7 +32,9 @@ CONFMAN_DECL void write_order::add(client_call& write) {
 }
 
 CONFMAN_DECL void write_order::remove(const client_call& write) noexcept {
-  each_key(*this, write, [&](index& all, std::string_view key) { all.erase({key, write.place}); });
+  each_key(*this, write, [&](index& all, std::string_view key) {
+    if (const auto at = all.find({key, write.place}); at != all.end()) all.erase(at);
+  });
 }
 
 CONFMAN_DECL write_order::predecessors write_order::before(const client_call& write) const {
