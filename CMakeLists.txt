@@ -73,6 +73,7 @@ if(CONFMAN_LIBRARY_BATCHES)
 else()
   # Batches get none of these flags, because CMake excludes a source with its own flags from its batch.
   set_source_files_properties(${confman_cold_sources} PROPERTIES COMPILE_OPTIONS "${confman_small_code}")
+  set_source_files_properties(${confman_rare_sources} PROPERTIES COMPILE_OPTIONS "${confman_quick_build}")
   set_source_files_properties(${confman_warm_sources} PROPERTIES COMPILE_OPTIONS "${confman_less_inlining}")
 endif()
 

@@ -19,7 +19,9 @@ endforeach()
 # The linker keeps the first copy of each template instance. The optimised objects come first, or they would
 # call the unoptimised copies of the tests; a simulation then takes half as long again.
 # The core is not among them, because confman_sim replaces it.
-set(confman_first "src/(map|group|partitions|partition_formats|partition_operations)[.]")
+list(TRANSFORM confman_simulated_sources REPLACE ".*/" "src/" OUTPUT_VARIABLE confman_first)
+list(REMOVE_ITEM confman_first src/core.cpp)
+list(JOIN confman_first "|" confman_first)
 get_property(confman_suites GLOBAL PROPERTY CONFMAN_SUITES)
 if(TARGET port_allocator_sim)
   target_link_options(port_allocator_sim PRIVATE "$<TARGET_OBJECTS:confman_simulator>")

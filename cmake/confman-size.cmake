@@ -6,7 +6,7 @@ set(confman_less_inlining "")
 set(confman_sections "")
 if(CONFMAN_REDUCE_SIZE AND NOT CONFMAN_SANITIZE AND CMAKE_CXX_COMPILER_ID MATCHES "GNU|Clang" AND NOT MSVC)
   set(confman_small_code $<$<CONFIG:Release,RelWithDebInfo>:-Os>)
-  # This is for programs that spend their time in the libraries.
+  # This is for code that spends its time in other units.
   set(confman_quick_build $<$<CONFIG:Release,RelWithDebInfo>:-Og>)
   # By default g++ inlines until a unit has grown by 40%, and begins with the most profitable calls.
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

@@ -368,7 +368,7 @@ install_missing g++=g++ cmake=cmake ninja-build=ninja pkg-config=pkg-config curl
 
 say "building"
 build build/demo examples/cluster/confmand "confmand confman_load" \
-  '-DCONFMAN_OMITTED_UNITS=client;local_cluster;partition_host;partition_service;partitioned_client;reader'
+  '-DCONFMAN_OMITTED_UNITS=client;local_cluster;partition_host;partitioned_client;reader'
 bin=$built/examples/cluster
 began=$SECONDS
 make_work_directory

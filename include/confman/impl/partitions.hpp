@@ -5,6 +5,5 @@
 
 #include "confman/impl/detail/partition_host.hpp"
 #include "confman/impl/detail/partition_operations.hpp"
-#include "confman/impl/detail/partition_service.hpp"
 #include "confman/impl/detail/partitions.hpp"
 #include "confman/impl/detail/restore.hpp"

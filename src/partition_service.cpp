@@ -1,1 +1,0 @@
-#include "confman/impl/detail/partition_service.hpp"
