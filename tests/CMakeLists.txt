@@ -259,7 +259,7 @@ include(features.cmake)
 # Not part of `all`: tests/run.sh builds it as a step of its own.
 file(GLOB_RECURSE confman_public_headers CONFIGURE_DEPENDS
      RELATIVE "${PROJECT_SOURCE_DIR}/include" "${PROJECT_SOURCE_DIR}/include/confman/*.hpp")
-# These need CONFMAN_COMPILED. tests/consumer/header_only compiles them.
+# These need CONFMAN_COMPILED. tests/promises/impl compiles them.
 list(FILTER confman_public_headers EXCLUDE REGEX "^confman/impl/|/require_compiled")
 if(NOT CONFMAN_HAS_RAPIDJSON)
   list(REMOVE_ITEM confman_public_headers confman/check/history_file.hpp)

@@ -67,6 +67,8 @@ stage deep   older_releases        timed    install build_older_releases
 stage deep   asan                  compute  build_asan
 stage deep   guides                timed    install
 stage deep   header_only           compute  install
+stage deep   impl_headers          compute  install
+stage deep   promises_without_pch  timed    promises
 stage deep   gcc                   compute
 stage deep   clang_tidy            compute
 

@@ -81,6 +81,7 @@ if quietly "$work/pkg-config.log" pkg_config; then pass pkg-config; else fail pk
 export TMPDIR=$work/tmp
 rm -rf "$TMPDIR" "$work/results" && mkdir -p "$TMPDIR" "$work/results"
 quietly "$work/programs.log" cmake -G Ninja -S "$kit" -B "$work/programs" -DCMAKE_PREFIX_PATH="$prefix" \
+  -DPROMISES_PCH="${PROMISES_PCH:-OFF}" \
   -DCMAKE_CXX_COMPILER_LAUNCHER="$launcher" || { fail "the kit's programs can't be configured"; finish; exit 1; }
 rm -f "$work"/programs/ran.*
 GLIBC_TUNABLES=${COMPUTE_TUNABLES:-} cmake --build "$work/programs" -- -k 0 > "$work/programs.log" 2>&1

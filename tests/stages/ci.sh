@@ -147,7 +147,9 @@ check_promises() {
 }
 
 # clang takes half of g++'s time here. The stage `release_promises` uses g++.
-stage_promises() { CXX=clang++ CXXFLAGS=-DASIO_HAS_CO_AWAIT check_promises; }
+check_promises_with_clang() { CXX=clang++ CXXFLAGS=-DASIO_HAS_CO_AWAIT check_promises; }
+
+stage_promises() { PROMISES_PCH=ON check_promises_with_clang; }
 
 stage_surface() {
   run_counted check tests/promises/surface/check.py "$prefix" "$build/test/examples/cluster/confmand"

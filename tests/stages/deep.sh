@@ -38,7 +38,10 @@ stage_tsan() {
 
 stage_clang_tidy() { run_clang_tidy; }
 
-# --- the releases before the newest ---
+# --- compatibility with the releases ---
+
+# A precompiled header would hide a declaration that a public header no longer provides.
+stage_promises_without_pch() { check_promises_with_clang; }
 
 stage_build_older_releases() { build_releases "${releases[@]:1}"; }
 
@@ -65,10 +68,16 @@ stage_guides() {
 stage_header_only() {
   build_consumer header_only
   "$build/consumer/header_only/judge"
-  "$build/consumer/header_only/compiled_once"
+}
+
+stage_impl_headers() {
+  local program
+  link_quickly
+  cmake -S tests/promises/impl -B "$build/impl" -G Ninja -DCMAKE_PREFIX_PATH="$prefix"
+  cmake --build "$build/impl" --parallel "$jobs"
   clang++ -std=c++20 -DCONFMAN_COMPILED -DFMT_HEADER_ONLY -I"$prefix/include" -include confman/impl/src.hpp \
-    tests/consumer/main.cpp -pthread -o "$build/consumer/header_only/one_file"
-  "$build/consumer/header_only/one_file"
+    tests/consumer/main.cpp -pthread -o "$build/impl/one_file"
+  for program in member client partitions one_file; do "$build/impl/$program"; done
 }
 
 # --- other compilers ---

@@ -8,3 +8,4 @@
 #include "confman/impl/member.hpp"
 #include "confman/impl/network.hpp"
 #include "confman/impl/partitions.hpp"
+#include "confman/impl/settings.hpp"
