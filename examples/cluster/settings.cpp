@@ -97,9 +97,10 @@ constexpr const char* usage_text = R"(usage: confmand --id N --members 1=HOST:PO
        confmand --config FILE [...]
 
 Defaults are in parentheses. Each flag is also a variable, such as CONFMAN_ID,
-which overrides the file. No variable counts if the flags and their file have
-all of --id, --members, --directory and --http. CONFMAN_CLUSTER and the other
-variables of the `confman` command also need CONFMAN_MEMBERS or CONFMAN_CONFIG.
+which overrides the file. If the flags and their file have all of --id,
+--members, --directory and --http, a variable counts only if it adds TLS or a
+restriction. CONFMAN_CLUSTER and the other variables of the `confman` command
+also need CONFMAN_MEMBERS or CONFMAN_CONFIG.
 
   --config FILE           read these flags from a TOML file (see confmand.toml);
                           the command line overrides the file

@@ -12,6 +12,7 @@
 #include "confman/detail/settings/value_spellings.hpp"
 #include "confman/detail/startup/member_options.hpp"
 #include "confman/settings/value_text.hpp"
+#include "unknown_variables.hpp"
 
 namespace confman::detail::startup {
 
@@ -24,7 +25,8 @@ enum option_trait : unsigned {
   // A file or the environment may have these for the other kind of program, which ignores them.
   of_host = 8,
   of_confmand = 16,
-  of_shell = 32,  // The command line reads the same variable.
+  of_shell = 32,   // The command line reads the same variable.
+  restricts = 64,  // It limits what clients may do.
 };
 
 struct known_option {
@@ -32,6 +34,7 @@ struct known_option {
   unsigned traits = 0;
 
   [[nodiscard]] bool has(option_trait trait) const noexcept { return (traits & trait) != 0; }
+  [[nodiscard]] bool protects() const noexcept { return has(is_secure) || has(restricts); }
   [[nodiscard]] bool serves(program_kind program) const noexcept {
     return !has(program == program_kind::host ? of_confmand : of_host);
   }
@@ -68,12 +71,12 @@ constexpr known_option known_options[] = {
     {"tls-key", is_path | is_secure},
     {"tls-ca", is_path | is_secure},
     {"tls-stage", is_secure},
-    {"role"},
-    {"plain-clients"},
+    {"role", restricts},
+    {"plain-clients", restricts},
     {"max-clients"},
     {"time-percent"},
     {"busy-time-percent"},
-    {"no-clients", is_switch},
+    {"no-clients", is_switch | restricts},
 
     {"kind", of_host},
     {"dev", of_host | is_switch},
@@ -97,7 +100,7 @@ constexpr known_option known_options[] = {
     {"max-watches", of_confmand},
     {"idle-timeout-ms", of_confmand},
     {"pause-timeout-ms", of_confmand},
-    {"read-only", of_confmand | is_switch},
+    {"read-only", of_confmand | is_switch | restricts},
     {"backup-dir", of_confmand | is_path},
     {"restore", of_confmand | is_path},
     {"recover-from", of_confmand | is_path},
@@ -121,6 +124,30 @@ std::string meant_by(std::string_view name, program_kind program) {
   for (const known_option& known : known_options)
     if (known.serves(program)) nearest.consider(known.name);
   return nearest.name();
+}
+
+// Returns the option that is nearest to `name`, however far that is.
+std::string nearest_option(std::string_view name, bool protects) {
+  nearest_name nearest(name);
+  for (const known_option& known : known_options)
+    if (!protects || known.protects()) nearest.consider(known.name);
+  return nearest.name();
+}
+
+// Returns "tls-ca" for CONFMAN_TLS_CA, and for near misses such as -confman.tls.ca. Without the prefix it
+// returns nothing.
+std::optional<std::string> name_after_prefix(std::string_view word) {
+  constexpr std::string_view prefix = "confman-";
+  std::string name = with_dashes(lowered(word.substr(0, word.find('='))));
+  std::replace(name.begin(), name.end(), '.', '-');
+  name.erase(0, name.find_first_not_of('-'));
+  return name.starts_with(prefix) ? std::optional(name.substr(prefix.size())) : std::nullopt;
+}
+
+// A server may ignore unknown arguments, so a security flag must not be left to it because of its spelling.
+bool resembles_security_flag(std::string_view word) {
+  const known_option* const known = find_known(name_after_prefix(word).value_or(""));
+  return known != nullptr && known->protects();
 }
 
 // Returns whether the path has a part such as ~ or ${HOME} that is not the name of an existing file.
@@ -173,13 +200,12 @@ std::vector<std::string> take_flags(int& argc, const char** argv) {
   for (int i = 1; i < argc; ++i) {
     const std::string word = with_dashes(argv[i]);
     ended = ended || std::string_view(argv[i]) == "--";
-    if (ended || argv[i][0] != '-' || !word.starts_with(host_prefix)) {
+    if (ended || argv[i][0] != '-' || !(word.starts_with(host_prefix) || resembles_security_flag(word))) {
       argv[kept++] = argv[i];
       continue;
     }
     const std::size_t equals = word.find('=');
-    const known_option* const known =
-        find_known(std::string_view(word).substr(0, equals).substr(host_prefix.size()));
+    const known_option* const known = find_known(name_after_prefix(word).value_or(""));
     std::string& flag = taken.emplace_back(argv[i]);
     if (equals != word.npos)
       flag.replace(equals + 1, flag.npos, with_absolute_path(known, argv[i] + equals + 1));
@@ -237,9 +263,15 @@ given_options::given_options(const option_sources& from, program_kind program) :
   add_flags(from.flags);
   for (const given_option& config : all("config"))
     if (config.layer == option_layer::flags) add_file(config);
-  add_environment(from.environment ? *from.environment : own_variables());
+  const auto unknown = add_environment(from.environment ? *from.environment : own_variables());
   for (const given_option& config : all("config"))
     if (config.layer != option_layer::flags) add_file(config);
+  for (const given_option& variable : unknown) report_unknown(variable);
+  if (const given_option* const one = find("read-only");
+      one && program == program_kind::host && !means_off(one->value))
+    warnings_.push_back(one->source +
+                        " is ignored, because it applies only to the HTTP port of confmand: to "
+                        "keep clients from writing, set CONFMAN_PLAIN_CLIENTS=read:/ or CONFMAN_ROLE");
   for (const given_option& one : options_)
     if (one.value.empty() && find_known(one.name)->has(is_secure))
       refuse(one.source + " is empty: give it a value, or leave it out");
@@ -253,6 +285,9 @@ given_options::given_options(const option_sources& from, program_kind program) :
 }
 
 void given_options::add(given_option one) {
+  // Later messages quote the value.
+  if (one.value.find("PRIVATE KEY-----") != std::string::npos)
+    refuse(one.source + " contains a private key: save the key in a file, and give that file's path");
   if (const given_option* const before = find(one.name); before && before->layer > one.layer) return;
   std::erase_if(options_, [&one](const given_option& other) {
     return other.name == one.name && other.layer < one.layer;
@@ -277,7 +312,7 @@ void given_options::add_flags(const std::vector<std::string>& words) {
     const std::string flag = words[i].substr(0, equals);
     const std::string dashed = with_dashes(flag);
     if (!dashed.starts_with(prefix))
-      refuse(detail::quoted(words[i]) + " is not a flag or a flag's value. " +
+      refuse(detail::quoted(is_host ? flag : words[i]) + " is not a flag or a flag's value. " +
              (is_host ? "Each flag begins with --confman-, and a boolean flag takes no separate value"
                       : "A boolean flag takes no separate value: write, for example, --read-only or "
                         "--read-only=false. --help lists the flags"));
@@ -302,8 +337,8 @@ void given_options::add_flags(const std::vector<std::string>& words) {
   }
 }
 
-// Kubernetes, `confman lock` and settings have variables with the same prefix, so an unknown one is no error.
-void given_options::add_environment(const std::map<std::string, std::string>& variables) {
+std::vector<given_option> given_options::add_environment(
+    const std::map<std::string, std::string>& variables) {
   const auto is_set = [&variables](const char* variable) {
     const auto found = variables.find(variable);
     return found != variables.end() && !found->second.empty();
@@ -314,38 +349,87 @@ void given_options::add_environment(const std::map<std::string, std::string>& va
   // An operator's shell has variables for the command line, which must not reconfigure a confmand.
   const bool ignores_shell =
       ignores_all || (is_confmand && !is_set("CONFMAN_MEMBERS") && !is_set("CONFMAN_CONFIG"));
+  std::vector<given_option> unknown;
   for (const auto& [variable, written] : variables) {
-    if (!variable.starts_with(variable_prefix)) continue;
-    const std::string name = with_dashes(lowered(variable.substr(variable_prefix.size())));
-    const known_option* const known = find_known(name);
-    if (!known) {
-      if (const std::string meant = meant_by(name, program_); !meant.empty())
-        warnings_.push_back("the variable " + detail::quoted(variable) + " is ignored: did you mean " +
-                            variable_of(meant) + "?");
-      continue;
-    }
+    const std::string name = name_after_prefix(variable).value_or("");
     const std::string value(strip_spaces(written));  // A file of variables may leave line ends in them.
-    // An empty variable counts as unset, as it does for the command line.
-    const bool is_unset = value.empty() && (!known->has(is_secure) || known->has(of_shell));
-    if (is_unset || name == "check") continue;
-    if (ignores_shell && known->has(of_shell)) {
-      if (name == "cluster" && !ignores_all && !find(name))
+    if (name.empty() || name == "check" || is_foreign_variable(name, value)) continue;
+    const given_option one{name, value, variable, option_layer::environment};
+    const known_option* const known = variable.starts_with(variable_prefix) ? find_known(name) : nullptr;
+    if (!known) {
+      unknown.push_back(one);
+    } else if (ignores_shell && known->has(of_shell)) {
+      if (!value.empty() && name == "cluster" && !ignores_all && !find(name))
         warnings_.push_back("the variable " + variable +
                             " is ignored, because neither CONFMAN_MEMBERS nor CONFMAN_CONFIG is set: to "
                             "name the cluster, add --cluster");
-      continue;
+      if (!value.empty() && name == "cert" && !find("tls-certificate") && !is_set("CONFMAN_TLS_CERTIFICATE"))
+        warnings_.emplace_back(
+            "CONFMAN_CERT is for the command line, so this member has no TLS: to enable "
+            "it, add --tls-certificate, --tls-key and --tls-ca");
+    } else if (ignores_all) {
+      add_if_it_protects(one);
+    } else {
+      add_variable(one);
     }
-    if (ignores_all) {
-      if (const given_option* const own = find(name); !value.empty() && (!own || own->value != value))
-        warnings_.push_back("the variable " + variable +
-                            " is ignored, because the flags and their file have all of --id, --members, "
-                            "--directory and --http: add the option there instead");
-      continue;
-    }
-    if (value.size() >= 2 && value.front() == value.back() && (value.front() == '"' || value.front() == '\''))
-      refuse(variable + " has quotes as part of its value: remove them, because only a shell does that");
-    add_unrepeatable({name, value, variable, option_layer::environment});
   }
+  return unknown;
+}
+
+void given_options::add_variable(const given_option& one) {
+  const std::string& value = one.value;
+  const known_option& known = *find_known(one.name);
+  if (value.empty() && one.name == "plain-clients" && !find(one.name))
+    refuse(one.source + " is empty: write none to refuse such clients, or leave it out to allow everything");
+  // An empty variable counts as unset, as it does for the command line.
+  if (value.empty() && (!known.has(is_secure) || known.has(of_shell))) return;
+  if (value.size() >= 2 && value.front() == value.back() && (value.front() == '"' || value.front() == '\''))
+    refuse(one.source + " has quotes as part of its value: remove them, because only a shell does that");
+  add_unrepeatable(one);
+}
+
+// The variable may add a protection to a complete configuration, but never replaces one.
+void given_options::add_if_it_protects(const given_option& one) {
+  const given_option* const own = find(one.name);
+  const known_option& known = *find_known(one.name);
+  if (one.value.empty() || (own && own->value == one.value)) return;
+  if (known.protects() && !means_off(one.value)) {
+    if (!own || known.has(is_switch)) return add_variable(one);
+    if (own->layer == option_layer::file && !known.has(is_path))
+      refuse(one.source + " differs from " + own->source + ": remove one of them");
+  }
+  warnings_.push_back("the variable " + one.source +
+                      " is ignored, because the flags and their file have all of --id, --members, "
+                      "--directory and --http: add the option there instead");
+}
+
+// Scripts and settings may have variables with the same prefix. An unknown one is therefore an error only if
+// it asks for a protection that is missing.
+void given_options::report_unknown(const given_option& variable) {
+  protection asked = protection_asked_by(variable.name, variable.value);
+  const known_option* const similar = find_known(meant_by(variable.name, program_));
+  if (similar && similar->protects() && !means_off(variable.value))
+    asked = similar->has(restricts) ? protection::restriction : protection::tls;
+  const std::string meant =
+      similar ? std::string(similar->name) : nearest_option(variable.name, asked != protection::none);
+  const std::string subject = "the variable " + detail::quoted(variable.source);
+  const std::string hint = meant.empty() ? "confman's docs/reference/options.md lists the names"
+                                         : "did you mean " + variable_of(meant) + "?";
+  const bool has_tls = (find("tls-certificate") || find("cert")) && !is_on("dev");
+  if (asked == protection::tls && !has_tls)
+    refuse(subject +
+           " seems to ask for TLS, but is not an option: set CONFMAN_TLS_CERTIFICATE, "
+           "CONFMAN_TLS_KEY and CONFMAN_TLS_CA, or unset it to use plain text");
+  // A script may have passed the variable's value to an option.
+  const auto has_its_value = [&variable](const given_option& one) {
+    const known_option& known = *find_known(one.name);
+    return known.has(restricts) && !known.has(is_switch) && one.value == variable.value;
+  };
+  const bool is_set = similar && similar->has(restricts) && similar->has(is_switch) && is_on(similar->name);
+  if (asked == protection::restriction && !is_set && std::ranges::none_of(options_, has_its_value))
+    refuse(subject + " seems to restrict access, but is not an option: " +
+           (similar ? hint : "use CONFMAN_ROLE, CONFMAN_PLAIN_CLIENTS or CONFMAN_NO_CLIENTS instead"));
+  warnings_.push_back(subject + " is ignored: " + hint);
 }
 
 void given_options::add_file(const given_option& config) {

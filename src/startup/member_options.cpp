@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "confman/detail/settings/value_spellings.hpp"
 #include "confman/transport/address.hpp"
 #include "confman/transport/host_addresses.hpp"
 #include "confman/transport/security.hpp"
@@ -103,22 +104,59 @@ void read_bootstrap(const given_options& given, options& o) {
 
 // --- security
 
-// "read:/billing,write:/billing,administer"
-void read_rights(const given_option& list, client_role& role) {
-  for (const std::string& right : list.items()) {
-    if (right.starts_with("read:/"))
-      role.read.push_back(right.substr(5));
-    else if (right.starts_with("write:/"))
-      role.write.push_back(right.substr(6));
-    else if (right == "administer")
-      role.administer = true;
-    else if (right == "declare")
-      role.declare = true;
-    else if (right == "relay")
-      role.relay = true;
-    else if (right != "none")
-      list.refuse(right, "read:/PATH, write:/PATH, administer, declare, relay or none");
+// Splits a list at its commas and line ends.
+std::vector<std::string> items_of_lines(given_option list) {
+  std::vector<std::string> all;
+  std::replace(list.value.begin(), list.value.end(), '\r', '\n');
+  for (std::istringstream lines(list.value); std::getline(lines, list.value);)
+    for (std::string& item : list.items()) all.push_back(std::move(item));
+  return all;
+}
+
+bool is_right_with_path(std::string_view item) {
+  return item.starts_with("read:/") || item.starts_with("write:/");
+}
+
+// If a path swallowed the next role's name, that role's further rights would go to this one.
+std::string path_of_right(const given_option& list, const std::string& right) {
+  std::string path = right.substr(right.find('/'));
+  bool swallows = path.find_first_of("=:", path.find_first_of(" \t;|\\")) != std::string::npos;
+  for (const char* const next : {"read:/", "write:/", "=administer", "=declare", "=relay"})
+    swallows = swallows || path.find(next) != std::string::npos;
+  if (swallows)
+    list.refuse(right, "one right: put commas between rights, and each role on a line of its own");
+  return path;
+}
+
+void read_right(const given_option& list, const std::string& right, client_role& role) {
+  if (is_right_with_path(right))
+    (right.starts_with("read") ? role.read : role.write).push_back(path_of_right(list, right));
+  else if (right == "administer")
+    role.administer = true;
+  else if (right == "declare")
+    role.declare = true;
+  else if (right == "relay")
+    role.relay = true;
+  else if (right != "none")
+    list.refuse(right, "read:/PATH, write:/PATH, administer, declare, relay or none");
+}
+
+// An item that begins with NAME= starts a role: "billing=read:/billing,write:/billing,ops=administer".
+void read_roles(const given_option& list, client_access& clients) {
+  constexpr std::string_view wanted = "NAME=RIGHTS, such as billing=read:/billing,write:/billing";
+  client_role* role = nullptr;
+  for (const std::string& item : items_of_lines(list)) {
+    const std::size_t equals = is_right_with_path(item) ? std::string::npos : item.find('=');
+    std::string_view right = item;
+    if (equals != std::string::npos && equals != 0) {
+      role = &clients.roles[std::string(strip_spaces(right.substr(0, equals)))];
+      right = strip_spaces(right.substr(equals + 1));
+      if (right.empty()) continue;
+    }
+    if (!role) list.refuse(list.value, wanted);
+    read_right(list, std::string(right), *role);
   }
+  if (!role) list.refuse(list.value, wanted);
 }
 
 #if defined(CONFMAN_NODE_HAS_TLS)
@@ -139,13 +177,7 @@ std::string path_for(const given_options& given, const given_option& path, std::
 void read_security(const given_options& given, options& o) {
   read_client_access(given, o.clients);
   o.tls = load_certificates(given, o.self);
-  if (!o.tls && !o.clients.roles.empty())
-    refuse(given.find("role")->source +
-           " needs TLS, because a client's role is read from its certificate: specify " +
-           given.spelled("tls-certificate") + ", " + given.spelled("tls-key") + " and " +
-           given.spelled("tls-ca") + ", or use " + given.spelled("plain-clients") +
-           " to restrict clients that have no certificate");
-  if (!o.tls) return;
+  if (!o.tls) return refuse_roles(given);
   // The start would find this too, but a check of the configuration does not get there.
   const tls_identity named = o.tls->self();
   if (named.member.value() != o.self || (!o.cluster.empty() && named.cluster != o.cluster))
@@ -228,20 +260,23 @@ void read_tuning(const given_options& given, options& o) {
 }
 
 void read_client_access(const given_options& given, client_access& clients) {
-  for (given_option role : given.all("role")) {
-    const std::size_t begin = role.value.find_first_not_of(" \t\r\n"), equals = role.value.find('=');
-    if (equals == begin || equals == std::string::npos)
-      role.refuse(role.value, "NAME=RIGHTS, such as billing=read:/billing,write:/billing");
-    client_role& named = clients.roles[role.value.substr(begin, equals - begin)];
-    role.value.erase(0, equals + 1);
-    read_rights(role, named);
+  for (const given_option& list : given.all("role")) read_roles(list, clients);
+  if (const given_option* const plain = given.find("plain-clients")) {
+    client_role& role = clients.plain.emplace();
+    for (const std::string& right : items_of_lines(*plain)) read_right(*plain, right, role);
   }
-  if (const given_option* const plain = given.find("plain-clients"))
-    read_rights(*plain, clients.plain.emplace());
   given.read("max-clients", 1, 1'000'000, clients.max_connections);
   given.read("time-percent", 1, 100, clients.time_percent);
   given.read("busy-time-percent", 1, 100, clients.busy_time_percent);
   clients.enabled = !given.is_on("no-clients");
+}
+
+void refuse_roles(const given_options& given) {
+  if (const given_option* const role = given.find("role"))
+    refuse(role->source + " needs TLS, because a client's role is read from its certificate: specify " +
+           given.spelled("tls-certificate") + ", " + given.spelled("tls-key") + " and " +
+           given.spelled("tls-ca") + ", or use " + given.spelled("plain-clients") +
+           " to restrict clients that have no certificate");
 }
 
 // The options tls-* name a member's certificate, and cert and key name a client's. A shared configuration may

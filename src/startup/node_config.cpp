@@ -107,6 +107,21 @@ std::string development_listen(const given_options& given) {
   return listen && listen->layer >= given.find("dev")->layer ? listen->value : std::string();
 }
 
+// A development member has no TLS. It overrides the security options of a lower layer, but no others.
+void read_development_access(const given_options& given, client_access& clients) {
+  const given_option& dev = *given.find("dev");
+  const auto applies = [&](const char* name) {
+    return given.find(name) && given.find(name)->layer >= dev.layer;
+  };
+  for (const char* const name : {"tls-certificate", "tls-key", "tls-ca", "tls-stage", "role"})
+    if (applies(name))
+      refuse(dev.source + " asks for a member without TLS, but " + given.find(name)->source +
+             " needs TLS: remove one of them");
+  if (!applies("plain-clients") && !applies("no-clients")) return;
+  read_client_access(given, clients);
+  clients.roles.clear();
+}
+
 bool holds_member_data(const std::string& directory) {
   std::error_code unknown;
   return !directory.empty() &&
@@ -163,6 +178,7 @@ reader_options read_reader(const given_options& given, options common) {
   o.listen = given.text("relay");
   o.advertise = given.text("advertise");
   read_client_access(given, o.clients);
+  if (!o.listen.empty() && !o.tls) refuse_roles(given);
   o.history_bytes = common.history_bytes;
   o.on_log = std::move(common.on_log);
   o.process = std::move(common.process);
@@ -194,6 +210,7 @@ node_config read_node(const option_sources& from, const given_options& given, co
   if (config.kind == node_kind::development) {
     read_tuning(given, config.member);
     config.member.listen = development_listen(given);
+    read_development_access(given, config.member.clients);
   } else {
     config.member.auto_join = true;
     read_member(given, host, config.member);

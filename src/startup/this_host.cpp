@@ -94,7 +94,8 @@ host_identity identify_this_host() {
 std::map<std::string, std::string> own_variables() {
   std::map<std::string, std::string> variables;
   for (const std::string& entry : environment_entries())
-    if (const std::size_t equals = entry.find('='); entry.starts_with("CONFMAN_") && equals != entry.npos)
+    if (const std::size_t equals = entry.find('=');
+        lowered(entry.substr(0, 7)) == "confman" && equals != entry.npos)
       variables.emplace(entry.substr(0, equals), entry.substr(equals + 1));
   return variables;
 }

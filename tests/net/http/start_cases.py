@@ -96,8 +96,8 @@ def variables_configure_it_but_those_of_an_operators_shell_do_not(c):
     path = saved(c, "shell.toml", settings(c, "shell"))
     with started(c, "--config", path, CONFMAN_CLUSTER="other", CONFMAN_CERT="a.crt", CONFMAN_READ_ONLY="1",
                  CONFMAN_CONFIG=path, CONFMAN_JOIN="no", CONFMAN_TLS_CA=""):
-        c.ask(5, "PUT", "/v1/kv/a", b"x").expect(201)
-    require("CONFMAN_READ_ONLY is ignored" in c.log_of(5, 100_000), c.log_of(5))
+        c.ask(5, "PUT", "/v1/kv/a", b"x").expect(403)
+    require("CONFMAN_JOIN is ignored" in c.log_of(5, 100_000), c.log_of(5))
     with open(os.path.join(c.directory, "shell", "cluster"), encoding="utf-8") as record:
         require(record.read().endswith("name shell"), "CONFMAN_CLUSTER has renamed the cluster")
 

@@ -252,13 +252,110 @@ TEST_CASE_FIXTURE(option_reading, "options: incomplete TLS options never mean pl
 TEST_CASE_FIXTURE(option_reading,
                   "options: an unknown variable stops nothing, and a misspelt one is reported") {
   variables others;
-  for (const char* const name : {"PORT", "SERVICE_HOST", "PORT_7401_TCP", "FENCE", "LOCK_KEY", "SEEDS",
-                                 "HTTP", "ACTOR", "SPACE", "CHECK", "TLS", ""})
+  for (const char* const name : {"PORT", "SERVICE_HOST", "PORT_7401_TCP", "FENCE", "LOCK_KEY",
+                                 "TLS_SERVICE_PORT_PEER", "HTTP", "ACTOR", "SPACE", "CHECK", "CA_PORT", ""})
     others[std::string("CONFMAN_") + name] = "tcp://10.0.0.1:7401";
   CHECK(read(with(stateful_set, others)));
   CHECK(text().empty());
   CHECK(read(with(stateful_set, {{"CONFMAN_ELECTON_MS", "1"}})));
   check_says(text(), "did you mean CONFMAN_ELECTION_MS?");
+  for (const auto& [name, value] : variables{{"CONFMAN_DATA_DIRECTORY", "/a"},
+                                             {"CONFMAN_PORT", "7500"},
+                                             {"CONFMAN_BILLING_API_KEY", "hunter2"},
+                                             {"CONFMAN_TLS", "OFF"},
+                                             {"CONFMAN_READ_ONLY", "true"},
+                                             {"confman_id", "1"}}) {
+    CHECK(read(with(stateful_set, {{name, value}})));
+    check_says(text(), name);
+  }
+  check_says(text(), "did you mean CONFMAN_DIRECTORY?");
+  CHECK(text().find("hunter2") == std::string::npos);
+}
+
+TEST_CASE_FIXTURE(option_reading, "options: a misspelt security option stops every kind of process") {
+  variables typed{{"confman_tls_ca", "a"},
+                  {"CONFMAN_INSECURE", "false"},
+                  {"CONFMAN_ALLOW_PLAIN", "no"},
+                  {"CONFMAN_CLIENTS", "off"}};
+  for (const char* const name : {"TLS",
+                                 "SSL",
+                                 "USE_TLS",
+                                 "TLS_ENABLED",
+                                 "MTLS",
+                                 "TLS_CERT",
+                                 "TLS_CERT_FILE",
+                                 "TLS_CERTIFCATE",
+                                 "TSL_KEY",
+                                 "_TLS__CA",
+                                 "CACERT",
+                                 "KEY_FILE",
+                                 "PEER_TRUSTED_CA_FILE",
+                                 "CLIENT_CERT_AUTH",
+                                 "ROLES",
+                                 "ROLE_ADMIN",
+                                 "ACL",
+                                 "AUTH",
+                                 "PLAIN_CLIENT",
+                                 "PLAINCLIENTS",
+                                 "NO_CLIENT",
+                                 "DISABLE_CLIENTS",
+                                 "READONLY"})
+    typed[std::string("CONFMAN_") + name] = "true";
+  for (const auto& variable : typed) {
+    const variables one{variable};
+    check_says(refusal(one), variable.first);
+    check_says(refusal(one, {"--confman-kind=reader"}), variable.first);
+    check_says(read_client_options(sources(with(stateful_set, one))).error().what, variable.first);
+    const option_sources daemon{.flags = {"--id=1", "--members=a", "--directory=d", "--http=a:2"},
+                                .environment = one};
+    CHECK_THROWS_AS(startup::given_options(daemon, startup::program_kind::confmand), failure_exception);
+  }
+  check_says(refusal({{"CONFMAN_PLAIN_CLIENTS", ""}}), "write none");
+  for (const char* const flag : {"-confman-no-clients", "--confman.tls.ca=a", "--CONFMAN-ROLE=a=none"}) {
+    std::vector<const char*> words{"billing", flag, nullptr};
+    int count = 2;
+    check_says(refusal({}, take_flags(count, words.data())), "Each flag begins with --confman-");
+  }
+}
+
+TEST_CASE("options: security variables apply to a confmand whose flags are complete") {
+  const startup::given_options given(
+      {.flags = {"--id=1", "--members=a", "--directory=d", "--http=a:2", "--plain-clients=none"},
+       .environment = variables{{"CONFMAN_TLS_CERTIFICATE", "a.crt"},
+                                {"CONFMAN_TLS", "true"},
+                                {"CONFMAN_READ_ONLY", "true"},
+                                {"CONFMAN_PLAIN_CLIENTS", "write:/"}}},
+      startup::program_kind::confmand);
+  CHECK(given.text("tls-certificate") == "a.crt");
+  CHECK(given.is_on("read-only"));
+  CHECK(given.text("plain-clients") == "none");
+}
+
+TEST_CASE_FIXTURE(option_reading, "options: relays and development members ignore no restriction") {
+  const variables of_reader{{"CONFMAN_KIND", "reader"}, {"CONFMAN_ROLE", "a=read:/"}};
+  CHECK(refusal(of_reader).empty());
+  check_says(refusal(of_reader, {"--confman-relay=127.0.0.1:1"}), "CONFMAN_ROLE needs TLS");
+  check_says(read({{"CONFMAN_DEV", "1"}, {"CONFMAN_TLS_CA", "a"}}).error().what, "remove one of them");
+  CHECK(read({{"CONFMAN_TLS_CA", "a"}}, {"--confman-dev"}));
+  CHECK_FALSE(read({{"CONFMAN_DEV", "1"}, {"CONFMAN_NO_CLIENTS", "1"}})->member.clients.enabled);
+}
+
+TEST_CASE("options: a role never gets the rights of the next one") {
+  const auto roles_with = [](const std::string& separator) {
+    const variables typed{
+        {"CONFMAN_ROLE", "viewer=read:/a b,read:/c=d" + separator + "admin=read:/,administer\n"}};
+    client_access clients;
+    startup::read_client_access({{.environment = typed}, startup::program_kind::host}, clients);
+    return clients.roles;
+  };
+  for (const char* const separator : {"\n", "\r\n", "\n\n  ", ";", ";\n", ",", ",\n"}) {
+    auto roles = roles_with(separator);
+    CHECK(roles["viewer"].read == std::vector<std::string>{"/a b", "/c=d"});
+    CHECK_FALSE(roles["viewer"].administer);
+    CHECK(roles["admin"].administer);
+  }
+  for (const char* const separator : {" ", "\t", "\\n", "|", ":", ""})
+    CHECK_THROWS_AS(roles_with(separator), failure_exception);
 }
 
 TEST_CASE_FIXTURE(option_reading, "options: the higher layer decides between development and a cluster") {

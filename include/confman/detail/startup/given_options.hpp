@@ -68,14 +68,19 @@ class given_options {
 
   [[nodiscard]] program_kind program() const noexcept { return program_; }
   [[nodiscard]] std::string spelled(std::string_view name) const { return startup::spelled(name, program_); }
-  // Returns a message for each ignored variable that was probably meant as an option.
+  // Returns a message for each variable or option that is ignored.
   [[nodiscard]] const std::vector<std::string>& warnings() const noexcept { return warnings_; }
 
  private:
   void add(given_option one);
   void add_unrepeatable(const given_option& one);
   void add_flags(const std::vector<std::string>& words);
-  void add_environment(const std::map<std::string, std::string>& variables);
+  // Returns the variables that name no option.
+  [[nodiscard]] std::vector<given_option> add_environment(
+      const std::map<std::string, std::string>& variables);
+  void add_variable(const given_option& one);
+  void add_if_it_protects(const given_option& one);
+  void report_unknown(const given_option& variable);
   void add_file(const given_option& config);
   [[noreturn]] void refuse_name(const std::string& where, std::string_view prefix,
                                 std::string_view name) const;

@@ -20,7 +20,7 @@ struct host_identity {
   std::vector<std::string> addresses;  // These are its IP addresses, except loopback and link-local ones.
 };
 [[nodiscard]] host_identity identify_this_host();
-// Returns this process's variables whose names begin with CONFMAN_.
+// Returns this process's variables whose names begin with CONFMAN, in any letter case.
 [[nodiscard]] std::map<std::string, std::string> own_variables();
 
 // Parses a list of addresses into "host:port" by id. The ids and the ports may be omitted.
@@ -37,6 +37,8 @@ struct host_identity {
 void read_tuning(const given_options& given, options& o);
 // Reads the clients' rights and limits.
 void read_client_access(const given_options& given, client_access& clients);
+// Refuses roles, for a process that serves clients without TLS.
+void refuse_roles(const given_options& given);
 // Reads all options of a member over the defaults in `o`, loads its certificates, and validates the result.
 void read_member(const given_options& given, const host_identity& host, options& o);
 
