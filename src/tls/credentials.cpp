@@ -52,8 +52,24 @@ void drop_byte_order_marks(std::string& text) {
   text.resize(kept);
 }
 
+// Returns whether the text seems to be PEM or base64 instead of a path. The shortest key has 64 characters.
+bool is_file_content(std::string_view text) {
+  constexpr std::string_view base64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/\\=";
+  if (text.find("-----") != std::string_view::npos) return true;
+  // Base64 of PEM, and of the ASN.1 sequences of keys, begins in these ways.
+  return std::ranges::any_of(std::array{"LS0t", "MI", "MH", "ME", "MC4"}, [&](const char* start) {
+    for (std::size_t at = 0; (at = text.find(start, at)) != std::string_view::npos; ++at)
+      if (std::min(text.find_first_not_of(base64, at), text.size()) - at >= 60) return true;
+    return false;
+  });
+}
+
 failure read_file(const file_name& file, std::string& text) {
   const std::error_code error = read_regular_file(file.path, max_file_bytes, text);
+  if (error && is_file_content(file.path))
+    return {errc::bad_certificate, std::string("the path of the ") + file.kind +
+                                       " file seems to be a key or certificate itself: save that in a PEM "
+                                       "file, and give the file's path"};
   if (error == std::errc::is_a_directory)
     return file.fault("is a directory, a pipe or a device: specify a PEM file");
   if (error == std::errc::file_too_large) return file.fault("is larger than 1 MiB: specify a PEM file");

@@ -13,6 +13,7 @@ import traceback
 
 import cluster_cases
 import file_cases
+import guard_cases
 import host_cases
 import key_cases
 import layout_cases
@@ -60,11 +61,11 @@ def run_file(module, build, directory, wanted):
 def main():
     build, wanted = os.path.abspath(sys.argv[1]), sys.argv[2:]
     directory = tempfile.mkdtemp(prefix="confman-cli-")
-    with concurrent.futures.ThreadPoolExecutor(15) as pool:
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
         results = pool.map(lambda m: run_file(m, build, directory, wanted),
                            (key_cases, cluster_cases, lock_cases, lease_cases, network_cases, shell_cases,
                             file_cases, layout_cases, setting_cases, rollout_cases, upgrade_cases,
-                            partition_cases, host_cases, sync_cases, service_cases))
+                            partition_cases, host_cases, sync_cases, service_cases, guard_cases))
         passed = [one for some in results for one in some]
     if len(passed) < len(set(wanted)):
         print(f"error: only {len(passed)} of these cases exist: {' '.join(wanted)}")

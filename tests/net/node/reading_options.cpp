@@ -246,6 +246,7 @@ TEST_CASE_FIXTURE(option_reading, "options: incomplete TLS options never mean pl
   check_says(refusal({{"CONFMAN_CA", "ca.crt"}, {"CONFMAN_KIND", "reader"}}),
              "TLS needs all of CONFMAN_CERT");
   check_says(refusal({{"CONFMAN_ROLE", "a=read:/"}}), "CONFMAN_ROLE needs TLS");
+  check_says(refusal({{"CONFMAN_CONFIG", "-----BEGIN PRIVATE KEY-----"}}), "contains a private key");
   CHECK(!refusal({{"CONFMAN_CERT", "/nonexistent/a"}, {"CONFMAN_CA", "/nonexistent/b"}}).empty());
 }
 

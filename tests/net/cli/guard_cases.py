@@ -1,0 +1,22 @@
+"""Secrets stay out of the output, and no command does or claims more than it may."""
+
+import base64
+
+from fleets import BILLING, wait_for_fleet
+from harness import require
+
+OPTIONS = BILLING
+
+
+def case_a_key_in_place_of_a_path_is_not_printed(c):
+    if "without TLS" in c("--version").out:
+        return
+    c.make_certificates("pasted", "admin")
+    paths = {"CA": "ca.crt", "CERT": "client-admin.crt", "KEY": "client-admin.key"}
+    paths = {f"CONFMAN_{name}": c.path(f"pasted/{file}") for name, file in paths.items()}
+    pem = c.read("pasted/client-admin.key").decode()
+    body = "".join(pem.splitlines()[1:-1])
+    for text in (pem, pem.replace("\n", "\\n"), body, base64.b64encode(pem.encode()).decode()):
+        for name in paths:
+            said = c("status", environment={**paths, name: text}, code=None).says("give the file's path").err
+            require(not any(text[at : at + 12] in said for at in range(len(text) - 12)), said)
