@@ -20,3 +20,17 @@ def case_a_key_in_place_of_a_path_is_not_printed(c):
         for name in paths:
             said = c("status", environment={**paths, name: text}, code=None).says("give the file's path").err
             require(not any(text[at : at + 12] in said for at in range(len(text) - 12)), said)
+
+
+def case_a_purge_covers_rollouts_and_trials(c):
+    wait_for_fleet(c, 3)
+    stages = ("--stages", "1,100%", "--bake", "1s")
+    c("put", "/billing/timeout", "7s", *stages)
+    c("put", "/billing/mode", "sesame in a rollout", *stages)
+    for value in ("sesame in a trial", "plain"):
+        c.put("/billing/mode", value)
+    c("rollout", "--json").prints("sesame")
+    c("history", "/billing/mode", "--purge", "--yes")
+    require("sesame" not in c("rollout", "--json").prints("7s").out, "a rollout shows the value")
+    c("backup", "purged.backup")
+    require(b"plain" in c.read("purged.backup") and b"sesame" not in c.read("purged.backup"), "the backup")

@@ -51,6 +51,11 @@ struct start {
                                                                       std::uint64_t id,
                                                                       std::string_view actor);
 
+// Returns the transaction that ends one of the rollouts that can no longer be promoted, if there is any.
+[[nodiscard]] CONFMAN_DECL std::optional<transaction> abort_superseded(const surroundings& at);
+// Erases the outcomes that may quote a value of the key `what`, or of a key below it if it ends in '/'.
+CONFMAN_DECL void erase_outcomes(transaction& t, const map_view& view, std::string_view what);
+
 struct running_rollout;
 // Returns whether the cluster has been restored from a backup since the start of the rollout.
 [[nodiscard]] CONFMAN_DECL bool predates_restore(const surroundings& at, const running_rollout& one);

@@ -337,13 +337,17 @@ class member_control::call : public std::enable_shared_from_this<call> {
     return format_raise();
   }
 
-  outcome handle(const control::purge_history& r, const moment& m) const {
+  outcome handle(const control::purge_history& r, const moment& m) {
     if (!who_.administer) return denied("purge the history", "administer");
     if (!m.upgraded) return not_upgraded();
-    if (written_ != 0) return answer(control::done{written_});
+    if (before_purge_ && written_ != *before_purge_) return answer(control::done{written_});
+    before_purge_.reset();
     transaction t;
     detail::purge_history(t, r.key);
     if (failure wrong = t.problem()) return wrong;
+    if (std::optional<transaction> first = rollout::abort_superseded(m.at)) return std::move(*first);
+    rollout::erase_outcomes(t, m.map, r.key);
+    before_purge_ = written_;
     return t;
   }
 
@@ -351,8 +355,9 @@ class member_control::call : public std::enable_shared_from_this<call> {
   const request asked_;
   const rights who_;
   const handler done_;
-  std::uint64_t written_ = 0;  // The last commit that succeeded has this revision.
-  std::uint64_t started_ = 0;  // The last transaction would start this rollout.
+  std::uint64_t written_ = 0;                  // The last commit that succeeded has this revision.
+  std::uint64_t started_ = 0;                  // The last transaction would start this rollout.
+  std::optional<std::uint64_t> before_purge_;  // This was written_ when the purge was submitted.
   int conflicts_ = 0;
 };
 

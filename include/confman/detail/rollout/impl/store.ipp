@@ -123,4 +123,28 @@ CONFMAN_DECL std::optional<transaction> promote_rollout(const surroundings& at, 
   return end_by_hand(at, id, phase::promoted, actor);
 }
 
+CONFMAN_DECL std::optional<transaction> abort_superseded(const surroundings& at) {
+  for (const running_rollout& one : load_all_running(at.view))
+    if (reason_to_abort(at, one)) return abort_rollout(at, one.stored.shown.id, {});
+  return {};
+}
+
+CONFMAN_DECL void erase_outcomes(transaction& t, const map_view& view, std::string_view what) {
+  const auto is_purged = [what](const key_change& one) {
+    return what.ends_with('/') ? one.key.starts_with(what) : one.key == what;
+  };
+  // The reason of a failure may quote the value of a key that is not listed.
+  const auto may_quote = [&](const status& shown) {
+    return (shown.more_changes != 0 &&
+            (shown.state == phase::refused || shown.state == phase::rolled_back)) ||
+           std::any_of(shown.changes.begin(), shown.changes.end(), is_purged);
+  };
+  for (const std::string_view prefix : {outcome_prefix, trial_outcome_prefix})
+    scan_system(view, prefix, [&](const record& found) {
+      const auto stored = decode_record<rollout_record>(found.value());
+      if (!stored || may_quote(stored->shown)) erase_system(t, found.key());
+      return true;
+    });
+}
+
 }  // namespace confman::detail::rollout
