@@ -61,9 +61,9 @@ class yaml_builder {
                                              "!!int", "!!float", "!!seq", "!!map",  "!!timestamp"};
     if (std::ranges::find(resolved, tag) != std::end(resolved) || !noted_tags_.insert(value.tag).second)
       return;
-    from_.note(value.at, fmt::format("the tag {} is not evaluated: values are stored as written, and a YAML "
-                                     "export restores the tag",
-                                     tag));
+    from_.note(value.at,
+               "this tag is not evaluated: the value after it is stored, and a YAML export restores "
+               "the tag. Put quotes around text that begins with !");
   }
 
   [[nodiscard]] std::string tag_of_collection(const yaml_event& first) const {

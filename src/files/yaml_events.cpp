@@ -31,6 +31,13 @@ namespace {
   return verbatim ? written + '>' : written;
 }
 
+// The standard, Docker Compose, CloudFormation, MkDocs and PyYAML use these tags without a value.
+[[nodiscard]] bool needs_no_value(std::string_view tag) {
+  constexpr std::string_view known[] = {"!",      "!!str",     "!!null",  "!!binary",
+                                        "!reset", "!override", "!GetAZs", "!relative"};
+  return tag.starts_with("!!python/") || std::ranges::find(known, tag) != std::end(known);
+}
+
 // Records the events of one document, with aliases resolved to the events that they repeat.
 class yaml_recorder {
  public:
@@ -116,13 +123,10 @@ class yaml_recorder {
       aliases_ = true;
       return count(alias, *size);
     }
-    from_.problem(
-        alias.at,
-        found == anchors_.end()
-            ? fmt::format("text that begins with * needs quotes: *{0} is an alias of &{0}, but no such "
-                          "anchor is defined before it",
-                          name)
-            : fmt::format("the alias *{} is recursive: move it out of the value that it refers to", name));
+    from_.problem(alias.at, found == anchors_.end()
+                                ? "text that begins with * needs quotes: this is an alias, but no such "
+                                  "anchor is defined before it"
+                                : "this alias is recursive: move it out of the value that it refers to");
     // An empty map is valid as a value and after <<, so it causes no further problems.
     alias.is = yaml_part::map;
     begin(alias, nullptr);
@@ -170,9 +174,9 @@ class yaml_recorder {
     const std::string& tag = known->first;
     if (added) events_.tags.push_back(tag);
     if (from_.strict() && tag != "!" && tag != usual_yaml_tag(item.is)) {
-      from_.refuse(item.at, fmt::format("the tag {} requests a type conversion that only some YAML parsers "
-                                        "support: write the text itself, without the tag",
-                                        item.tag));
+      from_.refuse(item.at,
+                   "this tag requests a type conversion that only some YAML parsers support: write the "
+                   "text itself, without the tag, or put quotes around text that begins with !");
     }
     return known->second;
   }
@@ -216,10 +220,7 @@ class yaml_chooser {
       if (count_ == chosen()) version_ = declared_;
     }
     if (count_ != chosen()) return;
-    if (item.plain && item.text.empty() && item.tag.empty() && !item.anchor.empty()) {
-      from_.note(item.at, fmt::format("{} is an anchor of null: put quotes around it if it is text",
-                                      confman::detail::quoted('&' + std::string(item.anchor))));
-    }
+    check_for_lost_text(item);
     recorder_.add(item);
   }
 
@@ -240,6 +241,9 @@ class yaml_chooser {
                                 "option `document` to a number from 1 to {0}",
                                 count_, lines, count_ > listed ? " and so on" : ""));
     }
+    for (const auto& [name, at] : unused_null_anchors_) report_lost_text(at, "an anchor", '&');
+    for (const auto& [name, at] : unused_text_anchors_)
+      from_.note(at, "this anchor is never used: put quotes around the value if the & is part of its text");
     yaml_events events = recorder_.finish();
     events.version = version_;
     return events;
@@ -250,13 +254,35 @@ class yaml_chooser {
 
   [[nodiscard]] std::size_t chosen() const { return options_.document.value_or(1); }
 
+  // An unquoted password that begins with ! or & is valid YAML for an empty value. No message may therefore
+  // quote a tag, an anchor or an alias.
+  void check_for_lost_text(const yaml_item& item) {
+    if (item.is == yaml_part::alias) {
+      unused_null_anchors_.erase(std::string(item.anchor));
+      unused_text_anchors_.erase(std::string(item.anchor));
+    }
+    if (item.is != yaml_part::scalar || from_.strict()) return;
+    if (!item.anchor.empty() && item.plain)
+      (item.text.empty() ? unused_null_anchors_ : unused_text_anchors_).emplace(item.anchor, item.at);
+    if (item.plain && item.text.empty() && !item.tag.empty() && !needs_no_value(written_yaml_tag(item.tag)))
+      report_lost_text(item.at, "a tag", '!');
+  }
+
+  void report_lost_text(std::size_t at, std::string_view what, char first) const {
+    const std::string text =
+        fmt::format("this is {} without a value: put quotes around text that begins with {}", what, first);
+    if (!options_.dialect.empty()) return from_.note(at, text);
+    from_.problem(at, text + ". If the empty value is intended, set the option `dialect` to 1.1 or 1.2");
+  }
+
   const source& from_;
   const document_options& options_;
   yaml_recorder recorder_;
-  std::optional<std::size_t> start_;  // of the current document
-  std::string declared_;              // the version of the current document
-  std::string version_;               // the version of the chosen document
-  std::vector<std::size_t> starts_;   // of the documents that a message lists
+  std::map<std::string, std::size_t> unused_null_anchors_, unused_text_anchors_;  // with their offsets
+  std::optional<std::size_t> start_;                                              // of the current document
+  std::string declared_;             // the version of the current document
+  std::string version_;              // the version of the chosen document
+  std::vector<std::size_t> starts_;  // of the documents that a message lists
   std::size_t count_ = 0;
   bool at_root_ = false;
 };

@@ -157,7 +157,6 @@ TEST_CASE("YAML nulls and empty collections come back") {
   CHECK(yaml_keys(text) == "e=[] f= g=null h=[null,null,{}]");
   CHECK(yaml_export(text) ==
         "a: null\nb: null\nc: null\nd: {}\ne: []\nf: \"\"\ng: \"null\"\nh:\n  - null\n  - null\n  - {}\n");
-  check_contains(yaml_notes("password: &s3cret"), "'&s3cret' is an anchor of null");
 }
 
 TEST_CASE("YAML names keep their types") {
@@ -209,12 +208,28 @@ TEST_CASE("application tags are reported once, and come back") {
     check_contains(written, part);
   check_unchanged(written);
   const std::string notes = yaml_notes(text);
-  check_contains(notes, "the tag !Ref is not evaluated");
-  CHECK(notes.find("!Ref") == notes.rfind("!Ref"));
+  check_contains(notes, "this tag is not evaluated");
+  CHECK(std::ranges::count(notes, '\n') == 6);
   CHECK(yaml_keys("a: !Env True\nb: !Env 0x1F\nc: !GetAZs") == "a=True b=0x1F c=");
   CHECK(yaml_export("%TAG !e! tag:example.com,2000:\n---\na: !e!b%20c d") ==
         "a: !<tag:example.com,2000:b%20c> d\n");
   check_unchanged("!Config\na: !!python/name:b.c \"\"\n");
+}
+
+TEST_CASE("an unquoted password that begins with !, & or * is refused, and is not shown") {
+  for (const char* const first : {"!", "!!", "&", "*"})
+    for (const char middle : std::string_view("a!#$%&()*+,-./:;<=>?@[]^_{|}~")) {
+      const std::string text = std::string("user: ann\npassword: ") + first + "Zq81" + middle + "kwPd\n";
+      CAPTURE(text);
+      for (const std::string& said : {parse_document(text, file_format::yaml).error().what,
+                                      from_text(text, file_format::yaml).error().what}) {
+        CHECK_FALSE(said.empty());
+        CHECK(said.find("Zq81") == std::string::npos);
+        CHECK(said.find("kwPd") == std::string::npos);
+      }
+    }
+  CHECK(yaml_keys("a: &none\nb: *none\nc: !Own ''") == "c=");
+  CHECK(yaml_keys("a: !Own", {.dialect = "1.2"}) == "a=");
 }
 
 TEST_CASE("YAML block scalars are text") {
