@@ -89,11 +89,41 @@ class unfinished {
   return path.parent_path() / fmt::format(".confman-{:016x}.new", number);
 }
 
+// It follows no link, because one may have appeared since place_of().
 [[nodiscard]] std::optional<struct stat> status_of(const fs::path& path) {
   struct stat found {};
-  if (::stat(path.c_str(), &found) == 0) return found;
+  if (::lstat(path.c_str(), &found) == 0) return found;
   if (errno != ENOENT) refuse_errno(path);
   return std::nullopt;
+}
+
+// Another user's link may lead only to what that user owns. It could otherwise make this process write a file
+// on that user's behalf.
+void check_link(const fs::path& link, uid_t owner, const fs::path& target) {
+  if (owner == 0 || owner == ::geteuid()) return;
+  for (const fs::path& place : {target, target.parent_path()})
+    if (const std::optional<struct stat> found = status_of(place); found && found->st_uid == owner) return;
+  throw refusal(std::errc::permission_denied,
+                fmt::format("{} is a link that user {} has made to a file of another user, so it is not "
+                            "followed: remove the link, or specify the path that it leads to",
+                            link.string(), owner));
+}
+
+[[nodiscard]] fs::path resolved(const fs::path& absolute, int& links) {
+  fs::path place = absolute.root_path();
+  for (const fs::path& part : absolute.relative_path()) {
+    if (part.empty() || part == ".") continue;
+    place = part == ".." && fs::is_directory(place) ? place.parent_path() : place / part;
+    const std::optional<struct stat> found = status_of(place);
+    if (!found || !S_ISLNK(found->st_mode)) continue;
+    if (++links > 40)
+      throw refusal(std::errc::too_many_symbolic_link_levels,
+                    place.string() + ": too many levels of symbolic links");
+    fs::path target = resolved(place.parent_path() / fs::read_symlink(place), links);
+    check_link(place, found->st_uid, target);
+    place = std::move(target);
+  }
+  return place;
 }
 
 void take_owner(const descriptor& file, const struct stat& like, const fs::path& path) {
@@ -190,15 +220,8 @@ std::string_view problem_of_file_name(std::string_view /*name*/) {
 }
 
 fs::path place_of(const std::string& path) {
-  if (fs::exists(path)) return fs::canonical(path);
-  fs::path place = fs::absolute(path);
-  while (!place.has_filename() && place.has_relative_path()) place = place.parent_path();
-  for (int links = 0; fs::is_symlink(fs::symlink_status(place)); ++links) {
-    if (links == 40)
-      throw refusal(std::errc::too_many_symbolic_link_levels, path + ": too many levels of symbolic links");
-    place = place.parent_path() / fs::read_symlink(place);
-  }
-  return place;
+  int links = 0;
+  return resolved(fs::absolute(path), links);
 }
 
 void replace_file(const fs::path& path, std::string_view bytes) {

@@ -231,6 +231,14 @@ failure write_file(const std::string& path, const file_tree& tree, const write_o
   });
 }
 
+result<std::string> detail::written_path(const std::string& path) {
+  std::string found;
+  if (failure refused =
+          at_place_of(path, [&](const fs::path& target) { found = confman::detail::from_path(target); }))
+    return refused;
+  return found;
+}
+
 failure replace_file(const std::string& path, std::string_view bytes) {
   return at_place_of(path, [&](const detail::fs::path& target) {
     refuse_slash(path);

@@ -13,12 +13,7 @@ namespace {
 
 // Follows links, also to a file that does not exist yet.
 std::filesystem::path link_target(const std::string& path) {
-  constexpr int most_links = 40;
-  std::filesystem::path place = value_of(detail::to_path(detail::absolute_path(path)));
-  std::error_code error;
-  for (int links = 0; links < most_links && std::filesystem::is_symlink(place, error); ++links)
-    place = place.parent_path() / std::filesystem::read_symlink(place, error);
-  return place;
+  return value_of(detail::to_path(value_of(files::detail::written_path(path))));
 }
 
 result<bool> has_content(const std::string& path, std::string_view text) {

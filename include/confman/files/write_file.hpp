@@ -26,10 +26,11 @@ struct write_options {
 
 // Writes the tree to a file or directory. A file is replaced atomically, and keeps its owner, group, mode and
 // access control list (on Windows, the owner only if the process may assign owners). A symbolic link is
-// followed and kept. Pipes and devices are rejected. A path that ends with '/' names a directory, which must
-// be new or empty and keeps its permissions. New files, including those in a directory, are readable only by
-// their owner. Errors: std::errc::not_supported if the format cannot represent the tree; errc::bad_option;
-// system errors. The call blocks until the data is durable, and may be made from any thread.
+// followed and kept; on POSIX systems, that of another user than root must lead to what that user owns. Pipes
+// and devices are rejected. A path that ends with '/' names a directory, which must be new or empty and keeps
+// its permissions. New files, including those in a directory, are readable only by their owner. Errors:
+// std::errc::not_supported if the format cannot represent the tree; errc::bad_option; system errors. The call
+// blocks until the data is durable, and may be made from any thread.
 [[nodiscard]] failure write_file(const std::string& path, const file_tree& tree,
                                  const write_options& options = {});
 
@@ -37,5 +38,10 @@ struct write_options {
 // and links as write_file() does, and fails with system errors. The call blocks until the data is durable,
 // and may be made from any thread.
 [[nodiscard]] failure replace_file(const std::string& path, std::string_view bytes);
+
+namespace detail {
+// Returns the file that replace_file() would write, or why it would refuse a link on the path.
+[[nodiscard]] result<std::string> written_path(const std::string& path);
+}  // namespace detail
 
 }  // namespace confman::files

@@ -1,9 +1,11 @@
 """Secrets stay out of the output, and no command does or claims more than it may."""
 
 import base64
+import os
 
 from fleets import BILLING, wait_for_fleet
-from harness import require
+from harness import equal, require
+from sync_cases import Sync
 
 OPTIONS = BILLING
 
@@ -34,3 +36,28 @@ def case_a_purge_covers_rollouts_and_trials(c):
     require("sesame" not in c("rollout", "--json").prints("7s").out, "a rollout shows the value")
     c("backup", "purged.backup")
     require(b"plain" in c.read("purged.backup") and b"sesame" not in c.read("purged.backup"), "the backup")
+
+
+def case_a_link_of_another_user_redirects_no_write(c):
+    if os.getuid() != 0:
+        return
+
+    def link_of_service(target, name):
+        os.symlink(target, c.path("link"))
+        os.lchown(c.path("link"), 12345, 12345)
+        os.rename(c.path("link"), c.path(name))
+
+    c.put("/linked/a", "1")
+    c.file("root/app.json", "{}")
+    os.chown(c.path(c.file("service/own.json", "{}")), 12345, 12345)
+    sync = Sync(c, "/linked/", "service/app.json").shows({"a": "1"})
+    link_of_service("../root/app.json", "service/app.json")
+    link_of_service("../root", "service/folder")
+    c.put("/linked/a", "2")
+    sync.says("is not followed")
+    for path in ("service/app.json", "service/folder/new.json"):
+        c("sync", "/linked/", path, "--once", code=None).says("is not followed")
+        c("export", "/linked/", "--output", path, code=None).says("is not followed")
+    equal((os.listdir(c.path("root")), c.read("root/app.json")), (["app.json"], b"{}"))
+    link_of_service("own.json", "service/app.json")
+    sync.shows({"a": "2"}).stop()
