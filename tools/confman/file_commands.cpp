@@ -80,7 +80,7 @@ struct imported_file {
   files::file_document document{};
   // A folder and a dump without --typed say nothing about types, so their keys keep the stored ones.
   std::optional<layouts> types{};
-  bool blank = false;  // The file has nothing but white space.
+  bool blank = false;  // The file has nothing but white space, or is an empty YAML document.
 };
 
 imported_file read_dump(const invocation& asked, std::string_view text, const files::read_options& how) {
@@ -97,6 +97,13 @@ imported_file read_dump(const invocation& asked, std::string_view text, const fi
 bool is_blank_text(std::string_view text) {
   using namespace std::string_view_literals;
   return text.find_first_not_of(" \t\r\n\0\xef\xbb\xbf\xfe\xff"sv) == text.npos;
+}
+
+// Returns whether the text has a line outside its comments, such as YAML's ---.
+bool has_more_than_comments(std::string_view text) {
+  for (std::size_t at = 0; at < text.size(); at = text.find_first_of("\r\n", text.find('#', at)))
+    if (!is_blank_text(text.substr(at, text.find('#', at) - at))) return true;
+  return false;
 }
 
 bool is_store(file_format format) {
@@ -163,7 +170,12 @@ imported_file read_import(const invocation& asked) {
     wrong_usage(
         "--prune erases keys that are not in the file: specify the DIRECTORY to prune (/ for the whole map)");
   if (!folder) limit_by_size(how.reading, text.size());
+  const bool has_markup = has_more_than_comments(text);
   imported_file read{read_content(path, std::move(text), stream, how), {}, blank};
+  const std::vector<files::detail::layout_entry> of_empty_document{{"", files::detail::spelling::null}};
+  if (has_markup && read.document.layout.format == file_format::yaml &&
+      read.document.layout.entries == of_empty_document)
+    read.blank = true;
   if (!folder) read.types = layouts_of(read.document.tree, read.document.layout);
   return read;
 }

@@ -101,6 +101,8 @@ def case_a_file_without_values_does_not_prune(c):
         ("nulls.yaml", "a:\nb:\n"),
         ("nulls.json", '{"a": null}'),
         ("blank.toml", "\n"),
+        ("dashes.yaml", "---\n"),
+        ("chart.yaml", "# Source: a\n---\n# Source: b\n---\n...\n".encode("utf-16")),
         ("marked.env", "\r\n".encode("utf-16")),
     ):
         c("import", c.file(name, text), "/em/", "--prune", "--yes", code=2).says(name, "--allow-empty")
@@ -111,7 +113,6 @@ def case_a_file_without_values_does_not_prune(c):
         ("empty.json", "{ }"),
         ("empty.yaml", "# all gone\n{}\n"),
         ("spaced.yaml", "--- { } # none\n"),
-        ("dashes.yaml", "---\n"),
         ("comments.yaml", "# a: 1\n"),
         ("comments.env", "# A=1\n"),
         ("e.env", "# no keys\n"),
