@@ -59,6 +59,16 @@ class fleet_examination {
     return nullptr;
   }
 
+  // The report omits the keys that the role may not read, but the members' counts include them.
+  [[nodiscard]] bool hides_keys() const { return all_.best().hides_hash; }
+  [[nodiscard]] bool counts_decide(const void* reported) const {
+    return reported == nullptr || (hides_keys() && problems_.empty());
+  }
+  void skip_if_keys_are_hidden() {
+    if (hides_keys())
+      skipped_ = "nothing is wrong with the keys that this role may read, but it may not read all";
+  }
+
   void values() {
     std::set<std::string> named;
     const control::fleet_summary* const fleet = is_upgraded(all_) ? part(&fleet_report::fleet) : nullptr;
@@ -68,13 +78,14 @@ class fleet_examination {
           if (add_refusal(usage.key, group)) named.insert(usage.key);
     // A process that is missing from the answer may be the one that refuses.
     if (fleet && !fleet->complete) problems_.emplace_back(incomplete_fleet);
-    if (!fleet && figures_.refusing_processes != 0)
+    if (counts_decide(fleet) && figures_.refusing_processes != 0)
       problems_.push_back(counted(figures_.refusing_processes, "process has", "processes have") +
                           " refused a value: see `confman fleet`");
     if (report_ && report_->stored)
       for (const detail::catalog::finding& f : report_->stored->refusals)
         if (!named.contains(f.key)) problems_.push_back("a stored value is refused: " + f.message);
-    if (!fleet && !problems_.empty()) return;
+    if ((!fleet || hides_keys()) && !problems_.empty()) return;
+    if (fleet) skip_if_keys_are_hidden();
     // A member counts its refusals even if it does not name its program.
     for (const member_report* r : all_.holders())
       if (r->figures.refused_settings > named.size())
@@ -99,14 +110,16 @@ class fleet_examination {
   }
 
   void splits() {
-    if (const control::fleet_summary* const fleet = part(&fleet_report::fleet)) {
+    const control::fleet_summary* const fleet = part(&fleet_report::fleet);
+    if (fleet) {
       if (!fleet->complete) skipped_ = incomplete_fleet;
       for (const control::key_usage& usage : fleet->keys)
         if (usage.split)
           problems_.push_back(fmt::format(
               "the fleet is split: processes use different revisions of {}. See `confman fleet {}`",
               word(usage.key), shell_word(usage.key)));
-    } else if (figures_.split_keys != 0) {
+    }
+    if (counts_decide(fleet) && figures_.split_keys != 0) {
       problems_.push_back(
           fmt::format("the fleet is split: processes use different revisions of {}. See `confman fleet`",
                       counted(figures_.split_keys, "key")));
@@ -114,6 +127,7 @@ class fleet_examination {
   }
 
   void strays() {
+    skip_if_keys_are_hidden();
     if (const detail::catalog::verdict* const stored = part(&fleet_report::stored))
       for (const detail::catalog::finding& f : stored->warnings)
         // The message about a hidden field has its own remedy.
@@ -123,12 +137,14 @@ class fleet_examination {
   }
 
   void rollouts() {
-    if (const control::rollout_list* const list = part(&fleet_report::rollouts)) {
+    const control::rollout_list* const list = part(&fleet_report::rollouts);
+    if (list) {
       for (const detail::rollout::status& one : list->rollouts)
         if (one.state == detail::rollout::phase::holding)
           problems_.push_back(
               fmt::format("rollout {0} is holding: {1}. See `confman rollout {0}`", one.id, one.reason));
-    } else if (figures_.holding_rollouts != 0) {
+    }
+    if (counts_decide(list) && figures_.holding_rollouts != 0) {
       problems_.push_back(counted(figures_.holding_rollouts, "rollout is", "rollouts are") +
                           " holding: see `confman rollout`");
     }
