@@ -35,6 +35,7 @@ stage ci     tidy                  timed
 stage ci     shell                 timed
 stage ci     tiers                 timed    build_programs
 stage ci     processes             timed    build_programs
+stage ci     exports               timed    build_programs
 stage ci     build_suites          compute  build_programs
 stage ci     install               timed    build_suites
 stage ci     network               timed    build_suites

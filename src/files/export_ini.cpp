@@ -26,6 +26,8 @@ namespace {
   const bool php = dialect == ini_dialect::php;
   const std::string_view escaped = dialect == ini_dialect::common ? "" : php ? "\"\\" : "\"\\\n\t\r\b";
   const std::string double_quoted = in_double_quotes(text, escaped), single_quoted = '\'' + text + '\'';
+  if (php && value.as != spelling::text && value.as != spelling::bare && text.find("${") != text.npos)
+    return {single_quoted};
   std::vector<std::string> candidates;
   if (value.as == spelling::text) candidates.push_back(double_quoted);
   // PHP expands ${name} in double quotes.

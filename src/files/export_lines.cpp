@@ -8,6 +8,7 @@
 #include <limits>
 #include <map>
 
+#include "references.hpp"
 #include "typed_values.hpp"
 
 namespace confman::files::detail {
@@ -58,29 +59,13 @@ namespace {
          as == spelling::binary;
 }
 
-[[nodiscard]] bool has_expansion(std::string_view value) noexcept {
-  for (; !value.empty(); value.remove_prefix(1))
-    if (starts_expansion(value)) return true;
-  return false;
-}
-
 [[nodiscard]] bool has_references(const exported_name& name) noexcept {
   return (name.as == spelling::bare || name.as == spelling::reference) && has_expansion(name.key->value);
 }
 
-[[nodiscard]] std::string in_env_single_quotes(std::string_view value) {
-  std::string text = "'";
-  for (const char c : value) text.append(c == '\'' ? "\\" : "") += c;
-  return text + '\'';
-}
-
-[[nodiscard]] std::string in_env_double_quotes(const exported_name& name, bool expanded) {
-  const std::string& value = name.key->value;
-  constexpr std::string_view escaped = "$`\"\\\n\t\r\a\b\f\v";
-  const bool literal = !expanded && (name.as == spelling::text || has_expansion(value));
-  std::string text = in_double_quotes(value, escaped.substr(literal ? 0 : 2));
-  if (!expanded) return text;
-  // Beside references, a backtick is stored with the backslash that keeps a shell from running a command.
+// Beside references, a backtick is stored with the backslash that keeps a shell from running a command.
+[[nodiscard]] std::string with_env_references(const std::string& value) {
+  const std::string text = in_double_quotes(value, "\"\\");
   std::string kept;
   for (std::size_t i = 0; i < text.size(); ++i)
     if (text.compare(i, 3, "\\\\`") != 0) kept += text[i];
@@ -91,20 +76,39 @@ namespace {
   const std::string& value = name.key->value;
   if (docker) return {value};
   std::vector<std::string> candidates;
-  const bool expanded = has_references(name);
-  if (is_portable_env_value(value) ||
-      (name.as == spelling::bare && (expanded || value.find('~') != value.npos)))
-    candidates.push_back(value);
-  // In single quotes, python-dotenv reads \\ as one backslash, and Compose as two.
-  const bool portable = (name.as == spelling::single_quoted || value.find("\\\\") == value.npos) &&
-                        value.find("\\'") == value.npos &&
-                        (value.size() - (value.find_last_not_of('\\') + 1)) % 2 == 0;
-  const bool preferred = name.as == spelling::single_quoted || has_expansion(value) ||
-                         value.find_first_of("'\n\t") == value.npos;
-  if (!expanded && name.as != spelling::text && portable && preferred)
-    candidates.push_back(in_env_single_quotes(value));
-  candidates.push_back(in_env_double_quotes(name, expanded));
+  if (is_portable_env_value(value) || name.as == spelling::bare) candidates.push_back(value);
+  if (has_references(name)) candidates.push_back(with_env_references(value));
+  // The readers disagree on these spellings, so each gets what the imported file gave it.
+  if (name.as == spelling::text) candidates.push_back(in_double_quotes(value, "$`\"\\"));
+  if (name.as == spelling::single_quoted && value.find('\'') == value.npos && !value.ends_with('\\'))
+    candidates.push_back('\'' + value + '\'');
+  candidates.push_back(in_env_quotes(value));
   return candidates;
+}
+
+// No spelling gives these values to both shells and python-dotenv. `text` is the one for shells.
+void report_dotenv_difference(line_export& out, const exported_name& name, std::string_view text) {
+  const std::string& value = name.key->value;
+  if (out.dialect == "docker" || name.as != spelling::inferred) return;
+  if (text.starts_with('"') && (text.find("\\$") != text.npos || text.find("\\`") != text.npos))
+    out.lose(name, "needs a backslash before $ or `, which python-dotenv keeps in the value");
+  else if (value.find('}', value.find("${")) != value.npos)
+    out.lose(name, "has ${...} as text, which python-dotenv expands unless its interpolation is off");
+}
+
+// The spelling of an imported value must not make a later value expand, or run as a command.
+void quote_if_changed(line_export& out, exported_name& name, file_format format) {
+  const std::string &value = name.key->value, &fingerprint = name.entry->fingerprint;
+  const bool php = out.dialect == "php" && value.find("${") != value.npos;
+  if ((format != file_format::env && !php) || name.as == spelling::no_value || name.as == spelling::repeated)
+    return;
+  const bool expands =
+      name.as == spelling::bare || name.as == spelling::reference || (php && name.as == spelling::text);
+  if (!expands && fingerprint.empty()) return;
+  if (may_expand(value, fingerprint, name.as != spelling::bare)) return;
+  if (fingerprint.empty() && has_expansion(value))
+    out.lose(name, "is written as text, because it may have changed: import the file again to let it expand");
+  name.as = spelling::inferred;
 }
 
 void export_env(line_export& out) {
@@ -122,7 +126,10 @@ void export_env(line_export& out) {
     if (name.names.size() != 1) refuse_nested_key(*name.key);
     const std::string& value = name.key->value;
     std::string before = plain + '=';
-    if ((!is_env_name(plain) || plain.starts_with('-')) && !out.reads_back(before, name.path, "")) {
+    // A shell would run a part of a name such as `a;b`.
+    const bool has_syntax = out.dialect != "docker" && plain.find_first_of("\\'\";&|<>()$`") != plain.npos;
+    if (has_syntax ||
+        ((!is_env_name(plain) || plain.starts_with('-')) && !out.reads_back(before, name.path, ""))) {
       before = '\'' + plain + "'=";
       if (!out.reads_back(before, name.path, "")) refuse_key(*name.key, "this format has no such names");
     }
@@ -132,9 +139,7 @@ void export_env(line_export& out) {
             : out.first_readable(before, name.path, value, env_candidates(name, out.dialect == "docker"));
     if (!text)
       refuse_key(*name.key, "its value has control characters, or line breaks in the dialect docker");
-    if (text->starts_with('"') && out.dialect != "docker" && name.as != spelling::text &&
-        !has_references(name) && has_expansion(value))
-      out.lose(name, "needs a backslash before $ or `, which python-dotenv keeps in the value");
+    report_dotenv_difference(out, name, *text);
     if (name.as == spelling::no_value) out.lose(name, "had no value in the file, and is written with one");
     out.file.text += before + *text + '\n';
   }
@@ -295,6 +300,7 @@ line_export::line_export(const file_tree& tree, const file_layout& layout, file_
     const spelling as = name.entry->as;
     if (own) name.order = name.entry->order;
     if (name.key == nullptr || as == spelling::no_value || (own && as != spelling::null)) name.as = as;
+    if (name.key != nullptr) quote_if_changed(*this, name, format);
     if (is_radix_spelling(as)) lose(name, "is written as a decimal number");
     if (as == spelling::repeated && !own) lose(name, "was repeated in the file, and is written as one list");
     if (!name.entry->tags.empty()) lose(name, "is written without its YAML tag");

@@ -37,9 +37,7 @@ spelling spelling_of_leaf(const node& leaf) {
   if (leaf.is == node::kind::nothing) return spelling::null;
   if (leaf.is == node::kind::map) return spelling::empty_map;
   if (leaf.is == node::kind::number) return spelling::bare;
-  if (leaf.is != node::kind::text || leaf.as == spelling::bare) return leaf.as;
-  const bool like_list = leaf.text.starts_with('[') && leaf.text.ends_with(']');
-  return like_list || is_literal(leaf.text) ? spelling::text : spelling::inferred;
+  return leaf.is != node::kind::text || leaf.as == spelling::bare ? leaf.as : spelling::text;
 }
 
 // A file can have thousands of names to which the same note applies, so they share one.

@@ -53,7 +53,8 @@ std::string stored_entry(const layout_entry& entry) {
          list_member("names", entry.names, in_quotes) +
          list_member("bare_names", entry.bare_names, [](std::size_t i) { return std::to_string(i); }) +
          list_member("items", entry.items, stored_item) + number_member("list_size", entry.list_size) +
-         list_member("tags", entry.tags, in_quotes) + number_member("order", entry.order) + '}';
+         list_member("tags", entry.tags, in_quotes) + number_member("order", entry.order) +
+         text_member("fingerprint", entry.fingerprint) + '}';
 }
 
 // It ignores unknown members, so that a later release can add some without changing the version.
@@ -86,6 +87,8 @@ class layout_parser {
         read.list_size = number(member);
       } else if (member.name == "order") {
         read.order = number(member);
+      } else if (member.name == "fingerprint") {
+        read.fingerprint = text(member);
       } else if (member.name == "tags") {
         for (const node& each : list(member)) read.tags.push_back(text(each));
       } else if (member.name == "names") {

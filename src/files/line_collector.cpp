@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "confman/api/map/limits.hpp"
+#include "references.hpp"
 
 namespace confman::files::detail {
 
@@ -102,6 +103,11 @@ void line_collector::pass_on(const std::string& path, record& found) {
     entry.as = spelling::repeated;
     if (!entry.items.empty()) entry.list_size = found.more.size() + 1;
   }
+  // Of the INI dialects, only that of PHP has references.
+  const bool is_quoted = entry.as == spelling::text || entry.as == spelling::single_quoted;
+  if (entry.as == spelling::bare || entry.as == spelling::reference ||
+      (is_quoted && (!trims_ || options_.dialect == "php")))
+    entry.fingerprint = fingerprint_of(first.value.text, !is_quoted);
   if (has_key(entry.as)) keys_.add(path, first.at, std::move(first.value.text));
   if (entry != layout_entry{path}) keys_.spell(std::move(entry));
 }

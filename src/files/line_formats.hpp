@@ -53,6 +53,10 @@ void read_store(const source& from, file_format format, const document_options& 
 [[nodiscard]] bool is_portable_env_value(std::string_view value) noexcept;
 // Returns whether the text starts with a $ or ` that shells or the readers of .env would replace.
 [[nodiscard]] bool starts_expansion(std::string_view text) noexcept;
+// Returns whether that holds for any part of the value, or whether it has the $[ of bash.
+[[nodiscard]] bool has_expansion(std::string_view value) noexcept;
+// Quotes a value of .env so that shells read it as text, and python-dotenv too if that is possible.
+[[nodiscard]] std::string in_env_quotes(const std::string& value);
 // Puts the text in double quotes. Each of the `escaped` characters gets a backslash, as in \" and \n.
 [[nodiscard]] std::string in_double_quotes(std::string_view text, std::string_view escaped);
 // Returns whether to_text() puts this value of an INI file in quotes.

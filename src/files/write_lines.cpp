@@ -25,6 +25,19 @@ std::string in_double_quotes(std::string_view text, std::string_view escaped) {
   return out + '"';
 }
 
+bool has_expansion(std::string_view value) noexcept {
+  for (; !value.empty(); value.remove_prefix(1))
+    if (starts_expansion(value) || value.starts_with("$[")) return true;
+  return false;
+}
+
+// Shells have no escapes in single quotes, but python-dotenv has \\ and \'. No shell decodes \n.
+std::string in_env_quotes(const std::string& value) {
+  if (value.find('\'') == value.npos && value.find("\\\\") == value.npos && !value.ends_with('\\'))
+    return '\'' + value + '\'';
+  return in_double_quotes(value, has_expansion(value) ? "$`\"\\" : "\"\\");
+}
+
 // Characters beyond ASCII are escaped, because many programs still read these files as Latin-1.
 std::string properties_text(std::string_view text, bool name) {
   std::string out;
@@ -71,17 +84,9 @@ std::string write_env(const written_tree& tree) {
                  "set the tree's `prefix` to it)");
     }
     const std::string& value = entry.from->value;
-    if (!is_plain_text(value) && value.find('\r') == std::string::npos)
+    if (!is_plain_text(value) || value.find('\r') != std::string::npos)
       refuse_key(*entry.from, "its value has control characters");
-    out.append(entry.path) += '=';
-    if (is_harmless_value(value)) {
-      out += value;
-    } else if (value.find_first_of("'\n\t\r") == std::string::npos) {
-      out += '\'' + value + '\'';
-    } else {
-      out += in_double_quotes(value, "\"\\$`\n\t\r");
-    }
-    out += '\n';
+    out += fmt::format("{}={}\n", entry.path, is_harmless_value(value) ? value : in_env_quotes(value));
   }
   return out;
 }

@@ -44,6 +44,15 @@ stage_python() {
 # This builds the API reference and the site that includes it. A warning is an error.
 stage_reference() { ./docs/site.sh; }
 
+# --- exported files, read by other programs ---
+
+stage_exports() {
+  local python=/usr/lib/python3/dist-packages
+  install_missing git=git php-cli=php default-jdk-headless=javac libgflags-dev=gflags/gflags.h \
+    "python3-yaml=$python/yaml" "python3-ruamel.yaml=$python/ruamel/yaml" "python3-dotenv=$python/dotenv"
+  run_counted run /usr/bin/python3 tests/files/put_values.py "$build/test"
+}
+
 # --- the installed libraries, used by other programs ---
 
 prefix=$PWD/$build/prefix

@@ -17,7 +17,7 @@ namespace detail {
 // A spelling says how a file wrote a value. The map stores only the value's text.
 enum class spelling : std::uint8_t {
   inferred,     // The text decides: true, false, JSON numbers and JSON lists are bare, and the rest is text.
-  text,         // The value is text, although it looks like something else: "1.10", "[1,2]".
+  text,         // The value is text, even if it looks like something else: "1.10", "[1,2]".
   bare,         // The value has no quotes, although JSON would need them: yes, .inf, 1979-05-27.
   hexadecimal,  // The file has 0xff, and the map has 255.
   octal,        // The file has 0o17, and the map has 15.
@@ -60,6 +60,7 @@ struct layout_entry {
   std::vector<std::string> tags{};
   // Where the order of names has a meaning, they are written by ascending `order`. Otherwise it is 0.
   std::size_t order = 0;
+  std::string fingerprint{};  // It identifies the imported value, if references in it would expand.
 
   friend bool operator==(const layout_entry&, const layout_entry&) = default;
 };
