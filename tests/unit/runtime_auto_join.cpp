@@ -395,4 +395,21 @@ TEST_CASE("auto_join: the metadata file remembers that a directory is still join
     }
 }
 
+TEST_CASE("auto_join: the next disk may be replaced as soon as the last one has joined") {
+  for (std::uint64_t seed = 0; seed < 10; ++seed) {
+    auto_joined c(3);
+    c.seed = seed;
+    for (std::uint64_t turn = 0; turn < 4; ++turn) {
+      const std::uint64_t id = 1 + (seed + turn) % 3;
+      c.replace_disk(id);
+      for (int rounds = 0; !c[id]->has_joined() && rounds < 10'000; ++rounds)
+        if (!c.round())
+          for (const std::uint64_t each : c.running) c[each].tick();
+      REQUIRE(c[id]->has_joined());
+    }
+    REQUIRE(c.becomes_whole(3));
+    CHECK(c[1].value("/kept") == "1");
+  }
+}
+
 }  // namespace confman::testing

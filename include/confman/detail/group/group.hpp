@@ -137,6 +137,8 @@ class group {
   }
   // Sends a join_request if one is due, as each tick does.
   CONFMAN_DECL void ask_to_join();
+  // Returns false until the vote of a joining voter is committed.
+  [[nodiscard]] bool has_joined() const noexcept { return !joining_.incomplete(); }
   // Returns why this member has no leader or has not joined, as far as it knows, and what to do.
   [[nodiscard]] CONFMAN_DECL failure problem() const;
 

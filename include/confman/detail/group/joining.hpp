@@ -42,6 +42,10 @@ class joining {
   // `as_learner`, its addition suffices. Afterwards it never asks for a change, so an operator's changes
   // last.
   [[nodiscard]] bool pending() const noexcept { return pending_; }
+  // Returns whether this member has asked to join, by either option, and does not have its place yet.
+  [[nodiscard]] bool incomplete() const noexcept {
+    return plan_.automatic ? pending_ : !plan_.contacts.empty() && !plan_.request.as_learner && !was_voter_;
+  }
   // Updates pending(). Call it after each input.
   void follow(const raft_core& core) noexcept {
     pending_ = wants_change(core) || (pending_ && core.change_under_way());

@@ -233,7 +233,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     return more || (!may_ask && may_become_ready());
   }
   [[nodiscard]] bool may_become_ready() const noexcept {
-    return !ready_.ready() && group_->core().leader() && group_->knows_timeline();
+    return !ready_.ready() && group_->core().leader() && group_->knows_timeline() && group_->has_joined();
   }
 
   void publish() {
