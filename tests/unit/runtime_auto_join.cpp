@@ -395,6 +395,40 @@ TEST_CASE("auto_join: the metadata file remembers that a directory is still join
     }
 }
 
+TEST_CASE("auto_join: an old image of the first voter's disk forms no second cluster") {
+  auto_joined c(1);
+  const memory_storage image = c[1].storage.log;
+  cluster_metadata of_image = c[1].storage.metadata;
+  SUBCASE("the image has its list") {}
+  SUBCASE("the image is of release 0.3.0") {
+    of_image.listed.clear();
+  }
+  c.start_all(3);
+  REQUIRE(c.becomes_whole(3));
+  c.running.clear();
+  c[1].storage.log = image;
+  c[1].storage.metadata = of_image;
+  for (int starts = 0; starts < 2; ++starts) {
+    c.start(1, 3);
+    c.tick(300);
+    CHECK(c.leader() == 0);
+  }
+  CHECK(c.says(1, "may be an old copy"));
+  c.start(2, 3);
+  c.start(3, 3);
+  CHECK(c.becomes_whole(3));
+}
+
+TEST_CASE("auto_join: a cluster that has shrunk to one voter starts with its old list") {
+  auto_joined c(3);
+  for (const std::uint64_t id : {3u, 2u}) {
+    c.change(member_change::action::remove, id);
+    c.crash(id);
+  }
+  c.start(1, 3);
+  CHECK(c.becomes_whole(1));
+}
+
 TEST_CASE("auto_join: the next disk may be replaced as soon as the last one has joined") {
   for (std::uint64_t seed = 0; seed < 10; ++seed) {
     auto_joined c(3);

@@ -34,6 +34,7 @@ class auto_joining_cluster {
       d->options.join.addresses[node_id(i)] = address_of(i);
       if (i != id) d->options.join.contacts.emplace_back(i);
     }
+    d->options.listed = d->bootstrap.ids();
     if (change_all) change_all(*d);
     if (change) change(*d);
     d->observer.contacts.clear();

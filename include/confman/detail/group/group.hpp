@@ -27,6 +27,7 @@
 #include "confman/detail/group/member_operations.hpp"
 #include "confman/detail/group/metadata_exchange.hpp"
 #include "confman/detail/group/read_waiters.hpp"
+#include "confman/detail/group/sole_voter_guard.hpp"
 #include "confman/detail/map/map_state.hpp"
 
 namespace confman::detail {
@@ -60,6 +61,7 @@ struct group_options {
   // What group_owner::on_metadata() reported last in the previous run. Without a value the group exchanges no
   // metadata, and so has no timeline and offers clients no leases.
   std::optional<cluster_metadata> metadata = cluster_metadata{};
+  std::vector<node_id> listed{};  // These are the ids in options.members.
 };
 
 // Free of I/O, threads and clocks: under Asio it is a server, under the simulator the same code is a
@@ -313,6 +315,7 @@ class group {
   member_changes changes_;
   missed_members missed_;
   detail::founding_guard founding_;
+  sole_voter_guard sole_voter_{core_, options_.listed, metadata_.known().listed};
   early_campaign early_{options_.first_candidate, core_};
   std::vector<cluster_operation*> transfers_;
   tick_count now_ = 0;

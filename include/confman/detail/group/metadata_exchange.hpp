@@ -52,6 +52,9 @@ class metadata_exchange {
   void set_joining(bool joining) noexcept {
     if (std::exchange(known_.joining, joining) != joining) ++changes_;
   }
+  void set_listed(const std::vector<node_id>& listed) {
+    if (std::exchange(known_.listed, listed) != listed) ++changes_;
+  }
   // Tells the owner of changes. Call it after each input, and before entries are applied.
   CONFMAN_DECL void publish();
 

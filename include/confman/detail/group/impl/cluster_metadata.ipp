@@ -10,14 +10,16 @@
 namespace confman::detail {
 
 inline constexpr std::uint8_t metadata_file_version = 1;
-inline constexpr unsigned metadata_founder_flag = 1, metadata_joining_flag = 2;
+inline constexpr unsigned metadata_founder_flag = 1, metadata_joining_flag = 2, metadata_listed_flag = 4;
 
 CONFMAN_DECL std::string encode_metadata(const cluster_metadata& known, incarnation_id directory) {
   std::string bytes;
   bounded_writer out(bytes);
   const auto flags = static_cast<std::uint8_t>((known.founder ? metadata_founder_flag : 0U) |
-                                               (known.joining ? metadata_joining_flag : 0U));
+                                               (known.joining ? metadata_joining_flag : 0U) |
+                                               (known.listed.empty() ? 0U : metadata_listed_flag));
   out(metadata_file_version, directory, flags, known.timeline, known.replaces, known.formats);
+  if (!known.listed.empty()) out(known.listed);
   out(crc32c(bytes));
   return bytes;
 }
@@ -32,6 +34,7 @@ CONFMAN_DECL std::optional<cluster_metadata> decode_metadata(std::string_view by
   incarnation_id written_in;
   cluster_metadata known;
   in(file_version, written_in, flags, known.timeline, known.replaces, known.formats);
+  if ((flags & metadata_listed_flag) != 0) in(known.listed);
   known.founder = (flags & metadata_founder_flag) != 0;
   known.joining = (flags & metadata_joining_flag) != 0;
   // A later release may append fields. A member that is downgraded to this one must keep its timeline.

@@ -31,6 +31,7 @@ CONFMAN_DECL group::group(const group_options& options, configuration bootstrap,
       founding_(core_, options.founding_wait),
       disk_(options.raft.election_ticks) {
   metadata_.set_joining(joining_.pending());
+  if (!sole_voter_.waits()) metadata_.set_listed(options_.listed);
   writes_.upgrade_if_new(std::min(options.format_if_new, map.reads()));
   formats_.follow(map_.format(), owner_);
   notify_stamp();
@@ -61,7 +62,7 @@ CONFMAN_DECL tick_count group::quiet_ticks() const {
   if (core_.role() == role::leader &&
       (write_in_flight_ || snapshots_.sending() || moved_.due(core_) || formats_.waits(map_.format())))
     return 1;
-  if (founding_.holds_votes()) return 1;
+  if (founding_.holds_votes() || sole_voter_.waits()) return 1;
   tick_count quiet = std::min<tick_count>(core_.quiet_ticks(), early_.next_in(now_));
   if (writes_.waiting() + reads_.size() + cluster_operations() != 0)
     quiet = std::min(quiet, expiry_interval - now_ % expiry_interval);
@@ -87,6 +88,7 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
       std::holds_alternative<join_request>(m.body) || std::holds_alternative<join_response>(m.body);
   if (m.term > highest_term && !joins) return errc::bad_command;
   if (auto_join_) auto_join_->heard(m, now_);
+  if (sole_voter_.waits()) sole_voter_.heard(m);
   if (std::holds_alternative<metadata_notice>(m.body)) return metadata_.receive(std::move(m), now_);
   if (const std::error_code error = metadata_.admit(m, now_)) return error;
   if (core_.members().contains(m.from)) {
@@ -297,7 +299,7 @@ CONFMAN_DECL void group::cancel(std::uint64_t id, std::error_code code) {
 }
 
 CONFMAN_DECL bool group::pump() {
-  if (running()) early_.proceed(core_, now_);
+  if (running() && !sole_voter_.waits()) early_.proceed(core_, now_);
   for (int rounds = 0; running() && core_.has_ready(may_write()); ++rounds) {
     if (rounds == max_pump_rounds) break;
     pump_once();
@@ -324,7 +326,7 @@ CONFMAN_DECL void group::tick_once() {
   hosts_.tick(now_);
   if (!running()) return;
   for (message& vote : founding_.release(now_)) (void)core_.step(std::move(vote));
-  core_.tick();
+  if (!sole_voter_.waits()) core_.tick();
   formats_.raise(core_, map_.format(), now_);
   writes_.raise_first();
   if (const failure f = gate_.notice()) owner_.on_event(f);
@@ -416,6 +418,10 @@ CONFMAN_DECL void group::notice_changes() {
   if (joining_.pending()) {
     joining_.follow(core_);
     metadata_.set_joining(joining_.pending());
+  }
+  if (sole_voter_.waits()) {
+    sole_voter_.follow();
+    if (!sole_voter_.waits()) metadata_.set_listed(options_.listed);
   }
   notice_members();
   end_cluster_operations();

@@ -43,6 +43,7 @@ CONFMAN_DECL std::error_code group::receive_join(const message& m) {
 
 CONFMAN_DECL failure group::problem() const {
   if (core_.leader() && !joining_.pending()) return {};
+  if (sole_voter_.waits()) return sole_voter_.explain();
   if (!auto_join_) return missed_.explain(core_, founding_, now_);
   if (failure refused = joining_.refusal(core_, now_)) return refused;
   if (!core_.log().last_index()) return auto_join_->explain_wait(now_);

@@ -141,6 +141,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   void create_group() {
     recovered_state found = std::exchange(recovered_, {});
     group_options g = options_.group;
+    g.listed = options_.members.ids();
     base::identify(g, found.log.incarnation, found.log.boot, found.metadata);
     machine_->set_timeline(found.metadata.timeline);
     group_.emplace(g, options_.members, std::move(found.log), static_cast<group_owner&>(*this), *machine_,
@@ -205,7 +206,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   // A member that is catching up may need listed peers that its own configuration does not have yet.
   [[nodiscard]] bool is_member(node_id id) const {
     return group_->core().members().contains(id) ||
-           (!ready_.ready() && options_.group.join.addresses.contains(id));
+           (!ready_.ready() && (options_.members.contains(id) || options_.group.join.addresses.contains(id)));
   }
   [[nodiscard]] bool maintains_disk() const noexcept { return storage_.blocks; }
   [[nodiscard]] tick_count quiet_ticks() const { return collecting_ ? 1 : group_->quiet_ticks(); }

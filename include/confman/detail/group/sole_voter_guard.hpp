@@ -1,0 +1,69 @@
+// This guard keeps an old disk image of a cluster's only voter from forming a second cluster.
+#pragma once
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "confman/detail/core/raft_core.hpp"
+#include "confman/detail/group/joining.hpp"
+
+namespace confman::detail {
+
+// A sole voter elects itself without asking anybody. If its options list members that its directory has never
+// seen, the cluster is either about to grow, or has grown since the directory was copied. The voter therefore
+// waits until a majority of the listed members shows that no larger cluster exists. The guard only delays an
+// election, so it cannot affect Raft's safety. The core must outlive it.
+class sole_voter_guard {
+ public:
+  // `listed_before` is the list with which the directory last ran. It is empty if release 0.3.0 ran it, and
+  // then only a configuration that has never changed proves that the listed members were not removed.
+  sole_voter_guard(const raft_core& core, const std::vector<node_id>& listed,
+                   const std::vector<node_id>& listed_before)
+      : core_(core), listed_(listed.size()) {
+    if (!core.log().last_index() || (listed_before.empty() && core.members_at() > log_index(1))) return;
+    for (const node_id id : listed)
+      if (!core.members().contains(id) && std::count(listed_before.begin(), listed_before.end(), id) == 0)
+        unknown_.insert(id);
+    follow();
+  }
+
+  [[nodiscard]] bool waits() const noexcept { return !unknown_.empty(); }
+
+  // Call this with each message while waits() is true.
+  void heard(const message& m) {
+    const auto* const join = std::get_if<join_request>(&m.body);
+    const auto* const pre_vote = std::get_if<pre_vote_request>(&m.body);
+    const bool is_empty =
+        join ? !join->address.ends_with(no_addition_mark) : pre_vote && !pre_vote->last.index;
+    if (is_empty && m.term <= core_.term()) unknown_.erase(m.from);
+  }
+
+  // Updates waits(). Call it after each input.
+  void follow() noexcept {
+    const configuration& members = core_.members();
+    const bool alone =
+        members.incoming.size() == 1 && members.outgoing.empty() && members.is_voter(core_.options().self);
+    if (!alone || 2 * unknown_.size() < listed_) unknown_.clear();
+  }
+
+  [[nodiscard]] failure explain() const {
+    std::string names;
+    for (const node_id id : unknown_)
+      names += (names.empty() ? "node " : ", node ") + std::to_string(id.value());
+    return {
+        errc::no_leader,
+        "no leader: this data directory has only one voter, but options.members also contains " + names +
+            ". The directory may be an old copy, so this member waits for a majority of the listed members. "
+            "Start them, or list only this member to run alone"};
+  }
+
+ private:
+  const raft_core& core_;
+  std::size_t listed_;
+  std::set<node_id> unknown_;  // These listed members may belong to a later configuration.
+};
+
+}  // namespace confman::detail
