@@ -50,6 +50,19 @@ groups:
         annotations:
           summary: "more than 1% of the syncs of {{ $labels.instance }} take over 0.1 s"
 
+      - alert: ConfmanDiskNearlyFull
+        expr: confman_disk_is_low == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "the data volume of {{ $labels.instance }} is nearly full"
+
+      - alert: ConfmanDiskDamaged
+        expr: confman_disk_is_damaged == 1 or increase(confman_damaged_files_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found a damaged file: check its disk"
+
       - alert: ConfmanMapNearlyFull
         expr: max by (job) (confman_queue_used_ratio{queue="state"}) > 0.9
         for: 10m

@@ -235,6 +235,12 @@ struct metrics {
   // and the health and lag of `peers` cover all groups.
   std::optional<cluster_summary> cluster;
 
+  // --- the data directory of file_storage, as of at most two seconds ago ---
+  std::optional<std::uint64_t> disk_free_bytes;  // Its volume has this much free space, if that is known.
+  bool disk_is_low = false;                      // Less than 16 MiB and twice the size of the data are free.
+  bool disk_is_damaged = false;                  // A damaged file has not been replaced yet.
+  std::uint64_t damaged_files = 0;  // The background verification has found damage this many times.
+
   // --- shortcuts ---
 
   // Returns true if this member knows a leader.

@@ -352,6 +352,16 @@ class examination {
 
   std::string disk() {
     for (const member_report* r : answered_) {
+      if (r->figures.disk_is_low)
+        problem(
+            fmt::format("the volume of {} has only {} free, and the member stops if it fills up: free some "
+                        "space, or enlarge the volume",
+                        node(r->node.id), size_in_words(r->figures.disk_free_bytes.value_or(0))));
+      if (r->figures.disk_is_damaged)
+        problem(
+            fmt::format("{} is replacing a damaged file, which its log names: do not restart it yet, and "
+                        "check its disk",
+                        node(r->node.id)));
       const histogram& syncs = r->figures.disk_sync_duration;
       std::uint64_t slow = syncs.count();
       for (std::size_t i = 0; histogram::bounds[i] <= slow_sync; ++i) slow -= syncs.buckets[i];

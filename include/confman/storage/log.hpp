@@ -20,6 +20,11 @@
 
 namespace confman {
 
+namespace detail {
+template <file_system FileSystem>
+class log_upkeep;
+}  // namespace detail
+
 // A log keeps a journal of write batches in its own directory (docs/format/log.md). It has no thread and no
 // clock. Lifetime: the FileSystem, which does all I/O, must outlive the log. Threads: one at a time, except
 // where noted.
@@ -28,7 +33,7 @@ namespace confman {
 //   1. After a crash a batch is either complete or absent. After a successful sync() it is complete.
 //   2. A batch is written only after all batches before the last sync() are durable, so only what was
 //      appended since the last sync() can be torn.
-//   3. After a failed write or sync, the log never writes or syncs again.
+//   3. After append() or sync() has failed, the log never writes or syncs again.
 template <file_system FileSystem>
 class log {
  public:
@@ -69,6 +74,7 @@ class log {
     if (void_all) release_to_ = active().sequence;
     if (failure f = write_frame(records_, 0)) return fail(std::move(f));
     content_frame_ = next_frame_ - 1;
+    recent_bytes_ += frame;
     remember(batch, offset_ - frame);
     directory_.spares().written(offset_);
     return {};
@@ -151,6 +157,7 @@ class log {
       later_release_ = std::max(later_release_, index);
       return {};
     }
+    released_before_ = index;
     std::size_t keep = 0;
     for (std::size_t i = 1; i < segments_.size(); ++i)
       if (segments_[i].base.at.index < index && segments_[i].can_be_first) keep = i;
@@ -159,6 +166,7 @@ class log {
     const log_place start = segments_.front().base;
     hashes_.erase(hashes_.begin(),
                   hashes_.begin() + static_cast<std::ptrdiff_t>(start.at.index - start_.at.index));
+    if (hashes_.capacity() / 8 > hashes_.size()) hashes_.shrink_to_fit();
     terms_.release_to(start.at.index);
     start_ = start;
     return {};
@@ -177,6 +185,7 @@ class log {
   }
 
  private:
+  friend class detail::log_upkeep<FileSystem>;
   using file = typename FileSystem::file;
 
   static constexpr std::size_t copy_limit = 512;  // Smaller payloads are copied.
@@ -312,7 +321,7 @@ class log {
     header.synced = synced_;
     header.body_bytes = frame_bytes_ - detail::log_format::frame_header_bytes;
     header.previous = link_;
-    header.flags = flags;
+    header.flags = flags | detail::log_format::frame_header::flags_of_boot(directory_.who().boot);
     header.records = records;
     header.body_checksum =
         detail::crc32c(pieces_.front().substr(detail::log_format::frame_header_bytes), seed);
@@ -321,7 +330,10 @@ class log {
     detail::log_format::encode(buffer_.data(), header, seed);
     if constexpr (requires { FileSystem::block_bytes; }) fill_last_block();
     unsynced_ = true;
-    if (failure f = fs_->write(*file_, offset_, pieces_)) return f;
+    failure error = fs_->write(*file_, offset_, pieces_);
+    // Unlike a failed sync, a write that has found no space loses nothing, and can be repeated.
+    if (error && directory_.spares().make_room(frame_bytes_)) error = fs_->write(*file_, offset_, pieces_);
+    if (error) return error;
     offset_ += frame_bytes_;
     link_ = header.checksum;
     vouched_ = synced_;
@@ -345,6 +357,7 @@ class log {
       terms_.clear();
       places_.clear();
       start_ = *batch.reset;
+      released_before_ = {};
     }
     if (batch.truncate_from) {
       hashes_.resize(*batch.truncate_from - (start_.at.index + 1));
@@ -379,6 +392,7 @@ class log {
   // segment, create the new one, seal the old one, and only then write to the new one.
   [[nodiscard]] failure roll(std::uint64_t frame) {
     if (failure f = sync_active()) return f;
+    directory_.spares().allow_for(recent_bytes_);
     detail::log_format::segment_header header = next_header(frame);
     header.sequence = active().sequence + 1;
     header.first_frame = next_frame_ + 1;
@@ -451,8 +465,8 @@ class log {
   [[nodiscard]] failure recover(recovered_log& out);
   // Creates the first segment, discarding whatever an interrupted first open() left.
   [[nodiscard]] failure create_first();
-  // Reads and verifies the whole log, and only then repairs its tail.
-  [[nodiscard]] failure replay(const detail::log_format::identity& who, recovered_log& out);
+  // Reads and verifies the whole log, and only then repairs its tail. It corrects who.boot.
+  [[nodiscard]] failure replay(detail::log_format::identity& who, recovered_log& out);
   [[nodiscard]] failure read_headers(const detail::log_format::identity& who,
                                      std::vector<detail::log_format::segment_header>& headers);
   [[nodiscard]] failure read_header(const detail::log_format::identity& who, std::uint64_t sequence,
@@ -485,6 +499,8 @@ class log {
   std::uint32_t link_ = 0;           // The previous frame (or segment header) has this checksum.
   std::uint64_t release_to_ = 0;     // The next sync frees the segments before this one; 0 frees none.
   log_index later_release_;          // Entries before this one may be released after the next sync.
+  log_index released_before_;        // The caller needs no entry before this one.
+  std::uint64_t recent_bytes_ = 0;   // This much was appended since the last step of log_upkeep.
   bool unsynced_ = false;
   bool prepared_beside_ = false;
   failure failed_;

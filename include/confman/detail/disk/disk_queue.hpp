@@ -24,6 +24,7 @@
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/core/ready.hpp"
 #include "confman/detail/monitor/request_meter.hpp"
+#include "confman/detail/storage/log_upkeep.hpp"
 #include "confman/detail/storage/spare_segments.hpp"
 #include "confman/detail/transport/quiet_thread.hpp"
 #include "confman/error.hpp"
@@ -42,8 +43,13 @@ class segment_preallocator {
  public:
   // The thread calls notify(what, fatal) if the directory is gone (fatal, at most once), or if the segment
   // cannot be prepared. `storage` must outlive this object. Without a thread it throws std::system_error.
-  segment_preallocator(Storage& storage, std::function<void(const failure& what, bool fatal)> notify)
-      : storage_(storage), notify_(std::move(notify)), thread_([this] { run(); }) {}
+  // It also calls upkeep() after each check, unless the directory is gone.
+  segment_preallocator(Storage& storage, std::function<void(const failure& what, bool fatal)> notify,
+                       std::function<void()> upkeep = {})
+      : storage_(storage),
+        notify_(std::move(notify)),
+        upkeep_(std::move(upkeep)),
+        thread_([this] { run(); }) {}
   segment_preallocator(const segment_preallocator&) = delete;
   segment_preallocator& operator=(const segment_preallocator&) = delete;
   ~segment_preallocator() {
@@ -81,6 +87,7 @@ class segment_preallocator {
             lost_ = true;
             notify_(gone, true);
           }
+        if (!lost_ && upkeep_) upkeep_();
       }
       const preparation made = storage_.prepare();
       if constexpr (requires { storage_.take_trouble(); }) report_once(storage_.take_trouble());
@@ -103,7 +110,7 @@ class segment_preallocator {
 
   void run() {
     detail::name_this_thread("confman care");
-    clock::time_point next_check = clock::now() + check_interval;
+    clock::time_point next_check = clock::now();
     std::unique_lock lock(mutex_);
     while (!ended_) {
       lock.unlock();
@@ -122,6 +129,7 @@ class segment_preallocator {
 
   Storage& storage_;
   std::function<void(const failure& what, bool fatal)> notify_;
+  std::function<void()> upkeep_;
   bool lost_ = false;
   std::string reported_;
   std::mutex mutex_;
@@ -176,6 +184,15 @@ class disk_queue {
     if (lost_) notice_(lost_, true);
   }
 
+  // Registers follow(report), which runs on `executor` every few seconds if the log is the built-in one.
+  void on_report(const asio::any_io_executor& executor, std::function<void(const disk_report&)> follow) {
+    const std::lock_guard lock(notice_mutex_);
+    follow_ = [executor, follow = std::move(follow)](const disk_report& report) {
+      asio::post(executor, [follow, report] { follow(report); });
+    };
+    if (report_) follow_(*report_);
+  }
+
   // Writes and syncs the batch on the disk thread, then runs `done` on `executor`. The storage must be open.
   void write(const asio::any_io_executor& executor, Batch&& batch, completion done) {
     on_thread([this, executor, batch = std::move(batch), done = std::move(done)]() mutable {
@@ -208,7 +225,12 @@ class disk_queue {
   }
 
   // Copies the disk's metrics into `m`. Any thread may call it.
-  void read_into(metrics& m) const noexcept {
+  void read_into(metrics& m) const {
+    if (const std::lock_guard lock(notice_mutex_); report_) {
+      m.disk_free_bytes = report_->free_bytes;
+      m.disk_is_damaged = report_->is_damaged;
+      m.damaged_files = damaged_files_;
+    }
     m.disk_sync_duration = syncs_.read();
     m.log_bytes = stored_bytes_.load(std::memory_order_relaxed);
   }
@@ -290,17 +312,23 @@ class disk_queue {
       thread_->join();
     }
     thread_.reset();  // This destroys queued jobs, whose callbacks may own the node that owns this object.
-    const std::lock_guard storage_lock(storage_mutex_);
-    preallocator_.reset();
+    std::unique_lock storage_lock(storage_mutex_);
+    std::unique_ptr<preallocator> ending = std::move(preallocator_);
+    storage_lock.unlock();  // Its thread may be waiting for the storage.
+    ending.reset();
+    storage_lock.lock();
     if (storage_ && !gone_) (void)finish_latest();
     if (storage_ && !last.empty() && !gone_)
       (void)caught("to write to the log", [&] { return append_and_sync(last); });
     // This records that the last batch was synced, so later damage to it is not mistaken for a torn write.
     if constexpr (requires(Storage & s) { s.maintain(); })
       if (storage_) (void)caught("to maintain the log", [&] { return storage_->maintain(); });
+    if (upkeep_ && !gone_) (void)caught("to close the log", [&] { return upkeep_->record_end(), failure(); });
+    upkeep_.reset();
     storage_.reset();
     const std::lock_guard notice_lock(notice_mutex_);
     notice_ = nullptr;  // The callback may own the node, too.
+    follow_ = nullptr;
   }
 
   ~disk_queue() { close(); }
@@ -323,9 +351,43 @@ class disk_queue {
       segments* const own = segments_of(*storage_);
       if (!own) return;
       own->prepare_beside();
+      if constexpr (std::is_same_v<segments, log<native_file_system>>)
+        upkeep_.emplace(*own);
+      else if constexpr (requires { own->inner_log(); })
+        upkeep_.emplace(own->inner_log());
       preallocator_ = std::make_unique<preallocator>(
-          *own, [this](const failure& what, bool fatal) { notify(what, fatal); });
+          *own, [this](const failure& what, bool fatal) { notify(what, fatal); }, [this] { run_upkeep(); });
     }
+  }
+
+  // This runs on the preallocator's thread, so that no write waits for the verification.
+  void run_upkeep() {
+    if (!upkeep_) return;
+    upkeep_->verify();
+    const std::lock_guard storage_lock(storage_mutex_);
+    const descriptor_timeout::waiting wait = wait_for_descriptor();
+    const result<disk_report> report = upkeep_->maintain(wait);
+    if (!report) return notify(report.error(), true);
+    if constexpr (requires { storage_->follow(*report); }) {
+      const descriptor_timeout retries(wait);
+      if (const failure error = storage_->follow(*report)) return notify(error, true);
+    }
+    note_size();
+    const std::lock_guard lock(notice_mutex_);
+    report_ = *report;
+    if (report->found) ++damaged_files_;
+    if (follow_) follow_(*report);
+  }
+
+  [[nodiscard]] descriptor_timeout::waiting wait_for_descriptor() {
+    return [this, reported = false](const failure& why) mutable {
+      if (!std::exchange(reported, true))
+        notify(
+            {why.code, "writes are paused until this process has a free file descriptor again: " + why.what},
+            false);
+      std::unique_lock lock(waiting_mutex_);
+      return !waiting_.wait_for(lock, std::chrono::milliseconds(20), [this] { return waits_cancelled_; });
+    };
   }
 
   // Runs job() on the disk thread, unless close() was called.
@@ -375,15 +437,7 @@ class disk_queue {
       const std::lock_guard lock(notice_mutex_);
       return lost_;
     }
-    bool reported = false;
-    const descriptor_timeout::waiting wait = [&](const failure& why) {
-      if (!std::exchange(reported, true))
-        notify(
-            {why.code, "writes are paused until this process has a free file descriptor again: " + why.what},
-            false);
-      std::unique_lock lock(waiting_mutex_);
-      return !waiting_.wait_for(lock, std::chrono::milliseconds(20), [this] { return waits_cancelled_; });
-    };
+    const descriptor_timeout::waiting wait = wait_for_descriptor();
     const descriptor_timeout retries(wait);
     const std::lock_guard storage_lock(storage_mutex_);
     if (!storage_) return failure(errc::stopped);
@@ -425,8 +479,12 @@ class disk_queue {
   bool closed_ = false;
   std::mutex latest_mutex_;
   std::function<failure()> latest_;  // This job of run_latest() has not begun.
-  std::mutex notice_mutex_;
+  std::optional<log_upkeep<native_file_system>> upkeep_;
+  mutable std::mutex notice_mutex_;
   notice notice_;
+  std::function<void(const disk_report&)> follow_;
+  std::optional<disk_report> report_;  // This is the latest one.
+  std::uint64_t damaged_files_ = 0;
   failure early_;                  // The last notice before on_notice().
   failure lost_;                   // The failure that reported the lost directory.
   std::atomic<bool> gone_{false};  // It is true once lost_ is set.

@@ -69,13 +69,18 @@ class snapshot_worker {
 
   [[nodiscard]] const snapshot_store<FileSystem>& store() const noexcept { return store_; }
 
-  // Loads the newest snapshot, if there is one. It fails with snapshot_damaged or storage_failed.
-  [[nodiscard]] result<std::optional<loaded_snapshot>> load_newest() {
+  // Loads the newest snapshot, if there is one. It fails with snapshot_damaged or storage_failed. A damaged
+  // snapshot is skipped if the log is complete, which means that it begins with the first entry.
+  [[nodiscard]] result<std::optional<loaded_snapshot>> load_newest(bool log_is_complete = false) {
     return caught("to load the newest snapshot", [&]() -> result<std::optional<loaded_snapshot>> {
       const snapshot_info* newest = store_.newest();
       if (!newest) return std::optional<loaded_snapshot>();
       const shared_bytes erased = read_erasures();
       result<loaded_snapshot> loaded = load(*newest);
+      if (log_is_complete && loaded.error().code == errc::snapshot_damaged) {
+        store_.reject(newest->meta.at, loaded.error());
+        return load_newest(true);
+      }
       if (!loaded) return loaded.error();
       (void)attach_erasures(*loaded, erased);
       return std::optional<loaded_snapshot>(*std::move(loaded));
@@ -168,7 +173,9 @@ class snapshot_worker {
       const bool there =
           std::any_of(all.begin(), all.end(), [at](const snapshot_info& info) { return info.meta.at == at; });
       if (!there && !all.empty() && all.back().meta.at.index > at.index) at = all.back().meta.at;
-      if (failure f = export_snapshot(store_, at, path, cancellation_check())) return f;
+      const failure error = export_snapshot(store_, at, path, cancellation_check());
+      if (error.code == errc::snapshot_damaged) store_.reject(at, error);
+      if (error) return error;
       return at;
     });
   }

@@ -111,6 +111,21 @@ class group {
     if (running()) fail(error);
   }
 
+  // Compacts the log or replaces damaged files, if the report calls for that.
+  void follow_disk(const disk_report& report) {
+    set_log_budget(report.log_budget(state_bytes()));
+    if (!report.damaged_snapshot.empty()) rewrite_snapshot();
+    if (report.wants_compaction(state_bytes())) compact();
+  }
+  // A host, whose groups share a disk, takes these steps separately. group_snapshots describes them.
+  void set_log_budget(std::uint64_t bytes) noexcept { snapshots_.set_log_budget(bytes); }
+  void rewrite_snapshot() {
+    if (running()) snapshots_.rewrite();
+  }
+  void compact() {
+    if (running()) snapshots_.compact();
+  }
+  [[nodiscard]] std::uint64_t state_bytes() const noexcept { return map_.state_bytes(); }
   // The entries that a lagging follower needs from the disk; a failure is reported, and the follower gets a
   // snapshot.
   CONFMAN_DECL void fetched(const entry_fetch& what, result<std::vector<entry>> entries);

@@ -15,6 +15,7 @@
 #include "confman/detail/group/snapshot_trigger.hpp"
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/map/state_loader.hpp"
+#include "confman/detail/storage/disk_report.hpp"
 
 namespace confman::detail {
 
@@ -27,6 +28,10 @@ struct snapshot_policy {
   std::uint64_t tail_bytes = std::uint64_t{32} << 20;  // kept in the log before the snapshot's place
   std::uint64_t tail_entries = 50'000;
   snapshot_transfer_options transfer;
+  // Above this size, a log is also compacted when it is much larger than the state. Such snapshots are at
+  // least `pause` apart and take a small share of the time, so that they cost no throughput.
+  std::uint64_t small_log_bytes = ~std::uint64_t{0};
+  tick_count pause = 0;
 };
 
 // A snapshot that was received or found, ready to replace the state.
@@ -65,6 +70,12 @@ class group_snapshots {
   // Entries were applied.
   CONFMAN_DECL void applied(std::uint64_t entries, std::uint64_t bytes);
 
+  // The volume has room for this many bytes of log between two snapshots.
+  void set_log_budget(std::uint64_t bytes) noexcept { budget_ = bytes; }
+  // Replaces all applied entries by a snapshot, and keeps no tail.
+  CONFMAN_DECL void compact();
+  // Takes a snapshot in place of the newest one, which is damaged.
+  CONFMAN_DECL void rewrite();
   // The operation wants a snapshot now. It joins the one that is being taken only if that contains everything
   // applied.
   CONFMAN_DECL void request(cluster_operation& operation);
@@ -111,6 +122,7 @@ class group_snapshots {
   };
 
   void take();
+  [[nodiscard]] bool outgrows_state() const noexcept;
 
   // Sets a snapshot aside, since a restart would begin with it and drop the log.
   void set_aside(loaded_snapshot&& refused);
@@ -151,6 +163,10 @@ class group_snapshots {
   shared_bytes offered_erasures_;  // The storage ignores them unless they name the snapshot that it receives.
   tick_count now_ = 0;
   tick_count retry_at_ = 0;
+  tick_count began_at_ = 0;  // The latest snapshot began then.
+  tick_count pause_until_ = 0;
+  std::uint64_t budget_ = ~std::uint64_t{0};
+  bool drops_tail_ = false;  // The next cut keeps no tail.
 };
 
 }  // namespace confman::detail

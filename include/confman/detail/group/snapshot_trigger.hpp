@@ -28,6 +28,7 @@ class snapshot_trigger {
     since_.count += entries;
     since_.bytes += bytes;
   }
+  [[nodiscard]] std::uint64_t bytes() const noexcept { return since_.bytes; }
   void reset() noexcept { since_ = {}; }
 
   // `state_bytes` is the size of the newest snapshot, or 0 if there is none.

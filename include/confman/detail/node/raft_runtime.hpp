@@ -107,6 +107,7 @@ class raft_runtime {
   [[nodiscard]] Transport& transport() noexcept { return *transport_; }
   [[nodiscard]] Disk& disk() noexcept { return disk_; }
   [[nodiscard]] const Disk& disk() const noexcept { return disk_; }
+  [[nodiscard]] bool disk_is_low() const noexcept { return disk_is_low_; }  // Any thread may call it.
   [[nodiscard]] auto& batching_queue() noexcept { return requests_; }
   [[nodiscard]] const auto& batching_queue() const noexcept { return requests_; }
   [[nodiscard]] background_thread& snapshot_thread() noexcept { return snapshot_thread_; }
@@ -168,6 +169,7 @@ class raft_runtime {
       owner_.raft()->storage_failed(what);
       pump();
     });
+    disk_.on_report(queue(), [this](const disk_report& report) { follow_disk(report); });
     note_write();  // The previous run may have left work for maintenance.
   }
 
@@ -339,6 +341,22 @@ class raft_runtime {
     });
   }
 
+  void follow_disk(const disk_report& report) {
+    if (!running()) return;
+    count_time();
+    if (report.found) base().report_failure(event_source::disk, report.found);
+    const bool low = report.is_low(owner_.raft()->state_bytes());
+    if (!disk_is_low_.exchange(low) && low)
+      base().report_failure(
+          event_source::disk,
+          {errc::storage_failed,
+           "the volume of '" + options_.directory + "' has only " +
+               std::to_string(report.free_bytes.value_or(0) >> 20) +
+               " MiB free, and this member stops if it fills up: free some space, or enlarge the volume"});
+    owner_.raft()->follow_disk(report);
+    pump();
+  }
+
   void stop_after(failure why) {
     // The storage's own errors already name a file.
     if (why.code != errc::storage_failed && why.code != errc::sync_failed)
@@ -350,6 +368,7 @@ class raft_runtime {
   const node_options& options_;
   asio_batching_queue<Request, raft_runtime, Policy> requests_;
   std::atomic<bool> cancelled_{false};
+  std::atomic<bool> disk_is_low_{false};
   // open() creates the timer, because a forked child must not share its descriptors.
   std::optional<asio::steady_timer> timer_;
   std::optional<tick_clock> clock_;

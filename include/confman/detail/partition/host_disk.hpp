@@ -134,6 +134,9 @@ class host_disk {
   }
   [[nodiscard]] std::uint64_t stored_bytes() const noexcept { return log_.inner().stored_bytes(); }
   [[nodiscard]] std::size_t segment_count() const noexcept { return log_.inner().segment_count(); }
+  // Returns the log for log_upkeep, whose reports go to follow().
+  [[nodiscard]] log<FileSystem>& inner_log() noexcept { return log_.inner(); }
+  [[nodiscard]] failure follow(const disk_report& report) { return log_.follow(report); }
   // From now on, the preallocator's thread calls prepare().
   void prepare_beside() noexcept { log_.inner().prepare_beside(); }
 
@@ -207,7 +210,7 @@ class host_disk {
 
   [[nodiscard]] static failure load_snapshot(worker& w, const stored_replica& stored,
                                              recovered_replica& replica) {
-    auto loaded = w.load_newest();
+    auto loaded = w.load_newest(!stored.about.base.at.index);
     if (!loaded) return loaded.error();
     if (*loaded) {
       replica.log.snapshot = (*loaded)->meta;

@@ -35,6 +35,7 @@ struct replica_write {
   action what = action::write;
   replica_id replica;
   write_batch batch;
+  std::optional<log_place> released{};  // This is the entry before batch.release_before, if it is known.
 };
 
 // All that the groups of a host have to write, for one sync. A crash may keep any beginning of the steps, but

@@ -11,6 +11,7 @@
 
 #include "confman/detail/partition/host_write.hpp"
 #include "confman/detail/partition/shared_log_index.hpp"
+#include "confman/detail/storage/log_upkeep.hpp"
 #include "confman/storage/log.hpp"
 
 namespace confman::detail {
@@ -80,6 +81,18 @@ class shared_log {
       return more.error();
     });
     return f ? result<bool>(f) : more;
+  }
+
+  // Adapts the copying to the size of the segments, and lets go of damaged ones.
+  [[nodiscard]] failure follow(const disk_report& report) {
+    slack_ = 2 * log_upkeep<FileSystem>::segment_bytes(log_);
+    damaged_ = report.log_is_damaged;
+    if (failed_ || !damaged_) return {};
+    return guarded([this] {
+      index_.renew_summaries();
+      const failure error = log_.append(index_.take());
+      return error ? error : log_.sync();
+    });
   }
 
   // The replica's entries from `from` to `last`, or to the end of its log: at least one if there is any, and
@@ -204,6 +217,7 @@ class shared_log {
 
   // One step of the copying. False: there was nothing to do.
   [[nodiscard]] result<bool> move_some() {
+    if (damaged_) return false;  // A read could fail. The groups release those entries instead.
     const std::optional<std::uint64_t> next = index_.plan_moves(slack_);
     if (next) {
       stored_blocks blocks;
@@ -250,6 +264,7 @@ class shared_log {
   std::uint64_t slack_;
   shared_log_index index_;
   std::uint64_t owed_ = 0;  // bytes to search before the next write
+  bool damaged_ = false;
   bool interrupted_ = false;
   failure failed_;
 };

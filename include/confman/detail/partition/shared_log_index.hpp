@@ -87,6 +87,8 @@ class shared_log_index {
   // Chooses replicas to move if none are moving, and the log is longer than three times what is needed of it,
   // plus `slack`. Ends the moves that are complete. Returns the position of the next record to copy.
   [[nodiscard]] CONFMAN_DECL std::optional<std::uint64_t> plan_moves(std::uint64_t slack);
+  // Repeats the summaries of the replicas without entries, so that their old blocks can be freed.
+  CONFMAN_DECL void renew_summaries();
   // The position of their last record up to `limit`.
   [[nodiscard]] CONFMAN_DECL std::uint64_t last_to_copy(std::uint64_t limit) const;
   // Copies what the moving replicas have in these blocks. Error: log_damaged.

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -55,6 +57,8 @@ enum class file_kind { missing, regular, directory, other };  // missing: or the
 [[nodiscard]] CONFMAN_DECL bool name_is_taken(const std::string& path);
 // Since 1970; 0: not known.
 [[nodiscard]] CONFMAN_DECL std::chrono::seconds modified_at(const std::string& path);
+// Returns the bytes that this user can still write to the volume, or nothing if that is unknown.
+[[nodiscard]] CONFMAN_DECL std::optional<std::uint64_t> available_bytes(const std::string& directory);
 // These two return the system's reason; empty: all is well.
 [[nodiscard]] CONFMAN_DECL std::string why_not_writable(const std::string& directory);
 [[nodiscard]] CONFMAN_DECL std::string copy_to_new_file(const std::string& from, const std::string& to);

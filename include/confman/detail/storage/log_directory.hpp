@@ -58,20 +58,39 @@ class log_directory {
 
   // Replaces the identity file, durably: after a crash the old one or the new one is found.
   [[nodiscard]] failure save(const log_format::identity& who) {
-    const std::string aside = name(log_format::new_identity_name);
+    bool harmless = false;
+    return save(who, harmless);
+  }
+
+  // Sets `harmless` if a failure has left the old file intact, and has involved no sync.
+  [[nodiscard]] failure save(const log_format::identity& who, bool& harmless) {
+    // A full volume has no room for a second file. The content fits into one sector, which disks write whole.
+    const bool in_place = who_.boot != 0 && lacks_space(*fs_, path_, 64 << 10);
+    const std::string path = name(in_place ? log_format::identity_name : log_format::new_identity_name);
+    harmless = true;
     {
-      result<file> f = fs_->open_file(aside, open_mode::create);
+      result<file> f = fs_->open_file(path, in_place ? open_mode::existing : open_mode::create);
       if (!f) return f.error();
-      if (failure e = fs_->resize(*f, 0)) return e;
+      if (failure e = in_place ? failure() : fs_->resize(*f, 0)) return e;
       const std::string bytes = log_format::encode(who);
       const std::string_view piece = bytes;
       if (failure e = fs_->write(*f, 0, {&piece, 1})) return e;
+      harmless = false;
       if (failure e = fs_->sync(*f)) return e;
     }
-    if (failure e = fs_->rename(aside, name(log_format::identity_name))) return e;
+    if (failure e = in_place ? failure() : fs_->rename(path, name(log_format::identity_name))) return e;
     if (failure e = fs_->sync_directory(path_)) return e;
     who_ = who;
     return {};
+  }
+
+  // Returns whether the identity file can be opened, but no longer has what was saved.
+  [[nodiscard]] bool identity_is_damaged() {
+    result<file> f = fs_->open_file(name(log_format::identity_name), open_mode::existing);
+    if (!f) return false;
+    std::string bytes(log_format::identity_bytes + 1, '\0');
+    const result<std::size_t> got = fs_->read(*f, 0, {bytes.data(), bytes.size()});
+    return !got || bytes.substr(0, *got) != log_format::encode(who_);
   }
 
   // Sequence numbers of all segment files, ascending.
@@ -189,8 +208,8 @@ class log_directory {
             errc::log_damaged,
             path + " (" + std::to_string(bytes.size()) +
                 " bytes) is damaged or is not a confman file. Nothing was changed. If this is the wrong "
-                "directory, choose another directory. If it is the right directory, restore this file from a "
-                "copy, or remove the member and let it join again with an empty directory");
+                "directory, choose another directory. If it is the right directory, "
+                "remove the member and let it join again with an empty directory");
       case log_format::decoded::other_version:
         return failure(errc::format_unsupported,
                        path + " has format version " + std::to_string(version) +
@@ -205,11 +224,10 @@ class log_directory {
   [[nodiscard]] failure check_new(const std::vector<std::string>& names) const {
     for (const std::string& n : names) {
       if (log_format::parse_name(segment_prefix, n))
-        return {errc::log_damaged, path_ + " holds the log segment " + n + " but no file '" +
-                                       log_format::identity_name +
-                                       "'. Nothing was changed. Restore that file from a copy of the "
-                                       "directory, or remove the member and let it join again as a new "
-                                       "member with an empty directory"};
+        return {errc::log_damaged,
+                path_ + " holds the log segment " + n + " but no file '" + log_format::identity_name +
+                    "'. Nothing was changed. Remove the member and let it join again as a new "
+                    "member with an empty directory"};
       if (options_.begin_at && n.rfind(log_format::snapshot_prefix, 0) == 0) continue;
       if (options_.group == all_groups && n == log_format::restoring_name) continue;
       if (n != log_format::lock_name && n != log_format::new_identity_name && !detail::made_by_the_system(n))

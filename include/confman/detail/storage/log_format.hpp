@@ -100,6 +100,12 @@ struct frame_header {
   std::uint32_t checksum = 0;  // set by encode and decode
 
   static constexpr std::uint32_t seal = 1;  // the last frame of its segment: the log goes on in the next one
+
+  // The other bits of `flags` count the log's earlier starts.
+  [[nodiscard]] static std::uint32_t flags_of_boot(std::uint64_t boot) noexcept {
+    return static_cast<std::uint32_t>((boot - 1) << 1);
+  }
+  [[nodiscard]] std::uint64_t boot() const noexcept { return (flags >> 1) + 1; }
 };
 
 enum class record_kind : std::uint8_t { entry = 1, truncate = 2, state = 3, reset = 4 };

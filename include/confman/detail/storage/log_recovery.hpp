@@ -50,7 +50,7 @@ failure log<FileSystem>::create_first() {
 }
 
 template <file_system FileSystem>
-failure log<FileSystem>::replay(const detail::log_format::identity& who, recovered_log& out) {
+failure log<FileSystem>::replay(detail::log_format::identity& who, recovered_log& out) {
   std::vector<detail::log_format::segment_header> headers;
   if (failure f = read_headers(who, headers)) return f;
   detail::log_replay replayed(who, headers.front());
@@ -69,6 +69,8 @@ failure log<FileSystem>::replay(const detail::log_format::identity& who, recover
     drop_last = true;
   }
   if (drop_last) headers.pop_back();
+  // An identity file from a backup would repeat request numbers, and the leader would drop those requests.
+  who.boot = replayed.boot();
   if (failure f = settle(headers, replayed, bytes, seal, drop_last)) return f;
   return adopt(headers, replayed, out);
 }
@@ -160,8 +162,9 @@ failure log<FileSystem>::settle(const std::vector<detail::log_format::segment_he
   const std::string_view unproven = std::string_view(bytes).substr(end.unproven, end.offset - end.unproven);
   if (!unproven.empty())
     if (failure e = fs_->write(*f, end.unproven, {&unproven, 1})) return e;
+  // The rest of the file may be a hole, which a full disk could not fill.
   if (end.stale_bytes)
-    if (failure e = fs_->zero_fill(*f, end.offset, header.capacity - end.offset)) return e;
+    if (failure e = fs_->zero_fill(*f, end.offset, bytes.find_last_not_of('\0') + 1 - end.offset)) return e;
   if (failure e = fs_->sync(*f)) return e;
   file_ = std::move(*f);
   return {};

@@ -53,6 +53,8 @@ class log_replay {
   [[nodiscard]] std::uint32_t link() const noexcept {
     return link_;
   }  // what the next frame's `previous` must be
+  // Returns the highest boot count in the identity file and in the frames.
+  [[nodiscard]] std::uint64_t boot() const noexcept { return who_.boot; }
   [[nodiscard]] const hard_state& state() const noexcept { return state_; }
   [[nodiscard]] const log_place& start() const noexcept { return start_; }  // just before the first entry
   [[nodiscard]] std::vector<entry>& entries() noexcept { return entries_; }

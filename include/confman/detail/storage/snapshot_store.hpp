@@ -132,6 +132,13 @@ class snapshot_store {
     return kept_.size() + damaged_.size() != before ? sync_directory() : failure{};
   }
 
+  // Moves the snapshot at `at` to damaged(), because reading it has failed with `why`.
+  void reject(version at, const failure& why) {
+    for (const snapshot_info& info : kept_)
+      if (info.meta.at == at) damaged_.push_back({at, info.path, why});
+    std::erase_if(kept_, [at](const snapshot_info& info) { return info.meta.at == at; });
+  }
+
   // Takes the snapshot at `at` out of the store, durably: its file stays beside, as NAME.refused, and is
   // never read again. Errors: storage_failed (it is still there), sync_failed.
   [[nodiscard]] failure set_aside(version at) {

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <bit>
 #include <cstdint>
 #include <mutex>
 #include <optional>
@@ -12,6 +13,7 @@
 #include <vector>
 
 #include "confman/detail/storage/log_format.hpp"
+#include "confman/detail/storage/volume.hpp"
 #include "confman/storage/file_system.hpp"
 #include "confman/storage/log_options.hpp"
 
@@ -57,7 +59,41 @@ class spare_segments {
   // no spare file exists or is being made.
   void continue_after(std::uint64_t capacity) noexcept {
     active_bytes_ = capacity;
-    if (grows()) next_bytes_ = std::clamp(2 * capacity, options_.first_segment_bytes, options_.segment_bytes);
+    if (grows()) next_bytes_ = std::max(next_bytes(), std::min(2 * capacity, limit_));
+  }
+
+  // Lets a growing log grow to segments that hold several times `load` bytes.
+  void allow_for(std::uint64_t load) noexcept {
+    limit_ =
+        std::max(limit_, std::min(std::max(std::bit_ceil(4 * load), options_.first_segment_bytes), ceiling_));
+  }
+
+  // Also shrinks the segments, if they exceed `ceiling` or are much too large for the load.
+  void adapt(std::uint64_t load, std::uint64_t ceiling) {
+    if (!grows()) return;
+    ceiling_ = std::min(ceiling, options_.segment_bytes);
+    limit_ = 0;
+    allow_for(load);
+    if (next_bytes() <= ceiling_ && next_bytes() < 4 * limit_) return;
+    const std::lock_guard lock(filling_mutex_);
+    (void)remove_all();
+    next_bytes_ = limit_;
+    wanted_ = options_.prepare_ahead;
+  }
+
+  // A growing log can do without spare files, so it leaves the last `free` bytes to snapshots.
+  void follow_space(std::uint64_t free) {
+    if (!grows()) return;
+    const std::lock_guard lock(filling_mutex_);
+    if (free < 2 * next_bytes()) (void)remove_all();
+    if (free >= 4 * next_bytes()) wanted_ = options_.prepare_ahead && !any_ready();
+  }
+
+  // Removes the spare files if the volume has no room for `bytes`. Returns whether that has freed anything.
+  [[nodiscard]] bool make_room(std::uint64_t bytes) {
+    if (!lacks_space(*fs_, directory_, bytes + (64 << 10))) return false;
+    const std::lock_guard lock(filling_mutex_);
+    return remove_all();
   }
 
   // The path of a file of `capacity` bytes that is free for use; makes what is missing.
@@ -154,6 +190,7 @@ class spare_segments {
 
   // Not filled: it is written once, in one piece, so that this would only double the work.
   [[nodiscard]] result<std::string> make_large(std::uint64_t capacity) {
+    (void)make_room(capacity);
     std::string made = path(next_++);
     result<file> f = fs_->open_file(made, open_mode::create);
     if (!f) return f.error();
@@ -199,6 +236,15 @@ class spare_segments {
     add_ready(std::exchange(filling_number_, 0));
   }
 
+  [[nodiscard]] bool remove_all() {
+    bool any = filling_.has_value();
+    if (filling_) abandon();
+    const std::lock_guard lock(ready_mutex_);
+    for (const std::uint64_t number : std::exchange(ready_, {})) any = !fs_->remove(path(number)) || any;
+    wanted_ = false;
+    return any;
+  }
+
   // Gives the space back; a failure here is of no consequence, the next open removes the file.
   void abandon() {
     filling_.reset();
@@ -211,9 +257,11 @@ class spare_segments {
   FileSystem* fs_;
   std::string directory_;
   log_options options_;
-  std::atomic<std::uint64_t> next_{1};          // number of the next file
-  std::atomic<std::uint64_t> written_{0};       // bytes of the active segment
-  std::atomic<std::uint64_t> active_bytes_{0};  // size of the last segment of a regular size; 0: none yet
+  std::uint64_t ceiling_ = options_.segment_bytes;  // The volume has room for segments of this size.
+  std::uint64_t limit_ = ceiling_;                  // The load justifies segments of this size.
+  std::atomic<std::uint64_t> next_{1};              // number of the next file
+  std::atomic<std::uint64_t> written_{0};           // bytes of the active segment
+  std::atomic<std::uint64_t> active_bytes_{0};      // size of the last segment of a regular size; 0: none yet
   std::atomic<std::uint64_t> next_bytes_;
   std::atomic<bool> wanted_;
 

@@ -92,6 +92,8 @@ CONFMAN_DECL node_options translate(const options& o) {
   n.log.group = r.group;
   n.log.fresh_incarnation = incarnation_id((std::uint64_t{device()} << 32 | device()) | 1);
   n.log.segment_bytes = o.segment_bytes;
+  n.group.snapshots.small_log_bytes = r.max_spare_bytes = small_log_bytes;
+  n.group.snapshots.pause = static_cast<tick_count>(std::chrono::seconds(1) / n.tick);
   n.log.first_segment_bytes = first_segment_of(o);
   n.history = {o.watch_history_changes, o.watch_history_bytes, o.history_bytes};
   n.watch = {o.watch_buffer_changes, o.watch_buffer_bytes};

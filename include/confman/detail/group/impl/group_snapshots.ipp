@@ -20,12 +20,35 @@ CONFMAN_DECL void group_snapshots::tick(tick_count now) {
   now_ = now;
   for (const node_id peer : senders_.tick(now)) core_.snapshot_failed(peer);
   issue_reads();
+  if (outgrows_state()) take();
 }
 
 CONFMAN_DECL void group_snapshots::applied(std::uint64_t entries, std::uint64_t bytes) {
   cut_log();
   trigger_.applied(entries, bytes);
-  if (trigger_.due(newest_ ? newest_->bytes : 0)) take();
+  if (trigger_.due(newest_ ? newest_->bytes : 0) || trigger_.bytes() >= budget_) take();
+}
+
+CONFMAN_DECL bool group_snapshots::outgrows_state() const noexcept {
+  return trigger_.bytes() >= policy_.small_log_bytes && now_ >= pause_until_ &&
+         trigger_.bytes() >=
+             log_to_state_ratio * std::max<std::uint64_t>(map_.state_bytes(), newest_ ? newest_->bytes : 0);
+}
+
+CONFMAN_DECL void group_snapshots::compact() {
+  if (!core_.applied() || now_ < retry_at_) return;
+  drops_tail_ = true;
+  if (!newest_ || newest_->at.index < core_.applied()) return take();
+  if (!ahead_) ahead_ = core_.snapshot();
+  cut_log();
+}
+
+CONFMAN_DECL void group_snapshots::rewrite() {
+  if (newest_)
+    for (const node_id peer : senders_.stop_all(*newest_)) core_.snapshot_failed(peer);
+  newest_.reset();
+  ahead_.reset();
+  take();
 }
 
 CONFMAN_DECL void group_snapshots::request(cluster_operation& operation) {
@@ -84,6 +107,7 @@ CONFMAN_DECL void group_snapshots::receive(snapshot_erasures&& offered) {
 
 CONFMAN_DECL failure group_snapshots::taken(const result<snapshot_file>& outcome) {
   const snapshot_meta meta = *std::exchange(taking_, std::nullopt);
+  pause_until_ = now_ + std::clamp<tick_count>(50 * (now_ - began_at_), policy_.pause, 60 * policy_.pause);
   if (!outcome) {
     retry_at_ = now_ + policy_.transfer.retry;
     // The log goes on growing; the next attempt comes when as much again was applied.
@@ -162,6 +186,7 @@ CONFMAN_DECL result<bool> group_snapshots::received(result<received_piece> outco
 CONFMAN_DECL void group_snapshots::take() {
   if (taking_ || !core_.applied()) return;
   trigger_.reset();
+  began_at_ = now_;
   taking_ = core_.describe_snapshot();
   owner_.take_snapshot(map_.capture(), *taking_);
 }
@@ -188,16 +213,20 @@ CONFMAN_DECL void group_snapshots::became_durable(const snapshot_file& file, con
 CONFMAN_DECL void group_snapshots::cut_log() {
   if (!ahead_ || core_.applied() < ahead_->at.index) return;
   core_.compacted(*ahead_, keep_from(ahead_->at.index));
+  drops_tail_ = false;
   ahead_.reset();
 }
 
 CONFMAN_DECL log_index group_snapshots::keep_from(log_index at) const {
   const log_view& log = core_.log();
+  // A tail that is larger than the state would cost a follower more than the snapshot.
+  const std::uint64_t useful = std::max<std::uint64_t>(policy_.small_log_bytes / 2, map_.state_bytes());
+  const std::uint64_t most = drops_tail_ ? 0 : std::min({policy_.tail_bytes, useful, budget_ / 2});
   std::uint64_t bytes = 0;
   log_index from = at + 1;
   while (from > log.first_index() && at + 1 - from < policy_.tail_entries) {
     bytes += cost(log.at(from - 1));
-    if (bytes > policy_.tail_bytes) break;
+    if (bytes > most) break;
     --from;
   }
   if (const std::optional<log_index> oldest = senders_.oldest()) from = std::min(from, *oldest + 1);

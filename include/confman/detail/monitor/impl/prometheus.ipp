@@ -146,6 +146,13 @@ inline void add_state_families(family_list& f, const metrics& m) {
       .add(m.disk_sync_duration);
   f.gauge("confman_disk_is_slow", "1 from a slow-disk warning until the disk is fast again.")
       .add(m.disk_is_slow);
+  f.gauge("confman_disk_free_bytes", "Free space on the volume of the data directory.")
+      .add_if(m.disk_free_bytes.has_value(), m.disk_free_bytes.value_or(0));
+  f.gauge("confman_disk_is_low", "1 while the volume has little free space for the size of the data.")
+      .add(m.disk_is_low);
+  f.gauge("confman_disk_is_damaged", "1 while a damaged file has not been replaced.").add(m.disk_is_damaged);
+  f.counter("confman_damaged_files_total", "Damaged files that the background verification has found.")
+      .add(m.damaged_files);
   f.gauge("confman_log_size_bytes", "Size of the log on disk, excluding preallocated space.")
       .add(m.log_bytes);
   f.gauge("confman_snapshot_index", "Index of the last entry in the newest snapshot.").add(m.snapshot_index);

@@ -102,7 +102,8 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     const std::atomic<bool>& cancelled = runtime_.cancelled();
     recovered_log& log = recovered_.log;
     if (failure f = settle_cluster(options_, runtime_.transport(), cancelled, storage_)) return f;
-    options_.log.committed_bytes = options_.group.raft.max_cached_bytes;
+    options_.log.committed_bytes =
+        std::min(options_.group.raft.max_cached_bytes, options_.group.raft.max_spare_bytes);
     auto opened = storage_.open(options_.directory, options_.log, log);
     if (!opened) return opened;
     remember_cluster(options_, storage_);
@@ -115,7 +116,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     auto store = worker::open(files_, options_.directory, options_.snapshots, cancelled);
     if (!store) return store.error();
     snapshots_ = *std::move(store);
-    auto loaded = snapshots_->load_newest();
+    auto loaded = snapshots_->load_newest(!log.base.index);
     if (!loaded) return loaded.error();
     if (*loaded) {
       log.snapshot = (*loaded)->meta;
@@ -457,7 +458,16 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
            {},
            "the backup may lack recent writes, because this member has no leader or has not caught up: "
            "take it on a member that is up to date, or keep your previous backup too"});
-    if (!on_snapshot_thread([at, path = std::move(path)](worker& w) { return w.copy(at, path); }, done))
+    copy_snapshot(at, path, [this, at, path, done = std::move(done)](result<version> copied) {
+      if (copied.error().code != errc::snapshot_damaged || !running()) return done(std::move(copied));
+      report_failure(source::group, copied.error());
+      group_->rewrite_snapshot();  // The snapshot thread does this before the second copy.
+      copy_snapshot(at, path, done);
+    });
+  }
+
+  void copy_snapshot(version at, const std::string& path, const std::function<void(result<version>)>& done) {
+    if (!on_snapshot_thread([at, path](worker& w) { return w.copy(at, path); }, done))
       done(failure(errc::stopped, "the map is shutting down: the backup was not written"));
   }
   void destroy(loaded_map&& loaded) override { runtime_.destroy(std::move(loaded)); }

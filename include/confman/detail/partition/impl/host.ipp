@@ -71,6 +71,27 @@ CONFMAN_DECL void host::done(snapshot_answer&& answer) {
   if (!controller_->done(answer)) groups_->done(std::move(answer));
 }
 
+CONFMAN_DECL std::uint64_t host::state_bytes() const {
+  std::uint64_t bytes = 0;
+  groups_->for_each([&bytes](const hosted_replica& r) { bytes += r.raft.state_bytes(); });
+  return bytes;
+}
+
+CONFMAN_DECL void host::follow_disk(const disk_report& report) {
+  if (!groups_->running()) return;
+  const std::uint64_t state = state_bytes();
+  // The shared log is a few times as large as what its groups need.
+  const std::uint64_t share = report.log_budget(state) / (2 * std::max<std::uint64_t>(figures().replicas, 1));
+  groups_->for_each([&](hosted_replica& r) {
+    r.raft.set_log_budget(std::max({share, r.raft.state_bytes() / 2, small_log_bytes / 64}));
+    if (!report.damaged_snapshot.empty() &&
+        report.damaged_snapshot.starts_with("group-" + std::to_string(r.id.group.value()) + '-'))
+      groups_->busy(r).rewrite_snapshot();
+    if (report.wants_compaction(state) && r.core().log().floor().index < r.core().applied())
+      groups_->busy(r).compact();
+  });
+}
+
 CONFMAN_DECL void host::storage_failed(const failure& error) {
   groups_->fail(error);
 }

@@ -55,7 +55,9 @@ CONFMAN_DECL void hosted_replica::send(message&& m) {
 
 CONFMAN_DECL void hosted_replica::write(write_batch&& batch) {
   all.next_.push_back({id, batch.seq});
-  all.steps_.push_back({replica_write::action::write, id, std::move(batch)});
+  const auto released =
+      batch.release_before ? core().log().place_at(*batch.release_before - 1) : std::nullopt;
+  all.steps_.push_back({replica_write::action::write, id, std::move(batch), released});
 }
 
 CONFMAN_DECL void hosted_replica::fetch(const entry_fetch& what) {

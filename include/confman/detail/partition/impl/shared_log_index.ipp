@@ -169,8 +169,15 @@ CONFMAN_DECL failure shared_log_index::add(const replica_write& step) {
   }
   const stored_replica* replica = find(id);
   if (!replica) return misplaced(id, "an update of a replica that doesn't exist");
-  if (step.what != replica_write::action::drop) return add_batch(id, *replica, step.batch);
-  put({kind::drop, id.group, {}, 0, {}, {}});
+  if (step.what == replica_write::action::drop) {
+    put({kind::drop, id.group, {}, 0, {}, {}});
+    return {};
+  }
+  if (failure f = add_batch(id, *replica, step.batch)) return f;
+  // A replica without entries then needs no older block, not even for the hash of its base.
+  if (const shared_log_format::summary& now = replica->about;
+      step.released && step.released->at.index == now.last)
+    put_summary(kind::begin, id.group, {id.generation, now.state, *step.released, true, now.last});
   return {};
 }
 
@@ -224,6 +231,11 @@ CONFMAN_DECL std::uint64_t shared_log_index::oldest() const noexcept {
   std::uint64_t position = end_;
   for (const auto& [group, replica] : replicas_) position = std::min(position, replica.oldest());
   return position;
+}
+
+CONFMAN_DECL void shared_log_index::renew_summaries() {
+  for (auto& [group, replica] : replicas_)
+    if (replica.runs.all().empty()) put_summary(kind::summary, group, replica.about);
 }
 
 // Groups that are written and released in turn spread what they need over twice as much log: they stay. And

@@ -17,6 +17,16 @@
 
 namespace confman::detail {
 
+// A file system without a size, such as ramfs, reports a capacity of 0.
+CONFMAN_DECL std::optional<std::uint64_t> available_bytes(const std::string& directory) {
+  const result<std::filesystem::path> path = to_path(directory);
+  if (!path) return std::nullopt;
+  std::error_code error;
+  const std::filesystem::space_info space = std::filesystem::space(*path, error);
+  if (error || space.capacity == 0) return std::nullopt;
+  return std::min<std::uint64_t>(space.available, std::uint64_t{1} << 60);
+}
+
 CONFMAN_DECL std::pair<std::string, std::string> split_path(const std::string& path) {
   const std::size_t drive = drive_bytes(path), slash = path.find_last_of(path_separators);
   if (slash == std::string::npos) return {drive == 0 ? "." : path.substr(0, drive), path.substr(drive)};

@@ -71,6 +71,7 @@ CONFMAN_DECL failure log_replay::segment(const std::string& path, std::string_vi
     end_.last_frame = end_.offset;
     end_.offset = body + frame.body_bytes;
     proven_ = std::max(proven_, frame.synced);
+    who_.boot = std::max(who_.boot, frame.boot());
     link_ = frame.checksum;
     ++expected_;
     if ((frame.flags & log_format::frame_header::seal) == 0) continue;

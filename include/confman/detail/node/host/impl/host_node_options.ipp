@@ -61,6 +61,7 @@ inline void share_bounds(host_options& h) {
   // often.
   share_snapshots(h.directory_snapshots.emplace(h.group.snapshots), std::min(h.partitions, 8u));
   share_snapshots(h.group.snapshots, h.partitions);
+  share_bound(h.group.snapshots.small_log_bytes, h.partitions, least_share_bytes);
   share_bound(h.group.raft.max_cached_bytes, h.partitions, least_share_bytes);
   share_bound(h.group.raft.max_uncommitted_bytes, h.partitions, 2 * max_partitioned_value_bytes);
   share_bound(h.group.max_state_bytes, h.partitions, 1);

@@ -1,0 +1,48 @@
+// A data directory reports its space and its damage every few seconds. These rules say what follows from
+// that.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "confman/error.hpp"
+
+namespace confman::detail {
+
+// A log of this size is never worth a snapshot.
+inline constexpr std::uint64_t small_log_bytes = std::uint64_t{4} << 20;
+// A log is compacted when it is this many times as large as the state.
+inline constexpr std::uint64_t log_to_state_ratio = 4;
+
+struct disk_report {
+  std::optional<std::uint64_t> free_bytes{};
+  std::uint64_t sealed_bytes = 0;     // Compaction can free these segments.
+  std::uint64_t oversized_bytes = 0;  // These sealed segments were sized for a load that has ended.
+  bool log_is_damaged = false;        // It stays true until compaction has freed the damaged segment.
+  std::string damaged_snapshot{};     // The snapshot file of this name must be written again.
+  failure found{};                    // This damage is new since the previous report.
+  bool is_damaged = false;            // Some damage has not been repaired yet.
+
+  // A new snapshot needs room beside the old one, and the log grows meanwhile.
+  [[nodiscard]] bool is_low(std::uint64_t state_bytes) const noexcept {
+    return free_bytes && *free_bytes < 4 * small_log_bytes + 2 * state_bytes;
+  }
+
+  // Returns how far the log may grow between two snapshots. A snapshot that is larger than the log that it
+  // replaces would gain nothing.
+  [[nodiscard]] std::uint64_t log_budget(std::uint64_t state_bytes) const noexcept {
+    if (!free_bytes) return ~std::uint64_t{0};
+    return std::max({(*free_bytes + sealed_bytes) / 8, state_bytes / 2, small_log_bytes / 16});
+  }
+
+  // Returns whether the whole log should be replaced by a snapshot now.
+  [[nodiscard]] bool wants_compaction(std::uint64_t state_bytes) const noexcept {
+    if (free_bytes && *free_bytes < state_bytes) return false;
+    return log_is_damaged || (is_low(state_bytes) && sealed_bytes > state_bytes) ||
+           oversized_bytes > std::max(small_log_bytes, log_to_state_ratio * state_bytes);
+  }
+};
+
+}  // namespace confman::detail

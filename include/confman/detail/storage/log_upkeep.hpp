@@ -1,0 +1,145 @@
+// This periodic work keeps a running log small, verified, and able to notice a lost end.
+#pragma once
+
+#include <algorithm>
+#include <bit>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "confman/detail/storage/disk_report.hpp"
+#include "confman/detail/storage/scrubber.hpp"
+#include "confman/storage/log.hpp"
+
+namespace confman::detail {
+
+// The class has no thread and no clock. Its limits assume a step about every two seconds, which consists of
+// verify() and then maintain(). Only verify() may run concurrently with the log's functions. The log must
+// outlive this object.
+template <file_system FileSystem>
+class log_upkeep {
+ public:
+  explicit log_upkeep(log<FileSystem>& kept) : log_(kept), scrubber_(*kept.fs_, kept.directory_.path()) {}
+
+  void verify() { finding_ = scrubber_.step(extent_, verified_bytes); }
+
+  // `wait` is used if a descriptor is missing when it is too late to give up. An error has stopped the log.
+  [[nodiscard]] result<disk_report> maintain(const descriptor_timeout::waiting& wait) {
+    disk_report report;
+    if (log_.failed_) return report;
+    take_finding(report);
+    report.free_bytes = free_bytes(*log_.fs_, log_.directory_.path());
+    size_segments(report.free_bytes);
+    const bool quiet = log_.next_frame_ - std::exchange(seen_frame_, log_.next_frame_) < busy_frames;
+    const bool ends_segment = should_end_segment(report.free_bytes);
+    const bool bad_identity = log_.directory_.identity_is_damaged();
+    if (bad_identity) report.found = damage_in(log_format::identity_name, errc::log_damaged);
+    if (ends_segment || bad_identity || (quiet && !end_is_recorded())) {
+      // A new identity file also shows that the directory accepts a new segment.
+      if (save_identity() && ends_segment) end_segment(wait);
+      if (log_.failed_) return log_.failed_;
+    }
+    describe(report);
+    return report;
+  }
+
+  // Records the log's end outside the log, so that a lost last block cannot pass for a torn write.
+  void record_end() {
+    if (!log_.failed_ && !end_is_recorded()) (void)save_identity();
+  }
+
+  // Returns the size of the segments that the log creates now.
+  [[nodiscard]] static std::uint64_t segment_bytes(const log<FileSystem>& of) noexcept {
+    return of.directory_.spares().next_bytes();
+  }
+
+ private:
+  static constexpr std::int64_t verified_bytes = 128 << 10;
+  // At this many frames in a step, writers would notice the two syncs of the identity file.
+  static constexpr std::uint64_t busy_frames = 32;
+
+  [[nodiscard]] failure damage_in(const std::string& name, errc code) const {
+    return {code, log_.directory_.path() + '/' + name +
+                      " is damaged or unreadable. This member replaces the file "
+                      "with its intact state from memory. Check the disk (" +
+                      disk_tools + ")"};
+  }
+
+  void take_finding(disk_report& report) {
+    const auto found = std::exchange(finding_, std::nullopt);
+    if (!found) return;
+    if (found->segment == 0) {
+      report.damaged_snapshot = found->name;
+      report.found = damage_in(found->name, errc::snapshot_damaged);
+    } else if (found->segment >= log_.segments_.front().sequence && found->segment > damaged_) {
+      damaged_ = found->segment;
+      report.found = damage_in(found->name, errc::log_damaged);
+    }
+  }
+
+  // A segment lasts for a few steps of the recent load, and takes a small part of the volume at most.
+  void size_segments(std::optional<std::uint64_t> free) {
+    spare_segments<FileSystem>& spares = log_.directory_.spares();
+    load_ = std::max(std::exchange(log_.recent_bytes_, 0), load_ / 4);
+    const std::uint64_t most = free ? std::bit_floor((*free + log_.stored_bytes()) / 16) : ~std::uint64_t{0};
+    spares.adapt(load_, std::max<std::uint64_t>(most, 64 << 10));
+    if (free) spares.follow_space(*free);
+  }
+
+  [[nodiscard]] bool is_oversized(std::uint64_t capacity) const noexcept {
+    return capacity >= 4 * segment_bytes(log_) && capacity > 4 * load_;
+  }
+
+  // Compaction frees only the segments before one at which a replay can begin.
+  [[nodiscard]] bool should_end_segment(std::optional<std::uint64_t> free) const noexcept {
+    if (log_.unsynced_ || (free && *free < 2 * segment_bytes(log_))) return false;
+    const bool holds_damage = damaged_ == log_.active().sequence ||
+                              (damaged_ >= log_.segments_.front().sequence && !log_.active().can_be_first);
+    return holds_damage || is_oversized(log_.active().capacity);
+  }
+
+  void end_segment(const descriptor_timeout::waiting& wait) {
+    const descriptor_timeout retries(wait);
+    // The log must not continue if an exception interrupts the change.
+    log_.failed_ = {errc::storage_failed, "a new log segment could not be started: out of memory"};
+    log_.failed_ = log_.roll(0);
+    if (!log_.failed_) (void)log_.release_before(log_.released_before_);
+  }
+
+  [[nodiscard]] bool end_is_recorded() const noexcept {
+    return log_.directory_.who().known_frame >= std::min(log_.content_frame_, log_.synced_);
+  }
+
+  // The work is optional, so only a failure at or after a sync stops the log.
+  [[nodiscard]] bool save_identity() {
+    log_format::identity who = log_.directory_.who();
+    who.known_frame = log_.synced_;
+    bool harmless = false;
+    const failure error = log_.directory_.save(who, harmless);
+    if (error && !harmless) (void)log_.fail(error);
+    return !error;
+  }
+
+  void describe(disk_report& report) {
+    const auto& segments = log_.segments_;
+    for (std::size_t i = 0; i + 1 < segments.size(); ++i) {
+      report.sealed_bytes += segments[i].capacity;
+      if (is_oversized(segments[i].capacity)) report.oversized_bytes += segments[i].capacity;
+    }
+    report.log_is_damaged = damaged_ >= segments.front().sequence;
+    report.is_damaged = report.log_is_damaged || !report.damaged_snapshot.empty();
+    extent_ = {log_.directory_.who().incarnation, segments.front().sequence, segments.back().sequence,
+               log_.offset_};
+  }
+
+  log<FileSystem>& log_;
+  scrubber<FileSystem> scrubber_;
+  log_extent extent_;
+  std::optional<typename scrubber<FileSystem>::finding> finding_;
+  std::uint64_t damaged_ = 0;  // This is the newest segment in which damage was found.
+  std::uint64_t load_ = 0;     // This is the decaying peak of the bytes that were written in a step.
+  std::uint64_t seen_frame_ = 0;
+};
+
+}  // namespace confman::detail

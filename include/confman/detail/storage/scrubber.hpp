@@ -1,0 +1,144 @@
+// The scrubber verifies the checksums of a running member's log and snapshots, a little at a time.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/storage/log_format.hpp"
+#include "confman/detail/storage/snapshot_reader.hpp"
+#include "confman/detail/storage/volume.hpp"
+#include "confman/detail/wire/crc32c.hpp"
+
+namespace confman::detail {
+
+// This part of a log is written, and does not change until its segments are freed.
+struct log_extent {
+  incarnation_id incarnation;
+  std::uint64_t first = 1, last = 0;  // These are sequence numbers of segments.
+  std::uint64_t end = 0;              // The frames of the last segment end at this offset.
+};
+
+// It only reads, so it may run concurrently with the log and the snapshot store. A segment can be freed and
+// reused meanwhile, so a finding counts only if the log still has that segment afterwards.
+template <file_system FileSystem>
+class scrubber {
+ public:
+  struct finding {
+    std::string name;
+    std::uint64_t segment = 0;  // It is 0 for a snapshot.
+  };
+
+  scrubber(FileSystem& fs, std::string directory) : fs_(&fs), directory_(std::move(directory)) {}
+
+  // Reads `bytes` on average, and stops early at damage or at the end of a pass. It skips a file that cannot
+  // be opened, because that usually means a lack of descriptors.
+  [[nodiscard]] std::optional<finding> step(const log_extent& log, std::int64_t bytes) {
+    credit_ = std::min(credit_ + bytes, bytes);
+    result<std::vector<std::string>> names = fs_->list_directory(directory_);
+    if (!names) return std::nullopt;
+    std::sort(names->begin(), names->end());
+    for (auto name = std::lower_bound(names->begin(), names->end(), name_); name != names->end(); ++name) {
+      if (*name != name_) begin_file(*name);
+      if (credit_ <= 0) return std::nullopt;
+      const std::uint64_t segment = log_format::parse_name("log-", *name).value_or(0);
+      const verdict found = segment != 0 ? verify_segment(log, segment) : verify_snapshot();
+      if (found == verdict::unfinished) return std::nullopt;
+      begin_file(*name + '\0');  // This sorts directly after the name.
+      if (found == verdict::damaged) return finding{*name, segment};
+    }
+    begin_file({});
+    return std::nullopt;
+  }
+
+ private:
+  using file = typename FileSystem::file;
+  enum class verdict { intact, damaged, unfinished };
+  static constexpr std::int64_t cost_of_open = 16 << 10;
+  static constexpr std::uint64_t piece_bytes = 64 << 10;
+
+  void begin_file(std::string name) {
+    name_ = std::move(name);
+    offset_ = 0;
+    snapshot_.reset();
+  }
+
+  [[nodiscard]] bool read(file& from, std::uint64_t offset, std::uint64_t bytes) {
+    buffer_.resize(bytes);
+    credit_ -= static_cast<std::int64_t>(bytes);
+    const result<std::size_t> got = fs_->read(from, offset, {buffer_.data(), buffer_.size()});
+    return got && *got == bytes;
+  }
+
+  [[nodiscard]] verdict verify_segment(const log_extent& log, std::uint64_t sequence) {
+    if (sequence < log.first || sequence > log.last) return verdict::intact;
+    result<file> opened = fs_->open_file(directory_ + '/' + name_, open_mode::existing);
+    if (!opened) return verdict::intact;
+    if (offset_ == 0) {
+      const result<std::uint64_t> size = fs_->size(*opened);
+      if (size) drop_cached(*opened, sequence == log.last ? log.end : *size);
+      log_format::segment_header header;
+      std::uint32_t version = 0;
+      if (!size || !read(*opened, 0, log_format::segment_header_bytes) ||
+          log_format::decode(buffer_, header, version) != log_format::decoded::good ||
+          *size < header.capacity)
+        return verdict::damaged;
+      offset_ = log_format::segment_header_bytes;
+    }
+    const log_format::place where(log.incarnation, sequence);
+    while (sequence != log.last || offset_ < log.end) {
+      if (credit_ <= 0) return verdict::unfinished;
+      log_format::frame_header frame;
+      if (!verify_frame(*opened, where.seed(offset_), frame)) return verdict::damaged;
+      if ((frame.flags & log_format::frame_header::seal) != 0) break;
+    }
+    return verdict::intact;
+  }
+
+  [[nodiscard]] bool verify_frame(file& from, std::uint32_t seed, log_format::frame_header& frame) {
+    if (!read(from, offset_, log_format::frame_header_bytes) ||
+        !log_format::decode(buffer_.data(), frame, seed))
+      return false;
+    offset_ += log_format::frame_header_bytes;
+    std::uint32_t checksum = seed;
+    for (const std::uint64_t end = offset_ + frame.body_bytes; offset_ < end; offset_ += buffer_.size()) {
+      if (!read(from, offset_, std::min(piece_bytes, end - offset_))) return false;
+      checksum = crc32c(buffer_, checksum);
+    }
+    return checksum == frame.body_checksum;
+  }
+
+  [[nodiscard]] verdict verify_snapshot() {
+    if (!snapshot_) {
+      const std::size_t own = name_.find(log_format::snapshot_prefix);  // A host's files have a prefix.
+      if (own == std::string::npos || !snapshot_format::parse_file_name(name_.substr(own)))
+        return verdict::intact;
+      const std::string path = directory_ + '/' + name_;
+      result<file> opened = fs_->open_file(path, open_mode::existing);
+      if (!opened) return verdict::intact;
+      credit_ -= cost_of_open;
+      if (const result<std::uint64_t> size = fs_->size(*opened)) drop_cached(*opened, *size);
+      auto reader = snapshot_reader<FileSystem>::open(*fs_, path, *std::move(opened));
+      if (!reader) return verdict::damaged;
+      snapshot_.emplace(*std::move(reader));
+    }
+    for (std::string block; credit_ > 0; credit_ -= std::ssize(block)) {
+      const result<bool> more = snapshot_->next_block(block);
+      if (!more || !*more) return more ? verdict::intact : verdict::damaged;
+    }
+    return verdict::unfinished;
+  }
+
+  FileSystem* fs_;
+  std::string directory_;
+  std::string name_;          // The pass continues with this file, or with the next one.
+  std::uint64_t offset_ = 0;  // In a segment, it continues with this frame.
+  std::optional<snapshot_reader<FileSystem>> snapshot_;
+  std::int64_t credit_ = 0;  // It is negative after a large frame or block.
+  std::string buffer_;
+};
+
+}  // namespace confman::detail
