@@ -14,6 +14,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has ended or knows no leader: its log says why"
 
+      - alert: ConfmanReaderStale
+        expr: confman_reader_is_current == 0 or confman_reader_age_seconds > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} receives no changes: its log says why"
+
       - alert: ConfmanWritesFail
         expr: |
           sum by (job) (rate(confman_writes_total{outcome=~"busy|no_leader|unknown"}[5m]))

@@ -241,6 +241,11 @@ struct metrics {
   bool disk_is_damaged = false;                  // A damaged file has not been replaced yet.
   std::uint64_t damaged_files = 0;  // The background verification has found damage this many times.
 
+  // --- a reader ---
+  bool is_reader = false;          // A reader has no leader, log or peers, so their fields are 0.
+  bool reader_is_current = false;  // It has a source that has recently confirmed its state.
+  std::optional<std::chrono::milliseconds> reader_age;  // reader::age() returns this value.
+
   // --- shortcuts ---
 
   // Returns true if this member knows a leader.

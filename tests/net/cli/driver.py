@@ -19,6 +19,7 @@ import key_cases
 import layout_cases
 import lease_cases
 import lock_cases
+import monitoring_cases
 import network_cases
 import partition_cases
 import rollout_cases
@@ -61,11 +62,12 @@ def run_file(module, build, directory, wanted):
 def main():
     build, wanted = os.path.abspath(sys.argv[1]), sys.argv[2:]
     directory = tempfile.mkdtemp(prefix="confman-cli-")
-    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+    with concurrent.futures.ThreadPoolExecutor(17) as pool:
         results = pool.map(lambda m: run_file(m, build, directory, wanted),
                            (key_cases, cluster_cases, lock_cases, lease_cases, network_cases, shell_cases,
                             file_cases, layout_cases, setting_cases, rollout_cases, upgrade_cases,
-                            partition_cases, host_cases, sync_cases, service_cases, guard_cases))
+                            partition_cases, host_cases, sync_cases, service_cases, guard_cases,
+                            monitoring_cases))
         passed = [one for some in results for one in some]
     if len(passed) < len(set(wanted)):
         print(f"error: only {len(passed)} of these cases exist: {' '.join(wanted)}")

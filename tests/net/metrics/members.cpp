@@ -331,11 +331,14 @@ TEST_CASE("the texts of a leader and of a follower") {
   config_map& leader = cluster[cluster.leader()];
   leader.put("/a", "1");
   REQUIRE(leader.take_snapshot());
+  REQUIRE(eventually([&] { return leader.metrics().disk_free_bytes.has_value(); }));
   metrics m = leader.metrics();
   m.certificate_expiry = m.authority_expiry = 2'000'000'000s;  // as with TLS
   const std::string text = to_prometheus(m, {{"k8s.pod", "a \"b\"\n\\\xff"}, {"peer", "x"}});
   // A host has further families, some of them only while another host is silent or behind.
   metrics of_host = m;
+  of_host.is_reader = true;  // The families of readers come last.
+  of_host.reader_age = 1s;
   cluster_summary& summary = of_host.cluster.emplace();
   summary.known = true;
   summary.hosts.push_back({.id = node_id(3), .liveness = host_liveness::silent, .replicas_behind = 1});

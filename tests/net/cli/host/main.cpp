@@ -2,10 +2,10 @@
 //
 //   confman_cli_host self=1 directory=DIR 1=HOST:PORT 2=HOST:PORT ... [history=BYTES] [max_state=BYTES]
 //                    [join=learner] [majority=1] [certificates=DIR] [restore=FILE] [cluster=NAME]
-//                    [max_value=BYTES] [replaces=NAME]
+//                    [max_value=BYTES] [replaces=NAME] [metrics=FILE]
 //                    [settings=VERSION [program=NAME [name=NAME] [zone=NAME]]]
 //   confman_cli_host self=1 directory=DIR 1=HOST:PORT ... partitions=NUMBER [replicas=NUMBER] [join=1]
-//                    [closed=1] [max_config=BYTES] [metrics=FILE], and the other arguments of a member
+//                    [closed=1] [max_config=BYTES], and the other arguments of a member
 //   confman_cli_host reader=1 1=HOST:PORT ... settings=VERSION [program=NAME ...]
 //   confman_cli_host catalog=1 settings=VERSION program=NAME
 #include <atomic>
@@ -99,6 +99,15 @@ int serve(Map& map, bool has_settings, const std::function<void()>& now_and_then
   return map.wait() ? 1 : 0;
 }
 
+template <class Map>
+std::function<void()> metrics_writer(const Map& map, arguments& given) {
+  return [&map, path = given["metrics"]] {
+    if (path.empty()) return;
+    std::ofstream(path + ".new") << confman::to_prometheus(map.metrics());
+    (void)std::rename((path + ".new").c_str(), path.c_str());
+  };
+}
+
 int run_reader(arguments& given, const confman::options& cluster) {
   confman::reader_options options;
   for (const auto& [id, address] : cluster.members) options.addresses.push_back(address);
@@ -106,7 +115,7 @@ int run_reader(arguments& given, const confman::options& cluster) {
   options.process = cluster.process;
   options.on_log = log_event;
   confman::reader map(options);
-  return serve(map, true);
+  return serve(map, true, metrics_writer(map.as_map(), given));
 }
 
 int run_host(arguments& given, confman::options& options) {
@@ -119,13 +128,8 @@ int run_host(arguments& given, confman::options& options) {
     if (const confman::failure failed = confman::restore(given["restore"], options, how))
       return complain(failed);
   confman::partitioned_map map(options, how);
-  const auto write_metrics = [&map, path = given["metrics"]] {
-    if (path.empty()) return;
-    std::ofstream(path + ".new") << confman::to_prometheus(map.metrics());
-    (void)std::rename((path + ".new").c_str(), path.c_str());
-  };
   // The config space's start() and stop() apply to the whole host.
-  return serve(map.config(), given.contains("settings"), write_metrics);
+  return serve(map.config(), given.contains("settings"), metrics_writer(map, given));
 }
 
 int run_member(arguments& given, confman::options& options) {
@@ -163,7 +167,7 @@ int run_member(arguments& given, confman::options& options) {
       return complain(failed);
 
   confman::config_map map(options);
-  return serve(map, given.contains("settings"));
+  return serve(map, given.contains("settings"), metrics_writer(map, given));
 }
 
 }  // namespace

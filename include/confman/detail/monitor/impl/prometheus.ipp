@@ -77,7 +77,8 @@ inline void add_cluster_families(family_list& f, const metrics& m) {
   f.gauge("confman_build_info", "Always 1; the label gives the confman version.")
       .add(1, {{"version", CONFMAN_VERSION_STRING}});
   f.gauge("confman_running", "1 while this member takes part in its cluster.").add(m.running);
-  f.gauge("confman_has_leader", "1 while this member has a known leader.").add(m.has_leader());
+  f.gauge("confman_has_leader", "1 while this member has a known leader.")
+      .add_if(!m.is_reader, m.has_leader());
   f.gauge("confman_is_leader", "1 while this member is the leader.").add(m.is_leader());
   f.gauge("confman_term", "The current Raft term.").add(m.term);
   f.gauge("confman_failure_tolerance",
@@ -276,6 +277,13 @@ inline void add_partition_families(family_list& f, const metrics& m) {
       .add_if(partition.bound != 0, used_ratio(partition), {{"kind", "partition"}});
 }
 
+inline void add_reader_families(family_list& f, const metrics& m) {
+  f.gauge("confman_reader_is_current", "1 while this reader has a source that confirms its state.")
+      .add_if(m.is_reader, m.reader_is_current);
+  f.gauge("confman_reader_age_seconds", "Time since this reader's state was last known to be current.")
+      .add_if(m.reader_age.has_value(), m.reader_age.value_or(std::chrono::milliseconds(0)));
+}
+
 inline void add_event_families(family_list& f, const metrics& m) {
   f.counter("confman_events_total", "Events of this member, whether or not they were logged.");
   for (std::size_t how = 0; how < severity_count; ++how)
@@ -296,6 +304,7 @@ CONFMAN_DECL std::vector<metric_family> metric_families(const metrics& m) {
   detail::add_fleet_families(all, m);
   detail::add_event_families(all, m);
   detail::add_partition_families(all, m);
+  detail::add_reader_families(all, m);
   return all.take();
 }
 

@@ -176,10 +176,13 @@ CONFMAN_DECL std::string reader_node::replaces() const {
 
 CONFMAN_DECL confman::metrics reader_node::metrics() const {
   confman::metrics m;
+  m.is_reader = true;
   if (forked()) return m;
-  const node_status now = status();
+  const reader_status now = own_status();
+  m.reader_is_current = now.running && now.ready && !now.from_disk && !now.source.empty() && !now.problem;
+  m.reader_age = now.age;
   m.running = now.running;
-  m.applied_index = now.applied;
+  m.applied_index = log_index(now.revision);
   count_events(m);
   return m;
 }

@@ -1,0 +1,91 @@
+"""The shipped alert rules judge the real metrics of each kind of process, also after damage to its files."""
+
+import glob
+import json
+import os
+import signal
+import subprocess
+
+from fleets import reader
+from harness import PATIENCE, equal, eventually, require
+
+KINDS = {"members": {}, "hosts": {"partitions": 4}}
+
+
+def started(c, name, kind):
+    cluster = c.another(f"{name}-{kind}", (1, 2, 3), **KINDS[kind])
+    for i in cluster.addresses:
+        cluster.start(i, metrics=cluster.path(f"{i}.metrics"))
+    return cluster
+
+
+def shows(c, process, *lines):
+    eventually(lambda: set(lines) <= set(c.read(f"{process}.metrics").decode().splitlines()), lines)
+
+
+def expect_alerts(c, processes, *wanted):
+    """Prometheus evaluates the rules as if the metrics stayed the same for an hour."""
+
+    def as_wanted():
+        series = []
+        for process in processes:
+            for line in c.read(f"{process}.metrics").decode().splitlines():
+                if not line.startswith("#"):
+                    key, value = line.rsplit(" ", 1)
+                    name, _, labels = key.rstrip("}").partition("{")
+                    series.append({"series": f'{name}{{job="a",instance="{process}",{labels}}}', "values": f"{float(value):f}+0x60"})
+        firing = {
+            "expr": 'group by (alertname) (ALERTS{alertstate="firing"})',
+            "eval_time": "1h",
+            "exp_samples": [{"labels": f'{{alertname="{name}"}}', "value": 1} for name in wanted],
+        }
+        test = {"interval": "1m", "input_series": series, "promql_expr_test": [firing]}
+        c.file("rules.yml", json.dumps({"rule_files": [os.path.abspath("examples/metrics/alerts.yml")], "tests": [test]}))
+        command = ["promtool", "test", "rules", c.path("rules.yml")]
+        return subprocess.run(command, capture_output=True, timeout=PATIENCE, check=False).returncode == 0
+
+    for process in processes:
+        shows(c, process, "confman_running 1")
+    eventually(as_wanted, f"the alerts of {processes} are {wanted}")
+
+
+def flip_bit(pattern, text):
+    for path in glob.glob(pattern):
+        with open(path, "r+b") as file:
+            if (at := file.read().find(text)) >= 0:
+                os.pwrite(file.fileno(), bytes([text[0] ^ 1]), at)
+                return
+    require(False, "no file", pattern, "has", text)
+
+
+def case_alerts_fit_each_kind_of_process(c):
+    for kind in KINDS:
+        with started(c, "alerts", kind) as s, reader(s, "r", program="", metrics=s.path("r.metrics")):
+            s.wait_healthy()
+            expect_alerts(s, (1, 2, 3, "r"))
+            for member in s.members.values():
+                member.send_signal(signal.SIGSTOP)
+            shows(s, "r", "confman_reader_is_current 0")
+            expect_alerts(s, ("r",), "ConfmanReaderStale")
+
+
+def case_damaged_files_are_reported_and_replaced(c):
+    for kind in KINDS:
+        with started(c, "damage", kind) as s:
+            s.wait_healthy().put("/a", "precious")
+            eventually(lambda s=s: b"precious" in s.read("data3/log-0000000000000001"), "the entry arrives")
+            for count, files in enumerate(("log-*", "*snapshot-0*"), 1):
+                flip_bit(s.path(f"data3/{files}"), b"precious")
+                shows(s, 3, f"confman_damaged_files_total {count}", "confman_disk_is_damaged 0")
+            equal(s.read("node3.log").count(b"is damaged or unreadable"), 2)
+            s.kill(3)
+            s.start(3).wait_healthy()
+
+
+def case_a_damaged_snapshot_does_not_block_a_backup(c):
+    with c.another("backup", (1,)).start() as s:
+        s.put("/a", "precious")
+        s("backup", "first")
+        flip_bit(s.path("data1/snapshot-0*"), b"precious")
+        s("backup", "second")
+        s("check", "second")
