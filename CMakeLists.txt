@@ -106,6 +106,11 @@ endif()
 
 include(cmake/confman-node.cmake)
 
+option(CONFMAN_ISOLATED "Build confman::isolated, for servers with their own Asio (Linux)" ${CONFMAN_C})
+if(CONFMAN_ISOLATED AND LINUX)
+  include(cmake/confman-isolated.cmake)
+endif()
+
 if(CONFMAN_C)
   include(cmake/confman-c.cmake)
 endif()

@@ -21,6 +21,7 @@ install(CODE [[
                 "${directory}/confman-sim*.cmake" "${directory}/confman-check*.cmake"
                 "${directory}/confman-files*.cmake" "${directory}/confman-tls*.cmake"
                 "${directory}/confman-node*.cmake" "${directory}/../../pkgconfig/confman-node.pc"
+                "${directory}/confman-isolated*.cmake" "${directory}/../../pkgconfig/confman-isolated.pc"
                 "${directory}/confman-c.cmake" "${directory}/confman-c-*.cmake"
                 "${directory}/../../pkgconfig/confman-c.pc"
                 "${directory}/../../pkgconfig/confman-files.pc" "${directory}/../../pkgconfig/confman-tls.pc")
@@ -129,6 +130,15 @@ list(APPEND confman_node_requires fmt)
 list(JOIN confman_node_requires ", " confman_node_requires)
 confman_install_part(node "A member or reader of confman with options from flags, variables or a file"
                      "${confman_node_requires}")
+
+if(TARGET confman_isolated)
+  install(TARGETS confman_isolated EXPORT confman-isolated COMPONENT isolated)
+  install(EXPORT confman-isolated NAMESPACE confman::
+          DESTINATION "${confman_package_dir}" COMPONENT isolated)
+  configure_file(cmake/confman-isolated.pc.in confman-isolated.pc @ONLY)
+  install(FILES "${CMAKE_CURRENT_BINARY_DIR}/confman-isolated.pc"
+          DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT isolated)
+endif()
 
 if(CONFMAN_C)
   install(TARGETS confman_c EXPORT confman-c RUNTIME COMPONENT c_runtime ARCHIVE COMPONENT c

@@ -70,6 +70,7 @@ stage deep   guides                timed    install
 stage deep   header_only           compute  install
 stage deep   impl_headers          compute  install
 stage deep   promises_without_pch  timed    promises
+stage deep   mismatches            timed    size
 stage deep   gcc                   compute
 stage deep   clang_tidy            compute
 

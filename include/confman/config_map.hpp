@@ -670,7 +670,12 @@ class basic_config_map : public any_config_map {
   // Any further arguments must outlive the map. They are passed to the constructor of Transport, followed by
   // the member's id and the Raft thread's executor. For example, loopback_transport takes its network.
   basic_config_map(executor_type executor, options o);
-  basic_config_map(asio::io_context& context, options o);
+  template <class = void>
+  basic_config_map(asio::io_context& context, options o)
+      : basic_config_map(executor_type(context.get_executor()), std::move(o)) {
+    // As a template, this is compiled by the program. Executors that g++ and clang have made compare unequal,
+    // because the two give different symbol names to one of Asio's tables.
+  }
   template <class First, class... Others>
   basic_config_map(executor_type executor, options o, First& transport_argument, Others&... others);
   template <std::derived_from<asio::execution_context> ExecutionContext>

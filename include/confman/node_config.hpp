@@ -12,6 +12,7 @@
 
 #include "confman/api/client/options.hpp"
 #include "confman/api/reader/options.hpp"
+#include "confman/detail/base/link_check.hpp"
 #include "confman/error.hpp"
 #include "confman/event.hpp"
 #include "confman/options.hpp"

@@ -82,6 +82,8 @@ stage_impl_headers() {
 
 # --- other compilers ---
 
+stage_mismatches() { run_counted all tests/consumer/mismatches.sh "$build/size/prefix"; }
+
 # The compiler checks the targets' sources and generates no code, which takes a third of the time. It skips
 # the generated source of confmand's page, which exists only after a build.
 check_sources() {  # folder target...

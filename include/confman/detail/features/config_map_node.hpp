@@ -74,10 +74,6 @@ basic_config_map<Transport, Storage>::basic_config_map(executor_type executor, o
 }
 
 template <class Transport, class Storage>
-basic_config_map<Transport, Storage>::basic_config_map(asio::io_context& context, options o)
-    : basic_config_map(executor_type(context.get_executor()), std::move(o)) {}
-
-template <class Transport, class Storage>
 template <class First, class... Others>
 basic_config_map<Transport, Storage>::basic_config_map(executor_type executor, options o,
                                                        First& transport_argument, Others&... others)

@@ -5,6 +5,12 @@
 
 // Asio 1.22 allocates differently if no standard header precedes it; see config_map.hpp.
 #include "confman/config.hpp"
+#include "confman/detail/base/link_check.hpp"
+
+#if defined(CONFMAN_ISOLATED)
+#error \
+    "this header uses Asio, which confman::isolated hides: build confman with your Asio, and link confman::node"
+#endif
 
 // A program may have avoided the clash itself.
 #if !defined(asio_prefer_fn) && !defined(asio_execution_set_done_fn) && !defined(ASIO_VERSION_NAMESPACE) && \
