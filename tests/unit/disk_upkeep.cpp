@@ -150,6 +150,7 @@ class stored_member {
         if (taken) REQUIRE_FALSE(snapshots_->settle(*taken, true, {}));
       }
     }
+    REQUIRE(log_->maintain());
     while (log_->prepare() != preparation::nothing_to_do) {
     }
   }
@@ -202,9 +203,9 @@ TEST_CASE("upkeep: a member starts on a volume without a free byte") {
 
 TEST_CASE("upkeep: a log that has lost its end is refused") {
   stored_member m;
-  const std::string segment = m.disk->names("log-").back();
-  const std::size_t end = m.disk->content(segment).find_last_not_of('\0') + 1;
   m.put("acknowledged");
+  const std::string segment = m.disk->names("log-").back();
+  const std::size_t end = m.disk->content(segment).find("acknowledged");
   SUBCASE("after an orderly stop") {
     m.upkeep->record_end();
   }
@@ -229,10 +230,21 @@ TEST_CASE("upkeep: a flipped bit in any file is reported and repaired") {
                      random());
     m.wait(8);
     CHECK(m.findings == 1);
-    CHECK_FALSE(m.report.is_damaged);
+    CHECK_FALSE(m.report.log_is_damaged);
+    CHECK_FALSE(m.node->g->rewrites_snapshot());
     REQUIRE_FALSE(m.restart());
     CHECK(m.node->value("/k") == value);
   }
+}
+
+TEST_CASE("upkeep: a removed segment is replaced") {
+  stored_member m;
+  m.put("kept");
+  REQUIRE_FALSE(m.disk->remove(m.disk->names("log-").at(0)));
+  m.wait(4);
+  CHECK(m.findings == 1);
+  REQUIRE_FALSE(m.restart());
+  CHECK(m.node->value("/k") == "kept");
 }
 
 TEST_CASE("upkeep: a damaged snapshot does not block a member whose log is complete") {

@@ -355,7 +355,7 @@ class examination {
       if (r->figures.disk_is_low)
         problem(
             fmt::format("the volume of {} has only {} free, and the member stops if it fills up: free some "
-                        "space, or enlarge the volume",
+                        "space outside its data directory, or enlarge the volume",
                         node(r->node.id), size_in_words(r->figures.disk_free_bytes.value_or(0))));
       if (r->figures.disk_is_damaged)
         problem(

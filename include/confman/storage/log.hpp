@@ -391,8 +391,8 @@ class log {
   // Continues in a new segment with room for a frame of `frame` bytes. The order matters: sync the old
   // segment, create the new one, seal the old one, and only then write to the new one.
   [[nodiscard]] failure roll(std::uint64_t frame) {
-    if (failure f = sync_active()) return f;
     directory_.spares().allow_for(recent_bytes_);
+    if (failure f = sync_active()) return f;
     detail::log_format::segment_header header = next_header(frame);
     header.sequence = active().sequence + 1;
     header.first_frame = next_frame_ + 1;
@@ -453,7 +453,10 @@ class log {
     if (failure f = directory_.save(who)) return f;
     vouched_ = std::max(vouched_, synced_);
     for (std::size_t i = 0; i < keep; ++i)
-      if (failure f = directory_.recycle(segments_[i].sequence, segments_[i].capacity)) return f;
+      if (segments_[i].sequence <= damaged_segment_)
+        (void)fs_->remove(directory_.segment_path(segments_[i].sequence));  // It may be missing.
+      else if (failure f = directory_.recycle(segments_[i].sequence, segments_[i].capacity))
+        return f;
     segments_.erase(segments_.begin(), segments_.begin() + static_cast<std::ptrdiff_t>(keep));
     places_.release_before(segments_.front().sequence);
     reader_.forget();
@@ -493,14 +496,15 @@ class log {
   std::vector<segment_info> segments_;  // The last segment is active.
   std::uint64_t offset_ = 0;            // The next frame goes to this offset.
   std::uint64_t next_frame_ = 1;
-  std::uint64_t synced_ = 0;         // Frames up to this one are durable.
-  std::uint64_t vouched_ = 0;        // The disk records that frames up to this one are durable.
-  std::uint64_t content_frame_ = 0;  // This frame is the last one with records.
-  std::uint32_t link_ = 0;           // The previous frame (or segment header) has this checksum.
-  std::uint64_t release_to_ = 0;     // The next sync frees the segments before this one; 0 frees none.
-  log_index later_release_;          // Entries before this one may be released after the next sync.
-  log_index released_before_;        // The caller needs no entry before this one.
-  std::uint64_t recent_bytes_ = 0;   // This much was appended since the last step of log_upkeep.
+  std::uint64_t synced_ = 0;           // Frames up to this one are durable.
+  std::uint64_t vouched_ = 0;          // The disk records that frames up to this one are durable.
+  std::uint64_t content_frame_ = 0;    // This frame is the last one with records.
+  std::uint32_t link_ = 0;             // The previous frame (or segment header) has this checksum.
+  std::uint64_t release_to_ = 0;       // The next sync frees the segments before this one; 0 frees none.
+  log_index later_release_;            // Entries before this one may be released after the next sync.
+  log_index released_before_;          // The caller needs no entry before this one.
+  std::uint64_t recent_bytes_ = 0;     // This much was appended since the last step of log_upkeep.
+  std::uint64_t damaged_segment_ = 0;  // This is the newest segment in which log_upkeep has found damage.
   bool unsynced_ = false;
   bool prepared_beside_ = false;
   failure failed_;

@@ -77,7 +77,7 @@ def case_damaged_files_are_reported_and_replaced(c):
             for count, files in enumerate(("log-*", "*snapshot-0*"), 1):
                 flip_bit(s.path(f"data3/{files}"), b"precious")
                 shows(s, 3, f"confman_damaged_files_total {count}", "confman_disk_is_damaged 0")
-            equal(s.read("node3.log").count(b"is damaged or unreadable"), 2)
+            equal(s.read("node3.log").count(b"is damaged or missing"), 2)
             s.kill(3)
             s.start(3).wait_healthy()
 

@@ -225,12 +225,7 @@ class disk_queue {
   }
 
   // Copies the disk's metrics into `m`. Any thread may call it.
-  void read_into(metrics& m) const {
-    if (const std::lock_guard lock(notice_mutex_); report_) {
-      m.disk_free_bytes = report_->free_bytes;
-      m.disk_is_damaged = report_->is_damaged;
-      m.damaged_files = damaged_files_;
-    }
+  void read_into(metrics& m) const noexcept {
     m.disk_sync_duration = syncs_.read();
     m.log_bytes = stored_bytes_.load(std::memory_order_relaxed);
   }
@@ -375,7 +370,6 @@ class disk_queue {
     note_size();
     const std::lock_guard lock(notice_mutex_);
     report_ = *report;
-    if (report->found) ++damaged_files_;
     if (follow_) follow_(*report);
   }
 
@@ -480,14 +474,13 @@ class disk_queue {
   std::mutex latest_mutex_;
   std::function<failure()> latest_;  // This job of run_latest() has not begun.
   std::optional<log_upkeep<native_file_system>> upkeep_;
-  mutable std::mutex notice_mutex_;
+  std::mutex notice_mutex_;
   notice notice_;
   std::function<void(const disk_report&)> follow_;
   std::optional<disk_report> report_;  // This is the latest one.
-  std::uint64_t damaged_files_ = 0;
-  failure early_;                  // The last notice before on_notice().
-  failure lost_;                   // The failure that reported the lost directory.
-  std::atomic<bool> gone_{false};  // It is true once lost_ is set.
+  failure early_;                      // The last notice before on_notice().
+  failure lost_;                       // The failure that reported the lost directory.
+  std::atomic<bool> gone_{false};      // It is true once lost_ is set.
   std::mutex waiting_mutex_;
   std::condition_variable waiting_;
   bool waits_cancelled_ = false;

@@ -125,6 +125,7 @@ class group {
   void compact() {
     if (running()) snapshots_.compact();
   }
+  [[nodiscard]] bool rewrites_snapshot() const noexcept { return snapshots_.rewrites(); }
   [[nodiscard]] std::uint64_t state_bytes() const noexcept { return map_.state_bytes(); }
   // The entries that a lagging follower needs from the disk; a failure is reported, and the follower gets a
   // snapshot.

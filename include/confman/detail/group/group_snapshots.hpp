@@ -76,6 +76,8 @@ class group_snapshots {
   CONFMAN_DECL void compact();
   // Takes a snapshot in place of the newest one, which is damaged.
   CONFMAN_DECL void rewrite();
+  // Returns true from rewrite() until a snapshot is durable.
+  [[nodiscard]] bool rewrites() const noexcept { return lost_one_ && !newest_; }
   // The operation wants a snapshot now. It joins the one that is being taken only if that contains everything
   // applied.
   CONFMAN_DECL void request(cluster_operation& operation);
@@ -166,6 +168,7 @@ class group_snapshots {
   tick_count began_at_ = 0;  // The latest snapshot began then.
   tick_count pause_until_ = 0;
   std::uint64_t budget_ = ~std::uint64_t{0};
+  bool lost_one_ = false;
   bool drops_tail_ = false;  // The next cut keeps no tail.
 };
 

@@ -57,7 +57,7 @@ class sole_voter_guard {
         errc::no_leader,
         "no leader: this data directory has only one voter, but options.members also contains " + names +
             ". The directory may be an old copy, so this member waits for a majority of the listed members. "
-            "Start them, or list only this member to run alone"};
+            "Start them. List only this member if the cluster has never had other voters"};
   }
 
  private:

@@ -69,8 +69,7 @@ class group_node : public Base, protected request_receiver, private upload_port 
     confman::metrics m = monitor_.read();
     this->requests_.read_into(m);
     this->count_events(m);
-    node().runtime_.disk().read_into(m);
-    m.disk_is_low = node().runtime_.disk_is_low();
+    node().runtime_.read_disk_into(m);
     m.queues[static_cast<std::size_t>(queue_kind::mailbox)].used =
         std::min(node().runtime_.batching_queue().size(), options_.mailbox_capacity);
     return m;

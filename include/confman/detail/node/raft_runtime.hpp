@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <limits>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <system_error>
@@ -107,7 +108,15 @@ class raft_runtime {
   [[nodiscard]] Transport& transport() noexcept { return *transport_; }
   [[nodiscard]] Disk& disk() noexcept { return disk_; }
   [[nodiscard]] const Disk& disk() const noexcept { return disk_; }
-  [[nodiscard]] bool disk_is_low() const noexcept { return disk_is_low_; }  // Any thread may call it.
+  // Copies the disk's metrics into `m`. Any thread may call it.
+  void read_disk_into(metrics& m) const {
+    disk_.read_into(m);
+    const std::lock_guard lock(health_mutex_);
+    m.disk_free_bytes = health_.free_bytes;
+    m.disk_is_low = health_.is_low;
+    m.disk_is_damaged = health_.is_damaged;
+    m.damaged_files = health_.damaged_files;
+  }
   [[nodiscard]] auto& batching_queue() noexcept { return requests_; }
   [[nodiscard]] const auto& batching_queue() const noexcept { return requests_; }
   [[nodiscard]] background_thread& snapshot_thread() noexcept { return snapshot_thread_; }
@@ -301,6 +310,13 @@ class raft_runtime {
   using state = node_base::state;
   friend asio_batching_queue<Request, raft_runtime, Policy>;
 
+  struct disk_health {
+    std::optional<std::uint64_t> free_bytes;
+    bool is_low = false;
+    bool is_damaged = false;
+    std::uint64_t damaged_files = 0;
+  };
+
   [[nodiscard]] node_base& base() const noexcept { return owner_; }
   [[nodiscard]] auto queue() const noexcept { return base().queue(); }
   [[nodiscard]] bool running() const noexcept { return base().running(); }
@@ -346,14 +362,19 @@ class raft_runtime {
     count_time();
     if (report.found) base().report_failure(event_source::disk, report.found);
     const bool low = report.is_low(owner_.raft()->state_bytes());
-    if (!disk_is_low_.exchange(low) && low)
+    if (low && !health_.is_low)
       base().report_failure(
           event_source::disk,
-          {errc::storage_failed,
-           "the volume of '" + options_.directory + "' has only " +
-               std::to_string(report.free_bytes.value_or(0) >> 20) +
-               " MiB free, and this member stops if it fills up: free some space, or enlarge the volume"});
+          {errc::storage_failed, "the volume of '" + options_.directory + "' has only " +
+                                     std::to_string(report.free_bytes.value_or(0) >> 20) +
+                                     " MiB free, and this member stops if it fills up: enlarge the volume, "
+                                     "or free some space outside that directory"});
     owner_.raft()->follow_disk(report);
+    {
+      const std::lock_guard lock(health_mutex_);
+      health_ = {report.free_bytes, low, report.log_is_damaged || owner_.raft()->rewrites_snapshot(),
+                 health_.damaged_files + (report.found ? 1 : 0)};
+    }
     pump();
   }
 
@@ -368,7 +389,8 @@ class raft_runtime {
   const node_options& options_;
   asio_batching_queue<Request, raft_runtime, Policy> requests_;
   std::atomic<bool> cancelled_{false};
-  std::atomic<bool> disk_is_low_{false};
+  mutable std::mutex health_mutex_;  // Only the Raft thread changes health_.
+  disk_health health_;
   // open() creates the timer, because a forked child must not share its descriptors.
   std::optional<asio::steady_timer> timer_;
   std::optional<tick_clock> clock_;

@@ -72,6 +72,7 @@ class host {
   CONFMAN_DECL void storage_failed(const failure& error);
   // These work as in a group, for all replicas together.
   CONFMAN_DECL void follow_disk(const disk_report& report);
+  [[nodiscard]] CONFMAN_DECL bool rewrites_snapshot() const;
   [[nodiscard]] CONFMAN_DECL std::uint64_t state_bytes() const;
 
   // --- work ---

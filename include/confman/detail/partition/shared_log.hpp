@@ -217,11 +217,11 @@ class shared_log {
 
   // One step of the copying. False: there was nothing to do.
   [[nodiscard]] result<bool> move_some() {
-    if (damaged_) return false;  // A read could fail. The groups release those entries instead.
     const std::optional<std::uint64_t> next = index_.plan_moves(slack_);
     if (next) {
       stored_blocks blocks;
       failure f = read_blocks(*next, index_.last_to_copy(*next + step_bytes_), read_bytes, blocks);
+      if (f && damaged_) return false;  // The groups are about to release those entries.
       if (!f) f = index_.copy_from(blocks);
       if (f)
         return failure(f.code, "log space can't be reclaimed, because old entries can't be read: " + f.what);

@@ -23,7 +23,6 @@ struct disk_report {
   bool log_is_damaged = false;        // It stays true until compaction has freed the damaged segment.
   std::string damaged_snapshot{};     // The snapshot file of this name must be written again.
   failure found{};                    // This damage is new since the previous report.
-  bool is_damaged = false;            // Some damage has not been repaired yet.
 
   // A new snapshot needs room beside the old one, and the log grows meanwhile.
   [[nodiscard]] bool is_low(std::uint64_t state_bytes) const noexcept {

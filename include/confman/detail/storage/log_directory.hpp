@@ -209,7 +209,8 @@ class log_directory {
             path + " (" + std::to_string(bytes.size()) +
                 " bytes) is damaged or is not a confman file. Nothing was changed. If this is the wrong "
                 "directory, choose another directory. If it is the right directory, "
-                "remove the member and let it join again with an empty directory");
+                "remove the member and let it join again with an empty directory" +
+                without_majority);
       case log_format::decoded::other_version:
         return failure(errc::format_unsupported,
                        path + " has format version " + std::to_string(version) +
@@ -227,7 +228,8 @@ class log_directory {
         return {errc::log_damaged,
                 path_ + " holds the log segment " + n + " but no file '" + log_format::identity_name +
                     "'. Nothing was changed. Remove the member and let it join again as a new "
-                    "member with an empty directory"};
+                    "member with an empty directory" +
+                    without_majority};
       if (options_.begin_at && n.rfind(log_format::snapshot_prefix, 0) == 0) continue;
       if (options_.group == all_groups && n == log_format::restoring_name) continue;
       if (n != log_format::lock_name && n != log_format::new_identity_name && !detail::made_by_the_system(n))
@@ -257,7 +259,7 @@ class log_directory {
                      "Start the program that created this directory");
     if (found.node != options_.node)
       return differs(errc::wrong_node, "node", found.node.value(), options_.node.value(),
-                     "Correct options.self");
+                     "Correct options.self unless the directory is a copy");
     return {};
   }
 

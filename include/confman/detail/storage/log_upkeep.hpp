@@ -61,7 +61,7 @@ class log_upkeep {
 
   [[nodiscard]] failure damage_in(const std::string& name, errc code) const {
     return {code, log_.directory_.path() + '/' + name +
-                      " is damaged or unreadable. This member replaces the file "
+                      " is damaged or missing. This member replaces the file "
                       "with its intact state from memory. Check the disk (" +
                       disk_tools + ")"};
   }
@@ -72,8 +72,8 @@ class log_upkeep {
     if (found->segment == 0) {
       report.damaged_snapshot = found->name;
       report.found = damage_in(found->name, errc::snapshot_damaged);
-    } else if (found->segment >= log_.segments_.front().sequence && found->segment > damaged_) {
-      damaged_ = found->segment;
+    } else if (found->segment >= log_.segments_.front().sequence && found->segment > log_.damaged_segment_) {
+      log_.damaged_segment_ = found->segment;
       report.found = damage_in(found->name, errc::log_damaged);
     }
   }
@@ -93,9 +93,10 @@ class log_upkeep {
 
   // Compaction frees only the segments before one at which a replay can begin.
   [[nodiscard]] bool should_end_segment(std::optional<std::uint64_t> free) const noexcept {
-    if (log_.unsynced_ || (free && *free < 2 * segment_bytes(log_))) return false;
-    const bool holds_damage = damaged_ == log_.active().sequence ||
-                              (damaged_ >= log_.segments_.front().sequence && !log_.active().can_be_first);
+    if (log_.synced_ < log_.content_frame_ || (free && *free < 2 * segment_bytes(log_))) return false;
+    const bool holds_damage =
+        log_.damaged_segment_ == log_.active().sequence ||
+        (log_.damaged_segment_ >= log_.segments_.front().sequence && !log_.active().can_be_first);
     return holds_damage || is_oversized(log_.active().capacity);
   }
 
@@ -127,8 +128,7 @@ class log_upkeep {
       report.sealed_bytes += segments[i].capacity;
       if (is_oversized(segments[i].capacity)) report.oversized_bytes += segments[i].capacity;
     }
-    report.log_is_damaged = damaged_ >= segments.front().sequence;
-    report.is_damaged = report.log_is_damaged || !report.damaged_snapshot.empty();
+    report.log_is_damaged = log_.damaged_segment_ >= segments.front().sequence;
     extent_ = {log_.directory_.who().incarnation, segments.front().sequence, segments.back().sequence,
                log_.offset_};
   }
@@ -137,8 +137,7 @@ class log_upkeep {
   scrubber<FileSystem> scrubber_;
   log_extent extent_;
   std::optional<typename scrubber<FileSystem>::finding> finding_;
-  std::uint64_t damaged_ = 0;  // This is the newest segment in which damage was found.
-  std::uint64_t load_ = 0;     // This is the decaying peak of the bytes that were written in a step.
+  std::uint64_t load_ = 0;  // This is the decaying peak of the bytes that were written in a step.
   std::uint64_t seen_frame_ = 0;
 };
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -40,17 +41,25 @@ class scrubber {
     credit_ = std::min(credit_ + bytes, bytes);
     result<std::vector<std::string>> names = fs_->list_directory(directory_);
     if (!names) return std::nullopt;
-    std::sort(names->begin(), names->end());
-    for (auto name = std::lower_bound(names->begin(), names->end(), name_); name != names->end(); ++name) {
-      if (*name != name_) begin_file(*name);
-      if (credit_ <= 0) return std::nullopt;
-      const std::uint64_t segment = log_format::parse_name("log-", *name).value_or(0);
-      const verdict found = segment != 0 ? verify_segment(log, segment) : verify_snapshot();
-      if (found == verdict::unfinished) return std::nullopt;
-      begin_file(*name + '\0');  // This sorts directly after the name.
-      if (found == verdict::damaged) return finding{*name, segment};
+    const std::set<std::string> present(names->begin(), names->end());
+    if (pending_.empty()) {
+      pending_ = present;
+      for (std::uint64_t sequence = log.first; sequence <= log.last; ++sequence)
+        pending_.insert(log_format::numbered_name("log-", sequence));
     }
-    begin_file({});
+    while (!pending_.empty()) {
+      name_ = *pending_.begin();
+      const std::uint64_t segment = log_format::parse_name("log-", name_).value_or(0);
+      const verdict found = !present.contains(name_) ? (segment != 0 ? verdict::damaged : verdict::intact)
+                            : credit_ <= 0           ? verdict::unfinished
+                            : segment != 0           ? verify_segment(log, segment)
+                                                     : verify_snapshot();
+      if (found == verdict::unfinished) break;
+      pending_.erase(name_);
+      offset_ = 0;
+      snapshot_.reset();
+      if (found == verdict::damaged && (segment == 0 || segment >= log.first)) return finding{name_, segment};
+    }
     return std::nullopt;
   }
 
@@ -59,12 +68,6 @@ class scrubber {
   enum class verdict { intact, damaged, unfinished };
   static constexpr std::int64_t cost_of_open = 16 << 10;
   static constexpr std::uint64_t piece_bytes = 64 << 10;
-
-  void begin_file(std::string name) {
-    name_ = std::move(name);
-    offset_ = 0;
-    snapshot_.reset();
-  }
 
   [[nodiscard]] bool read(file& from, std::uint64_t offset, std::uint64_t bytes) {
     buffer_.resize(bytes);
@@ -134,8 +137,9 @@ class scrubber {
 
   FileSystem* fs_;
   std::string directory_;
-  std::string name_;          // The pass continues with this file, or with the next one.
-  std::uint64_t offset_ = 0;  // In a segment, it continues with this frame.
+  std::set<std::string> pending_;  // Later files wait for the next pass, so that each pass ends.
+  std::string name_;               // The pass continues with this file.
+  std::uint64_t offset_ = 0;       // In a segment, it continues with this frame.
   std::optional<snapshot_reader<FileSystem>> snapshot_;
   std::int64_t credit_ = 0;  // It is negative after a large frame or block.
   std::string buffer_;

@@ -290,9 +290,9 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
   auto snapshots =
       snapshot_worker<native_file_system>::open(std::make_shared<native_file_system>(), copy, kept, never);
   if (!snapshots) return snapshots.error();
-  auto loaded = (*snapshots)->load_newest();
+  auto loaded = (*snapshots)->load_newest(!found.base.index);
   if (!loaded) return loaded.error();
-  if (!*loaded)
+  if (!*loaded && found.base.index)
     for (const failure& why : (*snapshots)->store().damaged()) return why;
   map_state map;
   std::optional<snapshot_meta> meta;

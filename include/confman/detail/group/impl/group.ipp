@@ -144,8 +144,10 @@ CONFMAN_DECL std::error_code group::step(message&& m) {
     fail({error, "node " + std::to_string(options_.raft.self.value()) +
                      ": its log lacks entries that it acknowledged earlier. The data directory was emptied "
                      "or replaced, or its disk has lost data; " +
-                     (auto_join_ ? "restore the directory that it used last, or restart it with an empty one"
-                                 : "restore the original directory, or remove this member and add it again "
+                     (auto_join_ ? "put back the directory that it used last (never an older copy), or "
+                                   "restart it with an empty one"
+                                 : "put the original directory back (never an older copy), or remove this "
+                                   "member and add it again "
                                    "with an empty directory")});
   if (error == errc::log_diverged)
     fail(another_history(errc::log_diverged, "its log differs from that of leader " +
@@ -419,10 +421,7 @@ CONFMAN_DECL void group::notice_changes() {
     joining_.follow(core_);
     metadata_.set_joining(joining_.pending());
   }
-  if (sole_voter_.waits()) {
-    sole_voter_.follow();
-    if (!sole_voter_.waits()) metadata_.set_listed(options_.listed);
-  }
+  if (sole_voter_.waits()) sole_voter_.follow();
   notice_members();
   end_cluster_operations();
   if (core_.leader() == leader_ && core_.term() == term_ && core_.role() == role_) return;
@@ -462,6 +461,7 @@ CONFMAN_DECL void group::notice_members() {
     members_at_ = core_.members_at();
     members_term_ = core_.log().term_at(*members_at_);
     owner_.on_members(core_.members());
+    if (core_.members().ids().size() > 1 && !sole_voter_.waits()) metadata_.set_listed(options_.listed);
     metadata_.members_changed(now_);
   }
   metadata_.publish();

@@ -20,7 +20,7 @@ CONFMAN_DECL void group_snapshots::tick(tick_count now) {
   now_ = now;
   for (const node_id peer : senders_.tick(now)) core_.snapshot_failed(peer);
   issue_reads();
-  if (outgrows_state()) take();
+  if (outgrows_state() || (rewrites() && now >= retry_at_)) take();
 }
 
 CONFMAN_DECL void group_snapshots::applied(std::uint64_t entries, std::uint64_t bytes) {
@@ -46,6 +46,7 @@ CONFMAN_DECL void group_snapshots::compact() {
 CONFMAN_DECL void group_snapshots::rewrite() {
   if (newest_)
     for (const node_id peer : senders_.stop_all(*newest_)) core_.snapshot_failed(peer);
+  lost_one_ = true;
   newest_.reset();
   ahead_.reset();
   take();

@@ -502,10 +502,11 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
                   std::to_string(by.value()) +
                   " rejects this member, because this member joined the cluster with a different data "
                   "directory; " +
-                  (joins_automatically()
-                       ? "restore the directory that it used last, or restart it with an empty one"
-                       : "restore the original directory. To use the current directory instead, remove this "
-                         "member and add it again")});
+                  (joins_automatically() ? "put back the directory that it used last (never an older copy), "
+                                           "or restart it with an empty one"
+                                         : "put the original directory back (never an older copy). To use "
+                                           "the current directory instead, remove this "
+                                           "member and add it again")});
   }
 
   const transport_factory make_transport_;

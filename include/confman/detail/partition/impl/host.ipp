@@ -77,6 +77,12 @@ CONFMAN_DECL std::uint64_t host::state_bytes() const {
   return bytes;
 }
 
+CONFMAN_DECL bool host::rewrites_snapshot() const {
+  bool any = false;
+  groups_->for_each([&any](const hosted_replica& r) { any = any || r.raft.rewrites_snapshot(); });
+  return any;
+}
+
 CONFMAN_DECL void host::follow_disk(const disk_report& report) {
   if (!groups_->running()) return;
   const std::uint64_t state = state_bytes();

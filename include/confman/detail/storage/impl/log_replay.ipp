@@ -14,9 +14,8 @@ CONFMAN_DECL failure log_replay::damage(const std::string& path, std::uint64_t o
           "log damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
               ". Nothing was changed. Check the disk (" + detail::disk_tools +
               "). Then remove this member from the cluster (confman members remove ID), move its directory "
-              "away, and let it join again as a new member. The new member copies the data from its peers. "
-              "Alternatively, restore this directory from a copy, but only if the member has not run since "
-              "the copy was taken"};
+              "away, and let it join again as a new member. The new member copies the data from its peers" +
+              without_majority};
 }
 
 CONFMAN_DECL log_replay::log_replay(const log_format::identity& who, const log_format::segment_header& first)

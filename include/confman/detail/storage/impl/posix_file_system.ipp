@@ -32,7 +32,8 @@ inline std::string disk_advice(int error) {
   switch (error) {
     case ENOSPC:
     case EDQUOT:
-      return "free up space on this file system (or raise the quota), then restart the member";
+      return "free up space on this file system (or raise the quota), then restart the member. Never remove "
+             "files from its data directory";
     case EACCES:
     case EPERM:
     case EBADF:  // a write gets this if open_file() fell back to reading

@@ -64,7 +64,8 @@ CONFMAN_DECL failure damage(const std::string& path, std::uint64_t offset, const
       "snapshot damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
           ". Check the disk (" + confman::detail::disk_tools +
           "). If this file keeps a member from running, remove the member from the cluster, move the data "
-          "directory away, and let the member join again. If this file is a backup, use another copy"};
+          "directory away, and let the member join again" +
+          without_majority + ". If this file is a backup, use another copy"};
 }
 
 CONFMAN_DECL result<std::string> encode(const header& head) {

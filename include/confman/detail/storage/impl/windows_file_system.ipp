@@ -68,7 +68,7 @@ inline const char* advice(DWORD error) {
     case virus_infected:
     case virus_deleted:
       return "a virus scanner has blocked or removed the file: exclude the directory from scanning, and "
-             "restore the file";
+             "restore the file from quarantine, not from a backup";
     case ERROR_CRC:
     case ERROR_IO_DEVICE:
     case ERROR_FILE_CORRUPT:

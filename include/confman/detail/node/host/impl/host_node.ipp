@@ -373,8 +373,8 @@ CONFMAN_DECL void host_node::on_refused(node_id by) {
       {errc::wrong_incarnation,
        "host " + std::to_string(by.value()) + " rejects this host (host " + std::to_string(self().value()) +
            "), because '" + options_.directory +
-           "' is not the data directory with which this host joined the cluster. Restore the original "
-           "directory. If the original is lost, call remove_host(" +
+           "' is not the data directory with which this host joined the cluster. Put the original "
+           "directory back (never an older copy). If the original is lost, call remove_host(" +
            std::to_string(self().value()) +
            ") on another host, then restart this host with options.join and an empty directory"});
 }
