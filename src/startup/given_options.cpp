@@ -146,8 +146,9 @@ std::optional<std::string> name_after_prefix(std::string_view word) {
 
 // A server may ignore unknown arguments, so a security flag must not be left to it because of its spelling.
 bool resembles_security_flag(std::string_view word) {
-  const known_option* const known = find_known(name_after_prefix(word).value_or(""));
-  return known != nullptr && known->protects();
+  const std::string name = name_after_prefix(word).value_or("");
+  const known_option* const known = find_known(name);
+  return known != nullptr ? known->protects() : protection_asked_by(name, "true") != protection::none;
 }
 
 // Returns whether the path has a part such as ~ or ${HOME} that is not the name of an existing file.
@@ -212,7 +213,8 @@ std::vector<std::string> take_flags(int& argc, const char** argv) {
     if (!known || equals != word.npos || i + 1 == argc) continue;
     // add_flags() refuses `--confman-dev false`, which would otherwise turn the switch on.
     const std::string_view next = argv[i + 1];
-    if (known->has(is_switch) ? is_one_of_words(next, "true false 0 no off") : !next.starts_with('-'))
+    const bool is_value = !next.starts_with('-') || next.starts_with("-----");  // A server might print a key.
+    if (known->has(is_switch) ? is_one_of_words(next, "true false 0 no off") : is_value)
       taken.push_back(with_absolute_path(known, argv[++i]));
     // add_flags() also refuses `--confman-members a b c`, with which `a` would bootstrap a cluster of one.
     if (known->name == "members" && !next.starts_with('-') && next.find(',') == next.npos && i + 1 < argc &&
@@ -393,7 +395,11 @@ void given_options::add_if_it_protects(const given_option& one) {
   const given_option* const own = find(one.name);
   const known_option& known = *find_known(one.name);
   if (one.value.empty() || (own && own->value == one.value)) return;
-  if (known.protects() && !means_off(one.value)) {
+  // A stage would weaken the TLS that the configuration already has.
+  const given_option* const certificate = find("tls-certificate");
+  const bool weakens = one.name == "tls-stage" && one.value != "only" && certificate &&
+                       certificate->layer != option_layer::environment;
+  if (known.protects() && !means_off(one.value) && !weakens) {
     if (!own || known.has(is_switch)) return add_variable(one);
     if (own->layer == option_layer::file && !known.has(is_path))
       refuse(one.source + " differs from " + own->source + ": remove one of them");
@@ -415,7 +421,7 @@ void given_options::report_unknown(const given_option& variable) {
   const std::string subject = "the variable " + detail::quoted(variable.source);
   const std::string hint = meant.empty() ? "confman's docs/reference/options.md lists the names"
                                          : "did you mean " + variable_of(meant) + "?";
-  const bool has_tls = (find("tls-certificate") || find("cert")) && !is_on("dev");
+  const bool has_tls = find("tls-certificate") || find("cert");
   if (asked == protection::tls && !has_tls)
     refuse(subject +
            " seems to ask for TLS, but is not an option: set CONFMAN_TLS_CERTIFICATE, "

@@ -121,7 +121,9 @@ bool is_right_with_path(std::string_view item) {
 std::string path_of_right(const given_option& list, const std::string& right) {
   std::string path = right.substr(right.find('/'));
   bool swallows = path.find_first_of("=:", path.find_first_of(" \t;|\\")) != std::string::npos;
-  for (const char* const next : {"read:/", "write:/", "=administer", "=declare", "=relay"})
+  swallows =
+      swallows || is_one_of_words(path.substr(path.find_last_of(" \t;|=") + 1), "administer declare relay");
+  for (const char* const next : {"read:/", "write:/"})
     swallows = swallows || path.find(next) != std::string::npos;
   if (swallows)
     list.refuse(right, "one right: put commas between rights, and each role on a line of its own");

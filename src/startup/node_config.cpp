@@ -107,17 +107,24 @@ std::string development_listen(const given_options& given) {
   return listen && listen->layer >= given.find("dev")->layer ? listen->value : std::string();
 }
 
-// A development member has no TLS. It overrides the security options of a lower layer, but no others.
-void read_development_access(const given_options& given, client_access& clients) {
+// Development has no TLS. It overrides a lower layer, and the variables of the command line in a shell.
+void refuse_tls_in_development(const given_options& given) {
   const given_option& dev = *given.find("dev");
-  const auto applies = [&](const char* name) {
-    return given.find(name) && given.find(name)->layer >= dev.layer;
-  };
-  for (const char* const name : {"tls-certificate", "tls-key", "tls-ca", "tls-stage", "role"})
-    if (applies(name))
-      refuse(dev.source + " asks for a member without TLS, but " + given.find(name)->source +
+  for (const std::string_view name : {"tls-certificate", "tls-key", "tls-ca", "tls-stage", "role", "cert"}) {
+    const given_option* const one = given.find(name);
+    if (one && one->layer >= dev.layer && (name != "cert" || one->layer != option_layer::environment))
+      refuse(dev.source + " asks for a member without TLS, but " + one->source +
              " needs TLS: remove one of them");
-  if (!applies("plain-clients") && !applies("no-clients")) return;
+  }
+}
+
+void read_development_access(const given_options& given, client_access& clients) {
+  refuse_tls_in_development(given);
+  const auto applies = [&](const char* name) {
+    return given.find(name) && given.find(name)->layer >= given.find("dev")->layer;
+  };
+  const bool is_local = development_listen(given).empty();
+  if (is_local && !applies("plain-clients") && !applies("no-clients")) return;
   read_client_access(given, clients);
   clients.roles.clear();
 }
@@ -223,6 +230,7 @@ client_options read_client(const option_sources& from, const given_options& give
   o.on_log = make_log(from, given, severity::warning);
   const given_option* const address = given.find("address");
   if (is_development(given)) {
+    refuse_tls_in_development(given);
     const bool is_named = address && address->layer == given.find("dev")->layer;
     const std::string listen = development_listen(given);
     o.addresses = is_named

@@ -13,18 +13,18 @@ namespace {
 constexpr std::string_view tls_names = "tls ssl mtls tsl";
 constexpr std::string_view tls_words =
     "cert certs crt certfile certificate certificates ca cacert cafile key keyfile keystore truststore "
-    "secure insecure security encrypt encrypted encryption https plaintext";
+    "secure insecure security encrypt encrypted encryption https plaintext auth authentication";
 constexpr std::string_view restriction_names = "role roles acl acls rbac";
 constexpr std::string_view restriction_words =
-    "auth authentication authorization permissions rights anonymous readonly read plain clients crl "
+    "authorization permissions rights anonymous readonly read plain clients crl "
     "allowlist whitelist";
 // These words occur in the names of security options, but ask for nothing by themselves.
 constexpr std::string_view neutral_words =
     "file path dir pem bundle enable enabled use require required force verify mode only client server peer "
-    "member trusted root private http auto default allow allowed no disable skip text token";
-// With one of these words, the value `false` asks for protection.
-constexpr std::string_view permissive_words =
-    "allow insecure plain plaintext anonymous clients no disable skip";
+    "member trusted root private http auto default allow allowed no disable skip text mutual with cluster "
+    "raft";
+constexpr std::string_view permissive_words = "allow insecure plain plaintext anonymous clients";
+constexpr std::string_view negating_words = "no disable skip";
 
 std::vector<std::string_view> words_of_name(std::string_view name) {
   std::vector<std::string_view> words;
@@ -63,8 +63,11 @@ protection protection_asked_by(std::string_view name, std::string_view value) {
     return std::ranges::count_if(words,
                                  [list](std::string_view word) { return is_one_of_words(word, list); });
   };
-  if (words.empty() || value.empty() || (means_off(value) && count(permissive_words) == 0))
-    return protection::none;
+  // "no-tls" permits something and "no-clients" forbids something, so two such words cancel each other.
+  const bool permits = (count(negating_words) != 0) != (count(permissive_words) != 0);
+  const bool declines =
+      permits ? is_one_of_words(value, "true 1 yes on") : means_off(value) || value == "none";
+  if (words.empty() || value.empty() || declines) return protection::none;
   const auto of_tls = count(tls_names) + count(tls_words);
   const auto of_restriction = count(restriction_names) + count(restriction_words);
   const bool begins_clearly =

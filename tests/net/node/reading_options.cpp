@@ -264,6 +264,9 @@ TEST_CASE_FIXTURE(option_reading,
                                              {"CONFMAN_PORT", "7500"},
                                              {"CONFMAN_BILLING_API_KEY", "hunter2"},
                                              {"CONFMAN_TLS", "OFF"},
+                                             {"CONFMAN_INSECURE", "true"},
+                                             {"CONFMAN_NO_TLS", "1"},
+                                             {"CONFMAN_AUTH", "none"},
                                              {"CONFMAN_READ_ONLY", "true"},
                                              {"confman_id", "1"}}) {
     CHECK(read(with(stateful_set, {{name, value}})));
@@ -312,7 +315,8 @@ TEST_CASE_FIXTURE(option_reading, "options: a misspelt security option stops eve
     CHECK_THROWS_AS(startup::given_options(daemon, startup::program_kind::confmand), failure_exception);
   }
   check_says(refusal({{"CONFMAN_PLAIN_CLIENTS", ""}}), "write none");
-  for (const char* const flag : {"-confman-no-clients", "--confman.tls.ca=a", "--CONFMAN-ROLE=a=none"}) {
+  for (const char* const flag :
+       {"-confman-no-clients", "-confman-tls", "--confman.tls.ca=a", "--CONFMAN-ROLE=a=none"}) {
     std::vector<const char*> words{"billing", flag, nullptr};
     int count = 2;
     check_says(refusal({}, take_flags(count, words.data())), "Each flag begins with --confman-");
@@ -330,6 +334,11 @@ TEST_CASE("options: security variables apply to a confmand whose flags are compl
   CHECK(given.text("tls-certificate") == "a.crt");
   CHECK(given.is_on("read-only"));
   CHECK(given.text("plain-clients") == "none");
+  const startup::given_options secure(
+      {.flags = {"--id=1", "--members=a", "--directory=d", "--http=a:2", "--tls-certificate=a"},
+       .environment = variables{{"CONFMAN_TLS_STAGE", "accept"}}},
+      startup::program_kind::confmand);
+  CHECK(secure.find("tls-stage") == nullptr);
 }
 
 TEST_CASE_FIXTURE(option_reading, "options: relays and development members ignore no restriction") {
