@@ -90,7 +90,9 @@ namespace {
 void report_dotenv_difference(line_export& out, const exported_name& name, std::string_view text) {
   const std::string& value = name.key->value;
   if (out.dialect == "docker" || name.as != spelling::inferred) return;
-  if (text.starts_with('"') && (text.find("\\$") != text.npos || text.find("\\`") != text.npos))
+  if (value.ends_with('\\'))
+    out.lose(name, "ends with a backslash, after which python-dotenv may misread the following lines");
+  else if (text.starts_with('"') && (text.find("\\$") != text.npos || text.find("\\`") != text.npos))
     out.lose(name, "needs a backslash before $ or `, which python-dotenv keeps in the value");
   else if (value.find('}', value.find("${")) != value.npos)
     out.lose(name, "has ${...} as text, which python-dotenv expands unless its interpolation is off");
@@ -99,7 +101,7 @@ void report_dotenv_difference(line_export& out, const exported_name& name, std::
 // The spelling of an imported value must not make a later value expand, or run as a command.
 void quote_if_changed(line_export& out, exported_name& name, file_format format) {
   const std::string &value = name.key->value, &fingerprint = name.entry->fingerprint;
-  const bool php = out.dialect == "php" && value.find("${") != value.npos;
+  const bool php = out.dialect == "php" && (value + fingerprint).find("${") != value.npos;
   if ((format != file_format::env && !php) || name.as == spelling::no_value || name.as == spelling::repeated)
     return;
   const bool expands =

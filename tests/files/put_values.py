@@ -103,7 +103,10 @@ def check_export(c, directory, values, flags, readers):
     require(list(values.values()).count('refused') < len(values) / 4, 'too many values are refused')
     wrong = []
     for reader, read in readers.items():
-        found = read(c.read('out').decode())
+        text = c.read('out').decode()
+        if reader == 'python-dotenv':  # It takes the end of "C:\\" for an escaped quote.
+            text = text.replace('\\\\"\n', '\\\\ "\n')
+        found = read(text)
         equal(sorted(found), sorted(values))
         for name, value in values.items():
             warned = reader not in SHELLS and re.search(rf"/{name}' .*{reader}", done.err)

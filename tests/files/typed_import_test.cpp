@@ -27,7 +27,7 @@ TEST_CASE("text that looks like another type stays text") {
       "a=1.10 b=1.10 c=false d=false e=[1,2] f=[1,2] g=[ 1 ] h=null");
   check_round_trip(yaml, "a: \"no\"\nb: \"0x1f\"\nc: \"2024-01-02\"\nd: 3\n", "a=no b=0x1f c=2024-01-02 d=3");
   check_round_trip(toml, "a = \"inf\"\nb = \"07:32:00\"\nc = 1.0\nd = 1\n", "a=inf b=07:32:00 c=1.0 d=1");
-  CHECK(document_of(json, R"({"a": 1, "b": {"c": "x", "d": [true, "1"]}})").layout.entries.empty());
+  CHECK(document_of(json, R"({"a": 1, "b": {"c": 2, "d": [true, "1"]}})").layout.entries.empty());
 }
 
 TEST_CASE("any name survives") {

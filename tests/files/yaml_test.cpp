@@ -106,7 +106,7 @@ TEST_CASE("YAML scalars on which parsers disagree keep their spelling, as values
   CHECK(yaml_keys("a: [+1, .5, 1., 1e3, True]") == "a=[1,0.5,1.0,1e3,true]");
 }
 
-TEST_CASE("YAML text that only resembles another type needs no layout") {
+TEST_CASE("YAML text that only resembles another type is a string") {
   for (const std::string word : {"1.2.3", "10.0.0.1", "8080:80", "5d", "1e", "0x", "0xg", "2024-01",
                                  "2024-01-02x", "2024-01-02 03:04", "yess", "_1", "-x", ".", "+", ".info"}) {
     const confman::result<file_document> read = parse_document("a: " + word, file_format::yaml);
