@@ -62,6 +62,10 @@ else()
   set(confman_pc_system "-pthread")
 endif()
 
+# A program must see the Asio that the library was built with.
+if(ASIO_INCLUDE_DIR AND NOT ASIO_INCLUDE_DIR IN_LIST CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES)
+  string(APPEND confman_pc_flags " -isystem \"${ASIO_INCLUDE_DIR}\"")
+endif()
 configure_package_config_file(cmake/confmanConfig.cmake.in confmanConfig.cmake
                               INSTALL_DESTINATION "${confman_package_dir}" NO_CHECK_REQUIRED_COMPONENTS_MACRO)
 # What was written against a version compiles with every later one: tests/promises.

@@ -99,6 +99,7 @@ class ConfmanConan(ConanFile):
         toolchain.cache_variables['CONFMAN_TLS'] = bool(self.options.with_tls)
         toolchain.cache_variables['CONFMAN_FILES'] = self._with_files
         toolchain.cache_variables['CONFMAN_CLI'] = bool(self.options.with_cli)
+        toolchain.cache_variables['CONFMAN_ISOLATED'] = False  # Conan builds with the consumer's Asio.
         toolchain.cache_variables['CONFMAN_C'] = bool(self.options.with_c)
         toolchain.cache_variables['CONFMAN_DAEMON'] = bool(self.options.with_daemon)
         toolchain.generate()
