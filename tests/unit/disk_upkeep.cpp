@@ -187,7 +187,7 @@ TEST_CASE("upkeep: a burst of writes does not fill a small volume") {
 
 TEST_CASE("upkeep: a spare file gives way to a write, and low space is reported") {
   stored_member m;
-  m.disk->capacity = m.disk->used() + 2 * mebibyte;
+  m.disk->capacity = m.disk->used() + 4 * mebibyte;
   m.put(std::string(5 * mebibyte, 'v'));
   m.wait();
   CHECK(m.report.is_low(m.node->g->state_bytes()));

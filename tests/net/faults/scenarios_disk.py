@@ -11,7 +11,7 @@ from nodes import Failed
 from room import BUSY_LOG, scenario
 from scenarios import PARTITIONS
 
-SEGMENT = 64 << 20  # bytes of one file of a log that has grown to its full size
+SEGMENT = 2 << 20  # bytes of the smallest file of a log
 MAP_STOPPED = 1  # exit status of confmand whose disk failed
 
 
@@ -79,18 +79,17 @@ def power(room):
 
 
 class Filler:
-    """Large values, so that logs grow; nobody's history."""
+    """Large values, so that the state outgrows any compaction; nobody's history."""
 
-    def __init__(self, cluster, pause=0):
-        """With a pause between writes, the nodes have the time to preallocate each file."""
-        self.cluster, self.pause, self.count = cluster, pause, 0
+    def __init__(self, cluster):
+        self.cluster, self.count = cluster, 0
 
     def put(self):
         """True if it was acknowledged."""
         self.count += 1
         node = self.cluster.nodes[self.count % len(self.cluster.nodes)]
         try:
-            status, _ = self.cluster.ask(node, "PUT", f"/v1/kv/fill/{self.count % 4}", b"f" * 200_000)
+            status, _ = self.cluster.ask(node, "PUT", f"/v1/kv/fill/{self.count}", b"f" * 200_000)
         except (OSError, ValueError):
             return False
         return status in (200, 201)
@@ -100,7 +99,6 @@ class Filler:
         deadline = time.monotonic() + seconds
         while not done():
             self.put()
-            time.sleep(self.pause)
             if time.monotonic() > deadline:
                 raise Failed(f"not within {seconds} s: {what}")
 
@@ -120,7 +118,7 @@ def wait_failed(cluster, filler, node, words):
 def full_disk(room):
     """ENOSPC: a disk fills up under load, that of the leader or all. The node stops acknowledging and ends
     with a clear error, the others elect and go on; when there is space again it starts and catches up."""
-    cluster, dice = room.cluster(), room.dice  # no snapshots: the log must grow
+    cluster, dice = room.cluster(), room.dice
     images = with_images(room, cluster, mib=700)
     cluster.start(*cluster.nodes)
     cluster.leader()
@@ -180,7 +178,7 @@ def sizes_of(cluster, node, prefix):
 
 def prepared(cluster, node):
     """The log has two preallocated files and none to free: it needs no space until one is full."""
-    return sizes_of(cluster, node, "log-") == [SEGMENT] and SEGMENT in sizes_of(cluster, node, "spare-")
+    return len(sizes_of(cluster, node, "log-")) == 1 and sum(sizes_of(cluster, node, "spare-")) >= SEGMENT
 
 
 def cannot_snapshot(cluster, images, node):
@@ -199,8 +197,6 @@ def full_snapshot(room):
     cluster.leader()
     load = room.load(cluster).start()
     load.wait_progress()
-    filler = Filler(cluster, pause=0.02)
-    filler.until(lambda: all(SEGMENT in sizes_of(cluster, i, "log-") for i in cluster.nodes), "the logs grow")
     for n in range(room.rounds):
         node = cluster.leader() if n % 2 == 0 else dice.choice(cluster.nodes)
         wait_for(lambda node=node: snapshot_of(cluster, node) > 0, f"node {node} takes a snapshot")

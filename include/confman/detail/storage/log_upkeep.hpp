@@ -83,8 +83,8 @@ class log_upkeep {
     spare_segments<FileSystem>& spares = log_.directory_.spares();
     load_ = std::max(std::exchange(log_.recent_bytes_, 0), load_ / 4);
     const std::uint64_t most = free ? std::bit_floor((*free + log_.stored_bytes()) / 16) : ~std::uint64_t{0};
-    spares.adapt(load_, std::max<std::uint64_t>(most, 64 << 10));
-    if (free) spares.follow_space(*free);
+    spares.adapt(load_, most);
+    if (free) spares.resume(*free);
   }
 
   [[nodiscard]] bool is_oversized(std::uint64_t capacity) const noexcept {

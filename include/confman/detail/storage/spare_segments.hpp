@@ -71,7 +71,7 @@ class spare_segments {
   // Also shrinks the segments, if they exceed `ceiling` or are much too large for the load.
   void adapt(std::uint64_t load, std::uint64_t ceiling) {
     if (!grows()) return;
-    ceiling_ = std::min(ceiling, options_.segment_bytes);
+    ceiling_ = std::clamp(ceiling, options_.first_segment_bytes, options_.segment_bytes);
     limit_ = 0;
     allow_for(load);
     if (next_bytes() <= ceiling_ && next_bytes() < 4 * limit_) return;
@@ -81,12 +81,11 @@ class spare_segments {
     wanted_ = options_.prepare_ahead;
   }
 
-  // A growing log can do without spare files, so it leaves the last `free` bytes to snapshots.
-  void follow_space(std::uint64_t free) {
-    if (!grows()) return;
-    const std::lock_guard lock(filling_mutex_);
-    if (free < 2 * next_bytes()) (void)remove_all();
-    if (free >= 4 * next_bytes()) wanted_ = options_.prepare_ahead && !any_ready();
+  // Prepares a spare file again after a lack of space, if the volume now has `free` bytes.
+  void resume(std::uint64_t free) {
+    const std::lock_guard lock(ready_mutex_);
+    if (std::exchange(lacked_space_, free < 2 * next_bytes()) && !lacked_space_)
+      wanted_ = options_.prepare_ahead && ready_.empty();
   }
 
   // Removes the spare files if the volume has no room for `bytes`. Returns whether that has freed anything.
@@ -257,6 +256,7 @@ class spare_segments {
   FileSystem* fs_;
   std::string directory_;
   log_options options_;
+  bool lacked_space_ = false;
   std::uint64_t ceiling_ = options_.segment_bytes;  // The volume has room for segments of this size.
   std::uint64_t limit_ = ceiling_;                  // The load justifies segments of this size.
   std::atomic<std::uint64_t> next_{1};              // number of the next file

@@ -8,8 +8,7 @@
 #include "confman/detail/base/link_check.hpp"
 
 #if defined(CONFMAN_ISOLATED)
-#error \
-    "this header uses Asio, which confman::isolated hides: build confman with your Asio, and link confman::node"
+#error "this header uses Asio, which confman::isolated hides: link a confman::node with your Asio instead"
 #endif
 
 // A program may have avoided the clash itself.
