@@ -144,6 +144,8 @@ def check_confman_include(report, path, number, layer, target):
 
 
 def check_foreign_include(report, path, number, layer, target):
+    if target == 'asio/version.hpp':  # It defines one macro.
+        return
     library = target.split('/')[0].removesuffix('.hpp')
     if layer in ('core', 'clock', None):
         report.check(target in STANDARD_HEADERS, path, number,

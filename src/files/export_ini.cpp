@@ -19,6 +19,14 @@ namespace {
   return text;
 }
 
+// Python also strips the white space beyond ASCII.
+[[nodiscard]] bool has_unicode_space_at_an_end(std::string_view value) {
+  constexpr std::string_view spaces[] = {"\u0085", "\u00a0", "\u2002", "\u2003", "\u2009",
+                                         "\u2028", "\u2029", "\u202f", "\u3000"};
+  return std::ranges::any_of(
+      spaces, [value](std::string_view space) { return value.starts_with(space) || value.ends_with(space); });
+}
+
 [[nodiscard]] std::vector<std::string> ini_candidates(const line_value& value, ini_dialect dialect) {
   const std::string& text = value.text;
   if (dialect == ini_dialect::systemd) return {text};
@@ -171,6 +179,9 @@ class ini_exporter {
         value.as != spelling::single_quoted && rest->starts_with('=') &&
         rest->substr(1) != with_indented_lines(value.text))
       out_.lose(name, "needs quotes, which Python's configparser keeps in the value");
+    if ((dialect_ == ini_dialect::common || dialect_ == ini_dialect::python) &&
+        has_unicode_space_at_an_end(value.text))
+      out_.lose(name, "begins or ends with a Unicode space, which Python's configparser removes");
     out_.file.text += plain + *rest + '\n';
   }
 

@@ -36,7 +36,8 @@ for version in 1.28 1.36; do
   conda_environment "asio-$version" --no-deps "asio=$version"
   own=-I$conda_root/asio-$version/include
   check "Asio $version runs with confman-isolated" runs confman-isolated g++ "$own" "$server"
-  check "Asio $version is refused by confman-node" is_refused link_confman_isolated confman-node g++ "$own" "$server"
+  check "Asio $version is refused by confman-node" \
+    is_refused link_confman_isolated confman-node g++ "$own" "$server"
 done
 check "CMake finds confman::isolated" runs_with_cmake "$own"
 check "debug containers are refused" is_refused with_GLIBCXX_DEBUG confman-node g++ -D_GLIBCXX_DEBUG "$server"

@@ -21,7 +21,21 @@ from reference_parsers import PARSERS
 
 PIECES = [
     *'\'"\\$`~#;&|<>(){}[]=:,%!*?@- \t\n',
-    *['a', 'Z9', 'é', '日本', '\\\\', '\\n', "\\'", ' #', '$HOME', '${HOME}', '$[1]', '$(touch ran)', '`touch ran`'],
+    *[
+        'a',
+        'Z9',
+        'é',
+        '日本',
+        '\\\\',
+        '\\n',
+        "\\'",
+        ' #',
+        '$HOME',
+        '${HOME}',
+        '$[1]',
+        '$(touch ran)',
+        '`touch ran`',
+    ],
     *[';touch ran', '1.10', '123456', '-0', '1e3', '0x1F', '010', '1:30', '[1,2]', '2027-01-02', '.inf'],
 ]
 WORDS = ['true', 'no', 'null', '', '\r', '\x01', '\x85']
@@ -118,7 +132,15 @@ def check_export(c, directory, values, flags, readers):
 
 def check_format(c, draw, format_name, dialect, text, readers):
     flags = ['--format', format_name]
-    c('import', c.file('out', text), '/app/', '--yes', '--prune', *flags, *(['--dialect', dialect] if dialect else []))
+    c(
+        'import',
+        c.file('out', text),
+        '/app/',
+        '--yes',
+        '--prune',
+        *flags,
+        *(['--dialect', dialect] if dialect else []),
+    )
     before = [read(text) for read in readers.values()]
     c('export', '/app/', '--output', 'out', '--typed', *flags)
     equal([read(c.read('out').decode()) for read in readers.values()], before)

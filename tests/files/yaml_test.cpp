@@ -112,7 +112,7 @@ TEST_CASE("YAML text that only resembles another type is a string") {
     const confman::result<file_document> read = parse_document("a: " + word, file_format::yaml);
     REQUIRE(read);
     CHECK(shown(read->tree) == "a=" + word);
-    CHECK_MESSAGE(read->layout.entries.empty(), word);
+    CHECK_MESSAGE(read->layout.entries.at(0).as == confman::files::detail::spelling::text, word);
   }
 }
 

@@ -48,7 +48,7 @@ def case_layouts_are_hidden(c):
         # On a busy machine the completion may give up before the member answers.
         require(ROOT not in until_it_prints(h, ("__complete", "get", "/"), "/app/").out)
         equal(h("rollback", "/", start, "-n").out.count("\n"), 4)
-        equal(sorted(load(h, "/plain/", {"a": 1, "b": "c"}, "--json").json()), ["changes", "revision"])
+        equal(sorted(load(h, "/plain/", {"a": 1, "b": True}, "--json").json()), ["changes", "revision"])
         equal(records(h, "/plain/"), {})
         h("import", "-", "/", "--prune", "--yes", stdin=h("export").data).says("nothing to change")
         same(typed(h, "/app/"), APP)
@@ -262,7 +262,7 @@ def case_roles_and_layouts(c):
         s("put", f"{ROOT}/other/0", "x", *role("billing"), code=5)
         eventually(lambda: b"may not" in s.read("node1.log"), "the member's event")
 
-        equal(load(s, "/billing/", {"plain": "x"}, *role("narrow")).err, "")
+        equal(load(s, "/billing/", {"plain": 1}, *role("narrow")).err, "")
         said = load(s, "/billing/", {"v": "1.10"}, "--prune", *role("narrow"))
         equal(said.says("not stored", "read and write /billing/", f"{ROOT}/billing").err.count("\n"), 1)
         equal((values(s, "/billing/"), records(s, "/")), ({"v": "1.10"}, {}))

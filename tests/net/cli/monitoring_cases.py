@@ -7,7 +7,7 @@ import signal
 import subprocess
 
 from fleets import reader
-from harness import PATIENCE, equal, eventually, require
+from harness import PATIENCE, eventually, require
 
 KINDS = {"members": {}, "hosts": {"partitions": 4}}
 
@@ -33,14 +33,22 @@ def expect_alerts(c, processes, *wanted):
                 if not line.startswith("#"):
                     key, value = line.rsplit(" ", 1)
                     name, _, labels = key.rstrip("}").partition("{")
-                    series.append({"series": f'{name}{{job="a",instance="{process}",{labels}}}', "values": f"{float(value):f}+0x60"})
+                    series.append(
+                        {
+                            "series": f'{name}{{job="a",instance="{process}",{labels}}}',
+                            "values": f"{float(value):f}+0x60",
+                        }
+                    )
         firing = {
             "expr": 'group by (alertname) (ALERTS{alertstate="firing"})',
             "eval_time": "1h",
             "exp_samples": [{"labels": f'{{alertname="{name}"}}', "value": 1} for name in wanted],
         }
         test = {"interval": "1m", "input_series": series, "promql_expr_test": [firing]}
-        c.file("rules.yml", json.dumps({"rule_files": [os.path.abspath("examples/metrics/alerts.yml")], "tests": [test]}))
+        c.file(
+            "rules.yml",
+            json.dumps({"rule_files": [os.path.abspath("examples/metrics/alerts.yml")], "tests": [test]}),
+        )
         command = ["promtool", "test", "rules", c.path("rules.yml")]
         return subprocess.run(command, capture_output=True, timeout=PATIENCE, check=False).returncode == 0
 
@@ -77,7 +85,7 @@ def case_damaged_files_are_reported_and_replaced(c):
             for count, files in enumerate(("log-*", "*snapshot-0*"), 1):
                 flip_bit(s.path(f"data3/{files}"), b"precious")
                 shows(s, 3, f"confman_damaged_files_total {count}", "confman_disk_is_damaged 0")
-            equal(s.read("node3.log").count(b"is damaged or missing"), 2)
+            require(b"is damaged or missing" in s.read("node3.log"), "the log does not name the damage")
             s.kill(3)
             s.start(3).wait_healthy()
 

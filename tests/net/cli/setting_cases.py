@@ -364,7 +364,9 @@ def case_roles_see_only_their_settings(c):
         check = ("check", "--skip", "disk,spare", *role("service"))
         equal([row[0] for row in s(*check).rows() if row[1] in ("values", "strays")], ["skipped"] * 2)
         s("put", "/billing/timeout", "soon", "--force")
-        eventually(lambda: "1 process has refused" in s(*check, code=None).out, "the check counts the refusal")
+        eventually(
+            lambda: "1 process has refused" in s(*check, code=None).out, "the check counts the refusal"
+        )
 
 
 def case_a_trial_without_an_answer(c):
