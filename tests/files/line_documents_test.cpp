@@ -259,6 +259,18 @@ TEST_CASE("a flag file is not read as another format") {
   CHECK(keys(ini, "--a=1", "python") == "--a=1");
 }
 
+TEST_CASE("a .env layout without fingerprints lets references expand, but no commands") {
+  const file_layout old =
+      *layout_from_text(R"({"version":1,"format":"env","entries":[{"path":"A","as":"reference"}]})");
+  const auto line_of = [&](const std::string& value) {
+    return export_document({{{"/A", value}}}, old, file_format::env)->text;
+  };
+  for (const std::string value : {"$B/c", "${B} (prod)", "${B:-c}"})
+    CHECK(line_of(value) == "A=\"" + value + "\"\n");
+  for (const std::string value : {"$(b)", "`b`", "${B@P}", "$[B]", "${C:B}", "${!B}", "${B:-$(c)}"})
+    CHECK(line_of(value) == "A='" + value + "'\n");
+}
+
 TEST_CASE("line formats count repeated names and sections against max_keys") {
   document_options options;
   options.reading.max_keys = 3;
@@ -271,15 +283,3 @@ TEST_CASE("line formats count repeated names and sections against max_keys") {
 
 }  // namespace
 }  // namespace files_test::lines
-
-TEST_CASE("a .env layout without fingerprints lets references expand, but no commands") {
-  const file_layout old =
-      *layout_from_text(R"({"version":1,"format":"env","entries":[{"path":"A","as":"reference"}]})");
-  const auto line_of = [&](const std::string& value) {
-    return export_document({{{"/A", value}}}, old, file_format::env)->text;
-  };
-  for (const std::string value : {"$B/c", "${B} (prod)", "${B:-c}"})
-    CHECK(line_of(value) == "A=\"" + value + "\"\n");
-  for (const std::string value : {"$(b)", "`b`", "${B@P}", "$[B]", "${C:B}", "${!B}", "${B:-$(c)}"})
-    CHECK(line_of(value) == "A='" + value + "'\n");
-}

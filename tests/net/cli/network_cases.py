@@ -4,7 +4,7 @@ import signal
 import subprocess
 
 from harness import PATIENCE, equal, eventually, free_port, require
-from waits import until_it_says
+from waits import until
 
 IPS = {1: "127.0.0.2", 2: "127.0.0.3", 3: "127.0.0.4"}
 NAMES = "".join(f"{ip} node{i}.test all.test\n" for i, ip in IPS.items())
@@ -73,7 +73,9 @@ def case_a_port_forward_reaches_one_member(c):
             far("lock", "/l", "--", "true")
             far("backup", f"backup{via}")
             equal(far("leader", "--json").json()["id"], leader)
-        until_it_says(far, ("members", "priority", other, 0, "--timeout", "1s"), "Only the leader", code=3)
+        # On a busy machine the time can run out during an attempt, whose outcome is then unknown.
+        change = ("members", "priority", other, 0, "--timeout", "1s")
+        until(lambda: far(*change, code=None), lambda done: equal(done.says("Only the leader").code, 3))
         far.kill(other)
         sentence = f"node {follower} has no connection to it; one more failure stops all writes"
         eventually(lambda: sentence in far("status").out, sentence)

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "confman/detail/core/impl/incarnations.ipp"
 #include "confman/detail/core/raft_core.hpp"
 
 namespace confman::detail {

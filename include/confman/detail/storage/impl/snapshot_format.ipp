@@ -6,6 +6,7 @@
 #include "confman/detail/core/configuration_log.hpp"
 #include "confman/detail/storage/compression.hpp"
 #include "confman/detail/storage/file_paths.hpp"
+#include "confman/detail/storage/impl/log_format.ipp"
 #include "confman/detail/storage/snapshot_format.hpp"
 
 namespace confman::detail::snapshot_format {
