@@ -71,7 +71,22 @@ tests:
       - {series: 'confman_queue_used_ratio{job="bad",queue="state"}', values: 0.95x20}
       - {series: 'confman_queue_used_ratio{job="good",queue="state"}', values: 0.5x20}
       - {series: 'confman_queue_used_ratio{job="good",queue="writes"}', values: 1x20}
+      - {series: 'confman_disk_is_low{instance="bad"}', values: 1x20}
+      - {series: 'confman_disk_is_low{instance="good"}', values: 0x20}
+      - {series: 'confman_damaged_files_total{instance="bad"}', values: 0x5 1x15}
+      - {series: 'confman_damaged_files_total{instance="good"}', values: 0x20}
     alert_rule_test:
+      - eval_time: 3m
+        alertname: ConfmanDiskNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations: {summary: the data volume of bad is nearly full}
+      - {eval_time: 4m, alertname: ConfmanDiskDamaged}
+      - eval_time: 10m
+        alertname: ConfmanDiskDamaged
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations: {summary: "bad has found a damaged file: check its disk"}
       - {eval_time: 9m, alertname: ConfmanSlowDisk}
       - eval_time: 12m
         alertname: ConfmanSlowDisk
