@@ -185,7 +185,10 @@ reader_options read_reader(const given_options& given, options common) {
   o.listen = given.text("relay");
   o.advertise = given.text("advertise");
   read_client_access(given, o.clients);
-  if (!o.listen.empty() && !o.tls) refuse_roles(given);
+  if (o.listen.empty())
+    o.clients.roles.clear();  // They are meant for the members that share these options.
+  else if (!o.tls)
+    refuse_roles(given);
   o.history_bytes = common.history_bytes;
   o.on_log = std::move(common.on_log);
   o.process = std::move(common.process);
