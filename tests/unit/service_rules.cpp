@@ -33,8 +33,11 @@ p::answer there_and_back(const p::answer& sent) {
   std::set<std::size_t> older_sizes;
   if (std::holds_alternative<p::watch_answer>(sent.body)) older_sizes = {bytes.size() - 8};
   if (const auto* const status = std::get_if<p::status_answer>(&sent.body)) {
-    const std::size_t added = 166 + (status->node.problem ? 8 + status->node.problem.what.size() : 0);
-    older_sizes = {bytes.size() - added, bytes.size() - added - (status->plain_beyond_loopback ? 2 : 1)};
+    constexpr std::size_t of_disk = 19;
+    const std::size_t added =
+        of_disk + 166 + (status->node.problem ? 8 + status->node.problem.what.size() : 0);
+    older_sizes = {bytes.size() - of_disk, bytes.size() - added,
+                   bytes.size() - added - (status->plain_beyond_loopback ? 2 : 1)};
   }
   for (std::size_t size = frame_header_bytes; size < bytes.size(); ++size)
     REQUIRE(static_cast<bool>(p::decode_answer(frame_of(bytes.substr(0, size)))) ==
@@ -129,6 +132,8 @@ TEST_CASE("clients' protocol: answers keep entries, metrics and errors") {
   CHECK(got.error.what == "bell\\x07");
 
   p::status_answer status;
+  status.metrics.disk_free_bytes = 9;
+  status.metrics.disk_is_low = true;
   status.metrics.peers.emplace_back().lag = 3min;
   status.metrics.write_duration.add(1ms);
   status.metrics.events.back().back() = 5;

@@ -180,6 +180,13 @@ TEST_CASE("cli: disks, bounds, certificates and versions") {
     CHECK(c.said().starts_with(
         "the disk of node 2 is slow: since the member started, 6 of 501 syncs took longer than 100 ms"));
   }
+  SUBCASE("space and damage") {
+    c.of(3).figures.disk_is_damaged = true;
+    CHECK(c.said().starts_with("node 3 is replacing a damaged file"));
+    c.of(2).figures.disk_is_low = true;
+    c.of(2).figures.disk_free_bytes = 3 << 20;
+    CHECK(c.said().starts_with("the volume of node 2 has only 3"));
+  }
   SUBCASE("bounds") {
     queue_use& writes = c.of(3).figures.queues[static_cast<std::size_t>(queue_kind::writes)];
     writes = {89, 100};
