@@ -60,7 +60,7 @@ add_executable(confman_separate_maps_study studies/separate_maps.cpp)
 target_link_libraries(confman_separate_maps_study PRIVATE confman::confman)
 confman_own_target(confman_separate_maps_study)
 
-foreach(name readers_bench partitions_bench settings_program small_member)
+foreach(name aged_bench readers_bench partitions_bench settings_program small_member)
   add_executable(confman_${name} ${name}.cpp)
   target_link_libraries(confman_${name} PRIVATE confman::confman)
   confman_own_target(confman_${name})

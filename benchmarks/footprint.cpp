@@ -1,7 +1,4 @@
 // Measures what a new, empty member costs its host, on loopback and on the real disk.
-#include <sys/stat.h>
-
-#include <filesystem>
 #include <string>
 #include <thread>
 #include <vector>
@@ -13,15 +10,6 @@
 
 namespace bench {
 namespace {
-
-// Counts allocated blocks, which include preallocated space and exclude holes.
-double mebibytes_on_disk(const std::string& directory) {
-  double bytes = 0;
-  for (const auto& entry : std::filesystem::recursive_directory_iterator(directory))
-    if (struct stat about{}; ::stat(entry.path().c_str(), &about) == 0)
-      bytes += 512 * static_cast<double>(about.st_blocks);
-  return bytes / (1 << 20);
-}
 
 // Each vector has one figure for each round.
 struct footprint {

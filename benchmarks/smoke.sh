@@ -10,13 +10,14 @@ cd "$(dirname "$0")/.."
 source benchmarks/common.sh
 
 if [ $# -gt 0 ]; then usage; fi
-build confman_{cluster,clients,holders,changes}_bench
+build confman_{aged,cluster,clients,holders,changes}_bench
 begin
 benchmarks/against_etcd.sh --clients --rounds 1 --seconds 0.2 --directory "$data"
 benchmarks/deployments.sh --rounds 1 --seconds 0.1 --directory "$data"
 benchmarks/deployments.sh --rounds 1 --seconds 0.1 --directory "$data" \
   --peer "itself=$programs/confman_cluster_bench" peers lan
 benchmarks/code_size.sh --no-header-only
+bench aged "$data" 1000
 bench clients "$data" 0.2 1 20 writes spread_writes reads connect_storm
 bench holders "$data" idle 20 1
 bench holders "$data" faults 20 2

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <sys/resource.h>
+#include <sys/stat.h>
 
+#include <filesystem>
 #include <fstream>
 #include <string>
 #include <string_view>
@@ -50,6 +52,15 @@ inline double resident_mebibytes(const std::string& process = "self") {
 // The most memory that was ever resident.
 inline double peak_mebibytes() {
   return mebibytes_of("self", "VmHWM:");
+}
+
+// Counts allocated blocks, which include preallocated space and exclude holes.
+inline double mebibytes_on_disk(const std::string& directory) {
+  double bytes = 0;
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(directory))
+    if (struct stat about{}; ::stat(entry.path().c_str(), &about) == 0)
+      bytes += 512 * static_cast<double>(about.st_blocks);
+  return bytes / (1 << 20);
 }
 
 // Raises this process's limit of open files as far as it may. Its children inherit the limit.

@@ -1,0 +1,73 @@
+// Measures what a member with little data costs after many writes. It uses only released functions, so that
+// it can also be built against an earlier release.
+//
+//   confman_aged_bench DIRECTORY [WRITES]
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <chrono>
+#include <cstdlib>
+#include <iostream>
+#include <string>
+#include <thread>
+
+#include "confman/config_map.hpp"
+#include "usage.hpp"
+
+namespace {
+
+using namespace std::chrono_literals;
+using steady = std::chrono::steady_clock;
+
+bool rewrite_keys(confman::config_map& map, int writes) {
+  std::atomic<int> open{0}, failed{0};
+  for (int i = 0; i < writes; ++i) {
+    while (open > 4000) std::this_thread::sleep_for(200us);
+    ++open;
+    map.async_put("/load/" + std::to_string(i % 100), std::string(64, 'v'),
+                  [&](std::error_code error, const confman::write_result&) {
+                    failed += error ? 1 : 0;
+                    --open;
+                  });
+  }
+  while (open != 0) std::this_thread::sleep_for(1ms);
+  if (failed != 0) std::cerr << "error: " << failed << " writes have failed\n";
+  return failed == 0;
+}
+
+// The process ends as in a crash, so the next start gains nothing from an orderly stop.
+[[noreturn]] void run_member(const std::string& directory, int writes) {
+  const steady::time_point begin = steady::now();
+  confman::config_map map({.self = 1, .members = {{1, "127.0.0.1:7491"}}, .directory = directory});
+  confman::failure failed = map.start();
+  if (!failed) failed = map.wait_until_ready(60s);
+  if (failed) std::cerr << "error: " << failed.what << '\n';
+  if (failed || !rewrite_keys(map, writes)) std::_Exit(1);
+  std::cout << std::unitbuf << (writes == 0 ? "restart " : "writing ") << (steady::now() - begin) / 1ms
+            << " ms\n";
+  if (writes != 0) {
+    std::this_thread::sleep_for(15s);  // The member frees the segments of the burst meanwhile.
+    std::cout << "memory  " << bench::mebibytes_of("self", "RssAnon:") << " MiB\n"
+              << "disk    " << bench::mebibytes_on_disk(directory) << " MiB\n";
+  }
+  std::_Exit(0);
+}
+
+bool run_process(const std::string& directory, int writes) {
+  const pid_t child = ::fork();
+  if (child == 0) run_member(directory, writes);
+  int status = 0;
+  return ::waitpid(child, &status, 0) == child && child > 0 && status == 0;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  if (argc < 2) return std::cerr << "usage: confman_aged_bench DIRECTORY [WRITES]\n", 2;
+  const std::string directory = std::string(argv[1]) + "/aged-" + std::to_string(::getpid());
+  const bool ran =
+      run_process(directory, argc > 2 ? std::stoi(argv[2]) : 900'000) && run_process(directory, 0);
+  std::filesystem::remove_all(directory);
+  return ran ? 0 : 1;
+}
