@@ -39,7 +39,7 @@ endfunction()
 
 # For confman's own build, once it has made its targets.
 function(confman_note_parts_left_out)
-  foreach(part tls files sim check c)
+  foreach(part tls files sim check c isolated)
     string(TOUPPER "CONFMAN_${part}" option)
     if(NOT ${option})
       _confman_note_missing(${part} "confman is built without it: put set(${option} ON) before \
@@ -113,6 +113,15 @@ function(confman_import_node directory)  # part...
   endif()
 endfunction()
 
+# For confmanConfig.cmake: confman::isolated.
+function(confman_import_isolated directory)
+  include("${directory}/confman-isolated.cmake" OPTIONAL RESULT_VARIABLE found)
+  if(NOT found)
+    _confman_note_missing(isolated "the confman in ${directory} was installed without it: build and install \
+it on Linux with -DCONFMAN_ISOLATED=ON.")
+  endif()
+endfunction()
+
 function(_confman_has_dependencies out)
   foreach(package fmt asio cereal)
     find_package(${package} CONFIG QUIET)
@@ -169,7 +178,8 @@ function(confman_check_components)
     set(confman_${part}_FOUND FALSE PARENT_SCOPE)
     get_property(reason GLOBAL PROPERTY CONFMAN_WITHOUT_${part})
     if(NOT reason)
-      set(reason "there is no such part: the components are tls, files, node, c, sim, check and header_only.")
+      set(reason "there is no such part: the components are tls, files, node, isolated, c, sim, check and \
+header_only.")
     endif()
     if(confman_FIND_REQUIRED_${part})
       set(confman_FOUND FALSE PARENT_SCOPE)
