@@ -8,6 +8,7 @@
 
 #include "export_lines.hpp"
 #include "ini_values.hpp"
+#include "references.hpp"
 
 namespace confman::files::detail {
 namespace {
@@ -60,6 +61,14 @@ namespace {
   for (const layout_item& item : name.entry->items) {
     if (name.entry->list_size == values.size() + 1 && item.position != 0 && item.position <= values.size())
       values[item.position - 1].as = item.as;
+  }
+  // Only an imported value may expand.
+  std::string_view fingerprints = name.entry->fingerprint;
+  for (line_value& value : values) {
+    const std::string_view own = fingerprints.substr(0, checksum_digits);
+    fingerprints.remove_prefix(own.size());
+    if (!own.empty() && value.text.find("${") != std::string::npos && !may_expand(value.text, own, true))
+      value.as = spelling::inferred;
   }
   return values;
 }

@@ -97,6 +97,7 @@ void line_collector::pass_on(const std::string& path, record& found) {
     std::string list;
     for (std::size_t i = 0; i < found.more.size(); ++i) {
       list += (i == 0 ? '[' : ',') + in_quotes(found.more[i].text);
+      if (options_.dialect == "php") entry.fingerprint += fingerprint_of(found.more[i].text, false);
       if (found.more[i].as != spelling::inferred) entry.items.push_back({i + 1, found.more[i].as});
     }
     first.value = {list + ']', spelling::repeated};

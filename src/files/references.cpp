@@ -24,7 +24,8 @@ std::string fingerprint_of(std::string_view value, bool expands) {
 
 bool may_expand(std::string_view value, std::string_view fingerprint, bool quoted) {
   if (!fingerprint.empty())
-    return fingerprint != "none" && fingerprint == fingerprint_of(value, fingerprint.size() > 4);
+    return fingerprint != "none" &&
+           fingerprint == fingerprint_of(value, fingerprint.size() > checksum_digits);
   if (value.find_first_of(quoted ? "`" : "`(\\) \t\n;&|<>'\"") != std::string_view::npos) return false;
   // bash also runs commands for forms such as $[A], ${A@P} and ${A:B}.
   for (std::size_t at = 0; (at = value.find('$', at)) != std::string_view::npos;) {

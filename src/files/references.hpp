@@ -7,6 +7,9 @@
 
 namespace confman::files::detail {
 
+// A fingerprint without shell syntax has this size. A repeated key has one for each of its values.
+inline constexpr std::size_t checksum_digits = 4;
+
 // Returns a checksum of the value, and its shell syntax if it `expands`. It omits the other text, which may
 // be a password.
 [[nodiscard]] std::string fingerprint_of(std::string_view value, bool expands);

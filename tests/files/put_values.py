@@ -63,6 +63,12 @@ def php(_):
     return json.loads(output_of('php', '-n', '-r', 'echo json_encode(parse_ini_file("out"));'))
 
 
+def mysql(_):
+    text = '\n' + output_of('my_print_defaults', '--defaults-file=out', 's').removesuffix('\n')
+    parts = re.split(r'\n--(k\d+)=', text)
+    return dict(zip(parts[1::2], parts[2::2], strict=True))
+
+
 def gflags(_):
     if not Path('flags').exists():
         source = '#include <gflags/gflags.h>\n#include <cstdio>\n'
@@ -98,6 +104,7 @@ FILES = [
     ('ini', '', INI, library('ini', 'configparser')),
     ('ini', 'python', INI, library('ini', 'configparser')),
     ('ini', 'git', '[s]\n' + lines('{}={}', 'word', '"a b"'), {'git': git}),
+    ('ini', 'mysql', '[s]\n' + lines('{}={}', 'word', '"a b"'), {'mysql': mysql}),
     ('ini', 'php', '[s]\n' + lines('{}={}', '"word"', "'word'", '"${HOME}"'), {'php': php}),
 ]
 
@@ -154,6 +161,16 @@ def check_format(c, draw, format_name, dialect, text, readers):
     check_export(c, directory, values, [*flags, '--typed'], readers)
     if format_name == 'env':
         check_export(c, directory, values, flags, SHELLS)
+    if dialect == 'php':
+        check_repeated_php_key(c)
+
+
+def check_repeated_php_key(c):
+    c('import', c.file('php.ini', 'k[]="${HOME}/a"\nk[]="b"\n'), '/list/', '--yes', '--dialect', 'php')
+    (key,) = re.findall(r'/list/\S+', c('ls', '/list/').out)
+    c.put(key, '["${HOME}/a","${HOME}/b"]')
+    c('export', '/list/', '--output', 'out', '--typed', '--format', 'ini')
+    equal(php(None), {'k': ['/home/ann/a', '${HOME}/b']})
 
 
 def main():

@@ -49,7 +49,8 @@ stage_reference() { ./docs/site.sh; }
 stage_exports() {
   local python=/usr/lib/python3/dist-packages
   install_missing git=git php-cli=php default-jdk-headless=javac libgflags-dev=gflags/gflags.h \
-    "python3-yaml=$python/yaml" "python3-ruamel.yaml=$python/ruamel/yaml" "python3-dotenv=$python/dotenv"
+    "python3-yaml=$python/yaml" "python3-ruamel.yaml=$python/ruamel/yaml" "python3-dotenv=$python/dotenv" \
+    mariadb-client-core=my_print_defaults
   run_counted run /usr/bin/python3 tests/files/put_values.py "$build/test"
 }
 
