@@ -154,8 +154,9 @@ class any_config_map : public past_reads<any_config_map>,
   CONFMAN_DECL failure wait();
 
   // Returns whether this member has caught up since it started: it has applied everything that was committed
-  // when it first heard from a leader. Until then, a local read may miss keys that exist. The result stays
-  // true if the leader is lost later. This function never blocks.
+  // when it first heard from a leader. Until then, a local read may miss keys that exist. A joining voter is
+  // ready only when its vote is committed. The result stays true if the leader is lost later. This function
+  // never blocks.
   [[nodiscard]] bool ready() const noexcept { return node_->ready() && !node_->forked(); }
   // Waits until ready() is true, without a deadline.
   // Signature: void(std::error_code).

@@ -57,6 +57,7 @@ class node {
   // Returns what this process is to its cluster.
   [[nodiscard]] node_kind kind() const noexcept;
   // Returns whether the node has caught up since its start, and has not failed. Use it for a readiness probe.
+  // A joining voter is ready only when its vote is committed.
   [[nodiscard]] bool ready() const;
   // Returns the map. On a reader, the calls that need a member fail with not_a_member.
   [[nodiscard]] any_config_map& map() const noexcept;

@@ -53,7 +53,11 @@ class test_host final : public host_owner {
   host* operator->() { return &*process; }
 
   void send(message&& m) override;
-  void run(disk_job&& job) override { disk_jobs.push_back(std::move(job)); }
+  void run(disk_job&& job) override {
+    if (auto* const steps = std::get_if<host_write>(&job); steps && !stores_bases)
+      for (replica_write& step : *steps) step.released.reset();
+    disk_jobs.push_back(std::move(job));
+  }
   void run(snapshot_job&& job) override { snapshot_jobs.push_back(std::move(job)); }
   void destroy(loaded_map&&) override {}
   [[nodiscard]] detail::boot_time boot_time() const override;
@@ -79,6 +83,7 @@ class test_host final : public host_owner {
   bool disk_stalls = false;
   bool snapshots_fail = false;  // The host cannot write a snapshot of its own.
   bool outdated = false;        // Like release 0.2.0, the host beats in format 2 and answers no survey.
+  bool stores_bases = true;     // Release 0.3.0 stored no hash when it released entries.
   bool has_clock = true;
   bool gathers = false;          // A write may wait for the appends of other hosts, until the next step.
   std::int64_t clock_ahead = 0;  // microseconds

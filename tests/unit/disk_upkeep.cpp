@@ -134,7 +134,7 @@ class stored_member {
     upkeep->verify();
     report = *upkeep->maintain({});
     findings += report.found ? 1 : 0;
-    node->g->follow_disk(report);
+    findings += node->g->follow_disk(report) ? 1 : 0;
   }
 
   void settle() {
@@ -193,6 +193,18 @@ TEST_CASE("upkeep: a spare file gives way to a write, and low space is reported"
   CHECK(m.report.is_low(m.node->g->state_bytes()));
 }
 
+TEST_CASE("upkeep: a spare file gives way to a snapshot, and returns with the space") {
+  stored_member m;
+  m.put(std::string(100'000, 'v'));
+  m.disk->capacity = m.disk->used();
+  m.wait();
+  m.take_snapshot();
+  CHECK(m.disk->names("snapshot-0").size() == 1);
+  m.disk->capacity += 100 * mebibyte;
+  m.wait();
+  CHECK(m.disk->names("spare-").size() == 1);
+}
+
 TEST_CASE("upkeep: a member starts on a volume without a free byte") {
   stored_member m;
   m.put("kept");
@@ -245,6 +257,16 @@ TEST_CASE("upkeep: a removed segment is replaced") {
   CHECK(m.findings == 1);
   REQUIRE_FALSE(m.restart());
   CHECK(m.node->value("/k") == "kept");
+}
+
+TEST_CASE("upkeep: a removed snapshot is replaced") {
+  stored_member m;
+  m.put("kept");
+  m.take_snapshot();
+  REQUIRE_FALSE(m.disk->remove(m.disk->names("snapshot-0").at(0)));
+  m.wait(5);
+  CHECK(m.findings == 1);
+  CHECK(m.disk->names("snapshot-0").size() == 1);
 }
 
 TEST_CASE("upkeep: a damaged snapshot does not block a member whose log is complete") {

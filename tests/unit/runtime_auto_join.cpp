@@ -419,6 +419,20 @@ TEST_CASE("auto_join: an old image of the first voter's disk forms no second clu
   CHECK(c.becomes_whole(3));
 }
 
+TEST_CASE("auto_join: a sole voter whose second member was still a learner waits for that member") {
+  auto_joined c(1);
+  c.start(1, 3);
+  c.start(2, 3);
+  REQUIRE(c.tick_until([&c] { return c[2]->core().members().learners.size() == 1; }));
+  REQUIRE(c[1]->core().members().incoming.size() == 1);
+  c.crash(2);
+  c.start(1, 3);
+  c.tick(300);
+  CHECK(c.leader() == 0);
+  c.start(2, 3);
+  CHECK(c.becomes_whole(2));
+}
+
 TEST_CASE("auto_join: a cluster that has shrunk to one voter starts with its old list") {
   auto_joined c(3);
   for (const std::uint64_t id : {3u, 2u}) {

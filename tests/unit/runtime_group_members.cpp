@@ -393,6 +393,22 @@ TEST_CASE("a new node joins through a member that doesn't lead, and becomes a vo
   for (const message& m : fresh.transport.sent) CHECK_FALSE(std::holds_alternative<join_request>(m.body));
 }
 
+TEST_CASE("joining: a member with options.join has joined only when it votes, and explains the wait") {
+  driven_cluster c(3);
+  c.elect(1);
+  driven& fresh = c.add(0, [](group_options& o) { asks(o, {1}); });
+  bool explained = false;
+  for (int i = 0; i < 60 && !fresh->has_joined(); ++i) {
+    explained |= fresh->problem().what.find("does not vote yet") != std::string::npos;
+    c.tick();
+  }
+  CHECK(explained);
+  CHECK(fresh->has_joined());
+  CHECK(is_voter(c[1], 4));
+  CHECK_FALSE(c[1]->core().change_under_way());
+  CHECK_FALSE(fresh->problem());
+}
+
 TEST_CASE("who is asked and doesn't lead names the leader and its address") {
   driven_cluster c(3);
   c.elect(1);

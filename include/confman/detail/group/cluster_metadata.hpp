@@ -28,7 +28,7 @@ struct cluster_metadata {
   // With options.auto_join, the data directory began empty and has not finished joining. Peers cannot tell a
   // member this: without the flag, a member that restarts as a learner stays one.
   bool joining = false;
-  std::vector<node_id> listed{};  // The directory last ran with these ids in options.members.
+  std::vector<node_id> listed{};  // sole_voter_guard does not wait for these members.
 
   friend bool operator==(const cluster_metadata&, const cluster_metadata&) = default;
 };

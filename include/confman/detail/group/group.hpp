@@ -111,14 +111,22 @@ class group {
     if (running()) fail(error);
   }
 
-  // Compacts the log or replaces damaged files, if the report calls for that.
-  void follow_disk(const disk_report& report) {
+  // Compacts the log or replaces damaged files, if the report calls for that. Returns whether a snapshot
+  // was deleted, which the report itself cannot tell.
+  bool follow_disk(const disk_report& report) {
     set_log_budget(report.log_budget(state_bytes()));
-    if (!report.damaged_snapshot.empty()) rewrite_snapshot();
+    const bool missing = repair_snapshot(report, {});
     if (report.wants_compaction(state_bytes())) compact();
+    return missing;
   }
   // A host, whose groups share a disk, takes these steps separately. group_snapshots describes them.
   void set_log_budget(std::uint64_t bytes) noexcept { snapshots_.set_log_budget(bytes); }
+  bool repair_snapshot(const disk_report& report, const std::string& prefix) {
+    const bool missing = snapshots_.is_missing(report, prefix);
+    const bool is_damaged = !report.damaged_snapshot.empty() && report.damaged_snapshot.starts_with(prefix);
+    if (is_damaged || missing) rewrite_snapshot();
+    return missing;
+  }
   void rewrite_snapshot() {
     if (running()) snapshots_.rewrite();
   }
@@ -157,6 +165,8 @@ class group {
   CONFMAN_DECL void ask_to_join();
   // Returns false until the vote of a joining voter is committed.
   [[nodiscard]] bool has_joined() const noexcept { return !joining_.incomplete(); }
+  // Returns whether this sole voter must not lead, because its directory may be an old copy.
+  [[nodiscard]] bool awaits_listed_members() const noexcept { return sole_voter_.waits(); }
   // Returns why this member has no leader or has not joined, as far as it knows, and what to do.
   [[nodiscard]] CONFMAN_DECL failure problem() const;
 
@@ -262,6 +272,7 @@ class group {
 
   // Reports changes of the configuration and of the metadata, and also the first ones.
   void notice_members();
+  void record_listed();
 
   void end_cluster_operations();
 

@@ -76,6 +76,9 @@ class group_snapshots {
   CONFMAN_DECL void compact();
   // Takes a snapshot in place of the newest one, which is damaged.
   CONFMAN_DECL void rewrite();
+  // Returns whether the file of the newest snapshot was deleted. Call it with each report. The names of
+  // this group's files begin with `prefix`.
+  [[nodiscard]] CONFMAN_DECL bool is_missing(const disk_report& report, const std::string& prefix);
   // Returns true from rewrite() until a snapshot is durable.
   [[nodiscard]] bool rewrites() const noexcept { return lost_one_ && !newest_; }
   // The operation wants a snapshot now. It joins the one that is being taken only if that contains everything
@@ -157,6 +160,7 @@ class group_snapshots {
   group_owner& owner_;
   map_state& map_;
   std::optional<snapshot_file> newest_;  // durable here
+  std::optional<version> missing_;       // The last report lacked this snapshot.
   std::optional<snapshot_meta> ahead_;   // of the newest, which the state has not reached yet
   std::optional<snapshot_meta> taking_;  // on its way to the disk
   std::vector<waiter> waiting_;

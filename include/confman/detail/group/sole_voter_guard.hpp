@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <string>
 #include <variant>
@@ -18,35 +19,45 @@ namespace confman::detail {
 // election, so it cannot affect Raft's safety. The core must outlive it.
 class sole_voter_guard {
  public:
-  // `listed_before` is the list with which the directory last ran. It is empty if release 0.3.0 ran it, and
+  // `listed_before` is what record() gave in the last run. It is empty if release 0.3.0 ran it, and
   // then only a configuration that has never changed proves that the listed members were not removed.
   sole_voter_guard(const raft_core& core, const std::vector<node_id>& listed,
                    const std::vector<node_id>& listed_before)
       : core_(core), listed_(listed.size()) {
     if (!core.log().last_index() || (listed_before.empty() && core.members_at() > log_index(1))) return;
     for (const node_id id : listed)
-      if (!core.members().contains(id) && std::count(listed_before.begin(), listed_before.end(), id) == 0)
+      if (listed_before.empty() ? !core.members().contains(id)
+                                : std::count(listed_before.begin(), listed_before.end(), id) == 0)
         unknown_.insert(id);
     follow();
   }
 
   [[nodiscard]] bool waits() const noexcept { return !unknown_.empty(); }
 
-  // Call this with each message while waits() is true.
+  // Call this with each request to join, and with each message while waits() is true.
   void heard(const message& m) {
     const auto* const join = std::get_if<join_request>(&m.body);
     const auto* const pre_vote = std::get_if<pre_vote_request>(&m.body);
-    const bool is_empty =
-        join ? !join->address.ends_with(no_addition_mark) : pre_vote && !pre_vote->last.index;
-    if (is_empty && m.term <= core_.term()) unknown_.erase(m.from);
+    const bool wants_vote = join && !join->as_learner;
+    const bool has_no_vote =
+        join ? wants_vote || !join->address.ends_with(no_addition_mark) : pre_vote && !pre_vote->last.index;
+    if (has_no_vote && m.term <= core_.term()) unknown_.erase(m.from);
+    grows_ = grows_ || wants_vote;
+  }
+
+  // Returns the members that the next start need not wait for, or nothing if the earlier record must stay. It
+  // stays while a second voter is joining, because a copy from that time is soon outdated.
+  [[nodiscard]] std::optional<std::vector<node_id>> record(const std::vector<node_id>& listed) const {
+    if (waits() || (grows_ && is_alone())) return std::nullopt;
+    std::set<node_id> ids(listed.begin(), listed.end());
+    if (!listed.empty())
+      for (const node_id id : core_.members().ids()) ids.insert(id);
+    return std::vector<node_id>(ids.begin(), ids.end());
   }
 
   // Updates waits(). Call it after each input.
   void follow() noexcept {
-    const configuration& members = core_.members();
-    const bool alone =
-        members.incoming.size() == 1 && members.outgoing.empty() && members.is_voter(core_.options().self);
-    if (!alone || 2 * unknown_.size() < listed_) unknown_.clear();
+    if (!is_alone() || 2 * unknown_.size() < listed_) unknown_.clear();
   }
 
   [[nodiscard]] failure explain() const {
@@ -57,12 +68,19 @@ class sole_voter_guard {
         errc::no_leader,
         "no leader: this data directory has only one voter, but options.members also contains " + names +
             ". The directory may be an old copy, so this member waits for a majority of the listed members. "
-            "Start them. List only this member if the cluster has never had other voters"};
+            "Start them. If they run and this persists, remove this member from their cluster, and let it "
+            "join with an empty directory. List only this member if the cluster has never had other voters"};
   }
 
  private:
+  [[nodiscard]] bool is_alone() const noexcept {
+    const configuration& members = core_.members();
+    return members.incoming.size() == 1 && members.outgoing.empty() && members.is_voter(core_.options().self);
+  }
+
   const raft_core& core_;
   std::size_t listed_;
+  bool grows_ = false;         // A member has asked for a vote since the start.
   std::set<node_id> unknown_;  // These listed members may belong to a later configuration.
 };
 

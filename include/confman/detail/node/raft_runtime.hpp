@@ -369,11 +369,14 @@ class raft_runtime {
                                      std::to_string(report.free_bytes.value_or(0) >> 20) +
                                      " MiB free, and this member stops if it fills up: enlarge the volume, "
                                      "or free some space outside that directory"});
-    owner_.raft()->follow_disk(report);
+    const bool missing = owner_.raft()->follow_disk(report);
+    if (missing)
+      base().report_failure(event_source::disk,
+                            describe_damage(errc::snapshot_damaged, "a snapshot in " + options_.directory));
     {
       const std::lock_guard lock(health_mutex_);
       health_ = {report.free_bytes, low, report.log_is_damaged || owner_.raft()->rewrites_snapshot(),
-                 health_.damaged_files + (report.found ? 1 : 0)};
+                 health_.damaged_files + (report.found ? 1 : 0) + (missing ? 1 : 0)};
     }
     pump();
   }

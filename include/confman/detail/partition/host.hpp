@@ -71,7 +71,7 @@ class host {
   // The disk failed outside a job: ends the host like a failed write.
   CONFMAN_DECL void storage_failed(const failure& error);
   // These work as in a group, for all replicas together.
-  CONFMAN_DECL void follow_disk(const disk_report& report);
+  CONFMAN_DECL bool follow_disk(const disk_report& report);
   [[nodiscard]] CONFMAN_DECL bool rewrites_snapshot() const;
   [[nodiscard]] CONFMAN_DECL std::uint64_t state_bytes() const;
 

@@ -161,8 +161,6 @@ class host_disk {
  private:
   using worker = snapshot_worker<FileSystem>;
 
-  static constexpr std::string_view any_prefix = "group-";
-
   host_disk(std::shared_ptr<FileSystem> system, std::string directory, const host_disk_options& options,
             const std::atomic<bool>& cancelled, shared_log<FileSystem>&& opened)
       : system_(std::move(system)),
@@ -171,11 +169,6 @@ class host_disk {
         cancelled_(&cancelled),
         log_(std::move(opened)) {
     snapshot_options_.cluster = options.log.cluster;
-  }
-
-  [[nodiscard]] static std::string prefix_of(const replica_id& id) {
-    return std::string(any_prefix) + std::to_string(id.group.value()) + '-' + std::to_string(id.generation) +
-           '-';
   }
 
   // ---- the start
@@ -225,12 +218,12 @@ class host_disk {
   // A crash came before the files of a dropped replica were removed, or before a new one was in the log.
   [[nodiscard]] failure remove_strays(bool restoring) {
     std::set<std::string, std::less<>> kept;
-    for (const replica_id& id : replicas()) kept.insert(prefix_of(id));
+    for (const replica_id& id : replicas()) kept.insert(file_prefix_of(id));
     bool incomplete = false;
     const result<bool> any = remove_if([&](std::string_view name) {
       incomplete = incomplete || name == log_format::restoring_name;
       const std::size_t own = name.find(log_format::snapshot_prefix);
-      return name.starts_with(any_prefix) && own != name.npos && !kept.contains(name.substr(0, own));
+      return name.starts_with(replica_file_prefix) && own != name.npos && !kept.contains(name.substr(0, own));
     });
     if (!any) return any.error();
     if (incomplete && !restoring)
@@ -264,7 +257,7 @@ class host_disk {
       if (found == workers_.end()) {
         snapshot_options own = snapshot_options_;
         own.group = id.group;
-        own.prefix = prefix_of(id);
+        own.prefix = file_prefix_of(id);
         auto opened = worker::open(system_, directory_, own, *cancelled_);
         if (!opened) return opened.error();
         found = workers_.emplace(id, *std::move(opened)).first;
@@ -288,7 +281,7 @@ class host_disk {
   snapshot_answer::removed perform(const replica_id& id, snapshot_job::remove) {
     workers_.erase(id);
     return {caught("to remove snapshots", [&]() -> failure {
-      const std::string prefix = prefix_of(id);
+      const std::string prefix = file_prefix_of(id);
       return remove_if([&prefix](std::string_view name) { return name.starts_with(prefix); }).error();
     })};
   }

@@ -199,6 +199,8 @@ class host_groups {
   CONFMAN_DECL void drop(replica_id id);
   // Makes the replica's commit index durable before any later step.
   CONFMAN_DECL void note_commit(const hosted_replica& r);
+  // Stores the base of a replica without entries. Release 0.3.0 kept an old block of the log for its hash.
+  CONFMAN_DECL void note_base(const hosted_replica& r);
   // See host::commits_early().
   [[nodiscard]] CONFMAN_DECL bool commits_early(hosted_replica& r, const shared_bytes& command);
   // Ends a sample of commits_early() if this message brings its entry.

@@ -43,6 +43,7 @@ struct host_options {
     own.join.request.as_learner = true;
     if (which == meta_group) {
       own.max_state_bytes = max_config_bytes;
+      own.listed = founders.ids();
       own.snapshots = directory_snapshots.value_or(group.snapshots);
     } else {
       own.join = {};

@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "confman/api/core/hard_state.hpp"
@@ -23,6 +25,14 @@ struct replica_id {
 
   friend constexpr auto operator<=>(const replica_id&, const replica_id&) noexcept = default;
 };
+
+inline constexpr std::string_view replica_file_prefix = "group-";
+
+// The names of the replica's snapshot files begin with this text.
+[[nodiscard]] inline std::string file_prefix_of(const replica_id& id) {
+  return std::string(replica_file_prefix) + std::to_string(id.group.value()) + '-' +
+         std::to_string(id.generation) + '-';
+}
 
 // One step in the life of a replica's log.
 struct replica_write {

@@ -4,9 +4,13 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 
+#include "confman/detail/storage/file_paths.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {
@@ -16,13 +20,25 @@ inline constexpr std::uint64_t small_log_bytes = std::uint64_t{4} << 20;
 // A log is compacted when it is this many times as large as the state.
 inline constexpr std::uint64_t log_to_state_ratio = 4;
 
+// Each snapshot file has the prefix of its group, which is empty on a member, and the index of its last
+// entry.
+using snapshot_listing = std::set<std::pair<std::string, std::uint64_t>>;
+
+[[nodiscard]] inline failure describe_damage(errc code, const std::string& file) {
+  return {code, file +
+                    " is damaged or missing. This member replaces the file with its intact state from "
+                    "memory. Check the disk (" +
+                    disk_tools + ")"};
+}
+
 struct disk_report {
   std::optional<std::uint64_t> free_bytes{};
   std::uint64_t sealed_bytes = 0;     // Compaction can free these segments.
   std::uint64_t oversized_bytes = 0;  // These sealed segments were sized for a load that has ended.
   bool log_is_damaged = false;        // It stays true until compaction has freed the damaged segment.
   std::string damaged_snapshot{};     // The snapshot file of this name must be written again.
-  failure found{};                    // This damage is new since the previous report.
+  std::shared_ptr<const snapshot_listing> snapshots{};  // It is null if the directory cannot be listed.
+  failure found{};                                      // This damage is new since the previous report.
 
   // A new snapshot needs room beside the old one, and the log grows meanwhile.
   [[nodiscard]] bool is_low(std::uint64_t state_bytes) const noexcept {

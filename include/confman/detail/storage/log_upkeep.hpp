@@ -29,6 +29,7 @@ class log_upkeep {
     disk_report report;
     if (log_.failed_) return report;
     take_finding(report);
+    report.snapshots = scrubber_.snapshots();
     report.free_bytes = free_bytes(*log_.fs_, log_.directory_.path());
     size_segments(report.free_bytes);
     const bool quiet = log_.next_frame_ - std::exchange(seen_frame_, log_.next_frame_) < busy_frames;
@@ -60,10 +61,7 @@ class log_upkeep {
   static constexpr std::uint64_t busy_frames = 32;
 
   [[nodiscard]] failure damage_in(const std::string& name, errc code) const {
-    return {code, log_.directory_.path() + '/' + name +
-                      " is damaged or missing. This member replaces the file "
-                      "with its intact state from memory. Check the disk (" +
-                      disk_tools + ")"};
+    return describe_damage(code, log_.directory_.path() + '/' + name);
   }
 
   void take_finding(disk_report& report) {
@@ -84,7 +82,7 @@ class log_upkeep {
     load_ = std::max(std::exchange(log_.recent_bytes_, 0), load_ / 4);
     const std::uint64_t most = free ? std::bit_floor((*free + log_.stored_bytes()) / 16) : ~std::uint64_t{0};
     spares.adapt(load_, most);
-    if (free) spares.resume(*free);
+    if (free) spares.follow_space(*free);
   }
 
   [[nodiscard]] bool is_oversized(std::uint64_t capacity) const noexcept {

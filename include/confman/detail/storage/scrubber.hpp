@@ -3,12 +3,14 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "confman/detail/storage/disk_report.hpp"
 #include "confman/detail/storage/log_format.hpp"
 #include "confman/detail/storage/snapshot_reader.hpp"
 #include "confman/detail/storage/volume.hpp"
@@ -40,6 +42,7 @@ class scrubber {
   [[nodiscard]] std::optional<finding> step(const log_extent& log, std::int64_t bytes) {
     credit_ = std::min(credit_ + bytes, bytes);
     result<std::vector<std::string>> names = fs_->list_directory(directory_);
+    snapshots_ = names ? list_snapshots(*names) : nullptr;
     if (!names) return std::nullopt;
     const std::set<std::string> present(names->begin(), names->end());
     if (pending_.empty()) {
@@ -63,11 +66,31 @@ class scrubber {
     return std::nullopt;
   }
 
+  // Returns the snapshots that the last step has found in the directory, or null.
+  [[nodiscard]] const std::shared_ptr<const snapshot_listing>& snapshots() const noexcept {
+    return snapshots_;
+  }
+
  private:
   using file = typename FileSystem::file;
   enum class verdict { intact, damaged, unfinished };
   static constexpr std::int64_t cost_of_open = 16 << 10;
   static constexpr std::uint64_t piece_bytes = 64 << 10;
+
+  [[nodiscard]] static std::optional<snapshot_listing::value_type> parse_snapshot(const std::string& name) {
+    const std::size_t own = std::min(name.find(log_format::snapshot_prefix), name.size());
+    const auto at = snapshot_format::parse_file_name(std::string_view(name).substr(own));
+    if (!at) return std::nullopt;
+    return std::pair(name.substr(0, own), at->index.value());
+  }
+
+  [[nodiscard]] static std::shared_ptr<snapshot_listing> list_snapshots(
+      const std::vector<std::string>& names) {
+    auto listing = std::make_shared<snapshot_listing>();
+    for (const std::string& name : names)
+      if (auto snapshot = parse_snapshot(name)) listing->insert(*std::move(snapshot));
+    return listing;
+  }
 
   [[nodiscard]] bool read(file& from, std::uint64_t offset, std::uint64_t bytes) {
     buffer_.resize(bytes);
@@ -116,9 +139,7 @@ class scrubber {
 
   [[nodiscard]] verdict verify_snapshot() {
     if (!snapshot_) {
-      const std::size_t own = name_.find(log_format::snapshot_prefix);  // A host's files have a prefix.
-      if (own == std::string::npos || !snapshot_format::parse_file_name(name_.substr(own)))
-        return verdict::intact;
+      if (!parse_snapshot(name_)) return verdict::intact;
       const std::string path = directory_ + '/' + name_;
       result<file> opened = fs_->open_file(path, open_mode::existing);
       if (!opened) return verdict::intact;
@@ -137,6 +158,7 @@ class scrubber {
 
   FileSystem* fs_;
   std::string directory_;
+  std::shared_ptr<const snapshot_listing> snapshots_;
   std::set<std::string> pending_;  // Later files wait for the next pass, so that each pass ends.
   std::string name_;               // The pass continues with this file.
   std::uint64_t offset_ = 0;       // In a segment, it continues with this frame.

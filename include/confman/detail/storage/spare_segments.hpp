@@ -78,14 +78,17 @@ class spare_segments {
     const std::lock_guard lock(filling_mutex_);
     (void)remove_all();
     next_bytes_ = limit_;
-    wanted_ = options_.prepare_ahead;
+    wanted_ = prepares();
   }
 
-  // Prepares a spare file again after a lack of space, if the volume now has `free` bytes.
-  void resume(std::uint64_t free) {
-    const std::lock_guard lock(ready_mutex_);
-    if (std::exchange(lacked_space_, free < 2 * next_bytes()) && !lacked_space_)
-      wanted_ = options_.prepare_ahead && ready_.empty();
+  // Keeps no spare file while the volume has few `free` bytes, because only a snapshot can free more.
+  void follow_space(std::uint64_t free) {
+    const bool lacks = free < (lacks_space_ ? 4 : 2) * next_bytes();
+    const bool lacked = std::exchange(lacks_space_, lacks);
+    if (!lacks && !lacked) return;
+    const std::lock_guard lock(filling_mutex_);
+    (void)remove_all();
+    wanted_ = prepares();
   }
 
   // Removes the spare files if the volume has no room for `bytes`. Returns whether that has freed anything.
@@ -151,6 +154,8 @@ class spare_segments {
  private:
   using file = typename FileSystem::file;
 
+  [[nodiscard]] bool prepares() const noexcept { return options_.prepare_ahead && !lacks_space_; }
+
   [[nodiscard]] bool grows() const noexcept {
     return options_.first_segment_bytes != 0 && options_.first_segment_bytes < options_.segment_bytes;
   }
@@ -181,7 +186,7 @@ class spare_segments {
     const std::uint64_t number = ready_.back();
     ready_.pop_back();
     continue_after(next_bytes());  // This comes first, because wanted_ lets another thread begin a file.
-    wanted_ = options_.prepare_ahead && ready_.empty();
+    wanted_ = prepares() && ready_.empty();
     return number;
   }
 
@@ -256,7 +261,7 @@ class spare_segments {
   FileSystem* fs_;
   std::string directory_;
   log_options options_;
-  bool lacked_space_ = false;
+  bool lacks_space_ = false;
   std::uint64_t ceiling_ = options_.segment_bytes;  // The volume has room for segments of this size.
   std::uint64_t limit_ = ceiling_;                  // The load justifies segments of this size.
   std::atomic<std::uint64_t> next_{1};              // number of the next file

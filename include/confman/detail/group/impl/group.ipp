@@ -31,7 +31,7 @@ CONFMAN_DECL group::group(const group_options& options, configuration bootstrap,
       founding_(core_, options.founding_wait),
       disk_(options.raft.election_ticks) {
   metadata_.set_joining(joining_.pending());
-  if (!sole_voter_.waits()) metadata_.set_listed(options_.listed);
+  record_listed();
   writes_.upgrade_if_new(std::min(options.format_if_new, map.reads()));
   formats_.follow(map_.format(), owner_);
   notify_stamp();
@@ -88,7 +88,7 @@ CONFMAN_DECL std::error_code group::receive(message&& m) {
       std::holds_alternative<join_request>(m.body) || std::holds_alternative<join_response>(m.body);
   if (m.term > highest_term && !joins) return errc::bad_command;
   if (auto_join_) auto_join_->heard(m, now_);
-  if (sole_voter_.waits()) sole_voter_.heard(m);
+  if (joins || sole_voter_.waits()) sole_voter_.heard(m);
   if (std::holds_alternative<metadata_notice>(m.body)) return metadata_.receive(std::move(m), now_);
   if (const std::error_code error = metadata_.admit(m, now_)) return error;
   if (core_.members().contains(m.from)) {
@@ -461,7 +461,7 @@ CONFMAN_DECL void group::notice_members() {
     members_at_ = core_.members_at();
     members_term_ = core_.log().term_at(*members_at_);
     owner_.on_members(core_.members());
-    if (core_.members().ids().size() > 1 && !sole_voter_.waits()) metadata_.set_listed(options_.listed);
+    if (core_.members().ids().size() > 1) record_listed();
     metadata_.members_changed(now_);
   }
   metadata_.publish();

@@ -41,13 +41,22 @@ CONFMAN_DECL std::error_code group::receive_join(const message& m) {
   return {};
 }
 
+CONFMAN_DECL void group::record_listed() {
+  if (const auto ids = sole_voter_.record(options_.listed)) metadata_.set_listed(*ids);
+}
+
 CONFMAN_DECL failure group::problem() const {
-  if (core_.leader() && !joining_.pending()) return {};
+  if (core_.leader() && has_joined()) return {};
   if (sole_voter_.waits()) return sole_voter_.explain();
-  if (!auto_join_) return missed_.explain(core_, founding_, now_);
+  if (!auto_join_ && !core_.leader()) return missed_.explain(core_, founding_, now_);
   if (failure refused = joining_.refusal(core_, now_)) return refused;
-  if (!core_.log().last_index()) return auto_join_->explain_wait(now_);
-  if (core_.leader() && joining_.wants_addition(core_))
+  if (auto_join_ && !core_.log().last_index()) return auto_join_->explain_wait(now_);
+  if (core_.leader() && !joining_.wants_addition(core_))
+    return {
+        errc::no_leader,
+        "this member is joining, and does not vote yet. The leader promotes it when it has caught up and a "
+        "majority of the new voters is reachable; wait longer, and stop no other member meanwhile"};
+  if (core_.leader())
     return {errc::no_leader,
             "this member is joining with a new data directory, and is catching up with the "
             "leader, node " +

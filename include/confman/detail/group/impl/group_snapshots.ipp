@@ -52,6 +52,15 @@ CONFMAN_DECL void group_snapshots::rewrite() {
   take();
 }
 
+// One report proves nothing, because the directory may have been listed just before the file was complete.
+CONFMAN_DECL bool group_snapshots::is_missing(const disk_report& report, const std::string& prefix) {
+  const std::optional<version> before = std::exchange(missing_, std::nullopt);
+  if (!newest_ || !report.snapshots || report.snapshots->contains({prefix, newest_->at.index.value()}))
+    return false;
+  if (before != newest_->at) missing_ = newest_->at;
+  return !missing_;
+}
+
 CONFMAN_DECL void group_snapshots::request(cluster_operation& operation) {
   waiting_.push_back({&operation, core_.applied()});
   if (!core_.applied())

@@ -240,7 +240,9 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
 
   void publish() {
     update_status();
-    if (joins_automatically()) base::publish_problem(group_->problem());
+    const bool is_held =
+        group_->awaits_listed_members() || (group_->core().leader() && !group_->has_joined());
+    base::publish_problem(joins_automatically() || is_held ? group_->problem() : failure());
     base::publish_to_control(*group_);
     if (ready_.ready() && std::exchange(members_changed_, false)) compare_members();
   }

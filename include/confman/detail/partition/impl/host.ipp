@@ -83,19 +83,22 @@ CONFMAN_DECL bool host::rewrites_snapshot() const {
   return any;
 }
 
-CONFMAN_DECL void host::follow_disk(const disk_report& report) {
-  if (!groups_->running()) return;
+CONFMAN_DECL bool host::follow_disk(const disk_report& report) {
+  if (!groups_->running()) return false;
+  bool missing = false;
   const std::uint64_t state = state_bytes();
   // The shared log is a few times as large as what its groups need.
   const std::uint64_t share = report.log_budget(state) / (2 * std::max<std::uint64_t>(figures().replicas, 1));
   groups_->for_each([&](hosted_replica& r) {
     r.raft.set_log_budget(std::max({share, r.raft.state_bytes() / 2, small_log_bytes / 64}));
-    if (!report.damaged_snapshot.empty() &&
-        report.damaged_snapshot.starts_with("group-" + std::to_string(r.id.group.value()) + '-'))
-      groups_->busy(r).rewrite_snapshot();
+    missing = r.raft.repair_snapshot(report, file_prefix_of(r.id)) || missing;
+    if (r.raft.rewrites_snapshot()) groups_->busy(r);
     if (report.wants_compaction(state) && r.core().log().floor().index < r.core().applied())
       groups_->busy(r).compact();
+    else if (report.log_is_damaged)
+      groups_->note_base(r);
   });
+  return missing;
 }
 
 CONFMAN_DECL void host::storage_failed(const failure& error) {

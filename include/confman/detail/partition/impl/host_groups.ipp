@@ -89,6 +89,12 @@ CONFMAN_DECL void host_groups::note_commit(const hosted_replica& r) {
     steps_.push_back({replica_write::action::write, r.id, std::move(note)});
 }
 
+CONFMAN_DECL void host_groups::note_base(const hosted_replica& r) {
+  const log_view& log = r.core().log();
+  if (log.floor().index == log.last_index() && !r.core().has_ready(true))
+    steps_.push_back({replica_write::action::write, r.id, {}, log.place_at(log.last_index())});
+}
+
 // The waiting steps come first, because they may create a replica or hold its earlier entries.
 CONFMAN_DECL host_write host_groups::last_write() const {
   if (failed) return {};
@@ -159,6 +165,9 @@ CONFMAN_DECL std::error_code host_groups::deliver(message&& m, bool is_work) {
   hosted_replica* const r = find(route.group);
   if (!r) return errc::unknown_peer;
   if (route.addressee != 0 && route.addressee != replica_route::tag_of(r->core().options().incarnation))
+    return errc::unknown_peer;
+  // An old copy of a directory must not catch up, because its partitions would then lead alone.
+  if (r->raft.awaits_listed_members() && !std::holds_alternative<join_request>(m.body))
     return errc::unknown_peer;
   // The replicas that a recovery has replaced may still have a majority among themselves.
   if (std::min(route.generation, r->id.generation) < r->oldest_generation) return errc::wrong_incarnation;

@@ -75,6 +75,7 @@ CONFMAN_DECL shard_controller::directory_view shard_controller::view_directory()
 // condition names a fixed entry. The map must not be older than the configuration, or than a leader's term.
 CONFMAN_DECL bool shard_controller::follow_map() {
   const raft_core& core = meta_->core();
+  if (meta_->raft.awaits_listed_members()) return false;  // The partitions would elect themselves.
   if (core.applied() < std::max(catch_up_to_, std::min(core.commit(), core.members_at()))) return false;
   if (core.committed_in_term() && meta_->map->applied().term != core.term()) return false;
   const std::optional<map_entry> stored = stored_shard_map(*meta_->map);
