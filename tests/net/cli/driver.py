@@ -11,6 +11,7 @@ import tempfile
 import time
 import traceback
 
+import advice_cases
 import cluster_cases
 import file_cases
 import guard_cases
@@ -62,12 +63,12 @@ def run_file(module, build, directory, wanted):
 def main():
     build, wanted = os.path.abspath(sys.argv[1]), sys.argv[2:]
     directory = tempfile.mkdtemp(prefix="confman-cli-")
-    with concurrent.futures.ThreadPoolExecutor(17) as pool:
+    with concurrent.futures.ThreadPoolExecutor(18) as pool:
         results = pool.map(lambda m: run_file(m, build, directory, wanted),
                            (key_cases, cluster_cases, lock_cases, lease_cases, network_cases, shell_cases,
                             file_cases, layout_cases, setting_cases, rollout_cases, upgrade_cases,
                             partition_cases, host_cases, sync_cases, service_cases, guard_cases,
-                            monitoring_cases))
+                            monitoring_cases, advice_cases))
         passed = [one for some in results for one in some]
     if len(passed) < len(set(wanted)):
         print(f"error: only {len(passed)} of these cases exist: {' '.join(wanted)}")

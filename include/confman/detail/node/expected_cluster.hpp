@@ -162,7 +162,8 @@ std::optional<cluster_record> read_cluster_record(FileSystem& fs, const std::str
       errc::wrong_cluster,
       directory + " belongs to " + (known.empty() ? "another cluster" : "cluster '" + known + "'") +
           ", but this member is configured for cluster '" + expectation.name +
-          "'. Nothing was changed. Correct options.cluster, or choose another directory. If you leave "
+          "'. Nothing was changed. Correct options.cluster. Choose another directory only for a different "
+          "cluster. If you leave "
           "options.cluster empty, the member uses the directory's cluster, regardless of options.members"};
 }
 
@@ -180,7 +181,8 @@ template <file_system FileSystem, class Options>
           options.directory + " belongs to " +
               (record && record->id == found.cluster ? "cluster '" + record->name + "'" : "another cluster") +
               ", but this host is configured for cluster '" + options.cluster.name +
-              "'. Nothing was changed. Correct options.cluster, or choose another directory"};
+              "'. Nothing was changed. Correct options.cluster. Choose another directory only for a "
+              "different cluster"};
 }
 
 // Determines the cluster id and sets it in `options` (node_options). It runs just before the data directory

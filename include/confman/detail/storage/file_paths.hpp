@@ -29,10 +29,6 @@ inline constexpr const char* disk_tools = "dmesg, smartctl";
 inline constexpr std::array<std::string_view, 1> names_of_the_system = {"lost+found"};
 #endif
 
-// This follows the advice to join again, with which a sole voter would start an empty cluster.
-inline constexpr const char* without_majority =
-    ". If the other members have no majority, keep the directory, and restore a backup instead";
-
 // A directory with nothing but such names counts as empty.
 [[nodiscard]] inline bool made_by_the_system(std::string_view name) {
 #if defined(__APPLE__)

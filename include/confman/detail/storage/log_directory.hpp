@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "confman/detail/base/rejoin_advice.hpp"
 #include "confman/detail/storage/log_format.hpp"
 #include "confman/detail/storage/spare_segments.hpp"
 #include "confman/storage/file_system.hpp"
@@ -208,9 +209,8 @@ class log_directory {
             errc::log_damaged,
             path + " (" + std::to_string(bytes.size()) +
                 " bytes) is damaged or is not a confman file. Nothing was changed. If this is the wrong "
-                "directory, choose another directory. If it is the right directory, "
-                "remove the member and let it join again with an empty directory" +
-                without_majority);
+                "directory, choose another directory. If it is the right directory, " +
+                rejoin_advice);
       case log_format::decoded::other_version:
         return failure(errc::format_unsupported,
                        path + " has format version " + std::to_string(version) +
@@ -223,13 +223,12 @@ class log_directory {
   }
 
   [[nodiscard]] failure check_new(const std::vector<std::string>& names) const {
-    for (const std::string& n : names) {
+    for (const std::string& n : names)
       if (log_format::parse_name(segment_prefix, n))
-        return {errc::log_damaged,
-                path_ + " holds the log segment " + n + " but no file '" + log_format::identity_name +
-                    "'. Nothing was changed. Remove the member and let it join again as a new "
-                    "member with an empty directory" +
-                    without_majority};
+        return {errc::log_damaged, path_ + " holds the log segment " + n + " but no file '" +
+                                       log_format::identity_name +
+                                       "'. Nothing was changed. Check the disk, then " + rejoin_advice};
+    for (const std::string& n : names) {
       if (options_.begin_at && n.rfind(log_format::snapshot_prefix, 0) == 0) continue;
       if (options_.group == all_groups && n == log_format::restoring_name) continue;
       if (n != log_format::lock_name && n != log_format::new_identity_name && !detail::made_by_the_system(n))

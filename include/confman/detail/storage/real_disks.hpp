@@ -8,6 +8,7 @@
 #include <string_view>
 #include <thread>
 
+#include "confman/detail/base/rejoin_advice.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {
@@ -35,8 +36,9 @@ inline failure directory_lost(const std::string& directory) {
   return {errc::directory_lost,
           "the data directory " + directory +
               " was removed, renamed or replaced while this process used it, so later writes would be lost "
-              "at a restart. Put the same directory back and restart the member; if the directory is "
-              "permanently lost, remove this member and let it join again with an empty directory"};
+              "at a restart. Put the same directory back (never an older copy) and restart the member. If "
+              "the directory is permanently lost, " +
+              rejoin_advice};
 }
 
 template <class FileSystem>

@@ -162,8 +162,9 @@ class category_t final : public std::error_category {
                "reverted to an earlier state: do not delete any data directory; call last_failure() for "
                "recovery instructions";
       case errc::directory_lost:
-        return "the data directory was removed or replaced while the member used it: restore the directory "
-               "and restart the member, or remove the member and let it join with an empty directory";
+        return "the data directory was removed or replaced while the member used it: put that same directory "
+               "back (never an older copy) and restart the member, or remove the member and let it join with "
+               "an empty directory";
       case errc::key_owned:
         return "the write was not applied, because the key is a lock or an ephemeral key that belongs to a "
                "lease (live_session): only the lease's owner can change it; use another key, or wait until "

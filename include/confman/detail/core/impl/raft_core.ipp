@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "confman/detail/base/rejoin_advice.hpp"
 #include "confman/detail/core/impl/incarnations.ipp"
 #include "confman/detail/core/raft_core.hpp"
 
@@ -72,8 +73,8 @@ CONFMAN_DECL failure check_recovered(const recovered_log& recovered) {
   const std::string gone = "log entries up to " + std::to_string(recovered.base.index.value()) +
                            " were compacted into a snapshot, but ";
   const std::string advice =
-      "; restore the snapshot file. Otherwise remove this member from the cluster, move its directory away, "
-      "and let it join again. If the other members have no majority, restore a backup instead";
+      std::string("; put the same snapshot file back (an older one does not work). Otherwise ") +
+      rejoin_advice;
   if (!recovered.snapshot) return {errc::log_damaged, gone + "no readable snapshot exists" + advice};
   const log_place held{recovered.snapshot->at, recovered.snapshot->hash};
   if (held.at.index < recovered.base.index)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "confman/detail/base/rejoin_advice.hpp"
 #include "confman/detail/partition/shared_log_index.hpp"
 
 namespace confman::detail {
@@ -91,9 +92,8 @@ CONFMAN_DECL failure shared_log_index::unreadable(log_index block, const failure
     return {why.code, where + " has " + why.what +
                           ", which this build can't read. A newer version of confman wrote this block: run "
                           "that version instead"};
-  return {why.code, "log damaged: " + where + ": " + why.what +
-                        ". Check the disk and memory; then remove this host from the cluster, move its "
-                        "directory away, and let the host join again with an empty directory"};
+  return {why.code,
+          "log damaged: " + where + ": " + why.what + ". Check the disk and memory; then " + rejoin_advice};
 }
 
 CONFMAN_DECL failure shared_log_index::replay(const entry& block) {

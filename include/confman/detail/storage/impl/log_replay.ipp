@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "confman/detail/base/rejoin_advice.hpp"
 #include "confman/detail/storage/file_paths.hpp"
 #include "confman/detail/storage/log_replay.hpp"
 
@@ -10,12 +11,9 @@ namespace confman::detail {
 
 CONFMAN_DECL failure log_replay::damage(const std::string& path, std::uint64_t offset,
                                         const std::string& why) {
-  return {errc::log_damaged,
-          "log damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
-              ". Nothing was changed. Check the disk (" + detail::disk_tools +
-              "). Then remove this member from the cluster (confman members remove ID), move its directory "
-              "away, and let it join again as a new member. The new member copies the data from its peers" +
-              without_majority};
+  return {errc::log_damaged, "log damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
+                                 ". Nothing was changed. Check the disk (" + detail::disk_tools + "). Then " +
+                                 rejoin_advice};
 }
 
 CONFMAN_DECL log_replay::log_replay(const log_format::identity& who, const log_format::segment_header& first)

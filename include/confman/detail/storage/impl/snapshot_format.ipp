@@ -3,6 +3,7 @@
 #include <array>
 
 #include "confman/api/core/chain.hpp"
+#include "confman/detail/base/rejoin_advice.hpp"
 #include "confman/detail/core/configuration_log.hpp"
 #include "confman/detail/storage/compression.hpp"
 #include "confman/detail/storage/file_paths.hpp"
@@ -60,13 +61,11 @@ CONFMAN_DECL void content_digest::add(std::string_view bytes) noexcept {
 }
 
 CONFMAN_DECL failure damage(const std::string& path, std::uint64_t offset, const std::string& why) {
-  return {
-      errc::snapshot_damaged,
-      "snapshot damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
-          ". Check the disk (" + confman::detail::disk_tools +
-          "). If this file keeps a member from running, remove the member from the cluster, move the data "
-          "directory away, and let the member join again" +
-          without_majority + ". If this file is a backup, use another copy"};
+  return {errc::snapshot_damaged,
+          "snapshot damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
+              ". Check the disk (" + confman::detail::disk_tools +
+              "). If this file is a backup, use another copy. If it keeps a member from running, " +
+              rejoin_advice};
 }
 
 CONFMAN_DECL result<std::string> encode(const header& head) {
