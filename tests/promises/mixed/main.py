@@ -22,8 +22,8 @@ import readers
 import safe_changes
 from peers import Build, Site
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "net", "faults"))
-from place import place
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "net", "system"))
+from harness import place
 
 # These start with the release. The longest come first.
 UPGRADES = (

@@ -7,7 +7,7 @@ import subprocess
 import sys
 import threading
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "net", "cli"))
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "net", "system"))
 from harness import PATIENCE, Cluster, Wrong, equal, eventually, free_port, next_line, require  # noqa: E402
 
 __all__ = ["Build", "Peer", "Refused", "Site", "Wrong", "equal", "eventually", "lead", "next_line", "require"]

@@ -13,7 +13,7 @@ import sys
 
 from facts import CannotObserve
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "net" / "cli"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "net" / "system"))
 from harness import PATIENCE, Wrong, eventually, free_port  # noqa: E402
 
 FOUNDERS = (1, 2, 3)

@@ -1,207 +1,131 @@
-"""Clusters of confman_cli_host, and the command line as scripts and people at a terminal run it."""
-import contextlib
-import json
+"""A cluster of real processes. Calling it runs the command line against its members."""
+
 import os
-import pty
-import select
 import signal
 import subprocess
-import sys
-import termios
-import time
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
-from ports import free_port  # noqa: E402
-
-PATIENCE = 40  # seconds, for a busy machine
+from .checks import PATIENCE, equal, eventually, require
+from .command_line import Outcome, Terminal
+from .paths import ROOT, built
+from .ports import free_address
+from .process import ENVIRONMENT, Processes, run
 
 
-class Wrong(Exception):
-    """The command line did not do what it must."""
+class Cluster(Processes):
+    """The members run the README's program. An option such as election_ms=500 becomes a CONFMAN_ variable.
 
+    Member i runs on the i-th machine, counted from 1, or on loopback if there are no machines. A subclass
+    runs another program by overriding command().
+    """
 
-def require(condition, *what):
-    if not condition:
-        raise Wrong(" ".join(str(w)[:600] for w in what))
-
-
-def equal(got, wanted):
-    require(got == wanted, repr(got), "instead of", repr(wanted))
-
-
-def eventually(done, what):
-    """The first true value of done()."""
-    deadline = time.monotonic() + PATIENCE
-    while not (value := done()):
-        require(time.monotonic() < deadline, "not in time:", what)
-        time.sleep(0.05)
-    return value
-
-
-class Outcome:
-    def __init__(self, words, code, data, errors):
-        self.words, self.code, self.data = words, code, data
-        self.out, self.err = data.decode(errors="replace"), errors.decode(errors="replace")
-
-    def json(self):
-        equal(self.out.count("\n"), 1)
-        return json.loads(self.data)
-
-    def rows(self):
-        return [line.split() for line in self.out.splitlines()]
-
-    def says(self, *parts):
-        for part in parts:
-            require(part in self.err, self.words, "doesn't say", repr(part), "but", repr(self.err))
-        return self
-
-    def prints(self, *parts):
-        for part in parts:
-            require(part in self.out, self.words, "doesn't print", repr(part), "but", repr(self.out))
-        return self
-
-
-class Terminal:
-    """A program on a pseudo-terminal."""
-
-    def __init__(self, command, environment, directory):
-        self.master, slave = pty.openpty()
-        self.process = subprocess.Popen(["setsid", "--ctty", *command], stdin=slave, stdout=slave,
-                                        stderr=slave,
-                                        env=environment, cwd=directory)
-        self.name = os.ttyname(slave)
-        os.close(slave)
-        self.seen, self.passed = b"", 0
-
-    def read(self):
-        require(select.select([self.master], [], [], PATIENCE)[0], "nothing more after", self.seen[-400:])
-        try:
-            part = os.read(self.master, 65536)
-        except OSError:  # the program has ended
-            part = b""
-        self.seen += part
-        return part
-
-    def expect(self, text):
-        while (at := self.seen.find(text.encode(), self.passed)) < 0:
-            require(self.read(), "ended without", repr(text), "after", self.seen[-400:])
-        self.passed = at + len(text.encode())
-        return self
-
-    def type(self, text):
-        os.write(self.master, text.encode())
-        return self
-
-    @contextlib.contextmanager
-    def output_held(self):
-        """Meanwhile the program waits in each write, as after Ctrl-S."""
-        slave = os.open(self.name, os.O_RDWR | os.O_NOCTTY)
-        try:
-            termios.tcflow(slave, termios.TCOOFF)
-            yield
-        finally:
-            termios.tcflow(slave, termios.TCOON)
-            os.close(slave)
-
-    def end(self, code=0):
-        while self.read():
-            pass
-        os.close(self.master)
-        require(self.process.wait(PATIENCE) == code, "ended with", self.process.returncode, self.seen[-400:])
-        return self.seen
-
-
-class Cluster:
-    def __init__(self, build, directory, nodes=(1, 2, 3), **options):
-        self.build, self.directory, self.options = build, directory, options
-        os.makedirs(directory, exist_ok=True)
-        self.program = os.path.join(build, "tools/confman/confman")
-        self.addresses = {i: f"127.0.0.1:{free_port()}" for i in nodes}
-        self.members, self.started = {}, []
+    def __init__(self, build, directory, nodes=(1, 2, 3), machines=(), **options):
+        super().__init__(directory)
+        self.build, self.options, self.machines = build, options, dict(enumerate(machines, 1))
+        self.nodes = tuple(self.machines or nodes)
+        self.addresses = {
+            i: f"{self.machines[i].name}:7401" if machines else free_address() for i in self.nodes
+        }
+        self.members = {}  # It has the latest Process of each member.
+        self.program = built(build, "confman")
         self.member_prefix, self.prefix = [], []  # These words precede the members and the command line.
-        self.environment = {k: v for k,
-                            v in os.environ.items() if not k.startswith(("CONFMAN_", "SUDO_", "XDG_"))}
-        self.environment.update(CONFMAN_ADDRESS=",".join(self.addresses.values()), CONFMAN_TIMEOUT="30s",
-                                TERM="xterm", HOME=directory, LC_ALL="C.UTF-8",
-                                PATH=os.path.dirname(self.program) + ":" + os.environ["PATH"])
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        for process in self.started:
-            if process.poll() is None:
-                process.kill()
-            process.wait()
+        self.environment = ENVIRONMENT | {
+            "CONFMAN_ADDRESS": ",".join(self.addresses.values()),
+            "CONFMAN_TIMEOUT": "30s",
+            "TERM": "xterm",
+            "HOME": self.directory,
+            "LC_ALL": "C.UTF-8",
+            "PATH": os.path.dirname(self.program) + ":" + os.environ["PATH"],
+        }
 
     def another(self, name, nodes, **options):
-        return Cluster(self.build, self.path(name), nodes, **options)
+        return type(self)(self.build, self.path(name), nodes, **options)
 
-    def path(self, name):
-        return os.path.join(self.directory, name)
+    def make_certificates(self, folder, *who, cluster="shop"):
+        """Makes a CA in the folder, and certificates for these members and roles."""
+        run(ROOT / "tools/make-certificates.sh", self.path(folder), cluster, *map(str, who))
 
-    def file(self, name, content):
-        os.makedirs(os.path.dirname(self.path(name)), exist_ok=True)
-        with open(self.path(name), "wb") as file:
-            file.write(content if isinstance(content, bytes) else content.encode())
-        return name
+    # --- the members
 
-    def make_certificates(self, folder, *who):
-        """Makes a CA of the cluster `shop` in the folder, and certificates for these members and roles."""
-        command = ["tools/make-certificates.sh", self.path(folder), "shop", *who]
-        subprocess.run(command, check=True, capture_output=True, timeout=PATIENCE)
+    def data(self, i):
+        return os.path.join(self.machines[i].home, "data") if self.machines else self.path(f"data{i}")
 
-    def read(self, name):
-        if not os.path.exists(self.path(name)):
-            return b""
-        with open(self.path(name), "rb") as file:
-            return file.read()
+    def command(self, i, **options):
+        listed = [machine.name for machine in self.machines.values()] or self.addresses.values()
+        given = {"members": ",".join(listed), "directory": self.data(i), **options}
+        variables = (f"CONFMAN_{name.upper()}={value}" for name, value in given.items())
+        return [
+            "env",
+            *variables,
+            built(self.build, "billing"),
+            *([] if self.machines else [f"--confman-id={i}"]),
+        ]
 
-    def start(self, *nodes, **options):
+    def start(self, *nodes, flags=(), streams=None, **options):
+        """Starts these members, or all of them, and does not wait."""
         for i in nodes or self.addresses:
-            given = {"self": i, "directory": self.path(f"data{i}"), **self.addresses, **self.options,
-                     **options}
-            self.members[i] = self.host(f"node{i}.log", given)
+            prefix = [*(self.machines[i].prefix if self.machines else []), *self.member_prefix]
+            command = self.command(i, **self.options | options)
+            self.members[i] = self.launch(*prefix, *command, *flags, log=f"node{i}.log", **streams or {})
         return self
 
-    def host(self, output, given, environment=None):
-        """Starts confman_cli_host, which appends what it prints to the file `output`."""
-        with open(self.path(output), "ab") as log:
-            self.started.append(subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", *self.member_prefix,
-                 os.path.join(self.build, "tests/confman_cli_host"), *(f"{k}={v}" for k, v in given.items())],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, env={**os.environ, **(environment or {})}))
-        return self.started[-1]
+    def signal(self, number, *nodes):
+        for i in nodes:
+            self.members[i].send_signal(number)
 
     def kill(self, *nodes):
+        self.signal(signal.SIGKILL, *nodes)
         for i in nodes:
-            self.members[i].send_signal(signal.SIGKILL)
             self.members[i].wait()
 
-    def restart(self, node):
-        self.members[node].terminate()
-        equal(self.members[node].wait(PATIENCE), 0)
-        return self.start(node)
+    def stop(self, i):
+        return self.members[i].stop()
+
+    def restart(self, i):
+        self.stop(i)
+        return self.start(i)
+
+    def running(self, i):
+        return self.members[i].runs()
+
+    def require_running(self, *nodes):
+        for i in nodes or self.nodes:
+            self.members[i].require_running()
+
+    def log_of(self, i, most=1500):
+        """Returns the end of what the member has printed since its last start."""
+        return self.members[i].output()[-most:]
+
+    # --- the command line
 
     def spawn(self, *words, environment=None, **streams):
-        streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE,
-                   **streams}
-        self.started.append(subprocess.Popen([*self.prefix, self.program,
-                                              *(w if isinstance(w, bytes) else str(w) for w in words)],
-                                             cwd=self.directory, bufsize=0,
-                                             env={**self.environment, **(environment or {})}, **streams))
-        return self.started[-1]
+        options = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "cwd": self.directory, "bufsize": 0}
+        variables = self.environment | (environment or {})
+        return self.launch(
+            *self.prefix, self.program, *words, log=os.devnull, environment=variables, **options | streams
+        )
 
     def __call__(self, *words, code=0, stdin=b"", environment=None):
         """Runs the command line, which must end with `code` unless that is None."""
         process = self.spawn(*words, environment=environment, stdin=subprocess.PIPE)
         streams = process.communicate(stdin if isinstance(stdin, bytes) else stdin.encode(), PATIENCE + 20)
         ended = Outcome(words, process.returncode, *streams)
-        require(code in (None, ended.code), words, "ended with", ended.code, "instead of", code, ended.err,
-                ended.out)
+        require(
+            code in (None, ended.code),
+            words,
+            "ended with",
+            ended.code,
+            "instead of",
+            code,
+            ended.err,
+            ended.out,
+        )
         require(ended.code == 0 or ended.err or "--" in words, words, "fails without a word")
-        require(not any(name in ended.err for name in ("client_options", "lock_options", "request_timeout")),
-                words, "names an option of the library:", ended.err)
+        require(
+            not any(name in ended.err for name in ("client_options", "lock_options", "request_timeout")),
+            words,
+            "names an option of the library:",
+            ended.err,
+        )
         return ended
 
     def terminal(self, *words, program=None):
@@ -229,6 +153,19 @@ class Cluster:
         return [i for i in self.addresses if i != leader]
 
 
-def next_line(stream):
-    require(select.select([stream], [], [], PATIENCE)[0], "no further line came")
-    return stream.readline().decode()
+class HostCluster(Cluster):
+    """The members run cli/host.cpp, which has many settings and can host partitions."""
+
+    def words(self, given):
+        return [built(self.build, "confman_cli_host"), *(f"{name}={value}" for name, value in given.items())]
+
+    def command(self, i, **options):
+        return self.words({"self": i, "directory": self.data(i), **self.addresses, **options})
+
+    def host(self, log, given, environment=None):
+        """Starts a process that is not a member."""
+        return self.launch(*self.member_prefix, *self.words(given), log=log, environment=environment)
+
+    def stop(self, i):
+        equal(super().stop(i), 0, "the exit status")
+        return 0

@@ -1,23 +1,41 @@
-"""File systems that lose power, fill up or fail: ext4 images on loop devices. Needs root and a mount
-namespace of its own, which takes the mounts along when it ends."""
+"""File systems that lose power, fill up or fail. They need root."""
+import ctypes
 import errno
 import fcntl
+import functools
 import os
 import struct
-import time
 
-from network import run
+from .checks import Unavailable, until
+from .process import run
 
+CLONE_NEWNS = 0x20000
 EXT4_IOC_SHUTDOWN = 0x8004587D
 NO_LOG_FLUSH = 2  # what the journal had not yet written is lost, as when the power fails
 MIB = 1 << 20
 
 
+@functools.cache
+def private_mounts():
+    """Gives this thread a mount namespace, so that its mounts are invisible to others and end with it."""
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS) != 0:
+        raise Unavailable(f"machines and disks need root with namespaces: {os.strerror(ctypes.get_errno())}")
+    run("mount", "--make-rprivate", "/")
+    run("mount", "--make-rshared", "/")  # Only namespaces that are made from this one are its peers now.
+
+
 class Tmpfs:
     def __init__(self, path, mib):
         self.path = path
-        os.makedirs(path)
+        private_mounts()
+        os.makedirs(path, exist_ok=True)
         run("mount", "-t", "tmpfs", "-o", f"size={mib}m", "tmpfs", path)
+
+    def fill(self):
+        fill(self.path)
+
+    def free(self):
+        os.remove(os.path.join(self.path, "ballast"))
 
     def close(self):
         unmount(self.path)
@@ -28,12 +46,16 @@ class Image:
 
     def __init__(self, path, mounted_at, mib, journal=True):
         self.path, self.mounted_at = path, mounted_at
+        private_mounts()
         with open(path, "wb") as file:
             file.truncate(mib * MIB)
         options = [] if journal else ["-O", "^has_journal"]
-        run("mkfs.ext4", "-q", "-F", "-m", "0", *options, path)
         os.makedirs(mounted_at, exist_ok=True)
-        self.mount()
+        try:
+            run("mkfs.ext4", "-q", "-F", "-m", "0", *options, path)
+            self.mount()
+        except OSError as error:
+            raise Unavailable(f"there is no ext4 on a loop device: {error}") from None
 
     def mount(self):
         run("mount", "-o", "loop", self.path, self.mounted_at)
@@ -57,14 +79,7 @@ class Image:
 
 
 def unmount(path):
-    deadline = time.monotonic() + 10
-    while True:
-        try:
-            return run("umount", path)
-        except OSError:
-            if time.monotonic() > deadline:
-                raise
-            time.sleep(0.02)
+    until(lambda: run("umount", path), str)
 
 
 def fill(directory):
@@ -83,23 +98,3 @@ def fill(directory):
         except OSError:
             pass  # it may be the one that finds out
     return path
-
-
-def cannot_mount():
-    """Why there can be no file systems of our own, or None."""
-    probe = f"/tmp/confman-probe-{os.getpid()}"
-    try:
-        os.makedirs(probe)
-        image = Image(probe + ".img", probe, 16)
-        try:
-            image.power_off()
-        finally:
-            image.close()
-    except OSError as error:
-        return f"no ext4 on a loop device that can be shut down: {error}"
-    finally:
-        if os.path.exists(probe + ".img"):
-            os.unlink(probe + ".img")
-        if os.path.isdir(probe):
-            os.rmdir(probe)
-    return None

@@ -1,118 +1,107 @@
-"""Where the nodes are: each in a network namespace of its own behind a bridge, or all on loopback."""
+"""Machines with their own address, host name, name resolution and disk, on a private network."""
+
+import ctypes
 import os
-import subprocess
-import time
+import shutil
 
-PEER_PORT = 7400
-HTTP_PORT = 8400
+from .checks import Unavailable
+from .disks import Tmpfs, private_mounts
+from .process import Processes, run
 
-
-def run(*command):
-    """A command that must succeed; its output stands in the exception if it doesn't."""
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        raise OSError(f"{' '.join(command)}: {done.stderr.strip() or done.stdout.strip() or done.returncode}")
-    return done.stdout
+CLONE_NEWNET = 0x40000000
+LIBC = ctypes.CDLL(None, use_errno=True)
 
 
-class Loopback:
-    """127.x.y.N: no other run of this kind has the same x and y at the same time. `why` there are no
-    namespaces."""
+class Machine:
+    """A command runs on it if `prefix` comes first. Its data belongs into the folder `home`."""
 
-    def __init__(self, count, why):
-        self.cannot_cut = why
-        number = os.getpid()
-        self.base = f"127.{64 + number // 250 % 128}.{1 + number % 250}"
-        self.hub = self.base + ".254"
-        self.count = count
+    def __init__(self, network, name, disk_mib):
+        number = len(network.machines) + 1
+        self.network, self.name, self.address = network, name, f"10.77.0.{number}"
+        self.home, self.hosts, self.names = network.path(f"disk{number}"), f"hosts{number}", {}
+        os.mkdir(self.home)
+        self.disk = Tmpfs(self.home, disk_mib) if disk_mib else None
+        script = 'hostname "$0" && mount --bind "$1" /etc/hosts && echo booted && exec sleep infinity'
+        # The machine's mounts follow those of the test, so a disk can be replaced later.
+        namespaces = ["unshare", "--net", "--uts", "--mount", "--propagation=slave"]
+        holder = network.launch(
+            *namespaces, "sh", "-c", script, name, network.path(network.file(self.hosts, ""))
+        )
+        holder.wait_for("booted")
+        self.prefix = ["nsenter", f"--target={holder.pid}", "--net", "--uts", "--mount", "--wd", "--"]
+        port = f"link add port{number} type veth peer name eth0 netns {holder.pid}\n"
+        run("ip", "-batch", "-", text=f"{port}link set port{number} master hub up\n")
+        setup = f"link set lo up\naddress add {self.address}/24 dev eth0\nlink set eth0 up\n"
+        run(*self.prefix, "ip", "-batch", "-", text=setup)
 
-    def address(self, node):
-        return f"{self.base}.{node}"
+    def run(self, *command):
+        return run(*self.prefix, *command)
 
-    def prefix(self, _node):
-        """What a command line of this node begins with."""
-        return []
-
-    def heal(self):
-        """Nothing is ever cut here."""
+    def resolve(self, name, address):
+        """Changes a name on this machine only. With None, the name does not resolve here."""
+        self.names[name] = address
+        self.network.publish_names()
 
 
-class Namespaces:
-    """Runs in a network namespace of its own, the hub: a bridge, and behind each port a node's namespace.
-    Frames between nodes cross the bridge, where nftables drops them; those of clients, who live in the hub,
-    are never dropped. Everything ends with the processes that hold the namespaces."""
+class Network(Processes):
+    """Within the `with` block, the test's thread and its new threads and processes are on this network."""
 
-    def __init__(self, count):
-        self.count = count
-        self.hub = "10.77.0.254"
-        self.holders = {}
-        self.is_cut = False
-        run("ip", "link", "set", "lo", "up")
-        run("ip", "link", "add", "hub", "type", "bridge")
-        run("ip", "address", "add", self.hub + "/24", "dev", "hub")
-        run("ip", "link", "set", "hub", "up")
-        for node in range(1, count + 1):
-            self.add(node)
-        self.cannot_cut = cannot_cut()
+    def __enter__(self):
+        if missing := [tool for tool in ("ip", "nsenter") if not shutil.which(tool)]:
+            raise Unavailable(f"machines need {missing} (Debian: iproute2, util-linux)")
+        private_mounts()
+        self.outside = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+        self.machines, self.names = [], {"localhost": "127.0.0.1"}
+        if LIBC.unshare(CLONE_NEWNET) != 0:
+            raise Unavailable(f"there are no network namespaces: {os.strerror(ctypes.get_errno())}")
+        for name, content in ("hosts", ""), ("nsswitch.conf", "hosts: files\n"):
+            run("mount", "--bind", self.path(self.file(name, content)), f"/etc/{name}")
+        hub = "link add hub address 02:00:00:00:00:fe up type bridge\naddress add 10.77.0.254/24 dev hub\n"
+        try:
+            run("ip", "-batch", "-", text="link set lo up\n" + hub)
+        except OSError as error:
+            self.__exit__()
+            raise Unavailable(f"the kernel has no bridges: {error}") from None
+        return self
 
-    def add(self, node):
-        holder = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "sleep", "infinity"],
-                                  stdin=subprocess.DEVNULL)
-        self.holders[node] = holder
-        ours = os.readlink("/proc/self/ns/net")
-        deadline = time.monotonic() + 10
-        while os.readlink(f"/proc/{holder.pid}/ns/net") == ours:
-            if time.monotonic() > deadline:
-                raise OSError("unshare --net did not make a namespace")
-            time.sleep(0.005)
-        port = f"node{node}"
-        run("ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", str(holder.pid))
-        run("ip", "link", "set", port, "master", "hub", "up")
-        inside = self.prefix(node)
-        run(*inside, "ip", "address", "add", self.address(node) + "/24", "dev", "eth0")
-        run(*inside, "ip", "link", "set", "lo", "up")
-        run(*inside, "ip", "link", "set", "eth0", "up")
+    def __exit__(self, *_):
+        super().__exit__()
+        run("umount", "--lazy", "/etc/hosts", "/etc/nsswitch.conf")
+        assert LIBC.setns(self.outside, CLONE_NEWNET) == 0
+        os.close(self.outside)
+        for machine in self.machines:
+            if machine.disk:
+                machine.disk.close()
 
-    def address(self, node):
-        return f"10.77.0.{node}"
+    def machine(self, name, disk_mib=0):
+        """Adds a machine, to which its name then resolves everywhere."""
+        self.machines.append(Machine(self, name, disk_mib))
+        self.resolve(name, self.machines[-1].address)
+        return self.machines[-1]
 
-    def prefix(self, node):
-        return ["nsenter", "--target", str(self.holders[node].pid), "--net", "--"]
+    def resolve(self, name, address):
+        """Changes a name everywhere. With None, the name does not resolve."""
+        self.names[name] = address
+        self.publish_names()
+
+    def publish_names(self):
+        for hosts, own in [("hosts", {}), *((machine.hosts, machine.names) for machine in self.machines)]:
+            text = "".join(f"{address} {name}\n" for name, address in (self.names | own).items() if address)
+            with open(self.path(hosts), "r+") as file:  # Truncating it would hide all names for a moment.
+                file.write(text.ljust(4096, "\n"))
 
     def cut(self, pairs):
-        """From now on what these nodes send is dropped: pairs (from, to). Replaces what was cut before."""
-        rules = "\n".join(f"    ip saddr {self.address(a)} ip daddr {self.address(b)} drop"
-                          for a, b in sorted(pairs))
-        text = ("add table bridge faults\ndelete table bridge faults\ntable bridge faults {\n  chain cut {\n"
-                f"    type filter hook forward priority 0;\n{rules}\n  }}\n}}\n")
-        done = subprocess.run(["nft", "-f", "-"], input=text, text=True, capture_output=True, check=False)
-        if done.returncode != 0:
-            raise OSError("nft: " + done.stderr.strip())
-        self.is_cut = bool(pairs)
+        """Drops the packets of these pairs (sender, receiver) of machines, and of no others."""
+        rules = "".join(f"ip saddr {a.address} ip daddr {b.address} drop\n" for a, b in pairs)
+        chain = "chain cut {\ntype filter hook forward priority 0\n" + rules + "}\n"
+        run(
+            "nft",
+            "-f",
+            "-",
+            text="add table bridge faults\ndelete table bridge faults\ntable bridge faults {\n"
+            + chain
+            + "}\n",
+        )
 
     def heal(self):
-        if self.is_cut:
-            self.cut([])
-
-
-def make(count, why):
-    """Namespaces, if nothing speaks against it: `why`, or what goes wrong with the first one."""
-    if not why:
-        try:
-            return Namespaces(count)
-        except OSError as error:
-            why = f"no network namespaces: {error}"
-    return Loopback(count, why)
-
-
-def cannot_cut():
-    """Why frames can't be dropped here, or None."""
-    text = "table bridge probe {\n  chain cut {\n    type filter hook forward priority 0;\n  }\n}\n"
-    try:
-        done = subprocess.run(["nft", "-f", "-"], input=text, text=True, capture_output=True, check=False)
-    except OSError as error:
-        return f"nft: {error}"
-    if done.returncode != 0:
-        return "nft can't make a chain for bridges: " + done.stderr.strip().partition("\n")[0]
-    run("nft", "delete", "table", "bridge", "probe")
-    return None
+        self.cut([])

@@ -47,5 +47,5 @@ def free_port():
     raise RuntimeError("every reserved port is in use")
 
 
-def free_ports(count):
-    return [free_port() for _ in range(count)]
+def free_address():
+    return f"127.0.0.1:{free_port()}"

@@ -1,78 +1,70 @@
-#!/usr/bin/env python3
-"""A TCP proxy that is slow on demand.
+"""A TCP proxy that can delay, limit, inspect and cut connections."""
 
-  proxy.py LISTEN_HOST:PORT TARGET_HOST:PORT
-
-Each line of its input is JSON and replaces the settings: delay and jitter in seconds, bytes_per_second (0 or
-absent: no limit). They hold for both directions, in order, for what is read from then on. It ends with its
-input.
-"""
-import asyncio
-import json
+import collections
+import contextlib
 import random
-import sys
+import select
+import socket
+import socketserver
+import threading
 import time
 
-settings = {}
 
-
-async def pass_on(reader, writer):
-    """Bytes leave in their order, each piece no earlier than its delay, and no faster than the rate."""
-    pieces = asyncio.Queue(maxsize=64)  # a slow link holds its sender back
-
-    async def take():
-        while data := await reader.read(16384):
-            delay = settings.get("delay", 0) + random.uniform(0, settings.get("jitter", 0))
-            await pieces.put((time.monotonic() + delay, data))
-        await pieces.put((0, b""))
-
-    taker = asyncio.ensure_future(take())
-    try:
-        while True:
-            due, data = await pieces.get()
-            if not data:
-                break
-            await asyncio.sleep(max(0.0, due - time.monotonic()))
-            writer.write(data)
-            await writer.drain()
-            if rate := settings.get("bytes_per_second"):
-                await asyncio.sleep(len(data) / rate)
-            if taker.done() and taker.exception():
-                break
-    finally:
-        taker.cancel()
-        writer.close()
-
-
-async def serve(host, port, target):
-    async def connected(reader, writer):
-        try:
-            target_reader, target_writer = await asyncio.open_connection(*target)
-        except OSError:
-            writer.close()
-            return
-        ways = [asyncio.ensure_future(pass_on(reader, target_writer)),
-                asyncio.ensure_future(pass_on(target_reader, writer))]
-        # The end of one way ends the other: what is on its way is lost, as with a cut connection.
-        await asyncio.wait(ways, return_when=asyncio.FIRST_COMPLETED)
-        for way in ways:
-            way.cancel()
-        await asyncio.gather(*ways, return_exceptions=True)
-
-    server = await asyncio.start_server(connected, host, port)
-    loop = asyncio.get_running_loop()
-    lines = asyncio.StreamReader()
-    await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
-    async with server:
-        while line := await lines.readline():
-            settings.clear()
-            settings.update(json.loads(line))
-
-
-def address(text):
-    host, _, port = text.rpartition(":")
+def endpoint(address):
+    host, _, port = address.rpartition(":")
     return host, int(port)
 
 
-if __name__ == "__main__":
-    asyncio.run(serve(*address(sys.argv[1]), address(sys.argv[2])))
+class Proxy(socketserver.ThreadingTCPServer):
+    """It forwards from its `address` to `target`, until the `with` block ends.
+
+    on_upload(data) sees a caller's bytes before they are forwarded, and may raise OSError to cut the
+    connection. A connection is also cut when blocks(hello) is true for the first bytes of its caller.
+    """
+
+    daemon_threads = allow_reuse_address = True
+    request_queue_size = 128
+
+    def __init__(self, target, address="127.0.0.1:0", on_upload=lambda _: None, blocks=lambda _: False):
+        super().__init__(endpoint(address), None)
+        self.target, self.on_upload, self.blocks = endpoint(target), on_upload, blocks
+        self.address = "{}:{}".format(*self.server_address)
+        self.slow_down()
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+    def slow_down(self, delay=0, jitter=0, bytes_per_second=0):
+        """The times are in seconds, and 0 means no limit. They apply to each direction of a connection."""
+        self.delay, self.jitter, self.bytes_per_second = delay, jitter, bytes_per_second
+
+    def finish_request(self, caller, _):
+        with contextlib.suppress(OSError), socket.create_connection(self.target) as callee:
+            for end in caller, callee:
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            self.forward(caller, callee)
+
+    def forward(self, caller, callee):
+        pending, hello = {caller: collections.deque(), callee: collections.deque()}, b""
+        while True:
+            waits = [max(0, pieces[0][0] - time.monotonic()) for pieces in pending.values() if pieces]
+            sources = [end for end, pieces in pending.items() if len(pieces) < 16]  # The others must wait.
+            for source in select.select(sources, [], [], min(waits, default=None))[0]:
+                data = source.recv(65536)
+                if data and source is caller:
+                    hello = hello or data
+                    self.on_upload(data)
+                if self.blocks(hello):
+                    return
+                pending[source].append((self.due(pending[source], len(data)), data))
+            for source, pieces in pending.items():
+                while pieces and pieces[0][0] <= time.monotonic():
+                    if not (data := pieces.popleft()[1]):
+                        return
+                    (callee if source is caller else caller).sendall(data)
+
+    def due(self, earlier, size):
+        start = time.monotonic() + self.delay + random.uniform(0, self.jitter)
+        return max(start, earlier[-1][0] if earlier else 0) + size / (self.bytes_per_second or float("inf"))
