@@ -17,7 +17,7 @@ import tempfile
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / 'net/cli'))
+sys.path.append(str(Path(__file__).resolve().parents[1] / 'net/system'))
 from compare_data import difference, json_name, same_in_json, stored_difference, without_tags
 from reference_parsers import format_of, read_expected, read_with_all
 
@@ -253,9 +253,9 @@ def argument_parser():
 @contextlib.contextmanager
 def one_member(build):
     """Runs a cluster on loopback, and yields the environment that directs the command line to it."""
-    from harness import Cluster  # Importing it reserves ports.
+    from harness import HostCluster  # Importing it reserves ports.
 
-    with tempfile.TemporaryDirectory() as scratch, Cluster(str(build), scratch, nodes=(1,)) as cluster:
+    with tempfile.TemporaryDirectory() as scratch, HostCluster(build, scratch, nodes=(1,)) as cluster:
         yield cluster.start().environment
 
 

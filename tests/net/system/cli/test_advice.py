@@ -12,7 +12,7 @@ DAMAGE = {
 }
 
 
-def case_a_damaged_member_rejoins_by_the_advice(c):
+def test_a_damaged_member_rejoins_by_the_advice(c):
     with c.another("advice", (1, 2, 3)).start() as s:
         for name, damage in DAMAGE.items():
             s.wait_healthy().put(f"/{name}", "kept")

@@ -9,8 +9,10 @@ import socket
 import subprocess
 import time
 
+import pytest
 from harness import PATIENCE, equal, eventually, free_port, next_line, require
-from waits import until_it_prints, until_it_says
+
+from .waits import until_it_prints, until_it_says
 
 
 def problems(c, check):
@@ -18,7 +20,7 @@ def problems(c, check):
     return " ".join(f["text"] for f in found if f["check"] == check and f["result"] == "problem")
 
 
-def case_status_warns_of_a_port_without_tls(c):
+def test_status_warns_of_a_port_without_tls(c):
     equal(c("status", "--json").json()["warnings"], [])
     with c.another("exposed", (1,)) as exposed:
         exposed.start(listen=exposed.addresses[1].replace("127.0.0.1", "0.0.0.0"))
@@ -28,7 +30,8 @@ def case_status_warns_of_a_port_without_tls(c):
         exposed("check", "--skip", "disk,spare")
 
 
-def case_status_and_check(c):
+@pytest.mark.usual
+def test_status_and_check(c):
     c.put("/a", "1")
     rows = c("status", "-a", c.addresses[c.followers()[0]]).rows()
     equal(rows[0][:7], ["ID", "ADDRESS", "ROLE", "TERM", "REVISION", "LAG", "KEYS"])
@@ -41,7 +44,7 @@ def case_status_and_check(c):
     c("get", "/a", "--cluster", "other", code=2).says("cluster")
 
 
-def case_leader(c):
+def test_leader(c):
     to = c.followers()[0]
     equal(c("leader", to).rows()[1][:2], [str(to), c.addresses[to]])
     require(c("leader", "any", "--json").json()["id"] != to)
@@ -58,7 +61,7 @@ def case_leader(c):
     c.wait_healthy()
 
 
-def case_members(c):
+def test_members(c):
     def change(*words):
         """A new leader takes no change at first."""
         ended = eventually(lambda: (o := c("members", *words, "--json", code=None)).code != 3 and o, words)
@@ -90,7 +93,8 @@ def case_members(c):
     change("remove", 5, "--yes")
 
 
-def case_backup(c):
+@pytest.mark.usual
+def test_backup(c):
     c.put("/blob", os.urandom(3 << 20))
     c.terminal("backup", "shop.backup").expect("backup [").expect("shop.backup: 3.0 MiB").end()
     equal(os.stat(c.path("shop.backup")).st_mode & 0o077, 0)
@@ -115,7 +119,7 @@ def case_backup(c):
     c("erase", "/blob")
 
 
-def case_a_member_that_is_cut_off_gives_no_backup(c):
+def test_a_member_that_is_cut_off_gives_no_backup(c):
     with c.another("pair", [1, 2]).start().wait_healthy("disk,spare") as pair:
         gone = pair.followers()[0]
         eventually(lambda: pair("members", "remove", gone, "--yes", code=None).code != 3, "the removal")
@@ -125,13 +129,13 @@ def case_a_member_that_is_cut_off_gives_no_backup(c):
             require(pair("backup", name, "--json", "-a", pair.addresses[gone]).json()["revision"] >= written)
 
 
-def case_a_leader_without_a_majority_gives_no_backup(c):
+def test_a_leader_without_a_majority_gives_no_backup(c):
     with c.another("alone", [1, 2], election_ms=2000).start().wait_healthy("disk,spare") as pair:
         pair.kill(pair.followers()[0])  # for two seconds the other one still believes that it leads
         until_it_says(pair, ("backup", "b", "--timeout", "1s"), "could miss recent writes", "--stale", code=3)
 
 
-def case_revisions_that_are_not_there(c):
+def test_revisions_that_are_not_there(c):
     written = c.put("/r/a", "1")
     for words in (("get", "/r/a", "--revision"), ("ls", "/r/", "--revision"), ("diff", "/r/"),
                   ("diff", "/r/a", 1), ("rollback", "/r/", "--yes")):
@@ -139,7 +143,7 @@ def case_revisions_that_are_not_there(c):
     c("get", "/r/a", "--revision", written - 1, code=1).says(f"no key /r/a at revision {written - 1}")
 
 
-def case_descriptors_and_owners(c):
+def test_descriptors_and_owners(c):
     c.put("/r/a", "1")
     closed = subprocess.run(["sh", "-c", "confman get /r/a >&-"], env=c.environment, capture_output=True,
                             text=True, timeout=PATIENCE)
@@ -154,7 +158,7 @@ def case_descriptors_and_owners(c):
     equal((now.st_uid, now.st_gid, now.st_mode & 0o777), (*owner, 0o640))
 
 
-def case_a_member_hangs(c):
+def test_a_member_hangs(c):
     hangs = c.wait_healthy().followers()[0]
     c.members[hangs].send_signal(signal.SIGSTOP)
     try:
@@ -163,7 +167,7 @@ def case_a_member_hangs(c):
         c.members[hangs].send_signal(signal.SIGCONT)
 
 
-def case_members_fail(c):
+def test_members_fail(c):
     c.wait_healthy()
     first = c.leader()
     watch = c.spawn("watch", "/f/", "--json", "--count", 2, "-a", c.addresses[first])
@@ -197,7 +201,7 @@ def case_members_fail(c):
     equal(c.value("/f/never"), None)
 
 
-def case_a_watch_reports_an_outage(c):
+def test_a_watch_reports_an_outage(c):
     with c.another("outage", [1]).start() as one:
         one.put("/o/before", "1")
         watch = one.spawn("watch", "/o/", "--count", 1, "--timeout", "2s")
@@ -210,7 +214,7 @@ def case_a_watch_reports_an_outage(c):
         require(b"/o/after" in watch.communicate(timeout=PATIENCE)[0])
 
 
-def case_a_watch_resumes_only_in_its_timeline(c):
+def test_a_watch_resumes_only_in_its_timeline(c):
     with c.another("wiped", [1]).start() as one:
         one.put("/t/a", "1")
         watch = one.spawn("watch", "/t/", "--count", 1, "--json")
@@ -228,7 +232,7 @@ def case_a_watch_resumes_only_in_its_timeline(c):
         equal(one("watch", "/t/", "--after", point, "--count", 1, code=1).out, "")
 
 
-def case_commands_wait_for_the_cluster(c):
+def test_commands_wait_for_the_cluster(c):
     with c.another("late", [1]) as late:
         waiting = [late.spawn(*words) for words in (("put", "/a", "1"), ("status",), ("members",))]
         began = time.monotonic()
@@ -239,7 +243,7 @@ def case_commands_wait_for_the_cluster(c):
         equal([process.wait(PATIENCE) for process in waiting], [0, 0, 0])
 
 
-def case_every_member_was_started_with_join(c):
+def test_every_member_was_started_with_join(c):
     with c.another("joining", [1, 2, 3], election_ms=200).start(join="learner") as joining:
         advice = "If every member was started with `join`"
         require("0 of 0" not in joining("status").prints(advice).out)
@@ -251,7 +255,7 @@ def case_every_member_was_started_with_join(c):
         joining.start(election_ms=500).wait_healthy()
 
 
-def case_without_transactions(c):
+def test_without_transactions(c):
     """The third member has never been there, so that nobody knows what it reads."""
     with c.another("young", [1, 2, 3], majority=1, max_state=20000).start(1, 2) as young:
         eventually(lambda: young("leader", code=None).code == 0, "a leader")
@@ -265,7 +269,7 @@ def case_without_transactions(c):
         require("max_state_bytes" in problems(young, "bounds"))
 
 
-def case_tls(c):
+def test_tls(c):
     if "without TLS" in c("--version").out:
         c("status", "--ca", "a", "--cert", "b", code=2).says("built without TLS")
         return

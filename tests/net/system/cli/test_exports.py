@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""put_values.py BUILD [SEED]: imports a file, puts arbitrary values, and gives the export to real readers.
+"""Imports a file, puts arbitrary values, and gives the export to real readers.
 
 Each reader must get each value as the same text, unless the export has refused its key. Readers of .env and
 INI disagree on some values. For those the export may instead name the key and the reader in a warning.
@@ -10,13 +9,10 @@ import os
 import random
 import re
 import subprocess
-import sys
-import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / 'net/cli'))
-from harness import Cluster, Wrong, equal, require
+import pytest
+from harness import HostCluster, equal, require
 from reference_parsers import PARSERS
 
 PIECES = [
@@ -137,7 +133,11 @@ def check_export(c, directory, values, flags, readers):
     require(not wrong, *wrong)
 
 
-def check_format(c, draw, format_name, dialect, text, readers):
+@pytest.mark.parametrize('format_name, dialect, text, readers', FILES, ids=[f[1] or f[0] for f in FILES])
+def test_values_stay_text(cluster, monkeypatch, options, format_name, dialect, text, readers):
+    c = cluster(kind=HostCluster, nodes=[1]).start().wait_healthy('disk,spare')
+    monkeypatch.chdir(c.directory)
+    draw = random.Random(options.seed if options.thorough else 1)
     flags = ['--format', format_name]
     c(
         'import',
@@ -171,23 +171,3 @@ def check_repeated_php_key(c):
     c.put(key, '["${HOME}/a","${HOME}/b"]')
     c('export', '/list/', '--output', 'out', '--typed', '--format', 'ini')
     equal(php(None), {'k': ['/home/ann/a', '${HOME}/b']})
-
-
-def main():
-    build, seed = os.path.abspath(sys.argv[1]), int(sys.argv[2]) if sys.argv[2:] else 1
-    failed = 0
-    with tempfile.TemporaryDirectory() as directory, Cluster(build, directory, (1,)).start() as c:
-        os.chdir(directory)
-        c.wait_healthy('disk,spare')
-        for file in FILES:
-            try:
-                check_format(c, random.Random(seed), *file)
-            except Wrong as wrong:
-                failed += 1
-                print(f'error: {file[0]} {file[1]}, seed {seed}: {wrong}')
-    print(f'{len(FILES) - failed} passed, {failed} failed')
-    return 1 if failed else 0
-
-
-if __name__ == '__main__':
-    sys.exit(main())

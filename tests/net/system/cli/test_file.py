@@ -6,6 +6,7 @@ import json
 import os
 import tarfile
 
+import pytest
 from harness import equal, require
 
 
@@ -32,7 +33,8 @@ def coded(data):
     return base64.b64encode(data).decode()
 
 
-def case_types_survive_an_export(c):
+@pytest.mark.usual
+def test_types_survive_an_export(c):
     c.file(
         "types.yaml", 'debug: false\nworkers: 4\nshare: 0.25\nrelease: "2.10"\nglob: "[1,2]"\nports: [1, 2]\n'
     )
@@ -56,7 +58,7 @@ def case_types_survive_an_export(c):
     equal(c("export", "/words/", "--format", "yaml").err, "")
 
 
-def case_names_nulls_and_empty_maps_survive(c):
+def test_names_nulls_and_empty_maps_survive(c):
     text = 'notes:\n  example.com/probe: "true"\nlimits: {}\nvolumes:\n  cache:\npaths:\n  /v2/items: shop\n'
     c("import", c.file("names.yaml", text), "/nm/", "--yes")
     equal(values(c, "/nm/"), {"notes/example.com/probe": "true", "paths/%2Fv2%2Fitems": "shop"})
@@ -75,7 +77,7 @@ def case_names_nulls_and_empty_maps_survive(c):
     equal(values(c, "/rare/"), {"m/?what": "x", "k": "value"})
 
 
-def case_null_erases_a_key(c):
+def test_null_erases_a_key(c):
     load(c, "/nu/", {"a": 1, "b": 2, "c": {"d": 3}})
     c.file("null.yaml", "a:\nc: ~\ne: null\n")
     equal(c("import", "null.yaml", "/nu/", "-n").rows(), [["erase", "/nu/a", "1"]])
@@ -85,7 +87,7 @@ def case_null_erases_a_key(c):
     same(typed(c, "/nu/"), {"a": None, "b": 2, "c": {"d": 3}, "e": None})
 
 
-def case_a_value_becomes_a_map_and_back(c):
+def test_a_value_becomes_a_map_and_back(c):
     load(c, "/sh/", {"a": 1, "b": {"c": 2}})
     turned = {"a": {"x": 1}, "b": 2}
     load(c, "/sh/", turned).says("/sh/a is a map", "/sh/b is a value", "confman erase /sh/b/")
@@ -95,7 +97,7 @@ def case_a_value_becomes_a_map_and_back(c):
     load(c, "/sh/", {"a": {}}).says("/sh/a is an empty map", "confman erase /sh/a/")
 
 
-def case_a_file_without_values_does_not_prune(c):
+def test_a_file_without_values_does_not_prune(c):
     load(c, "/em/", {"a": 1})
     for name, text in (
         ("nulls.yaml", "a:\nb:\n"),
@@ -122,7 +124,7 @@ def case_a_file_without_values_does_not_prune(c):
     c("import", "blank.toml", "/em/", "--prune", "--allow-empty", "--yes").prints("erased 1 key")
 
 
-def case_refusals_name_flags_that_work(c):
+def test_refusals_name_flags_that_work(c):
     def refused(name, text, flag):
         said = c("import", c.file(name, text), "/fl/", "-n", code=2).says(name, flag)
         require("option" not in said.err, said.err)
@@ -141,13 +143,13 @@ def case_refusals_name_flags_that_work(c):
     c("export", "/fl/", "--format", "etcd", code=2).says("only for import")
 
 
-def case_one_run_reports_all_problems(c):
+def test_one_run_reports_all_problems(c):
     text = f"{'a' * 600}: 1\nfine: 2\n{'b' * 600}: 3\n"
     said = c("import", c.file("long.yaml", text), "/all/", "-n", code=2)
     said.says("confman: long.yaml:1:", "\nlong.yaml:3:")
 
 
-def case_many_notes_are_brief(c):
+def test_many_notes_are_brief(c):
     load(c, "/many/", {f"k{i}": 1 for i in range(20)})
     maps = {f"k{i}": {"x": 1} for i in range(20)}
     equal(load(c, "/many/", maps, "--dry-run").err.count("note:"), 20)
@@ -155,7 +157,7 @@ def case_many_notes_are_brief(c):
     equal((done.err.count("\n"), len(done.json()["notes"])), (6, 20))
 
 
-def case_line_formats(c):
+def test_line_formats(c):
     c("import", c.file("db.ini", "[server]\nskip-locking\nport=3307\nlog = False\n"), "/ini/", "--yes")
     equal(values(c, "/ini/"), {"server/skip-locking": "", "server/port": "3307", "server/log": "False"})
     c("export", "/ini/", "--typed", "--format", "ini").prints("skip-locking\n")
@@ -166,14 +168,15 @@ def case_line_formats(c):
     c("export", "/hex/", "--typed", "--format", "yaml").prints("rate: 0x10\n", "open: yes\n")
 
 
-def case_gflags(c):
+def test_gflags(c):
     c("import", c.file("graph.flags", "# flags\n--port=9000\n--data_dir=data\n"), "/gf/", "--yes")
     equal(values(c, "/gf/"), {"port": "9000", "data_dir": "data"})
     equal(c("export", "/gf/", "--format", "gflags").out, "--data_dir=data\n--port=9000\n")
     c("import", c.file("graph.conf", "--port=1\n"), "/gf/", "--format", "gflags", "-n").prints("9000 -> 1")
 
 
-def case_moving_in_from_etcd_and_consul(c):
+@pytest.mark.usual
+def test_moving_in_from_etcd_and_consul(c):
     binary = bytes(range(256))
     header = {"cluster_id": 7, "member_id": 8, "revision": 9, "raft_term": 2}
     pairs = ((b"/from-etcd/rate", b"7"), (b"/from-etcd/logo", binary))
@@ -198,7 +201,7 @@ def case_moving_in_from_etcd_and_consul(c):
     equal(load(c, "/piped/", {"key": "a", "value": "b"}).err, "")
 
 
-def case_put_warns_of_a_final_newline(c):
+def test_put_warns_of_a_final_newline(c):
     for words in ((), ("-",), ("--file", "-")):
         c("put", "/nl", *words, stdin="db.example\n").says("ends in a newline", "printf")
         equal(c.value("/nl"), "db.example\n")
@@ -207,7 +210,7 @@ def case_put_warns_of_a_final_newline(c):
     equal(c("put", "/nl", "--file", c.file("line", "a\n")).err + c("put", "/nl", "a\n").err, "")
 
 
-def case_files_of_the_wrong_kind_or_size(c):
+def test_files_of_the_wrong_kind_or_size(c):
     load(c, "/kind/", {"a": 1})
     c("backup", "kind.backup")
     c("import", "kind.backup", "/kind/", code=2).says("is a backup")

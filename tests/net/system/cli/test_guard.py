@@ -3,14 +3,15 @@
 import base64
 import os
 
-from fleets import BILLING, wait_for_fleet
 from harness import equal, require
-from sync_cases import Sync
+
+from .fleets import BILLING, wait_for_fleet
+from .test_sync import Sync
 
 OPTIONS = BILLING
 
 
-def case_a_key_in_place_of_a_path_is_not_printed(c):
+def test_a_key_in_place_of_a_path_is_not_printed(c):
     if "without TLS" in c("--version").out:
         return
     c.make_certificates("pasted", "admin")
@@ -24,7 +25,7 @@ def case_a_key_in_place_of_a_path_is_not_printed(c):
             require(not any(text[at : at + 12] in said for at in range(len(text) - 12)), said)
 
 
-def case_a_purge_covers_rollouts_and_trials(c):
+def test_a_purge_covers_rollouts_and_trials(c):
     wait_for_fleet(c, 3)
     stages = ("--stages", "1,100%", "--bake", "1s")
     c("put", "/billing/timeout", "7s", *stages)
@@ -38,7 +39,7 @@ def case_a_purge_covers_rollouts_and_trials(c):
     require(b"plain" in c.read("purged.backup") and b"sesame" not in c.read("purged.backup"), "the backup")
 
 
-def case_a_link_of_another_user_redirects_no_write(c):
+def test_a_link_of_another_user_redirects_no_write(c):
     if os.getuid() != 0:
         return
 

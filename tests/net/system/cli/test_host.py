@@ -4,9 +4,10 @@ import shutil
 import signal
 import subprocess
 
-from fleets import BILLING, wait_for_fleet
 from harness import PATIENCE, equal, eventually, free_port, next_line, require
-from waits import until_it_prints, until_it_says
+
+from .fleets import BILLING, wait_for_fleet
+from .waits import until_it_prints, until_it_says
 
 OPTIONS = {"partitions": 8}
 
@@ -59,7 +60,7 @@ def read_until(stream, text):
         require(line, "the command has ended without", repr(text))
 
 
-def case_status_of_hosts(c):
+def test_status_of_hosts(c):
     settle(c)
     shown = c("status").prints(
         "partitioned keys: 8 partitions with 3 replicas each; 8 healthy", "config space (--space config): "
@@ -81,7 +82,7 @@ def case_status_of_hosts(c):
     c("hosts", "move", 8, 1, 2, code=2).says("the partitions are 0 to 7")
 
 
-def case_members_and_hosts_point_to_each_other(c):
+def test_members_and_hosts_point_to_each_other(c):
     equal(len(c("members").says("confman hosts").rows()), 4)
     c("members", "remove", 2, "--yes", code=2).says("confman hosts remove 2")
     c("members", "add", 4, "127.0.0.1:1", code=2).says("join")
@@ -94,19 +95,19 @@ def case_members_and_hosts_point_to_each_other(c):
         whole("get", "/a", "--space", "partitioned", code=2).says("not partitioned")
 
 
-def case_a_closed_port(c):
+def test_a_closed_port(c):
     with c.another("closed", [1], partitions=2, closed=1).start() as closed:
         for words in (("get", "/a"), ("status",), ("hosts",)):
             closed(*words, code=5).says("clients")
 
 
-def case_the_config_space_is_nearly_full(c):
+def test_the_config_space_is_nearly_full(c):
     with c.another("small", [1], partitions=2, max_config=64 << 10).start() as small:
         small.wait_healthy("disk,spare").put("/large", "x" * 60_000, "--space", "config")
         eventually(lambda: "max_config_bytes" in problems(small, "bounds"), "the check")
 
 
-def case_backup_of_partitions(c):
+def test_backup_of_partitions(c):
     keys = fill(c)
     c.put("/small", "1", "--space", "config")
     equal(c("backup", "all.backup", "--json").json()["partitions"], 8)
@@ -122,7 +123,7 @@ def case_backup_of_partitions(c):
         equal(restored("get", "/small", "--space", "config").out, "1")
 
 
-def case_replicas_move(c):
+def test_replicas_move(c):
     keys = fill(c)
     c("hosts", "remove", 3, "--yes", code=1).says("--force")
     c("hosts", "drain", 3, code=1).says("Let another host join")
@@ -152,7 +153,7 @@ def case_replicas_move(c):
     equal(c.wait_healthy()("export", "/k/").data, keys)
 
 
-def case_a_host_is_dead(c):
+def test_a_host_is_dead(c):
     watch = c.spawn("watch", "/during", "--count", 1, "-a", c.addresses[3])
     next_line(watch.stderr)
     c.kill(3)
@@ -172,7 +173,7 @@ def case_a_host_is_dead(c):
     c.wait_healthy()
 
 
-def case_only_one_of_two_operators_may_stop_a_host(c):
+def test_only_one_of_two_operators_may_stop_a_host(c):
     settle(c)
     for host in (1, 2, 3):
         c("hosts", "can-stop", host, "--dry-run", "--wait", f"{PATIENCE}s")
@@ -192,7 +193,7 @@ def case_only_one_of_two_operators_may_stop_a_host(c):
         require("confman-stop" not in c(command, "/", *config).prints("/visible").out, command)
 
 
-def case_a_drain_outlasts_an_outage_but_not_a_wipe(c):
+def test_a_drain_outlasts_an_outage_but_not_a_wipe(c):
     with c.another("wiped", [1, 2, 3], partitions=3, replicas=1).start() as w:
         w.wait_healthy("disk,spare").kill(3)
         # The only replica of a partition is down, so the drain cannot finish.
@@ -207,7 +208,7 @@ def case_a_drain_outlasts_an_outage_but_not_a_wipe(c):
         equal(waiting.wait(PATIENCE), 4)
 
 
-def case_a_rollout_is_not_followed_into_a_new_cluster(c):
+def test_a_rollout_is_not_followed_into_a_new_cluster(c):
     with c.another("forgetful", [1], partitions=1, **BILLING).start() as w:
         stages = "--space", "config", "--stages", "100%", "--bake", "1h", "--detach", "--json"
 
@@ -229,7 +230,7 @@ def case_a_rollout_is_not_followed_into_a_new_cluster(c):
         equal((watching.wait(PATIENCE), suspended.wait(PATIENCE)), (4, 4))
 
 
-def case_most_hosts_are_dead(c):
+def test_most_hosts_are_dead(c):
     c.put("/before", "1")
     eventually(lambda: c("get", "/before", "--stale", "-a", c.addresses[1], code=None).out, "the write")
     c.kill(2, 3)
@@ -242,7 +243,7 @@ def case_most_hosts_are_dead(c):
     c.start(2, 3).wait_healthy()
 
 
-def case_recovery_from_lost_hosts(c):
+def test_recovery_from_lost_hosts(c):
     with c.another("five", [1, 2, 3, 4, 5], partitions=5).start().wait_healthy() as five:
         fill(five)
         five("hosts", "recover", 4, 5, "-y", code=1).says("is alive")
@@ -275,7 +276,7 @@ def case_recovery_from_lost_hosts(c):
         equal(five.wait_healthy()("export", "/k/").data, keys)
 
 
-def case_roles_in_a_partitioned_cluster(c):
+def test_roles_in_a_partitioned_cluster(c):
     if "without TLS" in c("--version").out:
         return
     subprocess.run(

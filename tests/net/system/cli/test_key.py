@@ -6,8 +6,10 @@ import os
 import signal
 import socket
 
+import pytest
 from harness import PATIENCE, equal, eventually, next_line, require
-from proxies import behind_proxy
+
+from .proxies import behind_proxy
 
 BINARY = bytes(range(256))
 
@@ -18,7 +20,8 @@ def dump(directory, keys):
     return "".join(json.dumps(line) + "\n" for line in lines)
 
 
-def case_put_and_get(c):
+@pytest.mark.usual
+def test_put_and_get(c):
     for words, value in ((["400 ms"], "400 ms"), ([""], ""), (["[1,2]"], "[1,2]"), (["status"], "status"),
                          (["-5"], "-5"), (["--", "--json"], "--json"), (["--", "-"], "-")):
         equal(c("put", "/p/a", *words).rows()[0][0], "revision")
@@ -36,7 +39,7 @@ def case_put_and_get(c):
         equal(c.spawn("get", "/p/a", stdout=full).wait(PATIENCE), 4)
 
 
-def case_if_revision(c):
+def test_if_revision(c):
     first = c.put("/cas/a", "1", "--if-revision", 0)
     c("put", "/cas/a", "2", "--if-revision", 0, code=1).says(f"is at revision {first}")
     second = c.put("/cas/a", "2", "--if-revision", first)
@@ -47,7 +50,7 @@ def case_if_revision(c):
     c("erase", "/cas/a", "--no-note", code=1).says("there is no key")
 
 
-def case_ls_and_tree(c):
+def test_ls_and_tree(c):
     c("txn", stdin='put /t/a 1\nput /t/b/c "two words"\nput /t/b/d/e 3\nput "/t/x y" 4\nput /t2 5\n')
     equal(c("ls", "/t").out, "/t/a\n/t/b/\n/t/x y\n")
     equal(c("ls", "/t/b/", "-r").out, "/t/b/c\n/t/b/d/e\n")
@@ -60,7 +63,7 @@ def case_ls_and_tree(c):
     c("ls", "/nothing/", code=1)
 
 
-def case_erase_a_directory(c):
+def test_erase_a_directory(c):
     c("txn", stdin="put /e/a 1\nput /e/b/c 2\nput /e2 3\nput /e/b/ 4\n")
     c("erase", "/e", code=1).says("confman erase /e/")
     c("erase", "/e/b/", "--exact")
@@ -75,7 +78,8 @@ def case_erase_a_directory(c):
     equal((c.value("/e/a"), c.value("/e2")), (None, "3"))
 
 
-def case_history_diff_and_rollback(c):
+@pytest.mark.usual
+def test_history_diff_and_rollback(c):
     first = c.put("/h/a", "1")
     good = c.put("/h/b", "b")
     c.put("/h/a", "2", "-m", "ticket 4711", "--actor", "ann")
@@ -104,7 +108,7 @@ def case_history_diff_and_rollback(c):
     c("rollback", "/h/", good).says("nothing to change")
 
 
-def case_diff_while_writes_evict_the_history(c):
+def test_diff_while_writes_evict_the_history(c):
     evicting = False
 
     def write(_):
@@ -125,7 +129,8 @@ def case_diff_while_writes_evict_the_history(c):
         one("diff", "/busy/", first, code=1).says(str(first))
 
 
-def case_watch(c):
+@pytest.mark.usual
+def test_watch(c):
     watch = c.spawn("watch", "/w/", "/other", "--json", "--count", 3)
     require("watching after revision" in next_line(watch.stderr))
     first = c.put("/w/a", "1", "-m", "why")
@@ -149,14 +154,15 @@ def case_watch(c):
         equal(piped.returncode, -signal.SIGPIPE)
 
 
-def case_watch_says_that_it_ends_within_a_transaction(c):
+def test_watch_says_that_it_ends_within_a_transaction(c):
     revision = c("txn", "--json", stdin="put /cut/a 1\nput /cut/b 2\n").json()["revision"]
     watch = "watch", "/cut/", "--after", revision - 1, "--count"
     c(*watch, 1).says(f"resume with --after {revision - 1}@")
     require("resume" not in c(*watch, 2).err)
 
 
-def case_txn(c):
+@pytest.mark.usual
+def test_txn(c):
     revision = c.put("/x/rate", "3")
     text = f'# rates\r\nexpect /x/rate revision {revision}\r\nput /x/rate 5\r\nput /x/raw "\\x00\\xff\\n"\r\n'
     c("txn", c.file("change.txn", text), "--dry-run").prints("expect", "put")
@@ -171,7 +177,7 @@ def case_txn(c):
     equal(c.value("/x/a"), None)
 
 
-def case_export_import_export(c):
+def test_export_import_export(c):
     for key, value in ((b"/odd/", b"the directory"), (b"/odd/a", b""), (b"/odd/a/", b"\r\n"),
                        (b"/odd//b", BINARY),
                        (b"/odd/\xff\n\x1b", "é\u009b\0".encode()), (b"/odd/" + b"k" * 507, b" x ")):
@@ -191,7 +197,7 @@ def case_export_import_export(c):
     equal(c("get", "/new//b").data, BINARY)
 
 
-def case_formats(c):
+def test_formats(c):
     c.file("app.yaml", "rate: 1.10\nname: a b\n")
     equal(c("import", "app.yaml", "/f", "-n").rows(),
           [["add", "/f/name", "a", "b"], ["add", "/f/rate", "1.10"]])
@@ -212,7 +218,7 @@ def case_formats(c):
     c("import", "old.ini", "--encoding", "windows-1252", "-n").prints("é")
 
 
-def case_terminals_get_no_control_characters(c):
+def test_terminals_get_no_control_characters(c):
     evil = "\x1b]0;title\x07\u009b2J\r\u202e"
     revision = c.put("/evil/" + evil, evil)
     for words in (["get", "/evil/" + evil], ["get", "/evil/" + evil, "--json"], ["ls", "/evil/", "-l"],
@@ -224,7 +230,7 @@ def case_terminals_get_no_control_characters(c):
                 words, repr(shown))
 
 
-def case_large_import_with_progress(c):
+def test_large_import_with_progress(c):
     c.file("many.dump", dump("/many/", [(f"/many/{i:05}", "v" * 300) for i in range(5000)]))
     shown = c.terminal("import", "many.dump").expect("4,970 more").expect("add 5,000 keys, in 3 steps")
     shown.type("y\n").expect("writing [###").expect("\r\x1b[Kadded 5,000 keys").end()
@@ -234,7 +240,8 @@ def case_large_import_with_progress(c):
     c("ls", "/many/", code=1)
 
 
-def case_a_value_larger_than_any_transaction(c):
+@pytest.mark.usual
+def test_a_value_larger_than_any_transaction(c):
     value = os.urandom(1 << 20) * 17
     c("put", "/large", stdin=value).says("without actor and comment")
     require(c("get", "/large").data == value)

@@ -3,9 +3,10 @@
 import json
 import subprocess
 
-from file_cases import load, same, typed, values
 from harness import PATIENCE, equal, eventually, next_line, require
-from waits import until_it_prints
+
+from .test_file import load, same, typed, values
+from .waits import until_it_prints
 
 ROOT = "/.confman-layout"
 APP = {"version": "1.10", "limits": {}, "db": {"port": "5432", "password": None}, "tags": {"a.b/c": 1}}
@@ -22,7 +23,7 @@ def alone(c, name, **options):
     return other
 
 
-def case_layouts_are_hidden(c):
+def test_layouts_are_hidden(c):
     with alone(c, "hidden") as h:
         start = h.put("/first", "1")
         watch = h.spawn("watch", "/", "--json", "--count", 4)
@@ -56,7 +57,7 @@ def case_layouts_are_hidden(c):
         equal(records(h, "/"), {})
 
 
-def case_nested_directories_share_layouts(c):
+def test_nested_directories_share_layouts(c):
     load(c, "/n/app/", APP)
     same(typed(c, "/n/"), {"app": APP})
     same(typed(c, "/n/app/db/"), APP["db"])
@@ -73,7 +74,7 @@ def case_nested_directories_share_layouts(c):
     equal(records(c, "/n/app/"), {})
 
 
-def case_only_a_type_changes(c):
+def test_only_a_type_changes(c):
     load(c, "/ot/", {"port": 80})
     c.file("port.json", '{"port": "80"}')
     c("import", "port.json", "/ot/", "-n").says("nothing to change", "types and names differ")
@@ -90,7 +91,7 @@ def case_only_a_type_changes(c):
     equal((typed(c, "/ot/"), records(c, "/ot/")), ({"port": 80}, {}))
 
 
-def case_layouts_follow_later_writes(c):
+def test_layouts_follow_later_writes(c):
     load(c, "/lw/", APP)
     c.put("/lw/version", "1.20")
     c.put("/lw/db/password", "x")
@@ -115,7 +116,7 @@ def case_layouts_follow_later_writes(c):
     equal(records(c, "/lw/"), {})
 
 
-def case_layouts_without_keys(c):
+def test_layouts_without_keys(c):
     load(c, "/nk/", {"a": None, "b": {}})
     same(typed(c, "/nk/"), {"a": None, "b": {}})
     c("export", "/nk/", code=1).says("--typed")
@@ -127,7 +128,7 @@ def case_layouts_without_keys(c):
     c("export", "/nk/volumes/", "--typed", code=1)
 
 
-def case_layouts_do_not_accumulate(c):
+def test_layouts_do_not_accumulate(c):
     load(c, "/jobs/kept/", APP)
     load(c, "/jobs/keyless/", {"a": None})
     for job in range(4):
@@ -136,7 +137,7 @@ def case_layouts_do_not_accumulate(c):
     equal({key.split("/")[3] for key in records(c, "/jobs/")}, {"kept", "keyless", "3"})
 
 
-def case_rollback_restores_types(c):
+def test_rollback_restores_types(c):
     revision = load(c, "/rb/", APP, "--json").json()["revision"]
     load(c, "/rb/", {"version": 2, "gone": None}, "--prune")
     same(typed(c, "/rb/", "--revision", revision), APP)
@@ -146,7 +147,7 @@ def case_rollback_restores_types(c):
     equal((values(c, "/rb/"), records(c, "/rb/")), ({}, {}))
 
 
-def case_rollback_of_one_key_restores_its_type(c):
+def test_rollback_of_one_key_restores_its_type(c):
     revision = load(c, "/rk/", APP, "--json").json()["revision"]
     load(c, "/rk/", {"version": 2, "new": "7", "db": {"port": 1, "password": "x"}})
     c("erase", "/rk/tags/a.b/c")
@@ -160,7 +161,7 @@ def case_rollback_of_one_key_restores_its_type(c):
     same(typed(c, "/rk/")["version"], 2)
 
 
-def case_an_import_without_a_layout(c):
+def test_an_import_without_a_layout(c):
     load(c, "/nl/", APP, "--no-layout")
     equal((values(c, "/nl/")["version"], records(c, "/nl/")), ("1.10", {}))
     load(c, "/nl/", APP)
@@ -168,7 +169,7 @@ def case_an_import_without_a_layout(c):
     equal(records(c, "/nl/"), {})
 
 
-def case_a_typed_dump_carries_types(c):
+def test_a_typed_dump_carries_types(c):
     load(c, "/du/", APP)
     plain = c("export", "/du/").says("add --typed").data
     require(plain.endswith(b'\n{"end":true}\n'), plain)
@@ -187,7 +188,7 @@ def case_a_typed_dump_carries_types(c):
     same(typed(c, "/du/"), APP)
 
 
-def case_a_damaged_layout(c):
+def test_a_damaged_layout(c):
     load(c, "/dm/", APP)
     for damage in (b"", b"\xff\0", b"anchor 9\n{}", b"anchor 0\n[", b'anchor 0\n{"version":2}'):
         c.put(ROOT + "/dm/0", damage)
@@ -198,14 +199,14 @@ def case_a_damaged_layout(c):
     equal(c("export", "/dm/", "--typed").err, "")
 
 
-def case_concurrent_imports_keep_all_types(c):
+def test_concurrent_imports_keep_all_types(c):
     names = [c.file(f"part{i}.json", json.dumps({f"k{i}": str(i)})) for i in range(6)]
     for process in [c.spawn("import", name, "/cc/", "--yes") for name in names]:
         equal((process.communicate(timeout=PATIENCE)[1], process.returncode), (b"", 0))
     same(typed(c, "/cc/"), {f"k{i}": str(i) for i in range(6)})
 
 
-def case_large_layouts(c):
+def test_large_layouts(c):
     for count, steps in ((2048, False), (2500, True)):
         data = {f"key{i}": str(i) for i in range(count)}
         said = load(c, f"/big{count}/", data).out
@@ -222,14 +223,14 @@ def case_large_layouts(c):
         same(typed(small, "/s/"), data)
 
 
-def case_layouts_without_transactions(c):
+def test_layouts_without_transactions(c):
     with c.another("young", [1, 2, 3], majority=1).start(1, 2) as young:
         eventually(lambda: young("leader", code=None).code == 0, "a leader")
         load(young, "/y/", APP).says("one at a time")
         same(typed(young, "/y/"), APP)
 
 
-def case_roles_and_layouts(c):
+def test_roles_and_layouts(c):
     if "without TLS" in c("--version").out:
         return
     make = [

@@ -5,14 +5,15 @@ import os
 import signal
 
 from harness import PATIENCE, equal, eventually, next_line, require
-from lock_cases import hold
+
+from .test_lock import hold
 
 
 def listed(c, prefix):
     return c("leases", prefix, "--json").json()["leases"]
 
 
-def case_announce_lasts_until_a_signal(c):
+def test_announce_lasts_until_a_signal(c):
     first = c.spawn("announce", "/up/a", "10.0.0.7:80", "--json", "--ttl", "20s")
     said = json.loads(next_line(first.stdout))
     entry = c("get", "/up/a", "--json").json()
@@ -32,7 +33,7 @@ def case_announce_lasts_until_a_signal(c):
     equal((second.wait(PATIENCE), c.value("/up/a"), os.path.exists(c.path("ran"))), (0, None, False))
 
 
-def case_announce_lasts_as_long_as_its_command(c):
+def test_announce_lasts_as_long_as_its_command(c):
     equal(c("announce", "/up/b", "here", "--", "sh", "-c", "confman get /up/b; exit 7", code=7).out, "here")
     equal(c.value("/up/b"), None)
     c.put("/up/fixed", "1")
@@ -43,7 +44,7 @@ def case_announce_lasts_as_long_as_its_command(c):
     equal(c("leases", "/up/").says("no lock and no ephemeral key").out, "")
 
 
-def case_announce_without_a_cluster(c):
+def test_announce_without_a_cluster(c):
     with c.another("short", (1,)).start() as short:
         service = short.spawn("announce", "/up/c", "1", "--timeout", "3s", "--ttl", "1m")
         require("announced /up/c" in next_line(service.stderr))
@@ -54,7 +55,7 @@ def case_announce_without_a_cluster(c):
         equal(service.returncode, 0)
 
 
-def case_unlock_revokes_only_the_holder_that_it_names(c):
+def test_unlock_revokes_only_the_holder_that_it_names(c):
     script = "echo $CONFMAN_FENCE; exec sleep 100"
     first, (fence,) = hold(c, "/u/it's", script, "--actor", "ann", "--ttl", "8s")
     waiters = []
@@ -88,7 +89,7 @@ def case_unlock_revokes_only_the_holder_that_it_names(c):
     c("unlock", "/u/it's", "--fence", fence, code=1).says("nobody")
 
 
-def case_leases_survive_a_rolling_restart(c):
+def test_leases_survive_a_rolling_restart(c):
     job, (fence,) = hold(c, "/r/job", "echo $CONFMAN_FENCE; exec sleep 300", "--ttl", "6s")
     service = c.spawn("announce", "/r/up", "1", "--ttl", "6s")
     next_line(service.stderr)
@@ -104,7 +105,7 @@ def case_leases_survive_a_rolling_restart(c):
         equal(process.wait(PATIENCE), code)
 
 
-def case_check_follows_a_ca_rotation(c):
+def test_check_follows_a_ca_rotation(c):
     if "without TLS" in c("--version").out:
         return
     for folder in ("old", "new"):

@@ -3,6 +3,7 @@ import os
 import signal
 import sys
 
+import pytest
 from harness import PATIENCE, equal, eventually, next_line, require
 
 
@@ -20,7 +21,7 @@ def runs(process_id):
         return False
 
 
-def case_lock_runs_the_command(c):
+def test_lock_runs_the_command(c):
     fences = [int(c("lock", "/l", "--", "sh", "-c", "echo $CONFMAN_FENCE; exit 7", code=7).out) for _ in "12"]
     require(0 < fences[0] < fences[1], fences)
     equal(c("lock", "/l", "--", "cat", stdin="passed on").out, "passed on")
@@ -33,7 +34,8 @@ def case_lock_runs_the_command(c):
     c("txn", "guard", code=1)
 
 
-def case_lock_has_one_holder(c):
+@pytest.mark.usual
+def test_lock_has_one_holder(c):
     first, _ = hold(c, "/one/l", "trap 'exit 9' TERM; echo held; while :; do sleep 0.1; done", "--actor",
                     "ann")
     c("lock", "/one/l").prints("ann")
@@ -50,13 +52,13 @@ def case_lock_has_one_holder(c):
     require(os.path.exists(c.path("second")) and not os.path.exists(c.path("ran")))
 
 
-def case_lock_leaves_the_terminal_to_the_command(c):
+def test_lock_leaves_the_terminal_to_the_command(c):
     shown = c.terminal("lock", "/t", "--", "sh", "-c", "echo ready; read x; echo got $x; exec sleep 60")
     shown.expect("ready").type("this\n").expect("got this").type("\x03").end(128 + signal.SIGINT)
     c("lock", "/t", code=1)
 
 
-def case_a_hangup_of_the_terminal_ends_the_command(c):
+def test_a_hangup_of_the_terminal_ends_the_command(c):
     # confman leads the terminal's session, as under `ssh -t`, so the kernel signals no other process.
     for words in ("lock", "/hangup/l"), ("announce", "/hangup/k", "value"):
         shown = c.terminal(*words, "--", "sh", "-c", "(echo running; exec sleep 120); true").expect("running")
@@ -81,7 +83,7 @@ os._exit(count)
 """
 
 
-def case_the_command_gets_a_hangup_once(c):
+def test_the_command_gets_a_hangup_once(c):
     for group in "together", "apart":
         shown = c.terminal("lock", "/once", "--", sys.executable, "-c", COUNT_HANGUPS, group)
         os.close(shown.expect("running").master)
@@ -90,13 +92,13 @@ def case_the_command_gets_a_hangup_once(c):
         equal(shown.process.wait(PATIENCE), 1)
 
 
-def case_the_command_ends_with_confman(c):
+def test_the_command_ends_with_confman(c):
     process, (command,) = hold(c, "/k", "echo $$; exec sleep 60")
     process.kill()
     eventually(lambda: not runs(command), "the command's end")
 
 
-def case_the_descendants_end_with_confman(c):
+def test_the_descendants_end_with_confman(c):
     """confman consists of two processes, and either one may be killed."""
     for key, kills_parent in ("/k1", False), ("/k2", True):
         process, (parent, step) = hold(c, key, "sleep 60 & echo $PPID $!; wait")
@@ -105,7 +107,7 @@ def case_the_descendants_end_with_confman(c):
         process.wait(PATIENCE)
 
 
-def case_the_lock_stays_until_the_descendants_end(c):
+def test_the_lock_stays_until_the_descendants_end(c):
     step = "sh -c 'echo $$; exec sleep 60'"
     for key, script in ("/d1", f"{step}; true"), ("/d2", f"setsid {step}; true"), ("/d3", f"{step} &"):
         process, (descendant,) = hold(c, key, script)
@@ -121,13 +123,13 @@ def case_the_lock_stays_until_the_descendants_end(c):
         c("lock", key, code=1).says("nobody")
 
 
-def case_the_terminal_can_end_a_background_job(c):
+def test_the_terminal_can_end_a_background_job(c):
     shown = c.terminal("lock", "/job", "--", "sh", "-c", "sleep 60 &")
     shown.expect("keeping the lock").type("\x03").end(0)
     c("lock", "/job", code=1).says("nobody")
 
 
-def case_a_daemon_does_not_keep_the_lock(c):
+def test_a_daemon_does_not_keep_the_lock(c):
     process, (daemon,) = hold(c, "/daemon", "setsid sh -c 'echo $$; exec sleep 60' &")
     equal(process.wait(PATIENCE), 0)
     require(runs(daemon))
@@ -135,7 +137,7 @@ def case_a_daemon_does_not_keep_the_lock(c):
     c("lock", "/daemon", code=1).says("nobody")
 
 
-def case_a_lost_lock_ends_the_command(c):
+def test_a_lost_lock_ends_the_command(c):
     polite, _ = hold(c, "/lost1", "trap 'echo told; exit 0' TERM; echo held; sleep 60 & wait", "--ttl", "5s")
     stubborn, ids = hold(c, "/lost2",
                          "trap '' TERM; orphan=$(sleep 60 >&2 & echo $!); echo $$ $orphan; sleep 60",
@@ -149,7 +151,7 @@ def case_a_lost_lock_ends_the_command(c):
     c.start().wait_healthy()
 
 
-def case_the_member_stands_still_during_an_import(c):
+def test_the_member_stands_still_during_an_import(c):
     with c.another("alone", [1]).start().wait_healthy("disk,spare") as alone:
         alone("leader", "any", code=1).says("no other voter")
         alone.file("many.env", "".join(f"k{i}=1\n" for i in range(20000)))

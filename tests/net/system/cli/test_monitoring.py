@@ -6,8 +6,9 @@ import os
 import signal
 import subprocess
 
-from fleets import reader
 from harness import PATIENCE, eventually, require
+
+from .fleets import reader
 
 KINDS = {"members": {}, "hosts": {"partitions": 4}}
 
@@ -66,7 +67,7 @@ def flip_bit(pattern, text):
     require(False, "no file", pattern, "has", text)
 
 
-def case_alerts_fit_each_kind_of_process(c):
+def test_alerts_fit_each_kind_of_process(c):
     for kind in KINDS:
         with started(c, "alerts", kind) as s, reader(s, "r", program="", metrics=s.path("r.metrics")):
             s.wait_healthy()
@@ -77,7 +78,7 @@ def case_alerts_fit_each_kind_of_process(c):
             expect_alerts(s, ("r",), "ConfmanReaderStale")
 
 
-def case_damaged_files_are_reported_and_replaced(c):
+def test_damaged_files_are_reported_and_replaced(c):
     for kind in KINDS:
         with started(c, "damage", kind) as s:
             s.wait_healthy().put("/a", "precious")
@@ -90,7 +91,7 @@ def case_damaged_files_are_reported_and_replaced(c):
             s.start(3).wait_healthy()
 
 
-def case_a_damaged_snapshot_does_not_block_a_backup(c):
+def test_a_damaged_snapshot_does_not_block_a_backup(c):
     with c.another("backup", (1,)).start() as s:
         s.put("/a", "precious")
         s("backup", "first")

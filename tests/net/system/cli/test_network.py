@@ -3,15 +3,14 @@
 import signal
 import subprocess
 
-from harness import PATIENCE, equal, eventually, free_port, require
-from waits import until
+from harness import PATIENCE, Unavailable, equal, eventually, free_port, require, until
 
 IPS = {1: "127.0.0.2", 2: "127.0.0.3", 3: "127.0.0.4"}
 NAMES = "".join(f"{ip} node{i}.test all.test\n" for i, ip in IPS.items())
 
 
 def with_hosts(c, name, hosts):
-    """The words that run a program with an /etc/hosts of its own, or None if that is impossible here."""
+    """The words that run a program with an /etc/hosts of its own."""
     files = c.path(c.file(name, hosts)), c.path(c.file("nsswitch.conf", "hosts: files\n"))
     words = [
         "unshare",
@@ -24,15 +23,12 @@ def with_hosts(c, name, hosts):
     ]
     if subprocess.run([*words, "true"], capture_output=True, timeout=PATIENCE, check=False).returncode == 0:
         return words
-    print("there are no mount namespaces here: names are not checked")
-    return None
+    raise Unavailable("there are no mount namespaces here: names are not checked")
 
 
 def start_named(c):
-    """Starts members that know each other by name. Returns their port, or None."""
+    """Starts members that know each other by name. Returns their port."""
     c.member_prefix = c.prefix = with_hosts(c, "hosts", NAMES)
-    if not c.prefix:
-        return None
     port = free_port()
     c.addresses = {i: f"node{i}.test:{port}" for i in IPS}
     c.environment["CONFMAN_ADDRESS"] = f"all.test:{port}"
@@ -42,10 +38,9 @@ def start_named(c):
     return port
 
 
-def case_a_name_has_several_members_and_one_hangs(c):
+def test_a_name_has_several_members_and_one_hangs(c):
     with c.another("headless", []) as named:
-        if not start_named(named):
-            return
+        start_named(named)
         named.members[1].send_signal(signal.SIGSTOP)
         written = named.put("/a", "1")
         sentence = f"node 1 does not answer at {named.addresses[1]}"
@@ -54,10 +49,9 @@ def case_a_name_has_several_members_and_one_hangs(c):
         require(named("backup", "b", "--json", "--timeout", "2s").json()["revision"] >= written)
 
 
-def case_a_port_forward_reaches_one_member(c):
+def test_a_port_forward_reaches_one_member(c):
     with c.another("forwarded", []) as far:
-        if not (port := start_named(far)):
-            return
+        port = start_named(far)
         leader, (follower, other) = far.leader(), far.followers()
         far.prefix = with_hosts(far, "no-hosts", "")
         for via in leader, follower:

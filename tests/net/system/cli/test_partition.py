@@ -4,8 +4,9 @@ import json
 import signal
 import threading
 
-from fleets import BILLING
 from harness import PATIENCE, equal, eventually, next_line, require
+
+from .fleets import BILLING
 
 OPTIONS = {"partitions": 8, **BILLING}
 CONFIG = "--space", "config"
@@ -19,7 +20,7 @@ def position_in(text):
     return text.split("--after ")[-1].strip().rstrip(")")
 
 
-def case_the_two_spaces_are_separate(c):
+def test_the_two_spaces_are_separate(c):
     written = c("put", "/a", "bulk", "-m", "why", "--json").json()
     equal(written["partition"], partition_of(c, "/a"))
     found = c("get", "/a", "--json").json()
@@ -52,7 +53,7 @@ def case_the_two_spaces_are_separate(c):
     c("erase", "/c/", "-y").prints("erased 1 key in the partitioned space\n")
 
 
-def case_conditions_and_transactions_across_partitions(c):
+def test_conditions_and_transactions_across_partitions(c):
     revision = c.put("/t/a", "1")
     c("put", "/t/a", "2", "--if-revision", revision + 1, code=1).says(f"is at revision {revision}")
     c("put", "/t/a", "2", "--if-revision", revision, "--no-note")
@@ -72,7 +73,7 @@ def case_conditions_and_transactions_across_partitions(c):
     c("erase", "/t/{u}/a", code=1)
 
 
-def case_features_of_the_config_space(c):
+def test_features_of_the_config_space(c):
     c.put("/h/bulk", "1")
     for flags in (
         ("get", "/h/bulk", "--revision", 1),
@@ -101,7 +102,7 @@ def case_features_of_the_config_space(c):
     equal(c("announce", "/up/a", "here", "--", "confman", "get", "/up/a", *CONFIG).out, "here")
 
 
-def case_a_setting_is_not_written_to_the_partitions(c):
+def test_a_setting_is_not_written_to_the_partitions(c):
     c("upgrade", "--yes")
     eventually(lambda: "/billing/timeout" in c("settings").out, "the catalog")
     c("put", "/billing/timeout", "5s", code=1).says("declared as a setting", "(--space config)")
@@ -117,7 +118,7 @@ def case_a_setting_is_not_written_to_the_partitions(c):
     c("erase", "/billing/timeout")
 
 
-def case_a_watch_of_partitions_resumes(c):
+def test_a_watch_of_partitions_resumes(c):
     watch = c.spawn("watch", "/w/", "/single")
     start = position_in(next_line(watch.stderr))
     revision = c.put("/w/first", "1")
@@ -148,7 +149,7 @@ def case_a_watch_of_partitions_resumes(c):
     c("watch", "/w/", "--after", listed, *CONFIG, code=2).says("without --space config")
 
 
-def case_a_watch_resyncs_one_partition(c):
+def test_a_watch_resyncs_one_partition(c):
     before = c("ls", "/w/", "--json").json()["position"]
     c.put("/w/{busy}/kept", "1")
     # A partition's history holds 1 MiB or a share of the option watch_history_bytes.
@@ -163,7 +164,7 @@ def case_a_watch_resyncs_one_partition(c):
     )
 
 
-def case_import_and_export_of_partitioned_keys(c):
+def test_import_and_export_of_partitioned_keys(c):
     text = 'name: "1.10"\nnothing: null\nport: 8080\n'
     c("import", c.file("app.yaml", text), "/app/", "-y").prints("added 2 keys in the partitioned space\n")
     equal(c("export", "/app/", "--typed", "--format", "yaml").out, text)
@@ -193,7 +194,7 @@ def case_import_and_export_of_partitioned_keys(c):
     c("erase", "/many/", "-y").prints("erased 2,500 keys")
 
 
-def case_completion_in_a_partitioned_cluster(c):
+def test_completion_in_a_partitioned_cluster(c):
     c.put("/offer/bulk", "1")
     c.put("/offer/small", "1", *CONFIG)
     for words, offered in (

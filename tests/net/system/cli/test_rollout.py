@@ -2,8 +2,10 @@
 
 import signal
 
-from fleets import BILLING, reader, users, wait_for_anonymous_reader, wait_for_fleet
+import pytest
 from harness import PATIENCE, equal, eventually, next_line, require
+
+from .fleets import BILLING, reader, users, wait_for_anonymous_reader, wait_for_fleet
 
 OPTIONS = BILLING
 QUICK = ("--stages", "1,100%", "--bake", "1s")
@@ -13,7 +15,8 @@ def state(c, rollout):
     return c("rollout", rollout, "--json").json()
 
 
-def case_a_good_value_is_promoted(c):
+@pytest.mark.usual
+def test_a_good_value_is_promoted(c):
     with reader(c, "europe", zone="eu"), reader(c, "anonymous", program=""):
         wait_for_fleet(c, 4)
         wait_for_anonymous_reader(c)
@@ -31,7 +34,7 @@ def case_a_good_value_is_promoted(c):
     wait_for_fleet(c, 3)
 
 
-def case_an_import_is_one_rollout(c):
+def test_an_import_is_one_rollout(c):
     wait_for_fleet(c, 3)
     c.file("app.yaml", "timeout: 3s\nmode: quiet\n")
     c("import", "app.yaml", "/billing/", *QUICK, "--dry-run").prints("/billing/mode")
@@ -41,7 +44,8 @@ def case_an_import_is_one_rollout(c):
         equal(c("get", key, "--json").json()["revision"], done["revision"])
 
 
-def case_a_harmful_value_is_rolled_back(c):
+@pytest.mark.usual
+def test_a_harmful_value_is_rolled_back(c):
     wait_for_fleet(c, 3)
     before = c.value("/billing/mode")
     c("put", "/billing/mode", "bad", "--stages", code=1).says("refused in its trial", "that mode is bad")
@@ -54,7 +58,7 @@ def case_a_harmful_value_is_rolled_back(c):
     eventually(lambda: c("fleet", "--json").json()["unhealthy"] == 0, "the canary recovers")
 
 
-def case_abort_and_promote(c):
+def test_abort_and_promote(c):
     wait_for_fleet(c, 3)
     c.put("/billing/timeout", "1s")
     first = c("put", "/billing/timeout", "2s", "--stages", "--detach", "--json").json()["id"]
@@ -75,7 +79,7 @@ def case_abort_and_promote(c):
     c("put", "/billing/timeout", "5s", "--stages", "--if-revision", 1, code=1)
 
 
-def case_a_write_says_that_it_aborts_a_rollout(c):
+def test_a_write_says_that_it_aborts_a_rollout(c):
     wait_for_fleet(c, 3)
     flags = ("--stages", "--detach", "--json", "--actor", "ann")
     started = c("put", "/billing/timeout", "8s", *flags).json()["id"]
@@ -86,7 +90,7 @@ def case_a_write_says_that_it_aborts_a_rollout(c):
     eventually(lambda: state(c, started)["state"] == "aborted", "the rollout ends")
 
 
-def case_a_revert_does_not_overlook_a_rollout(c):
+def test_a_revert_does_not_overlook_a_rollout(c):
     wait_for_fleet(c, 3)
     c("erase", "/billing/mode", code=None)
     stable = c.put("/billing/timeout", "1s")
@@ -110,7 +114,7 @@ def case_a_revert_does_not_overlook_a_rollout(c):
     eventually(lambda: state(c, started)["state"] == "aborted", "the rollout ends")
 
 
-def case_a_rollout_outlives_its_command(c):
+def test_a_rollout_outlives_its_command(c):
     wait_for_fleet(c, 3)
     command = c.spawn("put", "/billing/timeout", "6s", "--stages", "--bake", "1h")
     rollout = next_line(command.stderr).split()[1]
@@ -121,7 +125,7 @@ def case_a_rollout_outlives_its_command(c):
     c("rollout", "abort", rollout)
 
 
-def case_the_command_outlives_the_leader(c):
+def test_the_command_outlives_the_leader(c):
     with reader(c, "canary", zone="eu"):
         wait_for_fleet(c, 4)
         leader = c.leader()

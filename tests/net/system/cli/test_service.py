@@ -6,8 +6,9 @@ import os
 import signal
 import subprocess
 
-from harness import PATIENCE, equal, eventually, require
-from sync_cases import Sync
+from harness import PATIENCE, Unavailable, equal, eventually, require
+
+from .test_sync import Sync
 
 
 @contextlib.contextmanager
@@ -21,7 +22,7 @@ def closed_pipe():
         os.close(writer)
 
 
-def case_services_outlive_their_logger(c):
+def test_services_outlive_their_logger(c):
     c.put("/log/a", "1")
     with closed_pipe() as streams:
         reload = "sh", "-c", "echo reloading; cp log.json loaded"
@@ -42,7 +43,7 @@ def case_services_outlive_their_logger(c):
         equal(process.wait(PATIENCE), 0)
 
 
-def case_sync_outlives_a_logger_that_hangs(c):
+def test_sync_outlives_a_logger_that_hangs(c):
     c.put("/stuck/a", "1")
     reader, writer = os.pipe()
     with open(reader, "rb"), open(writer, "wb", buffering=0) as log:
@@ -57,7 +58,7 @@ def case_sync_outlives_a_logger_that_hangs(c):
         equal(sync.wait(PATIENCE), 0)
 
 
-def case_sync_ignores_requests_to_reload(c):
+def test_sync_ignores_requests_to_reload(c):
     c.put("/hup/a", "1")
     script = "touch began; until [ -e proceed ]; do sleep 0.02; done"
     sync = Sync(c, "/hup/", "hup.json", "--", "sh", "-c", script)
@@ -76,11 +77,10 @@ def case_sync_ignores_requests_to_reload(c):
         shown.end(0)
 
 
-def case_sync_collects_orphans_in_a_container(c):
+def test_sync_collects_orphans_in_a_container(c):
     prefix = ["unshare", "--map-root-user", "--pid", "--kill-child"]
     if subprocess.run([*prefix, "true"], capture_output=True, timeout=PATIENCE, check=False).returncode != 0:
-        print("there are no PID namespaces here: orphans are not checked")
-        return
+        raise Unavailable("there are no PID namespaces here: orphans are not checked")
     c.put("/init/a", "1")
     # /proc is still that of the test, so the server finds the id that the test sees.
     server = "read id rest < /proc/self/stat; echo $id > server; until [ -e quit ]; do sleep 0.02; done"
@@ -93,7 +93,7 @@ def case_sync_collects_orphans_in_a_container(c):
     sync.process.kill()
 
 
-def case_sync_checks_a_file_with_the_final_permissions(c):
+def test_sync_checks_a_file_with_the_final_permissions(c):
     c.put("/mode/a", "1")
     once = "sync", "/mode/", "mode.json", "--once", "--typed", "--check"
     c(*once, "stat -c mode=%a").says("mode=600", "created mode.json, which only this user can read")
@@ -106,7 +106,7 @@ def case_sync_checks_a_file_with_the_final_permissions(c):
     equal(c(*once, "stat -c %u:%g:%a").err, f"{owner[0]}:{owner[1]}:440\n")
 
 
-def case_mistaken_commands_get_advice(c):
+def test_mistaken_commands_get_advice(c):
     c.put("/advice/a", "1")
     once = "sync", "/advice/", "advice.json", "--once"
     c(*once, "--", "echo one word", code=4).says("without a shell")

@@ -5,9 +5,11 @@ import os
 import signal
 import subprocess
 
-from fleets import BILLING, catalog_file, reader, wait_for_anonymous_reader, wait_for_fleet, wait_for_users
+import pytest
 from harness import PATIENCE, equal, eventually, require
-from proxies import behind_proxy
+
+from .fleets import BILLING, catalog_file, reader, wait_for_anonymous_reader, wait_for_fleet, wait_for_users
+from .proxies import behind_proxy
 
 OPTIONS = BILLING
 
@@ -17,7 +19,7 @@ def problems(c):
     return "\n".join(f"{f['check']}: {f['text']}" for f in found if f["result"] == "problem")
 
 
-def case_settings_are_listed(c):
+def test_settings_are_listed(c):
     wait_for_fleet(c, 3)
     c.put("/billing/timeout", "400ms")
     shown = c("settings", "/billing/").prints("Wait for the bank", "billing 1.0", "check,staged", "(secret)")
@@ -38,7 +40,8 @@ def case_settings_are_listed(c):
     )
 
 
-def case_every_writing_command_is_validated(c):
+@pytest.mark.usual
+def test_every_writing_command_is_validated(c):
     wait_for_fleet(c, 3)
     c.put("/billing/timeout", "400ms")
     c("put", "/billing/timeout", "5oo", code=1).says("refused", "billing 1.0", "--force")
@@ -64,7 +67,7 @@ def case_every_writing_command_is_validated(c):
     equal(c.value("/billing/timeout"), "400ms")
 
 
-def case_a_staged_setting_needs_a_flag(c):
+def test_a_staged_setting_needs_a_flag(c):
     wait_for_fleet(c, 3)
     said = c("put", "/billing/quota", '{"rate": 9}', code=1).says("--stages", "--now")
     require("--force" not in said.err, said.err)
@@ -76,7 +79,7 @@ def case_a_staged_setting_needs_a_flag(c):
     c("erase", "/billing/quota", "--now")
 
 
-def case_the_program_checks_values_in_a_trial(c):
+def test_the_program_checks_values_in_a_trial(c):
     wait_for_fleet(c, 3)
     for flags in ([], ["--dry-run"]):
         c("put", "/billing/mode", "bad", *flags, code=1).says("that mode is bad", "--force")
@@ -89,7 +92,8 @@ def case_the_program_checks_values_in_a_trial(c):
     equal(c("rollout", "--json").json()["rollouts"], [])
 
 
-def case_wait_says_who_uses_the_value(c):
+@pytest.mark.usual
+def test_wait_says_who_uses_the_value(c):
     with (
         reader(c, "plain") as plain,
         reader(c, "fixed", {"BILLING_TIMEOUT": "1s"}),
@@ -119,7 +123,7 @@ def case_wait_says_who_uses_the_value(c):
     wait_for_fleet(c, 3)
 
 
-def case_check_finds_what_was_forced(c):
+def test_check_finds_what_was_forced(c):
     wait_for_fleet(c, 3)
     good = c.put("/billing/timeout", "400ms", "--wait")
     c("put", "/billing/timeout", "5oo", "--force", "--wait", code=1).prints("refuse").says("was written")
@@ -135,7 +139,7 @@ def case_check_finds_what_was_forced(c):
     c.wait_healthy()
 
 
-def case_a_repeated_command_still_waits(c):
+def test_a_repeated_command_still_waits(c):
     wait_for_fleet(c, 3)
     good = c.put("/billing/timeout", "400ms")
     words = ("import", c.file("again.yaml", "timeout: soon\n"), "/billing/", "--yes", "--force", "--wait")
@@ -147,7 +151,7 @@ def case_a_repeated_command_still_waits(c):
         c("rollback", key, revision, "--yes", "--wait").prints("3 processes use it")
 
 
-def case_the_history_of_an_imported_struct(c):
+def test_the_history_of_an_imported_struct(c):
     wait_for_fleet(c, 3)
     for rate in (1, 2):
         fields = c.file("fields.yaml", f"rate: {rate}\nburst: 5\n")
@@ -162,7 +166,7 @@ def case_the_history_of_an_imported_struct(c):
     c("history", "/shipping/", code=1).says("no keys below")
 
 
-def case_a_diff_without_the_in_memory_history(c):
+def test_a_diff_without_the_in_memory_history(c):
     with c.another("forgetful", [1], **BILLING).start() as one:
         eventually(lambda: one("leader", code=None).code == 0, "a leader")
         one("upgrade", "--yes")
@@ -172,7 +176,7 @@ def case_a_diff_without_the_in_memory_history(c):
         one("diff", "/notes/a", first).prints("1 -> 2")
 
 
-def case_a_deployment_that_tightens_a_limit(c):
+def test_a_deployment_that_tightens_a_limit(c):
     wait_for_fleet(c, 3)
     c.put("/billing/timeout", "400ms")
     c.put("/billing/timeout", "5s")
@@ -189,7 +193,7 @@ def case_a_deployment_that_tightens_a_limit(c):
     c.wait_healthy()
 
 
-def case_a_rollback_to_a_revision_that_a_restore_skipped(c):
+def test_a_rollback_to_a_revision_that_a_restore_skipped(c):
     wait_for_fleet(c, 3)
     first = c.put("/billing/timeout", "1s")
     c.put("/billing/timeout", "2s")
@@ -203,7 +207,7 @@ def case_a_rollback_to_a_revision_that_a_restore_skipped(c):
         equal(r.value("/billing/timeout"), "1s")
 
 
-def case_a_large_import_is_rolled_back_by_the_durable_history(c):
+def test_a_large_import_is_rolled_back_by_the_durable_history(c):
     wait_for_fleet(c, 3)
     good = {f"k{i}": "good" for i in range(2100)}
     bad = {f"k{i}": "bad" for i in range(50, 2150)}
@@ -218,7 +222,7 @@ def case_a_large_import_is_rolled_back_by_the_durable_history(c):
         equal(json.loads(large("export", "/t/", "--format", "json").out), good)
 
 
-def case_secrets_stay_out_of_tables_and_plans(c):
+def test_secrets_stay_out_of_tables_and_plans(c):
     wait_for_fleet(c, 3)
     key = "/billing/password"
     first = c.put(key, "old-secret")
@@ -249,7 +253,7 @@ def case_secrets_stay_out_of_tables_and_plans(c):
     c("export", "/billing/").prints("new-secret")
 
 
-def case_a_new_build_is_checked_before_it_runs(c):
+def test_a_new_build_is_checked_before_it_runs(c):
     wait_for_fleet(c, 3)
     new = catalog_file(c, "new.json", settings=2)
     c.put("/billing/timeout", "5s")
@@ -265,7 +269,7 @@ def case_a_new_build_is_checked_before_it_runs(c):
     eventually(lambda: c("put", "/billing/timeout", "5s", "-n", code=None).code == 0, "the catalog is gone")
 
 
-def case_a_resent_forget_does_not_deny_that_the_catalog_existed(c):
+def test_a_resent_forget_does_not_deny_that_the_catalog_existed(c):
     armed = False
 
     def lose_the_answer(data):
@@ -292,7 +296,7 @@ def has_control_request(frames):
     return False
 
 
-def case_a_stale_answer_does_not_refuse_a_command(c):
+def test_a_stale_answer_does_not_refuse_a_command(c):
     """The member learns of a change only after it has answered the command's first requests."""
     skipped, late = 0, ()
 
@@ -317,7 +321,7 @@ def case_a_stale_answer_does_not_refuse_a_command(c):
         one("put", "/billing/timeout", "5oo", "--wait", "--space", "config", code=1).says("refused")
 
 
-def case_a_pipeline_needs_no_cluster(c):
+def test_a_pipeline_needs_no_cluster(c):
     with c.another("nothing", (1,)) as alone:
         build = catalog_file(alone, "build.json")
         alone("settings", "--catalog", build).prints("/billing/timeout", "Wait for the bank")
@@ -335,7 +339,7 @@ def case_a_pipeline_needs_no_cluster(c):
         alone("txn", "--dry-run", stdin="put /a 1\n").says("only the syntax").prints("/a")
 
 
-def case_roles_see_only_their_settings(c):
+def test_roles_see_only_their_settings(c):
     if "without TLS" in c("--version").out:
         return
     who = ("1", "admin", "billing", "reader", "service")
@@ -369,13 +373,13 @@ def case_roles_see_only_their_settings(c):
         )
 
 
-def case_a_trial_without_an_answer(c):
+def test_a_trial_without_an_answer(c):
     wait_for_fleet(c, 3)
     c("put", "/billing/mode", "slow to check", code=3).says("Nothing was changed", "--force")
     equal(c.value("/billing/mode"), None)
 
 
-def case_a_large_value_is_uploaded_once(c):
+def test_a_large_value_is_uploaded_once(c):
     uploaded, size = [], 1 << 20
 
     def uploads_once(*words, name=""):

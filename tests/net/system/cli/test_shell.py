@@ -21,14 +21,14 @@ COMPLETIONS = (("rollb", "rollback"), ("members prom", "members|promote"),
                ("sync /sh\t unique", "sync|/shop/|unique-name.yaml"))
 
 
-def case_help_and_version(c):
+def test_help_and_version(c):
     c("--help").prints(*(f"\n  {name} " for name in COMMANDS), "Exit codes")
     c("members", "add", "-h").prints("Examples:\n  confman members add", "--learner")
     c("--version").prints("confman 0.")
     equal(c(code=2).says("Usage").out, "")
 
 
-def case_mistakes(c):
+def test_mistakes(c):
     c("stauts", code=2).says("Did you mean `status`?")
     c("ls", "--recursiv", code=2).says("Did you mean --recursive?")
     c("get", "billing/rate", code=2).says("did you mean /billing/rate?")
@@ -51,7 +51,7 @@ def case_mistakes(c):
         server.shutdown()
 
 
-def case_flags_win_over_variables(c):
+def test_flags_win_over_variables(c):
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         nowhere = {"CONFMAN_ADDRESS": f"127.0.0.1:{closed.getsockname()[1]}"}
@@ -59,7 +59,7 @@ def case_flags_win_over_variables(c):
         c("-a", c.addresses[2], "ls", environment=nowhere)
 
 
-def case_completion_gives_up(c):
+def test_completion_gives_up(c):
     """Without its own limit it would wait for the hour that the flag allows."""
     with socket.create_server(("127.0.0.1", 0)) as mute:
         offered = c("__complete", "get", "--timeout", "1h", "-a", f"127.0.0.1:{mute.getsockname()[1]}", "/")
@@ -84,19 +84,19 @@ def complete_in(c, shell, *lines):
     require(not os.path.exists(c.path("ran")), "the shell has run a part of a key")
 
 
-def case_completion_in_bash(c):
+def test_completion_in_bash(c):
     complete_in(c, ["bash", "--norc", "--noprofile"])
 
 
-def case_completion_in_zsh(c):
+def test_completion_in_zsh(c):
     complete_in(c, ["zsh", "-f"], "autoload -U compinit; compinit -u -D")
 
 
-def case_completion_in_fish(c):
+def test_completion_in_fish(c):
     complete_in(c, ["fish", "--no-config"])
 
 
-def case_small_files_cannot_expand_without_limit(c):
+def test_small_files_cannot_expand_without_limit(c):
     def tenfold(first, levels):
         lines = (f"a{i + 1}: &a{i + 1} [{f'*a{i},' * 10}]\n" for i in range(levels))
         return f"a0: &a0 {first}\n" + "".join(lines)

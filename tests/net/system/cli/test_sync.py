@@ -8,7 +8,8 @@ import signal
 import stat
 import subprocess
 
-from harness import PATIENCE, equal, eventually, require
+import pytest
+from harness import PATIENCE, Unavailable, equal, eventually, require
 
 RELOAD = "--", "sh", "-c", 'cat "$0" | tr -d " \\n" >> "$0.log"; echo >> "$0.log"'
 BRIEF = "--timeout", "1s"  # An outage is reported after this time.
@@ -68,7 +69,8 @@ def is_running(c, pid_file):
         return False
 
 
-def case_sync_writes_what_export_does(c):
+@pytest.mark.usual
+def test_sync_writes_what_export_does(c):
     c("import", c.file("in.yaml", "port: 80\nname: '1.10'\nnothing: null\n"), "/same/", "-y")
     for name, flags in (
         ("a.yaml", ["--typed"]),
@@ -97,7 +99,7 @@ def case_sync_writes_what_export_does(c):
     equal(hidden_files(c), [])
 
 
-def case_sync_refuses_mistakes(c):
+def test_sync_refuses_mistakes(c):
     c.put("/m/a", "1")
     os.mkfifo(c.path("pipe.json"))
     for words, advice in (
@@ -121,7 +123,7 @@ def case_sync_refuses_mistakes(c):
     equal(json.loads(c.read("m.json")), {})
 
 
-def case_sync_keeps_the_last_good_file(c):
+def test_sync_keeps_the_last_good_file(c):
     c.put("/good/a", "1")
     c.file("check.sh", 'case $1 in *.json) ! grep -q bad "$1" ;; *) exit 9 ;; esac')
     sync = Sync(c, "/good/", "good.json", "--check", "sh check.sh", *RELOAD, "good.json")
@@ -143,7 +145,7 @@ def case_sync_keeps_the_last_good_file(c):
     equal(hidden_files(c), [])
 
 
-def case_sync_looks_after_its_file(c):
+def test_sync_looks_after_its_file(c):
     c.put("/f/a", "1")
     os.chmod(c.path(c.file("real/f.json", "{}")), 0o640)
     owner = (12345, 54321) if os.getuid() == 0 else (os.getuid(), os.getgid())
@@ -167,13 +169,12 @@ def case_sync_looks_after_its_file(c):
     equal((os.path.islink(c.path("link.json")), hidden_files(c, "real")), (True, []))
 
 
-def case_sync_survives_a_full_disk(c):
+def test_sync_survives_a_full_disk(c):
     os.mkdir(c.path("small"))
     mount = 'mount -t tmpfs -o size=64k none "$0" && exec "$@"'
     prefix = ["unshare", "--map-root-user", "--mount", "sh", "-c", mount, c.path("small")]
     if subprocess.run([*prefix, "true"], capture_output=True, timeout=PATIENCE, check=False).returncode != 0:
-        print("there are no mount namespaces here: a full disk is not checked")
-        return
+        raise Unavailable("there are no mount namespaces here: a full disk is not checked")
     c.put("/full/a", "1")
     c.prefix = prefix
     sync = Sync(c, "/full/", "small/a.json", "--", "true")
@@ -189,7 +190,7 @@ def case_sync_survives_a_full_disk(c):
     sync.stop()
 
 
-def case_sync_never_loses_a_reload(c):
+def test_sync_never_loses_a_reload(c):
     c.put("/owed/a", "one")
     once = "sync", "/owed/", "owed.json", "--once"
     c(*once, "--", "no-such-program", code=4).says("can't run no-such-program", "status 127")
@@ -220,7 +221,7 @@ def case_sync_never_loses_a_reload(c):
     equal(hidden_files(c), [])
 
 
-def case_sync_runs_one_command_at_a_time(c):
+def test_sync_runs_one_command_at_a_time(c):
     c.put("/one/a", "0")
     script = "mkdir busy; until [ -e go ]; do sleep 0.02; done; rmdir busy"
     sync = Sync(c, "/one/", "one.json", "--", "sh", "-ec", script)
@@ -232,7 +233,7 @@ def case_sync_runs_one_command_at_a_time(c):
     sync.has_done("written", "reloaded", "written", "reloaded").shows({"a": "3"}).stop()
 
 
-def case_sync_leaves_a_started_server_running(c):
+def test_sync_leaves_a_started_server_running(c):
     c.put("/server/a", "1")
     c(
         "sync",
@@ -266,7 +267,7 @@ def check_whole_transactions(c, *flags):
     equal(seen, sorted(seen, key=min))
 
 
-def case_sync_shows_whole_transactions(c):
+def test_sync_shows_whole_transactions(c):
     check_whole_transactions(c)
     with c.another("partitioned", [1], partitions=4).start() as p:
         p.wait_healthy("disk,spare")
@@ -285,7 +286,7 @@ def case_sync_shows_whole_transactions(c):
         sync.shows({"new": "1"}).stop()
 
 
-def case_sync_outlasts_outages_wipes_and_restores(c):
+def test_sync_outlasts_outages_wipes_and_restores(c):
     with c.another("outage", [1]) as one:
         one.file("o.json", '{"a": "old"}')
         # A signal must not wait for the hour.
@@ -317,7 +318,7 @@ def case_sync_outlasts_outages_wipes_and_restores(c):
         require((True, True) not in itertools.pairwise(outages), "an outage is told twice:", sync.errors())
 
 
-def case_sync_follows_the_members(c):
+def test_sync_follows_the_members(c):
     with c.another("moving", [1, 2]).start() as old, c.another("moved", [3], join="learner") as new:
         old.wait_healthy("disk,spare").put("/mv/a", "1")
         sync = Sync(old, "/mv/", "mv.json").shows({"a": "1"})
@@ -349,7 +350,7 @@ def case_sync_follows_the_members(c):
         sync.shows({"a": "3"}).stop()
 
 
-def case_sync_ignores_a_member_that_lags(c):
+def test_sync_ignores_a_member_that_lags(c):
     c.put("/lag/a", "1")
     sync = Sync(c, "/lag/", "lag.json").shows({"a": "1"})
     lagging = c.leader()
@@ -364,7 +365,7 @@ def case_sync_ignores_a_member_that_lags(c):
     sync.has_done("unchanged").shows({"a": "2"}).stop()
 
 
-def case_sync_with_roles_and_renewed_certificates(c):
+def test_sync_with_roles_and_renewed_certificates(c):
     if "without TLS" in c("--version").out:
         return
     for folder in ("old", "new"):

@@ -2,13 +2,14 @@
 
 import json
 
-from fleets import catalog_file, reader, wait_for_fleet
 from harness import equal, eventually, require
+
+from .fleets import catalog_file, reader, wait_for_fleet
 
 OPTIONS = {"settings": 1}
 
 
-def case_new_flags_fail_before_an_upgrade(c):
+def test_new_flags_fail_before_an_upgrade(c):
     for words in (
         ["put", "/new/a", "1", "--wait"],
         ["put", "/new/a", "1", "--stages"],
@@ -25,7 +26,7 @@ def case_new_flags_fail_before_an_upgrade(c):
     c("put", "/new/b", "1", "--force", "--now")
 
 
-def case_check_finds_a_refusal_without_a_catalog(c):
+def test_check_finds_a_refusal_without_a_catalog(c):
     c("put", "/billing/timeout", "5000")
     eventually(lambda: "has refused the stored value of 1 setting" in c("status").out, "the refusal")
     c("check", "--skip", "disk", code=1).prints("values", "has refused")
@@ -33,7 +34,7 @@ def case_check_finds_a_refusal_without_a_catalog(c):
     c.wait_healthy()
 
 
-def case_upgrade_makes_history_durable(c):
+def test_upgrade_makes_history_durable(c):
     with c.another("durable", (1,)) as one:
         one.start().wait_healthy("disk,spare")
         first = one.put("/a/rate", "1")
@@ -70,7 +71,7 @@ def case_upgrade_makes_history_durable(c):
         require(one("rollback", "/a/rate", first, "--yes", code=1).err)
 
 
-def case_a_restarted_member_and_a_former_secret(c):
+def test_a_restarted_member_and_a_former_secret(c):
     key = "/billing/password"
     with c.another("former", (1,)) as one:
         one.start().wait_healthy("disk,spare")
@@ -101,7 +102,7 @@ def case_a_restarted_member_and_a_former_secret(c):
         one("history", "/billing/").prints("new-value")
 
 
-def case_check_finds_a_held_rollout_and_too_many_catalogs(c):
+def test_check_finds_a_held_rollout_and_too_many_catalogs(c):
     def finds(name, text):
         found = one("check", "--skip", "disk,spare", "--json", code=None).json()["checks"]
         return any(f["check"] == name and f["result"] == "problem" and text in f["text"] for f in found)

@@ -1,21 +1,6 @@
 """Waits for what a command shows, if a busy machine can make it show something else at first."""
 
-import time
-
-from harness import PATIENCE, Wrong
-
-
-def until(run, judge):
-    """Returns judge(run()) once it raises nothing. A failure of run() itself ends the wait."""
-    deadline = time.monotonic() + PATIENCE
-    while True:
-        outcome = run()
-        try:
-            return judge(outcome)
-        except Wrong:
-            if time.monotonic() >= deadline:
-                raise
-        time.sleep(0.05)
+from harness import until
 
 
 def until_it_prints(c, words, *parts, code=0):
