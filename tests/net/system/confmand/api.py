@@ -5,42 +5,17 @@ import http.client
 import json
 import os
 import re
-import signal
 import socket
 import subprocess
 import time
+
+from harness import DaemonCluster, built, equal, eventually, free_address, free_port, require
 
 NODES = (1, 2, 3)
 GUESTS = (4, 5)  # ids of members that join later
 MAX_VALUE_BYTES = (3 << 20) + 17  # more than one entry of the log, more than stands in JSON
 MAX_WATCHES = 4
 VERSION = re.compile(r"\d+:\d+")
-
-
-class Wrong(Exception):
-    """An answer is not what it must be."""
-
-
-def require(condition, *what):
-    if not condition:
-        raise Wrong(" ".join(str(w) for w in what))
-
-
-def equal(got, wanted, what):
-    require(got == wanted, f"{what}: {str(got)[:300]!r} instead of {str(wanted)[:300]!r}")
-
-
-def eventually(done, what, seconds=20):
-    """The first true value of done(), which may fail to connect meanwhile."""
-    deadline = time.monotonic() + seconds
-    while True:
-        try:
-            if value := done():
-                return value
-        except OSError:
-            pass
-        require(time.monotonic() < deadline, "not within", seconds, "s:", what)
-        time.sleep(0.02)
 
 
 def in_parallel(functions):
@@ -149,39 +124,27 @@ class Events:
         self.connection.close()
 
 
-class Cluster:
-    def __init__(self, confmand, ports, directory):
-        self.confmand, self.directory = confmand, directory
-        half = len(ports) // 2
-        self.peers = dict(zip(NODES + GUESTS, ports[:half]))
-        self.http = dict(zip(NODES + GUESTS, ports[half:]))
-        self.processes = {}
+class ApiCluster(DaemonCluster):
+    def __init__(self, build, directory):
+        super().__init__(build, directory, NODES)
+        self.addresses |= {i: free_address() for i in GUESTS}
+        self.http |= {i: free_port() for i in GUESTS}
+        self.peers = {i: int(address.split(":")[1]) for i, address in self.addresses.items()}
         self.lone = 0
 
-    @staticmethod
-    def addresses(ports):
-        return ",".join(f"{i}=127.0.0.1:{port}" for i, port in ports.items())
-
-    def command(self, i, *flags, members=NODES, cluster="http-test", directory=None):
-        """The command line of node i."""
-        peers = {n: self.peers[n] for n in members}
-        times = ("--request-timeout-ms", "1200", "--election-ms", "800")  # calm on busy machines
+    def command(self, i, members=NODES, redirects=True, **options):
+        given = {"request_timeout_ms": 1200, "election_ms": 800}  # calm on busy machines
         if len(members) == 1:  # it starts sooner, and nobody can depose it
-            times = ("--request-timeout-ms", "20000", "--election-ms", "200")
-        return ["setpriv", "--pdeathsig", "KILL", self.confmand, "--id", str(i),
-                "--members", self.addresses(peers), "--http", f"127.0.0.1:{self.http[i]}",
-                "--directory", os.path.join(self.directory, directory or str(i)), "--cluster", cluster,
-                "--max-value-bytes", str(MAX_VALUE_BYTES), "--max-watches", str(MAX_WATCHES),
-                *times, *flags]
-
-    def start(self, i, *flags, redirects=True, **where):
-        command = self.command(i, *flags, **where)
+            given = {"request_timeout_ms": 20000, "election_ms": 200}
+        given |= {"cluster": "http-test", "max_value_bytes": MAX_VALUE_BYTES, "max_watches": MAX_WATCHES}
         if redirects:
-            command += ["--http-peers", self.addresses(self.http)]
+            given["http_peers"] = ",".join(f"{n}={self.http_address(n)}" for n in self.http)
         if i == NODES[0]:
-            command += ["--backup-dir", self.backups()]
-        with open(os.path.join(self.directory, f"node{i}.log"), "ab") as log:
-            self.processes[i] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            given["backup_dir"] = self.backups()
+        return super().command(i, members, **given | options)
+
+    def start_with(self, i, *flags, **options):
+        self.start(i, flags=flags, **options)
 
     @contextlib.contextmanager
     def alone(self, *flags, i=GUESTS[1]):
@@ -190,7 +153,7 @@ class Cluster:
         where = {"members": (i,), "cluster": "alone", "directory": f"alone-{self.lone}-{i}"}
 
         def start(*more):
-            self.start(i, *flags, *more, redirects=False, **where)
+            self.start_with(i, *flags, *more, redirects=False, **where)
             self.wait_ready(i)
         try:
             start()
@@ -202,10 +165,8 @@ class Cluster:
     @contextlib.contextmanager
     def shop(self, i):
         """A reader of node i that has settings (shop.cpp). That of node 3 takes one from its environment."""
-        program = os.path.join(os.path.dirname(self.confmand), "confmand_test_shop")
-        with subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", program, f"127.0.0.1:{self.peers[i]}", f"host-{i}"],
-                stdin=subprocess.PIPE, env=os.environ | ({"SHOP_BANNER": "Hi"} if i == 3 else {})) as shop:
+        with self.launch(built(self.build, "confmand_test_shop"), self.addresses[i], f"host-{i}",
+                         stdin=subprocess.PIPE, environment={"SHOP_BANNER": "Hi"} if i == 3 else {}) as shop:
             try:
                 yield shop
             finally:  # An orderly stop keeps it from counting as lost in later cases.
@@ -243,7 +204,7 @@ class Cluster:
         with open(self.confmand, "rb") as program:
             if b"__sanitizer_" in program.read():
                 return 0
-        with open(f"/proc/{self.processes[i].pid}/statm", encoding="ascii") as sizes:
+        with open(f"/proc/{self.members[i].pid}/statm", encoding="ascii") as sizes:
             return int(sizes.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
     def backups(self):
@@ -253,36 +214,16 @@ class Cluster:
 
     def refused(self, i, *flags, **where):
         """What confmand says that does not start."""
-        ended = subprocess.run(self.command(i, *flags, **where), stdin=subprocess.DEVNULL, timeout=20,
-                               capture_output=True, text=True, check=False)
-        equal(ended.returncode, 2, f"the exit status of a start that is refused ({ended.stderr})")
-        return ended.stderr
+        ended = self.launch(*self.command(i, redirects=False, **where), *flags, stdout=subprocess.DEVNULL)
+        equal(ended.wait(20), 2, f"the exit status of a start that is refused ({ended.output()})")
+        return ended.output()
 
     def wait_ready(self, *nodes):
         for i in nodes or NODES:
             def ready(i=i):
-                require(self.processes[i].poll() is None, f"node {i} ended:", self.log_of(i))
+                self.require_running(i)
                 return self.ask(i, "GET", "/readyz").status == 200
             eventually(ready, f"node {i} is ready")
-
-    def log_of(self, i, most=1500):
-        with open(os.path.join(self.directory, f"node{i}.log"), encoding="utf-8", errors="replace") as log:
-            return log.read()[-most:]
-
-    def kill(self, i):
-        self.processes[i].send_signal(signal.SIGKILL)
-        self.processes[i].wait()
-
-    def stop(self, i):
-        """Asks the process to end; returns its exit status."""
-        self.processes[i].terminate()
-        return self.processes[i].wait(15)
-
-    def close(self):
-        for process in self.processes.values():
-            if process.poll() is None:
-                process.kill()
-            process.wait()
 
     def ask(self, i, method, target, body=None, **headers):
         """One request on a connection of its own ('_' in the names of headers stands for '-')."""
@@ -309,7 +250,7 @@ class Cluster:
     def leader(self):
         """As every running node sees it."""
         def agreed():
-            running = [i for i in NODES if self.processes[i].poll() is None]
+            running = [i for i in NODES if self.running(i)]
             seen = {self.ask(i, "GET", "/v1/status").json()["leader"] for i in running}
             return len(seen) == 1 and seen.pop()
         return eventually(agreed, "all nodes know the same leader")

@@ -1,14 +1,8 @@
 """Cases about the cluster itself: sessions, large values, snapshots, backups, members, leadership."""
 import os
 
-from cluster import MAX_VALUE_BYTES, NODES, equal, eventually, require
-
-CASES = []
-
-
-def case(function):
-    CASES.append(function)
-    return function
+from harness import equal, eventually, require
+from .api import MAX_VALUE_BYTES, NODES
 
 
 def open_session(c, i, time_to_live=60000):
@@ -19,8 +13,7 @@ def open_session(c, i, time_to_live=60000):
     return said["session"]
 
 
-@case
-def a_repeated_write_gets_the_first_answer(c):
+def test_a_repeated_write_gets_the_first_answer(c):
     session = open_session(c, 2)
     key = "/v1/kv/once/a"
     first = c.ask(1, "PUT", key, b"one", Idempotency_Key=f"{session}-1").expect(201)
@@ -46,8 +39,7 @@ def a_repeated_write_gets_the_first_answer(c):
     c.ask(1, "DELETE", f"/v1/sessions/{session}").expect(200)
 
 
-@case
-def an_idempotency_key_that_is_used_for_another_request_is_refused(c):
+def test_an_idempotency_key_that_is_used_for_another_request_is_refused(c):
     session = open_session(c, 1)
     key, other = "/v1/kv/reused/a", "/v1/kv/reused/b"
 
@@ -71,8 +63,7 @@ def an_idempotency_key_that_is_used_for_another_request_is_refused(c):
     equal(c.ask(1, "GET", "/v1/kv?prefix=/reused/&consistency=linearizable").json()["count"], 0, "keys")
 
 
-@case
-def without_a_history_a_member_remembers_the_requests_that_it_has_seen(c):
+def test_without_a_history_a_member_remembers_the_requests_that_it_has_seen(c):
     with c.alone("--history-bytes", "0", "--keep-format"):
         once = {"Idempotency_Key": f"{open_session(c, 5)}-1"}
         first = c.ask(5, "PUT", "/v1/kv/a", b"one", **once).expect(201).json()
@@ -82,8 +73,7 @@ def without_a_history_a_member_remembers_the_requests_that_it_has_seen(c):
         c.ask(5, "GET", "/v1/history/a").expect_problem(410, "compacted")
 
 
-@case
-def a_session_ends(c):
+def test_a_session_ends(c):
     session = open_session(c, 1)
     equal(c.ask(2, "POST", f"/v1/sessions/{session}").expect(200).json(), {"session": session, "open": True},
           "a session kept alive")
@@ -101,8 +91,7 @@ def a_session_ends(c):
     eventually(expired, "a session of 1 ms has ended")
 
 
-@case
-def idempotency_keys_that_are_not_understood_are_refused(c):
+def test_idempotency_keys_that_are_not_understood_are_refused(c):
     for header in ("1", "1-", "-1", "1-0", "0-1", "1-2-3", "1-2-1-1", "a-1", "1-2x", "1 - 2"):
         answer = c.ask(1, "PUT", "/v1/kv/once/c", b"x", Idempotency_Key=header)
         said = answer.expect_problem(400, "bad_request")
@@ -114,8 +103,7 @@ def idempotency_keys_that_are_not_understood_are_refused(c):
     c.ask(1, "GET", "/v1/kv/once/c?consistency=linearizable").expect_problem(404, "key_not_found")
 
 
-@case
-def large_values_go_in_pieces(c):
+def test_large_values_go_in_pieces(c):
     value = os.urandom(MAX_VALUE_BYTES)
     with c.watch(3, "/v1/watch?prefix=/large/") as events:
         put = c.ask(2, "PUT", "/v1/kv/large/a", value).expect(201)
@@ -138,8 +126,7 @@ def large_values_go_in_pieces(c):
     c.ask(1, "DELETE", "/v1/kv/large/a").expect(200)
 
 
-@case
-def snapshots_are_taken_on_request(c):
+def test_snapshots_are_taken_on_request(c):
     at = c.ask(1, "PUT", "/v1/kv/snapshot", b"x").version
     for i in NODES:
         c.ask(i, "GET", f"/v1/kv/snapshot?at_least={at}").expect(200)
@@ -148,8 +135,7 @@ def snapshots_are_taken_on_request(c):
         equal(c.ask(i, "GET", "/v1/status").json()["snapshot"], int(taken.split(":")[1]), "in the status")
 
 
-@case
-def backups_go_where_the_operator_allows(c):
+def test_backups_go_where_the_operator_allows(c):
     c.ask(2, "POST", "/v1/backup?name=a").expect_problem(403, "backups_disabled")
     for name in ("", "..", "../a", "a/b", "/a", "%2e%2e%2fa", ".a", "a%00", "a" * 129):
         c.ask(1, "POST", f"/v1/backup?name={name}").expect_problem(400, "bad_request")
@@ -162,8 +148,7 @@ def backups_go_where_the_operator_allows(c):
     c.ask(1, "POST", "/v1/backup?name=one").expect_problem(409, "backup_exists")
 
 
-@case
-def a_backup_begins_a_new_cluster(c):
+def test_a_backup_begins_a_new_cluster(c):
     file = os.path.join(c.backups(), "one")
     new = {"members": (5,), "directory": "restored"}
     require("not empty" in c.refused(5, "--restore", file, members=(5,), directory="1", cluster="other"),
@@ -173,7 +158,7 @@ def a_backup_begins_a_new_cluster(c):
     for flags in (("--replaces", "other"), ("--keep-revisions", "--revisions-above", "5")):
         said = c.refused(5, "--restore", file, *flags, "--check", cluster="other", **new)
         require(flags[0] in said, "a check of", flags, "gives", said)
-    c.start(5, "--restore", file, cluster="other", **new)
+    c.start_with(5, "--restore", file, cluster="other", **new)
     c.wait_ready(5)
     equal(c.ask(5, "GET", "/v1/kv/backup").expect(200).body, b"kept", "a value from the backup")
     c.ask(5, "PUT", "/v1/kv/backup", b"changed").expect(200)
@@ -181,7 +166,7 @@ def a_backup_begins_a_new_cluster(c):
     equal(c.stop(5), 0, "the exit status")
     # The flag is left in a unit file, and the backup has gone long since.
     os.rename(file, file + "-moved")
-    c.start(5, "--restore", file, cluster="other", **new)
+    c.start_with(5, "--restore", file, cluster="other", **new)
     c.wait_ready(5)
     equal(c.ask(5, "GET", "/v1/kv/backup").expect(200).body, b"changed", "after a second start")
     require("--restore is ignored" in c.log_of(5), "a flag is passed over in silence:", c.log_of(5))
@@ -190,8 +175,7 @@ def a_backup_begins_a_new_cluster(c):
         require("not empty" in c.refused(5, "--restore", source, cluster=cluster, **new), source, cluster)
 
 
-@case
-def a_lost_majority_is_recovered_only_if_that_is_meant(c):
+def test_a_lost_majority_is_recovered_only_if_that_is_meant(c):
     """Of the restored cluster: its one member's directory is what is left."""
     lost = os.path.join(c.directory, "restored")
     new = {"members": (5,), "cluster": "third", "directory": "recovered"}
@@ -199,15 +183,14 @@ def a_lost_majority_is_recovered_only_if_that_is_meant(c):
     require("--acknowledged-writes-may-be-lost" in said, "a refusal that says how:", said)
     require(not os.path.exists(os.path.join(c.directory, "recovered")), "a refusal made the directory")
     for wanted in (b"changed", b"recovered"):  # the second start has the flags still
-        c.start(5, "--recover-from", lost, "--acknowledged-writes-may-be-lost", **new)
+        c.start_with(5, "--recover-from", lost, "--acknowledged-writes-may-be-lost", **new)
         c.wait_ready(5)
         equal(c.ask(5, "GET", "/v1/kv/backup").expect(200).body, wanted, "the last value")
         c.ask(5, "PUT", "/v1/kv/backup", b"recovered").expect(200)
         equal(c.stop(5), 0, "the exit status")
 
 
-@case
-def changes_of_members_that_make_no_sense_are_refused(c):
+def test_changes_of_members_that_make_no_sense_are_refused(c):
     lead, follower = c.leader(), c.follower()
     before = c.ask(lead, "GET", "/v1/members").json()
     for query in ("", "?add=4", "?add=x,127.0.0.1:1", "?add=4,nowhere", "?add=0,127.0.0.1:1", "?remove=x",
@@ -247,10 +230,9 @@ def change(c, method, target):
     return eventually(done, f"{method} {target}").expect(200)
 
 
-@case
-def a_node_joins_through_a_follower(c):
+def test_a_node_joins_through_a_follower(c):
     follower = c.follower()
-    c.start(4, "--join", members=(follower, 4))
+    c.start_with(4, "--join", members=(follower, 4))
     c.wait_ready(4)
     eventually(lambda: kind(c, 4) == "voter", "node 4 is a voter")
     at = c.ask(4, "PUT", "/v1/kv/join", b"from the new one").expect(201).version
@@ -261,8 +243,7 @@ def a_node_joins_through_a_follower(c):
     equal(len(states), 1, f"states {states}")
 
 
-@case
-def leadership_is_handed_over_on_request(c):
+def test_leadership_is_handed_over_on_request(c):
     for target in (4, NODES[0], NODES[1], 4):
         lead = c.leader()
         answer = c.ask(lead, "POST", f"/v1/leader?to={target}").expect(200)
@@ -271,8 +252,7 @@ def leadership_is_handed_over_on_request(c):
         c.ask(lead, "PUT", "/v1/kv/handed/over", b"x")
 
 
-@case
-def the_leader_is_removed_and_its_id_used_again(c):
+def test_the_leader_is_removed_and_its_id_used_again(c):
     equal(c.leader(), 4, "who leads")
     at = c.ask(1, "PUT", "/v1/kv/removed", b"x").version
     change(c, "DELETE", "/v1/members/4")
@@ -281,14 +261,13 @@ def the_leader_is_removed_and_its_id_used_again(c):
     for i in NODES:
         c.ask(i, "GET", f"/v1/kv/removed?at_least={at}&consistency=linearizable").expect(200)
     c.kill(4)
-    c.start(4, "--join", "--learner", members=(1, 4), directory="4-again")
+    c.start_with(4, "--join", "--learner", members=(1, 4), directory="4-again")
     c.wait_ready(4)
     equal(kind(c, 4), "learner", "what node 4 is now")
     equal(c.ask(4, "GET", f"/v1/kv/removed?at_least={at}").expect(200).body, b"x", "at the learner")
 
 
-@case
-def learners_are_promoted_and_demoted_and_several_change_at_once(c):
+def test_learners_are_promoted_and_demoted_and_several_change_at_once(c):
     change(c, "POST", "/v1/members/4/promote")
     equal(kind(c, 4), "voter", "node 4 when promoted")
     change(c, "POST", "/v1/members/4/demote")
@@ -302,8 +281,7 @@ def learners_are_promoted_and_demoted_and_several_change_at_once(c):
     c.kill(4)
 
 
-@case
-def a_wiped_member_is_refused_until_its_id_is_removed(c):
+def test_a_wiped_member_is_refused_until_its_id_is_removed(c):
     at = c.ask(1, "PUT", "/v1/kv/wiped", b"kept").version
     c.kill(3)
     c.start(3, directory="3-empty")
@@ -312,7 +290,7 @@ def a_wiped_member_is_refused_until_its_id_is_removed(c):
         c.ask(3, "GET", target).expect_problem(503, "not_ready")
     change(c, "DELETE", "/v1/members/3?force=1")
     c.kill(3)
-    c.start(3, "--join", members=(1, 3), directory="3-empty-again")
+    c.start_with(3, "--join", members=(1, 3), directory="3-empty-again")
     c.wait_ready(3)
     eventually(lambda: kind(c, 3) == "voter", "node 3 is a voter again")
     equal(c.ask(3, "GET", f"/v1/kv/wiped?at_least={at}").expect(200).body, b"kept", "at the wiped member")

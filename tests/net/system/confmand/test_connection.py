@@ -4,14 +4,8 @@ import resource
 import select
 import time
 
-from cluster import MAX_VALUE_BYTES, answer_on, equal, eventually, in_parallel, require
-
-CASES = []
-
-
-def case(function):
-    CASES.append(function)
-    return function
+from harness import equal, eventually, require
+from .api import MAX_VALUE_BYTES, answer_on, in_parallel
 
 
 def get(target):
@@ -41,8 +35,7 @@ def many(c, count, sent=b""):
         yield [stack.enter_context(c.connect(5, sent)) for _ in range(count)]
 
 
-@case
-def ten_thousand_connections_shut_nobody_out(c):
+def test_ten_thousand_connections_shut_nobody_out(c):
     """Also: they don't hold up the end."""
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
@@ -72,8 +65,7 @@ def ten_thousand_connections_shut_nobody_out(c):
                 read_until(connection, b'"code":"stopped"')
 
 
-@case
-def one_connection_too_many_is_told_so_and_health_has_its_own(c):
+def test_one_connection_too_many_is_told_so_and_health_has_its_own(c):
     with c.alone("--max-connections", "8"):
         eventually(lambda: c.metric(5, "confmand_http_connections") == 1, "no other connection")
         with many(c, 8) as held:
@@ -88,8 +80,7 @@ def one_connection_too_many_is_told_so_and_health_has_its_own(c):
         eventually(lambda: c.ask(5, "GET", "/v1/status").status == 200, "there is room again")
 
 
-@case
-def time_is_limited_for_each_pause(c):
+def test_time_is_limited_for_each_pause(c):
     """All that has to wait, at once. Node 5 has the default limits, node 4 short ones."""
     def idle_lives_long():
         with c.connect(5, get("/healthz")) as connection:
@@ -132,8 +123,7 @@ def time_is_limited_for_each_pause(c):
         c.ask(4, "GET", "/v1/kv/stuck").expect(404)
 
 
-@case
-def a_body_over_the_limit_is_refused_before_it_is_read(c):
+def test_a_body_over_the_limit_is_refused_before_it_is_read(c):
     for more in ("", "Expect: 100-continue\r\n"):
         with c.connect(1, put("/v1/kv/huge", 400 << 20, more)) as connection:
             require(read_all(connection).startswith(b"HTTP/1.1 413 "), "no 413 without the body")
@@ -141,8 +131,7 @@ def a_body_over_the_limit_is_refused_before_it_is_read(c):
         c.ask(1, "PUT", "/v1/kv/huge", b"x" * (8 << 20)).expect_problem(413, "value_too_large")
 
 
-@case
-def bodies_come_as_clients_send_them(c):
+def test_bodies_come_as_clients_send_them(c):
     with c.connect(1, put("/v1/kv/sent/a", 2, "Expect: 100-Continue\r\n")) as connection:
         equal(read_until(connection, b"\r\n\r\n"), b"HTTP/1.1 100 Continue\r\n\r\n", "before the body")
         connection.sendall(b"ab")
@@ -158,8 +147,7 @@ def bodies_come_as_clients_send_them(c):
     equal(([a[:3] for a in answers], answers[-1][-4:]), ([b"200", b"201", b"200"], b"\r\ncd"), "in a row")
 
 
-@case
-def malformed_requests_end_their_connection(c):
+def test_malformed_requests_end_their_connection(c):
     start = b"PUT /v1/kv/malformed HTTP/1.1\r\nHost: x\r\n"
     chunked = start + b"Transfer-Encoding: chunked\r\n\r\n"
     for sent in (start + b"Transfer-Encoding: gzip\r\n\r\n", start + b"Content-Length: -1\r\n\r\n",
@@ -174,8 +162,7 @@ def malformed_requests_end_their_connection(c):
     c.ask(1, "GET", "/v1/kv/malformed?consistency=linearizable").expect(404)
 
 
-@case
-def the_sum_of_small_bodies_is_bounded(c):
+def test_the_sum_of_small_bodies_is_bounded(c):
     with c.alone():
         with many(c, 80, put("/v1/kv/a", 1 << 20)) as uploads:
             c.ask(5, "PUT", "/v1/kv/b", b"x" * 100_000).expect(201)  # announcing takes no room
@@ -188,8 +175,7 @@ def the_sum_of_small_bodies_is_bounded(c):
         eventually(lambda: c.metric(5, "confmand_http_body_bytes") == 0, "the room is given back")
 
 
-@case
-def slow_uploads_give_way_to_others(c):
+def test_slow_uploads_give_way_to_others(c):
     large = b"x" * MAX_VALUE_BYTES
     with c.alone():
         with many(c, 8, put("/v1/kv/slow", len(large)) + b"x" * 5000):
@@ -210,8 +196,7 @@ def slow_uploads_give_way_to_others(c):
             answer_on(other).expect(201)
 
 
-@case
-def requests_that_would_be_misunderstood_are_refused(c):
+def test_requests_that_would_be_misunderstood_are_refused(c):
     key = "/v1/kv/misunderstood"
     tag = c.ask(1, "PUT", key, b"0123456789", Content_Encoding="identity").expect(201).headers["ETag"]
     c.ask(1, "PUT", key, b"89", Content_Range="bytes 8-9/10").expect_problem(400, "bad_request")
@@ -228,8 +213,7 @@ def requests_that_would_be_misunderstood_are_refused(c):
     c.ask(1, "HEAD", "/v1/watch").expect(200, Content_Length=None, Content_Type="text/event-stream")
 
 
-@case
-def clients_that_take_nothing_hold_little(c):
+def test_clients_that_take_nothing_hold_little(c):
     size = 16 << 20
     flags = "--max-value-bytes", str(size), "--history-bytes", "0", "--pause-timeout-ms", "600000"
     with c.alone(*flags), contextlib.ExitStack() as stack:
@@ -253,8 +237,7 @@ def clients_that_take_nothing_hold_little(c):
         c.ask(5, "GET", "/v1/kv/large").expect(200)
 
 
-@case
-def health_is_answered_while_large_values_come_in(c):
+def test_health_is_answered_while_large_values_come_in(c):
     size, done, waits = 100 << 20, [], []
 
     def upload():

@@ -1,13 +1,6 @@
 """Cases about Host, DNS rebinding and conditional requests."""
 
-from cluster import equal
-
-CASES = []
-
-
-def case(function):
-    CASES.append(function)
-    return function
+from harness import equal
 
 
 CHROME = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0 Safari/537.36"
@@ -28,8 +21,7 @@ SCRIPTS = (
 )
 
 
-@case
-def a_browser_reads_nothing_under_a_foreign_name(c):
+def test_a_browser_reads_nothing_under_a_foreign_name(c):
     key = "/v1/kv/rebound"
     c.ask(1, "PUT", key, b"secret").expect(201)
     for target in (
@@ -61,8 +53,7 @@ def a_browser_reads_nothing_under_a_foreign_name(c):
         c.ask(5, "GET", "/", Host="conf.EXAMPLE:1", User_Agent=CHROME).expect(200)
 
 
-@case
-def host_must_be_there_once_and_well_formed(c):
+def test_host_must_be_there_once_and_well_formed(c):
     def ask(lines, start="GET /healthz HTTP/1.1"):
         return c.send(1, "".join(f"{line}\r\n" for line in (start, *lines, "")).encode())
 
@@ -94,8 +85,7 @@ def host_must_be_there_once_and_well_formed(c):
     ask(["Host: localhost", "Accept-Language: en"], "GET http://rebound.example/healthz HTTP/1.1").expect(403)
 
 
-@case
-def conditions_follow_rfc_9110_for_every_method(c):
+def test_conditions_follow_rfc_9110_for_every_method(c):
     key = "/v1/kv/rfc"
     # If-Match, If-None-Match, and the status of a GET. N stands for the key's revision.
     for match, none_match, status in (
@@ -139,8 +129,7 @@ def conditions_follow_rfc_9110_for_every_method(c):
     c.send(1, two_lines.encode()).expect(200)
 
 
-@case
-def conditions_count_where_there_is_no_entity_tag(c):
+def test_conditions_count_where_there_is_no_entity_tag(c):
     lead = c.leader()
     for target in ("/", "/v1/kv", "/v1/status", "/v1/watch"):
         c.ask(1, "GET", target, If_Match='"1"').expect_problem(412, "precondition_failed")

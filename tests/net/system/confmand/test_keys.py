@@ -1,44 +1,12 @@
-#!/usr/bin/env python3
-"""Asks three confmand processes for everything that docs/reference/http-api.md promises, and checks status,
-headers and body of each answer.
-
-  driver.py DIRECTORY_OF_THE_PROGRAMS [CASE...]
-"""
+"""Checks the status, headers and body that docs/reference/http-api.md promises for keys and watches."""
 import base64
-import http.client
-import os
-import shutil
-import subprocess
-import sys
-import tempfile
 import time
-import traceback
 
-import cluster_cases
-import connection_cases
-import guard_cases
-import page_cases
-import setting_cases
-import start_cases
-import stream_cases
-from cluster import (MAX_VALUE_BYTES, MAX_WATCHES, NODES, Cluster, Wrong, equal, eventually, in_parallel,
-                     require)
-
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "faults"))
-from place import place  # noqa: E402
-from ports import free_ports  # noqa: E402
-
-CASES = []
+from harness import equal, eventually, require
+from .api import MAX_VALUE_BYTES, MAX_WATCHES, NODES, in_parallel
 
 
-def case(function):
-    CASES.append(function)
-    return function
-
-
-@case
-def put_creates_then_replaces(c):
+def test_put_creates_then_replaces(c):
     first = c.ask(1, "PUT", "/v1/kv/put/a", b"one").expect(201)
     said = first.json()
     equal(first.headers["ETag"], f'"{said["revision"]}"', "ETag")
@@ -50,8 +18,7 @@ def put_creates_then_replaces(c):
     require(second["revision"] > said["revision"], "revisions go up")
 
 
-@case
-def get_gives_the_bytes_and_where_they_come_from(c):
+def test_get_gives_the_bytes_and_where_they_come_from(c):
     value = bytes(range(256)) * 3
     put = c.ask(1, "PUT", "/v1/kv/get/a%20b/%C3%A9", value, Content_Type="application/x-www-form-urlencoded")
     at = put.expect(201).version
@@ -70,8 +37,7 @@ def get_gives_the_bytes_and_where_they_come_from(c):
     equal(empty.body, b"", "an empty value")
 
 
-@case
-def delete_says_whether_there_was_a_key(c):
+def test_delete_says_whether_there_was_a_key(c):
     put = c.ask(2, "PUT", "/v1/kv/delete/a", b"x").expect(201).json()
     gone = c.ask(3, "DELETE", "/v1/kv/delete/a").expect(200)
     equal((gone.json()["existed"], gone.json()["previous_revision"], gone.json()["version"]),
@@ -81,8 +47,7 @@ def delete_says_whether_there_was_a_key(c):
         c.ask(i, "GET", f"/v1/kv/delete/a?at_least={gone.version}").expect_problem(404, "key_not_found")
 
 
-@case
-def list_is_ordered_and_paged(c):
+def test_list_is_ordered_and_paged(c):
     names = ["/list/a", "/list/a/b", "/list/b", "/list/c"]
     for name in reversed(names):
         c.ask(1, "PUT", "/v1/kv" + name, name.encode()).expect(201)
@@ -114,8 +79,7 @@ def list_is_ordered_and_paged(c):
         c.ask(1, "GET", "/v1/kv?" + bad).expect_problem(400, "bad_request")
 
 
-@case
-def reads_are_as_fresh_as_asked(c):
+def test_reads_are_as_fresh_as_asked(c):
     for n in range(12):
         writer, reader = NODES[n % 3], NODES[(n + 1) % 3]
         value = f"value {n}".encode()
@@ -132,8 +96,7 @@ def reads_are_as_fresh_as_asked(c):
     c.ask(1, "GET", "/v1/kv/fresh?at_least=0:0").expect(200)
 
 
-@case
-def bad_freshness_is_refused(c):
+def test_bad_freshness_is_refused(c):
     c.ask(1, "GET", "/v1/kv/fresh?consistency=eventual").expect_problem(400, "bad_request")
     for token in ("", "1", "1:", ":1", "a:b", "1:2x", "-1:2", "1:-2", "1:2:3", "1:99999999999999999999999"):
         c.ask(1, "GET", f"/v1/kv/fresh?at_least={token}").expect_problem(400, "bad_request")
@@ -142,8 +105,7 @@ def bad_freshness_is_refused(c):
     require(time.monotonic() - began > 1, "a version that never comes is waited for")
 
 
-@case
-def writes_with_if_match_and_if_none_match(c):
+def test_writes_with_if_match_and_if_none_match(c):
     key = "/v1/kv/compare/a"
     missing = c.ask(2, "PUT", key, b"x", If_Match='"7"').expect(412, ETag=None)
     equal(missing.expect_problem(412, "compare_failed")["current_revision"], 0, "of a missing key")
@@ -159,8 +121,7 @@ def writes_with_if_match_and_if_none_match(c):
     c.ask(3, "GET", key + "?consistency=linearizable").expect_problem(404, "key_not_found")
 
 
-@case
-def if_match_star_means_that_the_key_exists(c):
+def test_if_match_star_means_that_the_key_exists(c):
     key = "/v1/kv/star/a"
     for method in ("PUT", "DELETE"):
         refused = c.ask(2, method, key, b"x", If_Match="*").expect(412, ETag=None)
@@ -180,8 +141,7 @@ def if_match_star_means_that_the_key_exists(c):
     c.ask(3, "PUT", key, b"x", If_Match="*").expect_problem(412, "compare_failed")
 
 
-@case
-def conditions_that_are_not_understood_are_refused(c):
+def test_conditions_that_are_not_understood_are_refused(c):
     key = "/v1/kv/conditions"
     for headers in ({"If_Match": "1"}, {"If_Match": '"1" "2"'}, {"If_Match": '*, "1"'}, {"If_Match": '"1'},
                     {"If_Match": 'w/"1"'}, {"If_None_Match": "1"}, {"If_None_Match": "W/"}):
@@ -190,8 +150,7 @@ def conditions_that_are_not_understood_are_refused(c):
     c.ask(1, "GET", key + "?consistency=linearizable").expect_problem(404, "key_not_found")
 
 
-@case
-def followers_forward_or_redirect(c):
+def test_followers_forward_or_redirect(c):
     lead = c.leader()
     for i in NODES:
         at = c.ask(i, "PUT", f"/v1/kv/forward/{i}", b"x").expect(201).version
@@ -208,8 +167,7 @@ def followers_forward_or_redirect(c):
         c.ask(i, "PUT", f"/v1/kv/forward/{i}?redirect=yes", b"x").expect_problem(400, "bad_request")
 
 
-@case
-def watch_follows_a_prefix(c):
+def test_watch_follows_a_prefix(c):
     lead, follower = c.leader(), c.follower()
     c.ask(lead, "PUT", "/v1/kv/watch/before", b"x").expect(201)
     at = c.ask(lead, "PUT", "/v1/kv/watch/before", b"y").expect(200).version
@@ -239,8 +197,7 @@ def watch_follows_a_prefix(c):
                 equal([events.next() for _ in range(2)], seen[1:], f"the changes after {first} from node {i}")
 
 
-@case
-def bad_watches_are_refused(c):
+def test_bad_watches_are_refused(c):
     for header in ("12abc", "-1", "+1", "1 2", "0x10", "99999999999999999999999"):
         with c.watch(1, "/v1/watch?prefix=/", Last_Event_ID=header) as events:
             require(events.refusal, "Last-Event-ID", repr(header), "was taken")
@@ -255,8 +212,7 @@ def bad_watches_are_refused(c):
         equal((event, data["code"]), ("error", "revision_in_future"), "a watch after what isn't there yet")
 
 
-@case
-def watches_are_bounded(c):
+def test_watches_are_bounded(c):
     c.wait_without_watches()
     held = [c.watch(1, "/v1/watch?prefix=/") for _ in range(MAX_WATCHES)]
     with c.watch(1, "/v1/watch?prefix=/") as more:
@@ -267,8 +223,7 @@ def watches_are_bounded(c):
     c.wait_without_watches()
 
 
-@case
-def status_tells_about_the_node(c):
+def test_status_tells_about_the_node(c):
     lead = c.leader()
     at = c.ask(1, "PUT", "/v1/kv/status", b"x").version
     hashes = set()
@@ -295,15 +250,13 @@ def status_tells_about_the_node(c):
     c.ask(1, "GET", "/v1/status?verbose=1").expect_problem(400, "bad_request")
 
 
-@case
-def health_and_readiness(c):
+def test_health_and_readiness(c):
     for i in NODES:
         equal(c.ask(i, "GET", "/healthz").expect(200).json(), {"alive": True}, "healthz")
         equal(c.ask(i, "GET", "/readyz").expect(200).json(), {"ready": True, "leader": c.leader()}, "readyz")
 
 
-@case
-def bad_keys_are_refused(c):
+def test_bad_keys_are_refused(c):
     longest = "/v1/kv/" + "k" * 511
     c.ask(2, "PUT", longest, b"x").expect(201)
     for method in ("PUT", "GET", "DELETE"):
@@ -316,8 +269,7 @@ def bad_keys_are_refused(c):
     c.send(2, long_line).expect_problem(414, "url_too_long")
 
 
-@case
-def values_over_the_limit_are_refused(c):
+def test_values_over_the_limit_are_refused(c):
     most = b"v" * MAX_VALUE_BYTES
     c.ask(3, "PUT", "/v1/kv/large", most).expect(201)
     current = "/v1/kv/large?consistency=linearizable"
@@ -327,8 +279,7 @@ def values_over_the_limit_are_refused(c):
     equal(c.ask(3, "GET", current).expect(200).body, most, "the value after refused writes")
 
 
-@case
-def unknown_paths_and_methods_are_refused(c):
+def test_unknown_paths_and_methods_are_refused(c):
     for target in ("/page", "/v1", "/v1/kv2", "/v1/kvx/a", "/v2/kv/a", "/healthz/", "/v1/status/x"):
         c.ask(1, "GET", target).expect_problem(404, "not_found")
     for method, target in (("POST", "/v1/kv/a"), ("PATCH", "/v1/kv/a"), ("PUT", "/v1/kv"),
@@ -344,8 +295,7 @@ def unknown_paths_and_methods_are_refused(c):
     c.send(1, b"NONSENSE\r\n\r\n").expect_problem(400, "bad_request")
 
 
-@case
-def a_node_without_http_peers_forwards_instead_of_redirecting(c):
+def test_a_node_without_http_peers_forwards_instead_of_redirecting(c):
     """Also: what SIGTERM does to a watch and a process."""
     while True:
         node = c.follower()
@@ -369,8 +319,7 @@ def a_node_without_http_peers_forwards_instead_of_redirecting(c):
     c.wait_ready(node)
 
 
-@case
-def without_a_leader(c):
+def test_without_a_leader(c):
     lead = c.leader()
     survivor, other = [i for i in NODES if i != lead]
     at = c.ask(survivor, "PUT", "/v1/kv/alone", b"x").version
@@ -396,55 +345,3 @@ def without_a_leader(c):
         got = c.ask(i, "GET", "/v1/kv/alone?consistency=linearizable").expect(200)
         equal(got.body, b"x", "a write that was answered with 503 is not applied")
     c.ask(survivor, "PUT", "/v1/kv/alone", b"z").expect(200)
-
-
-def run(programs, directory, cases):
-    cluster = Cluster(os.path.join(programs, "confmand"), free_ports(10), directory)
-    passed, failed = 0, []
-    try:
-        for i in NODES:
-            cluster.start(i)
-        cluster.wait_ready()
-        for function in cases:
-            began = time.monotonic()
-            try:
-                function(cluster)
-                passed += 1
-                print(f"ok     {time.monotonic() - began:5.2f} s  {function.__name__}", flush=True)
-            except (Wrong, OSError, KeyError, ValueError, TypeError, IndexError, http.client.HTTPException,
-                    subprocess.SubprocessError) as error:
-                failed.append(function.__name__)
-                line = traceback.extract_tb(error.__traceback__)
-                at = [f.lineno for f in line if f.name == function.__name__]
-                print(f"error: {function.__name__}, line {at[-1] if at else '?'}: {error!r}", flush=True)
-        for i in NODES:
-            if (status := cluster.stop(i)) != 0:
-                failed.append(f"node {i} ended with {status}")
-                print("error:", failed[-1])
-    except (Wrong, subprocess.SubprocessError) as error:
-        failed.append(str(error))
-        print("error:", error)
-    finally:
-        cluster.close()
-    return passed, failed
-
-
-def main():
-    if len(sys.argv) < 2:
-        print(__doc__, file=sys.stderr)
-        return 2
-    cases = (CASES + page_cases.CASES + cluster_cases.CASES + stream_cases.CASES + connection_cases.CASES +
-             guard_cases.CASES + start_cases.CASES + setting_cases.CASES)
-    cases = [case for case in cases if case.__name__ in sys.argv[2:] or len(sys.argv) == 2]
-    directory = tempfile.mkdtemp(prefix="confman-http-", dir=place())
-    passed, failed = run(sys.argv[1], directory, cases)
-    if failed:
-        print(f"logs and data are kept in {directory}")
-    else:
-        shutil.rmtree(directory)
-    print(f"{passed} passed, {len(failed)} failed")
-    return 1 if failed or not passed or passed != len(cases) else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

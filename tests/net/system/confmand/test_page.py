@@ -3,14 +3,8 @@ import os
 import shutil
 import subprocess
 
-from cluster import NODES, equal, eventually, require
-
-CASES = []
-
-
-def case(function):
-    CASES.append(function)
-    return function
+from harness import ROOT, Unavailable, equal, eventually, require
+from .api import NODES
 
 
 def put(c, key, value, query=""):
@@ -25,9 +19,8 @@ def values(c, prefix):
     return {e["key"][len(prefix):]: e.get("value") for e in entries}
 
 
-@case
-def the_page_is_served_and_values_are_never_a_page(c):
-    folder = os.path.join(os.path.dirname(__file__), "../../../examples/cluster/page")
+def test_the_page_is_served_and_values_are_never_a_page(c):
+    folder = os.path.join(ROOT, "examples/cluster/page")
     for target, name, kind in (("/", "index.html", "html"), ("/page.css", "page.css", "css"),
                                ("/page.js", "page.js", "javascript")):
         answer = c.ask(1, "GET", target).expect(200, Content_Type=f"text/{kind}; charset=utf-8")
@@ -43,8 +36,7 @@ def the_page_is_served_and_values_are_never_a_page(c):
     require("sandbox" in policy, policy)
 
 
-@case
-def a_page_of_another_origin_changes_nothing(c):
+def test_a_page_of_another_origin_changes_nothing(c):
     here = f"127.0.0.1:{c.http[1]}"
     for headers in ({"Origin": "http://example.org"}, {"Origin": "null"}, {"Origin": "http://127.0.0.1:1"},
                     {"Sec_Fetch_Site": "cross-site"}, {"Sec_Fetch_Site": "same-site", "Origin": "http://a"},
@@ -68,8 +60,7 @@ def a_page_of_another_origin_changes_nothing(c):
             c.ask(5, method, target).expect_problem(403, "read_only")
 
 
-@case
-def a_prefix_without_its_slash_is_refused(c):
+def test_a_prefix_without_its_slash_is_refused(c):
     for route in ("/v1/kv?", "/v1/watch?", "/v1/tree?", "/v1/diff?from=1&"):
         with c.watch(1, route + "prefix=billing/") as events:
             require(events.refusal, route, "took it")
@@ -78,8 +69,7 @@ def a_prefix_without_its_slash_is_refused(c):
     c.ask(1, "GET", "/v1/tree?prefix=/billing").expect_problem(400, "bad_request")
 
 
-@case
-def the_tree_has_one_level_in_pages(c):
+def test_the_tree_has_one_level_in_pages(c):
     for key in ("", "a", "a/1", "a/2/x", "a/%FF%FF", "a0", "b/", "c+d"):
         revision = put(c, "/tree/" + key, b"12")
     wanted = [("/tree/", False), ("/tree/a", False), ("/tree/a/", True), ("/tree/a0", False),
@@ -94,8 +84,7 @@ def the_tree_has_one_level_in_pages(c):
     equal((seen[-1]["revision"], seen[-1]["value_bytes"]), (revision, 2), "a key in the tree")
 
 
-@case
-def the_past_of_a_key_is_told(c):
+def test_the_past_of_a_key_is_told(c):
     one = put(c, "/past/a", b"1")
     two = put(c, "/past/a", b"2", "?actor=ann&comment=one+more")
     other = put(c, "/past/ab", b"\xff")
@@ -127,8 +116,7 @@ def the_past_of_a_key_is_told(c):
         c.ask(1, "PUT", "/v1/kv/past/a?" + query, b"x").expect_problem(400, "bad_request")
 
 
-@case
-def a_roll_back_undoes_only_what_was_seen(c):
+def test_a_roll_back_undoes_only_what_was_seen(c):
     put(c, "/back/a", b"1")
     good = put(c, "/back/b", b"1")
     put(c, "/back/a", b"2")
@@ -152,8 +140,7 @@ def a_roll_back_undoes_only_what_was_seen(c):
         c.ask(1, "POST", "/v1/rollback?" + query).expect_problem(400, "bad_request")
 
 
-@case
-def every_member_tells_the_lag_of_the_followers(c):
+def test_every_member_tells_the_lag_of_the_followers(c):
     lead = c.leader()
     asked, away = [i for i in NODES if i != lead]
     c.kill(away)
@@ -169,7 +156,7 @@ def every_member_tells_the_lag_of_the_followers(c):
         said = eventually(lambda i=i, target=target: told(i, target), f"{target} of node {i}")
         equal((said["leader"], said["leader_http"]), (lead, f"127.0.0.1:{c.http[lead]}"), "the leader")
     for peers, words in (((), "--http-peers"), (("--http-peers", f"{lead}=127.0.0.1:{c.http[4]}"), "failed")):
-        c.start(away, *peers, redirects=False)
+        c.start_with(away, *peers, redirects=False)
         c.wait_ready(away)
         said = c.ask(away, "GET", "/v1/lag").expect(200).json()
         require("followers" not in said and words in said["detail"], "without a way to the leader:", said)
@@ -178,8 +165,7 @@ def every_member_tells_the_lag_of_the_followers(c):
     c.wait_ready(away)
 
 
-@case
-def metrics_follow_what_happens(c):
+def test_metrics_follow_what_happens(c):
     names = ('confman_writes_total{outcome="ok"}', 'confmand_http_responses_total{status="4xx"}')
     before = [c.metric(1, name) for name in names]
     c.ask(1, "PUT", "/v1/kv/metrics", b"x").expect(201)
@@ -187,7 +173,7 @@ def metrics_follow_what_happens(c):
     eventually(lambda: [c.metric(1, name) - 1 for name in names] == before, "both counters go up by one")
     answer = c.ask(1, "GET", "/metrics").expect(200, Content_Type="text/plain; version=0.0.4; charset=utf-8")
     if not shutil.which("promtool"):
-        return print("promtool is missing: the format of /metrics is not checked")
+        raise Unavailable("promtool is missing: the format of /metrics is not checked")
     judged = subprocess.run(["promtool", "check", "metrics"], input=answer.body, capture_output=True,
                             timeout=60, check=False)
-    return equal((judged.returncode, judged.stdout + judged.stderr), (0, b""), "promtool")
+    equal((judged.returncode, judged.stdout + judged.stderr), (0, b""), "promtool")

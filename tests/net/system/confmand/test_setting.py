@@ -4,16 +4,11 @@ import json
 import os
 import signal
 
-from cluster import GUESTS, answer_on, equal, eventually, require
+from harness import equal, eventually, require
+from .api import GUESTS, answer_on
 
-CASES = []
 LONE = GUESTS[1]
 MANY_CHANGES = [{"key": f"/many/{n}", "value": "1"} for n in range(70)]
-
-
-def case(function):
-    CASES.append(function)
-    return function
 
 
 def refusal(answer):
@@ -43,8 +38,7 @@ def reaches(c, started, state):
     return outcome
 
 
-@case
-def settings_are_listed_and_writes_are_validated(c):
+def test_settings_are_listed_and_writes_are_validated(c):
     with c.shops():
         listed = c.ask(1, "GET", "/v1/settings?prefix=/shop/t").expect(200).json()
         equal(
@@ -165,8 +159,7 @@ def settings_are_listed_and_writes_are_validated(c):
         equal(stored(c, "/shop/password"), "second-secret", "a read of the key")
 
 
-@case
-def a_member_that_lags_validates_against_the_current_state(c):
+def test_a_member_that_lags_validates_against_the_current_state(c):
     quota = "/v1/kv/shop/quota"
 
     def put_rate_after(method, body=None):
@@ -174,15 +167,15 @@ def a_member_that_lags_validates_against_the_current_state(c):
         leader, follower = c.leader(), c.follower()
         stored_here = f"{quota}?consistency=linearizable"
         c.ask(follower, "GET", stored_here)
-        c.processes[follower].send_signal(signal.SIGSTOP)
+        c.members[follower].send_signal(signal.SIGSTOP)
         try:
-            os.waitid(os.P_PID, c.processes[follower].pid, os.WSTOPPED)
+            os.waitid(os.P_PID, c.members[follower].pid, os.WSTOPPED)
             changed = c.ask(leader, method, quota + "?force=1&actor=ann", body)
             require(changed.status in (200, 201), changed.body)
             request = f"PUT {quota}/rate?now=1 HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1\r\n\r\n7"
             connection = c.connect(follower, request.encode())
         finally:
-            c.processes[follower].send_signal(signal.SIGCONT)
+            c.members[follower].send_signal(signal.SIGCONT)
         with connection:
             return answer_on(connection, quota + "/rate?now=1")
 
@@ -193,8 +186,7 @@ def a_member_that_lags_validates_against_the_current_state(c):
             c.ask(1, "DELETE", quota + "/rate?force=1&actor=ann").expect(200)
 
 
-@case
-def rollouts_end_by_themselves_or_by_request(c):
+def test_rollouts_end_by_themselves_or_by_request(c):
     with c.shops():
         quota = {"key": "/shop/quota", "value": '{"rate": 13}'}
         outcome = reaches(c, start(c, "actor=ann&stages=1&bake=1m", quota), "rolled_back")
@@ -260,8 +252,7 @@ def rollouts_end_by_themselves_or_by_request(c):
         c.ask(1, "POST", "/v1/rollouts?actor=a", body).expect_problem(400, "bad_request")
 
 
-@case
-def a_new_cluster_has_durable_history_unless_it_keeps_the_format(c):
+def test_a_new_cluster_has_durable_history_unless_it_keeps_the_format(c):
     for flags, durable in (((), True), (("--keep-format",), False)):
         with c.alone("--snapshot-on-stop", *flags) as restart:
             first = c.ask(LONE, "PUT", "/v1/kv/a?actor=ann", "é1".encode()).json()["revision"]
@@ -283,8 +274,7 @@ def a_new_cluster_has_durable_history_unless_it_keeps_the_format(c):
             equal(c.ask(LONE, "GET", "/v1/kv/a").body.decode(), "é1", "after the rollback")
 
 
-@case
-def a_restarted_member_says_when_it_knows_the_whole_fleet(c):
+def test_a_restarted_member_says_when_it_knows_the_whole_fleet(c):
     def complete():
         return c.ask(LONE, "GET", "/v1/fleet").json().get("complete")
 
@@ -299,8 +289,7 @@ def a_restarted_member_says_when_it_knows_the_whole_fleet(c):
         eventually(complete, "the member has waited for all processes")
 
 
-@case
-def only_a_role_that_may_declare_binds_writes(c):
+def test_only_a_role_that_may_declare_binds_writes(c):
     for rights, status in (("read:/,declare", 422), ("read:/", 201)):
         with c.alone("--plain-clients", rights), c.shop(LONE):
 
@@ -311,8 +300,7 @@ def only_a_role_that_may_declare_binds_writes(c):
             c.ask(LONE, "PUT", "/v1/kv/shop/timeout", b"5oo").expect(status)
 
 
-@case
-def keys_are_found_by_a_part(c):
+def test_keys_are_found_by_a_part(c):
     for key in ("a/Needle", "b", "c/needles/x", "d/needle"):
         c.ask(1, "PUT", "/v1/kv/hay/" + key, b"needle")
     target = "/v1/kv?prefix=/hay/&contains=nEEdle&limit=2&consistency=linearizable"

@@ -9,15 +9,7 @@ import ssl
 import subprocess
 import tempfile
 
-from cluster import equal, eventually, require
-
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../..")
-CASES = []
-
-
-def case(function):
-    CASES.append(function)
-    return function
+from harness import ROOT, Unavailable, equal, eventually, require
 
 
 def run(*command):
@@ -40,9 +32,7 @@ def settings(c, name):
 @contextlib.contextmanager
 def started(c, *flags, before=(), **environment):
     """Node 5 with these flags alone, and a new log."""
-    with open(os.path.join(c.directory, "node5.log"), "wb") as log:
-        c.processes[5] = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *before, c.confmand, *flags],
-                                          stdout=log, stderr=log, env={**os.environ, **environment})
+    c.members[5] = c.launch(*before, c.confmand, *flags, environment=environment)
     try:
         c.wait_ready(5)
         yield
@@ -51,23 +41,20 @@ def started(c, *flags, before=(), **environment):
         c.kill(5)
 
 
-@case
-def the_version_is_told(c):
+def test_the_version_is_told(c):
     with open(os.path.join(ROOT, "include/confman/config.hpp"), encoding="utf-8") as file:
         version = re.search(r'CONFMAN_VERSION_STRING "(.*)"', file.read()).group(1)
     said = run(c.confmand, "--version")
     equal((said.returncode, said.stdout), (0, f"confmand {version}\n"), "--version")
 
 
-@case
-def the_help_fits_80_columns(c):
+def test_the_help_fits_80_columns(c):
     said = run(c.confmand, "--help")
     require(said.returncode == 0 and "--no-clients" in said.stdout, "--help gives", said.stdout)
     equal([line for line in said.stdout.splitlines() if len(line) > 80], [], "the lines that are too long")
 
 
-@case
-def a_file_as_windows_saves_it_works_and_flags_win(c):
+def test_a_file_as_windows_saves_it_works_and_flags_win(c):
     text = "\ufeff# ours\n" + settings(c, "by-file") + "max_value_bytes = 1_000\nread-only = true\n"
     path = saved(c, "windows.toml", text.replace("\n", "\r\n"))
     with started(c, "--read-only=false", "--config", path, "--members", f"5=127.0.0.1:{c.peers[4]}"):
@@ -83,8 +70,7 @@ def a_file_as_windows_saves_it_works_and_flags_win(c):
     require(example.returncode == 2 and "--id is missing" in example.stderr, "elsewhere:", example.stderr)
 
 
-@case
-def variables_configure_it_but_those_of_an_operators_shell_do_not(c):
+def test_variables_configure_it_but_those_of_an_operators_shell_do_not(c):
     variables = {"CONFMAN_MEMBERS": f"far.invalid,127.0.0.1:{c.peers[5]}", "CONFMAN_CLUSTER": "variables",
                  "CONFMAN_HTTP": f"127.0.0.1:{c.http[5]}", "CONFMAN_AUTO_JOIN": "1",
                  "CONFMAN_DIRECTORY": os.path.join(c.directory, "variables"), "CONFMAN_PORT": "tcp://a:1",
@@ -102,16 +88,15 @@ def variables_configure_it_but_those_of_an_operators_shell_do_not(c):
         require(record.read().endswith("name shell"), "CONFMAN_CLUSTER has renamed the cluster")
 
 
-@case
-def a_write_that_waits_for_a_read_in_vain_gets_503(c):
+def test_a_write_that_waits_for_a_read_in_vain_gets_503(c):
     slow = ("--election-ms", "6000", "--request-timeout-ms", "500", "--priority", "4=2")
     try:
         for i in (5, 4):
-            c.start(i, *slow, redirects=False, members=(4, 5), cluster="stalled", directory=f"stalled-{i}")
+            c.start_with(i, *slow, redirects=False, members=(4, 5), cluster="stalled", directory=f"stalled-{i}")
         c.wait_ready(4, 5)
         eventually(lambda: c.ask(5, "GET", "/v1/status").json()["leader"] == 4, "node 4 leads", 60)
-        c.processes[4].send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, c.processes[4].pid, os.WSTOPPED)
+        c.members[4].send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, c.members[4].pid, os.WSTOPPED)
         c.ask(5, "PUT", "/v1/kv/a", b"x", If_Match="*").expect_problem(503, "not_ready")
         c.ask(5, "GET", "/v1/kv/a?consistency=linearizable").expect_problem(504, "timed_out")
     finally:
@@ -119,8 +104,7 @@ def a_write_that_waits_for_a_read_in_vain_gets_503(c):
         c.kill(5)
 
 
-@case
-def a_wrong_file_says_where_and_what_to_do(c):
+def test_a_wrong_file_says_where_and_what_to_do(c):
     for more, *words in (("listen = 0.0.0.0:7401", "line 6", "double quotes"),
                          ("max-wtches = 1", "line 6", "--max-wtches", "--help"),
                          ('\nlog-level = "loud"', "line 7", "info, warning or error"),
@@ -142,15 +126,13 @@ def a_wrong_file_says_where_and_what_to_do(c):
     require(not os.path.exists(os.path.join(c.directory, "never")), "a refused start made its directory")
 
 
-@case
-def a_start_that_the_map_refuses_ends_with_2(c):
+def test_a_start_that_the_map_refuses_ends_with_2(c):
     require("in use" in c.refused(1, directory="elsewhere"), "a port that is in use")
-    said = c.refused(5, members=(5,), directory="1")
+    said = c.refused(5, members=(5,), directory="data1")
     equal(said.count("belongs to node 1"), 1, f"how often another node's directory is told ({said})")
 
 
-@case
-def wrong_flags_are_refused_in_terms_of_flags(c):
+def test_wrong_flags_are_refused_in_terms_of_flags(c):
     for *flags, words in (("--cluster", "--read-only", "--cluster needs a value"),
                           ("--read-only", "false", "--read-only=false"),
                           ("--readonly", "no flag '--readonly'"),
@@ -169,20 +151,18 @@ def wrong_flags_are_refused_in_terms_of_flags(c):
         require(400 <= said.status < 500 and not re.search(rb"\(\)|options\.", said.body), said.body)
 
 
-@case
-def an_empty_restore_is_warned_of(c):
+def test_an_empty_restore_is_warned_of(c):
     path = saved(c, "empty.toml", settings(c, "empty"))
     for flag in ("--restore", "--recover-from"):
         said = run(c.confmand, "--config", path, flag, "", "--check")
         require(said.returncode == 0 and f"{flag} is empty" in said.stderr, flag, "gives", said.stderr)
 
 
-@case
-def log_lines_have_time_severity_and_kind(c):
+def test_log_lines_have_time_severity_and_kind(c):
     path = saved(c, "log.toml", settings(c, "log"))
     name = "two\nlines \u009b \u202e \u200f \udcff \u00e9"
     with started(c, "--config", path, "--directory", os.path.join(c.directory, name)):
-        c.processes[5].send_signal(signal.SIGHUP)
+        c.members[5].send_signal(signal.SIGHUP)
         eventually(lambda: "SIGHUP" in c.log_of(5), "SIGHUP is told, and ends nothing")
     line = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (info|warning|error) ([a-z]+) node 5: \S.*")
     lines = [line.fullmatch(text) for text in c.log_of(5, 100_000).splitlines()]
@@ -197,18 +177,16 @@ def log_lines_have_time_severity_and_kind(c):
     require(" warning bound " in c.log_of(5) and " info " not in c.log_of(5), c.log_of(5))
 
 
-@case
-def a_port_beyond_loopback_is_warned_of(c):
+def test_a_port_beyond_loopback_is_warned_of(c):
     """In a network of its own, which nobody can reach."""
     isolated = ["unshare", "--map-root-user", "--net"]
     if run(*isolated, "true").returncode != 0:
-        return print("no network namespaces here: the warning is not checked")
+        raise Unavailable("no network namespaces here: the warning is not checked")
     command = [c.confmand, "--config", saved(c, "open.toml", settings(c, "open")), "--log-level", "warning",
                "--http", "0.0.0.0:8401", "--listen", "0.0.0.0:7401"]
-    with open(os.path.join(c.directory, "node5.log"), "wb") as log:
-        c.processes[5] = subprocess.Popen([*isolated, "setpriv", "--pdeathsig", "KILL", *command], stderr=log)
+    c.members[5] = c.launch(*isolated, *command)
     try:
-        return eventually(lambda: "has no TLS and no roles" in c.log_of(5), "the warning")
+        eventually(lambda: "has no TLS and no roles" in c.log_of(5), "the warning")
     finally:
         c.kill(5)
 
@@ -240,14 +218,13 @@ def on_own_machine(c, script):
     """Runs a bash script with a network, mounts and processes of its own."""
     isolated = ["unshare", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child"]
     if not shutil.which("ip") or run(*isolated, "mount", "-t", "tmpfs", "tmpfs", c.directory).returncode != 0:
-        return print("no namespaces here: the case is not checked")
+        raise Unavailable("no namespaces here: the case is not checked")
     said = run(*isolated, "bash", "-c", MACHINE + script, "-", tempfile.mkdtemp(dir=c.directory),
                os.path.abspath(c.confmand))
-    return require(said.returncode == 0, said.stderr[-500:])
+    require(said.returncode == 0, said.stderr[-500:])
 
 
-@case
-def a_member_follows_its_name_to_a_new_address(c):
+def test_a_member_follows_its_name_to_a_new_address(c):
     on_own_machine(c, """
         echo 192.0.2.1 me.test >hosts && mount --bind hosts /etc/hosts
         ip address add 192.0.2.1/32 dev lo
@@ -261,8 +238,7 @@ def a_member_follows_its_name_to_a_new_address(c):
         stop""")
 
 
-@case
-def a_recovery_copes_with_read_only_and_full_disks(c):
+def test_a_recovery_copes_with_read_only_and_full_disks(c):
     on_own_machine(c, """
         volume old 32m
         start --directory old --cluster old
@@ -282,8 +258,7 @@ def a_recovery_copes_with_read_only_and_full_disks(c):
         stop""")
 
 
-@case
-def a_log_that_nobody_reads_holds_nothing_up(c):
+def test_a_log_that_nobody_reads_holds_nothing_up(c):
     reading, writing = os.pipe()
     os.set_blocking(reading, False)
     os.set_blocking(writing, False)
@@ -291,9 +266,8 @@ def a_log_that_nobody_reads_holds_nothing_up(c):
         while True:
             os.write(writing, b"\n" * 512)
     os.set_blocking(writing, True)
-    saved(c, "node5.log", "")
     command = [c.confmand, "--config", saved(c, "unread.toml", settings(c, "unread"))]
-    c.processes[5] = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *command], stderr=writing)
+    c.members[5] = c.launch(*command, stderr=writing)
     os.close(writing)
     with open(reading, "rb") as log:
         try:
@@ -305,8 +279,7 @@ def a_log_that_nobody_reads_holds_nothing_up(c):
             c.kill(5)
 
 
-@case
-def systemd_is_told_and_accepts_the_unit(c):
+def test_systemd_is_told_and_accepts_the_unit(c):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind(os.path.join(c.directory, "notify"))
         manager.settimeout(20)
@@ -316,11 +289,11 @@ def systemd_is_told_and_accepts_the_unit(c):
         while (state := manager.recv(4096)) != b"STOPPING=1":
             require(state.startswith(b"STATUS="), state)
     if not shutil.which("systemd-analyze"):
-        return print("systemd-analyze is missing: the unit is not checked")
+        raise Unavailable("systemd-analyze is missing: the unit is not checked")
     with open(os.path.join(ROOT, "examples/cluster/confmand.service"), encoding="utf-8") as file:
         unit = file.read().replace("/usr/local/bin/confmand", os.path.abspath(c.confmand))
     said = run("systemd-analyze", "verify", saved(c, "confmand.service", unit))
-    return require(said.returncode == 0 and "confmand" not in said.stderr, said.stderr)
+    require(said.returncode == 0 and "confmand" not in said.stderr, said.stderr)
 
 
 def certificate_of_member(c, folder):
@@ -333,9 +306,9 @@ def certificate_of_member(c, folder):
 
 
 def check_roles(c, folder):
-    program = os.path.join(os.path.dirname(c.confmand), "../../tools/confman/confman")
+    program = c.program
     if not os.path.exists(program):
-        return print("the command line isn't built: roles are not checked")
+        raise Unavailable("the command line isn't built: roles are not checked")
 
     def status_of(role, *words):
         files = [os.path.join(folder, n) for n in (f"client-{role}.crt", f"client-{role}.key", "ca.crt")]
@@ -346,8 +319,7 @@ def check_roles(c, folder):
                  "what the roles allow")
 
 
-@case
-def certificates_and_roles_come_from_the_file_and_sighup_renews(c):
+def test_certificates_and_roles_come_from_the_file_and_sighup_renews(c):
     folder = os.path.join(c.directory, "certificates")
     make = [os.path.join(ROOT, "tools/make-certificates.sh"), folder, "secure", "5"]
     path = saved(c, "tls.toml", settings(c, "secure") + '[tls]\ncertificate = "certificates/member-5.crt"\n'
@@ -356,7 +328,7 @@ def certificates_and_roles_come_from_the_file_and_sighup_renews(c):
     said = run(c.confmand, "--config", path, "--check")
     equal(said.returncode, 2, "the exit status without certificates")
     if "built without TLS" in said.stderr:
-        return print("confmand is built without TLS: certificates are not checked")
+        raise Unavailable("confmand is built without TLS: certificates are not checked")
     equal(run(*make, "admin", "reader").returncode, 0, "making certificates")
     require("--tls-stage" in run(c.confmand, "--config", path, "--tls-stage", "maybe").stderr, "a bad stage")
     said = run(c.confmand, "--config", path, "--cluster", "other", "--check")
@@ -365,11 +337,11 @@ def certificates_and_roles_come_from_the_file_and_sighup_renews(c):
         first = certificate_of_member(c, folder)
         check_roles(c, folder)
         equal(run(*make).returncode, 0, "renewing")
-        c.processes[5].send_signal(signal.SIGHUP)
+        c.members[5].send_signal(signal.SIGHUP)
         eventually(lambda: "were reloaded" in c.log_of(5), "SIGHUP renews")
         second = certificate_of_member(c, folder)
         require(second != first, "the old certificate is still shown")
         saved(c, "certificates/member-5.key", "broken")
-        c.processes[5].send_signal(signal.SIGHUP)
+        c.members[5].send_signal(signal.SIGHUP)
         eventually(lambda: "the old certificates stay" in c.log_of(5), "a broken key is told")
-        return equal(certificate_of_member(c, folder), second, "the certificate after a failed renewal")
+        equal(certificate_of_member(c, folder), second, "the certificate after a failed renewal")

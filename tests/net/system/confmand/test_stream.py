@@ -1,18 +1,11 @@
 """Cases about server-sent events: what a client loses when it reconnects (nothing), and slow clients."""
 import re
 
-from cluster import NODES, equal, eventually, require
-
-CASES = []
-
-
-def case(function):
-    CASES.append(function)
-    return function
+from harness import equal, eventually, require
+from .api import NODES
 
 
-@case
-def a_change_between_two_connections_is_not_lost(c):
+def test_a_change_between_two_connections_is_not_lost(c):
     """Though the first had no event yet."""
     with c.watch(1, "/v1/watch?prefix=/between/") as events:
         last_id = events.last_id
@@ -23,8 +16,7 @@ def a_change_between_two_connections_is_not_lost(c):
           (str(put["revision"]), "/between/a", "ann", 2, False), "the change")
 
 
-@case
-def a_transaction_that_is_cut_off_comes_again(c):
+def test_a_transaction_that_is_cut_off_comes_again(c):
     good = c.ask(1, "PUT", "/v1/kv/cut", b"x").json()["revision"]
     keys = [f"/cut/{n}" for n in range(3)]
     seen = [c.ask(1, "PUT", "/v1/kv" + key, b"x").json()["revision"] for key in keys][-1]
@@ -42,8 +34,7 @@ def a_transaction_that_is_cut_off_comes_again(c):
         c.wait_without_watches()
 
 
-@case
-def a_hopeless_reconnect_gets_204(c):
+def test_a_hopeless_reconnect_gets_204(c):
     with c.alone("--snapshot-on-stop") as start:
         old, new = [c.ask(5, "PUT", "/v1/kv/a", b"x").json()["revision"] for _ in range(2)]
         c.stop(5)
@@ -65,8 +56,7 @@ def timeline_of(c, i):
     return timeline
 
 
-@case
-def a_watch_resumes_on_any_member_of_its_timeline(c):
+def test_a_watch_resumes_on_any_member_of_its_timeline(c):
     timeline = timeline_of(c, 1)
     seen = c.ask(1, "PUT", "/v1/kv/timeline/a", b"x").expect(201, X_Confman_Timeline=timeline).json()
     c.ask(1, "PUT", "/v1/kv/timeline/b", b"y").expect(201)
@@ -80,8 +70,7 @@ def a_watch_resumes_on_any_member_of_its_timeline(c):
     c.wait_without_watches()
 
 
-@case
-def a_watch_does_not_resume_after_a_wipe(c):
+def test_a_watch_does_not_resume_after_a_wipe(c):
     with c.alone():
         seen = c.ask(5, "PUT", "/v1/kv/old", b"x").json()["revision"]
         old = timeline_of(c, 5)
@@ -101,8 +90,7 @@ def a_watch_does_not_resume_after_a_wipe(c):
                 equal(events.next()[2]["key"], "/new", "a watch without the old timeline")
 
 
-@case
-def a_member_that_knows_no_timeline_tells_a_watch_to_wait(c):
+def test_a_member_that_knows_no_timeline_tells_a_watch_to_wait(c):
     c.start(5, redirects=False, members=(4, 5), cluster="unborn", directory="unborn")
     try:
         eventually(lambda: c.ask(5, "GET", "/healthz"), "node 5 answers").expect(200, X_Confman_Timeline=None)
@@ -117,16 +105,14 @@ def flood(c, count):
     return [c.ask(5, "PUT", "/v1/kv/flood", b"x" * 1_000_000).json()["revision"] for _ in range(count)]
 
 
-@case
-def a_stream_that_reads_nothing_is_cut_off(c):
+def test_a_stream_that_reads_nothing_is_cut_off(c):
     with c.alone("--pause-timeout-ms", "1500"), c.watch(5, "/v1/watch") as events:
         flood(c, 10)
         eventually(lambda: c.metric(5, "confmand_http_watches") == 0, "the stream is cut off")
         require(events.connection.sock, "the client has closed it")
 
 
-@case
-def a_slow_stream_is_told_where_to_go_on(c):
+def test_a_slow_stream_is_told_where_to_go_on(c):
     with c.alone(), c.watch(5, "/v1/watch") as events:
         revisions = flood(c, 80)  # more than a watch's buffer takes
         got = []

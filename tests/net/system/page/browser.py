@@ -1,7 +1,6 @@
 """Chromium with the page in it. Input is key presses alone; scripts only look."""
 import os
 import shutil
-import time
 
 from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException
@@ -9,7 +8,7 @@ from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.keys import Keys
 
-from cluster import require
+from harness import require, until
 
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-sync",
          "--disable-background-networking", "--disable-component-update", "--disable-dev-shm-usage",
@@ -92,10 +91,7 @@ class Browser:
                          ".filter(e => e.checkVisibility()).map(e => e.textContent)", selector)
 
     def until(self, observe, good, what):
-        deadline = time.monotonic() + 20
-        while not good(seen := observe()):
-            require(time.monotonic() < deadline, f"{what}, but there is {str(seen)[:600]}")
-            time.sleep(0.03)
+        until(observe, lambda seen: require(good(seen), f"{what}, but there is {str(seen)[:600]}"))
 
     def sees(self, selector, part):
         self.until(lambda: self.texts(selector), lambda texts: any(part in text for text in texts),

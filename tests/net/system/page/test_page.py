@@ -7,19 +7,15 @@ import re
 import signal
 from urllib.parse import quote, urlencode
 
-from selenium.webdriver.common.keys import Keys
+import pytest
+from harness import equal, require
+from confmand.api import GUESTS, NODES
 
-from cluster import GUESTS, NODES, equal, require
+Keys = pytest.importorskip("selenium.webdriver.common.keys").Keys
 
-CASES = []
 DOWN, UP, LEFT, RIGHT = Keys.ARROW_DOWN, Keys.ARROW_UP, Keys.ARROW_LEFT, Keys.ARROW_RIGHT
 OPEN_LEVEL = "#tree > [aria-expanded=true] > ul > li > .row"
 REMOVED, ADDED = "#diff del", "#diff ins"
-
-
-def case(function):
-    CASES.append(function)
-    return function
 
 
 def write(c, method, key, value=None, **note):
@@ -60,8 +56,8 @@ def looks_right(b, name):
         equal(b.look(script), [], f"{scheme}, {width} pixels")
 
 
-@case
-def the_tree_follows_the_keyboard_and_the_map(c, b):
+@pytest.mark.logs("status of 400")
+def test_the_tree_follows_the_keyboard_and_the_map(c, b):
     b.open(c.http[1])
     if c.ask(1, "GET", "/v1/status").json()["keys"] == 0:
         b.sees("#tree-note", "no keys yet")
@@ -98,11 +94,10 @@ def the_tree_follows_the_keyboard_and_the_map(c, b):
     b.lists("[aria-selected=true]", ["port"])
     b.open(c.http[1], "#no%00key")
     b.sees("#key-problem", "NUL")
-    return "status of 400"
 
 
-@case
-def history_difference_and_roll_back(c, b):
+@pytest.mark.logs("status of 412")
+def test_history_difference_and_roll_back(c, b):
     key = "/billing/limits.toml"
     text = ('[timeouts]\nconnect_ms = 100\nrequest_ms = 250\n\n[retries]\nattempts = 3\njitter = true\n'
             'backoff = "exponential"\nbudget = 0.1\n\n[pool]\nidle_s = 60\nsize = 16\n')
@@ -162,11 +157,9 @@ def history_difference_and_roll_back(c, b):
     b.sees("#confirm-diff p", "no key →")
     b.press(Keys.TAB, Keys.ENTER)
     b.lists("#value", [text])
-    return "status of 412"
 
 
-@case
-def a_long_history_comes_in_parts(c, b):
+def test_a_long_history_comes_in_parts(c, b):
     for n in range(52):
         put(c, "/counter", str(n))
     b.open(c.http[1], "#/counter")
@@ -177,8 +170,7 @@ def a_long_history_comes_in_parts(c, b):
     require(b.focus_is("#key *"), "the focus has left with the button")
 
 
-@case
-def differences_are_shortest_and_right(c, b):
+def test_differences_are_shortest_and_right(c, b):
     """Against the textbook's table of common subsequences, for all pairs of short lists."""
     b.open(c.http[1])
     equal(b.driver.execute_async_script("""
@@ -198,8 +190,7 @@ def differences_are_shortest_and_right(c, b):
       })"""), [], "wrong scripts")
 
 
-@case
-def text_stays_text(c, b):
+def test_text_stays_text(c, b):
     markup = "<img src=x onerror=alert(1)><b>&amp;\"'"
     b.open(c.http[1])
     put(c, "/text/" + markup, "<script>alert(1)</script>", actor=markup, comment=markup)
@@ -249,8 +240,7 @@ def text_stays_text(c, b):
     write(c, "DELETE", "/..")
 
 
-@case
-def changes_can_be_paused_and_followed(c, b):
+def test_changes_can_be_paused_and_followed(c, b):
     b.open(c.http[1])
     put(c, "/feed/a", "1", actor="alice")
     put(c, "/feed/b", "2")
@@ -273,8 +263,7 @@ def changes_can_be_paused_and_followed(c, b):
     b.lists("#changes a", ["/feed/c", "/feed/b", "/feed/b", "/feed/a"])
 
 
-@case
-def a_large_directory_and_a_flood_stay_bounded(c, b):
+def test_a_large_directory_and_a_flood_stay_bounded(c, b):
     names = [f"k{n:06}" for n in range(int(os.environ.get("PAGE_KEYS", "350")))]
     before = put(c, "/many/last", "z")
     put_many(c, ["/many/" + name for name in names])
@@ -313,8 +302,8 @@ def a_large_directory_and_a_flood_stay_bounded(c, b):
     b.stands_on(names[-2])
 
 
-@case
-def changes_that_a_restart_has_lost_are_a_gap(c, b):
+@pytest.mark.logs("Failed to load resource")
+def test_changes_that_a_restart_has_lost_are_a_gap(c, b):
     here = c.follower()
     b.open(c.http[here], "#/gap")
     put(c, "/gap", "seen")
@@ -327,7 +316,7 @@ def changes_that_a_restart_has_lost_are_a_gap(c, b):
     c.ask(here, "POST", "/v1/snapshot").expect(200)
     c.stop(here)
     c.http[here] = usual
-    c.start(here, "--read-only")
+    c.start_with(here, "--read-only")
     b.sees("#changes .gap", "changes may be missing")
     b.lists("#value", ["missed"])
     b.sees("#history-note", "history begins at revision")
@@ -339,11 +328,10 @@ def changes_that_a_restart_has_lost_are_a_gap(c, b):
     c.stop(here)
     c.start(here)
     c.wait_ready()
-    return "Failed to load resource"
 
 
-@case
-def trouble_is_told_in_words(c, b):
+@pytest.mark.logs("Failed to load resource")
+def test_trouble_is_told_in_words(c, b):
     leader = c.leader()
     here, other = (i for i in NODES if i != leader)
     b.open(c.http[here])
@@ -352,7 +340,7 @@ def trouble_is_told_in_words(c, b):
     b.sees(f"#members li:nth-child({here})", "this server")
     b.sees(f"#members li:nth-child({other})", "Up to date")
 
-    c.processes[other].send_signal(signal.SIGSTOP)
+    c.members[other].send_signal(signal.SIGSTOP)
     for n in range(3):
         c.ask(leader, "PUT", f"/v1/kv/trouble/{n}", b"v").expect(201)
     b.sees("#verdict", f"Node {other} ")  # is behind; on a slow machine it may count as silent by now
@@ -378,11 +366,9 @@ def trouble_is_told_in_words(c, b):
     put(c, "/trouble/over", "v")
     b.lists("#changes a", [f"/trouble/{name}" for name in ("over", 2, 1, 0)])  # no gap, nothing twice
     b.sees("#verdict", "all members keep up")
-    return "Failed to load resource"
 
 
-@case
-def a_durable_history_with_a_gap_can_be_rolled_back(c, b):
+def test_a_durable_history_with_a_gap_can_be_rolled_back(c, b):
     lone = GUESTS[1]
     with c.alone("--snapshot-on-stop") as restart:
         first = c.ask(lone, "PUT", "/v1/kv/old?actor=ann", b"kept").json()["revision"]
@@ -407,8 +393,8 @@ def a_durable_history_with_a_gap_can_be_rolled_back(c, b):
         b.driver.get("about:blank")
 
 
-@case
-def search_finds_a_part_of_a_key(c, b):
+@pytest.mark.logs("status of 412")
+def test_search_finds_a_part_of_a_key(c, b):
     for key in ("/hay/a/Needle", "/hay/b", "/hay/c/needles/x"):
         put(c, key, "of " + key)
     b.open(c.http[1])
@@ -436,7 +422,6 @@ def search_finds_a_part_of_a_key(c, b):
     save(b, "")
     b.lists("#history td:nth-child(4)", ["two… 9 bytes", "written meanwhile"])
     equal(stored(c, "/hay/new").body, b"two\nlines", "the new value")
-    return "status of 412"
 
 
 def edit(b, value):
@@ -458,8 +443,8 @@ def setting_row(b, key):
     return f"#settings-rows tr:nth-child({place}) td"
 
 
-@case
-def a_setting_is_shown_and_edited_with_validation(c, b):
+@pytest.mark.logs("status of 422")
+def test_a_setting_is_shown_and_edited_with_validation(c, b):
     with c.shops():
         b.open(c.http[1])
         b.lists(setting_row(b, "/shop/timeout"),
@@ -512,11 +497,9 @@ def a_setting_is_shown_and_edited_with_validation(c, b):
         b.sees(setting_row(b, "/shop/password"), "(secret)")
         require("-secret" not in b.driver.page_source, "the page has a secret")
         equal(stored(c, "/shop/password").body, b"second-secret", "the secret")
-    return "status of 422"
 
 
-@case
-def a_rollout_shows_its_progress_and_can_be_aborted(c, b):
+def test_a_rollout_shows_its_progress_and_can_be_aborted(c, b):
     newest = "#rollout-list > li:first-child "
 
     def roll_out(value, comment, bake):
@@ -554,8 +537,8 @@ def a_rollout_shows_its_progress_and_can_be_aborted(c, b):
         equal(b.look("return document.querySelectorAll('main b, main h1').length"), 0, "elements")
 
 
-@case
-def a_value_can_be_forced_when_no_process_answers_the_trial(c, b):
+@pytest.mark.logs("status of 503")
+def test_a_value_can_be_forced_when_no_process_answers_the_trial(c, b):
     lone = GUESTS[1]
     with c.alone(), c.shop(lone) as shop:
         b.open(c.http[lone], "#/shop/quota")
@@ -578,4 +561,3 @@ def a_value_can_be_forced_when_no_process_answers_the_trial(c, b):
         save(b, "")
         b.lists("#history tr:first-child td:last-child", ["ann (forced)"])
         b.driver.get("about:blank")
-    return "status of 503"

@@ -1,0 +1,1 @@
+"""The options, endpoints and errors of confmand."""
