@@ -1,5 +1,4 @@
-// One member of a cluster as a process, driven over stdin and stdout, so that kill_test and locks_test can
-// kill it.
+// One member of a cluster as a process, driven over stdin and stdout, so that the tests can kill it.
 //
 //   confman_kill SELF DIRECTORY ADDRESS...   addresses of members 1, 2, ...
 //   confman_kill --restore BACKUP NAME SELF DIRECTORY ADDRESS...   of a new cluster with that name
@@ -91,7 +90,7 @@ void execute(confman::config_map& map, lock_commands& locks, std::istringstream 
 
 confman::failure use_certificates([[maybe_unused]] const std::string& directory,
                                   [[maybe_unused]] confman::options& o) {
-#if defined(CONFMAN_KILL_TLS)
+#if defined(HOST_HAS_TLS)
   const std::string own = directory + "/member-" + std::to_string(o.self);
   const auto tls = confman::load_tls({own + ".crt", own + ".key", directory + "/ca.crt"});
   if (tls) o.tls = *tls;

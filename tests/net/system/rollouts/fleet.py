@@ -3,24 +3,20 @@
 import collections
 import os
 import subprocess
-import sys
 import threading
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cli"))
-from harness import PATIENCE, Cluster, equal, eventually, free_port, require  # noqa: E402
-
-__all__ = ["PATIENCE", "Fleet", "equal", "eventually", "require"]
+from harness import PATIENCE, built, eventually, free_port, require
 
 Line = collections.namedtuple("Line", "name kind text")
 Death = collections.namedtuple("Death", "name status")
 
 
 class Fleet:
-    """Leaving the `with` block ends the processes. Any thread may call the methods."""
+    """It supervises within a `with` block. Any thread may call the methods."""
 
-    def __init__(self, build, directory, size):
-        self.confman = Cluster(build, directory)
-        self.program = os.path.join(build, "tests/confman_rollout_process")
+    def __init__(self, cluster, size):
+        self.confman = cluster
+        self.program = built(cluster.build, "confman_rollout_process")
         self.members = [f"member-{i}" for i in self.confman.addresses]
         self.relays = [f"relay-{i}" for i in range(max(2, size // 10))]
         self.readers = [f"reader-{i}" for i in range(size - len(self.members) - len(self.relays))]
@@ -36,7 +32,7 @@ class Fleet:
             self.options[name]["directory"] = self.confman.path(name)
 
         self.deaths = []  # These processes have ended although the test did not end them.
-        self._supervised, self._started, self._lines, self._unread = {}, [], [], b""
+        self._supervised, self._lines, self._unread = {}, [], b""
         self._starts = collections.Counter()
         self._turn, self._over = threading.RLock(), threading.Event()
         self._output = os.open(self.confman.path("output"), os.O_WRONLY | os.O_CREAT | os.O_APPEND)
@@ -50,12 +46,6 @@ class Fleet:
     def __exit__(self, *_):
         self._over.set()
         self._supervisor.join()
-        self.confman.__exit__()
-        for process in self._started:
-            process.kill()
-        for process in self._started:
-            process.wait()
-            process.stdin.close()
         os.close(self._output)
         os.close(self._input)
 
@@ -70,12 +60,11 @@ class Fleet:
 
     def start(self, name, **once):
         words = [f"{option}={value}" for option, value in {**self.options[name], **once}.items()]
-        with self._turn, open(self.confman.path(f"{name}.log"), "ab") as log:
+        with self._turn:
             self._starts[name] = len(self.lines())
-            self._supervised[name] = subprocess.Popen(
-                [self.program, *words], stdin=subprocess.PIPE, stdout=self._output, stderr=log, bufsize=0
+            self._supervised[name] = self.confman.launch(
+                self.program, *words, log=f"{name}.log", stdin=subprocess.PIPE, stdout=self._output, bufsize=0
             )
-            self._started.append(self._supervised[name])
 
     def ready(self, name):
         """Returns the mode and the limit that the process had when its map became ready."""

@@ -1,4 +1,4 @@
-"""Each case takes a running fleet, leaves it running, and returns a remark for its line of output."""
+"""Rollouts, last known good values and history, in a fleet of --processes processes."""
 
 import concurrent.futures
 import datetime
@@ -7,7 +7,10 @@ import signal
 import threading
 import time
 
-from fleet import PATIENCE, equal, eventually, require
+import pytest
+from harness import PATIENCE, equal, eventually, require
+
+from .fleet import Fleet
 
 REASONS = {"abort": "lost", "unhealthy": "over 5% errors", "hang": "callback"}
 
@@ -17,13 +20,21 @@ def stored(fleet, key):
     return entry["value"], entry["revision"]
 
 
-def begin(fleet):
+@pytest.fixture
+def fleet(request, cluster, cleanup, options):
+    assert options.processes >= 7, "a fleet needs 3 members, 2 relays and 2 readers"
+    failed_before = request.session.testsfailed
+    fleet = cleanup.enter_context(Fleet(cluster(), options.processes))
     fleet.start_all()
     fleet.settle()
     fleet.confman("put", "/shop/mode", "calm", code=1).says("--stages")
     fleet.confman("put", "/shop/mode", "calm", "--now")
     fleet.confman("put", "/shop/limit", 5, "--wait").prints(f"{len(fleet.names)} processes use it")
     equal(set(fleet.ask(fleet.names, "values").values()), {"calm 5"})
+    fleet.settle()
+    yield fleet
+    if request.session.testsfailed > failed_before:
+        fleet.save_status()
 
 
 def outcome(fleet, rollout, may_hold):
@@ -40,7 +51,15 @@ def outcome(fleet, rollout, may_hold):
     return eventually(ended, f"rollout {rollout} ends")
 
 
-def harmful_value(fleet, harm, killed):
+@pytest.mark.parametrize(
+    "harm, killed",
+    [
+        pytest.param(harm, killed, marks=[] if i == j else [pytest.mark.thorough])
+        for i, harm in enumerate(REASONS)
+        for j, killed in enumerate(("command", "nothing", "leader"))
+    ],
+)
+def test_harmful_value(fleet, harm, killed):
     """`killed` is "leader", "command" or "nothing". It dies as soon as the first process has the value."""
     confman, mode, cohort = fleet.confman, f"{harm}-{killed}", max(1, len(fleet.names) // 40)
     before, deaths, leader = stored(fleet, "/shop/mode"), len(fleet.deaths), fleet.leader()
@@ -84,12 +103,13 @@ def harmful_value(fleet, harm, killed):
     require(leader not in users, "the leader has taken the value")
     equal(sorted(fleet.deaths[deaths:]), sorted((name, -signal.SIGABRT) for name in users if harm == "abort"))
     equal(stored(fleet, "/shop/mode"), before)
-    return (
+    print(
         f"{len(users)} of {len(fleet.names)} had it; {ended['state']} {took:.1f} s later: {ended['reason']}"
     )
 
 
-def good_rollouts_during_restarts(fleet, count):
+def test_good_rollouts_during_restarts(fleet, options):
+    count = 20 if options.thorough else 2
     done, restarted, deaths = threading.Event(), [], len(fleet.deaths)
     # Members, relays and readers are spread evenly, so that each kind restarts during the rollouts.
     kinds = (fleet.members, fleet.relays, fleet.readers)
@@ -123,10 +143,10 @@ def good_rollouts_during_restarts(fleet, count):
     fleet.settle()
     equal((fleet.deaths[deaths:], fleet.confman("fleet", "--json").json()["lost"]), ([], 0))
     members = sum(name in fleet.members for name in meanwhile)
-    return f"{count} promoted during {len(meanwhile)} restarts, {members} of them of members"
+    print(f"{count} promoted during {len(meanwhile)} restarts, {members} of them of members")
 
 
-def restarted_processes_agree_after_a_forced_value(fleet):
+def test_restarted_processes_agree_after_a_forced_value(fleet):
     confman, mode = fleet.confman, stored(fleet, "/shop/mode")[0]
     confman("put", "/shop/limit", 8, "--wait")
     confman("put", "/shop/limit", "9oo", code=1).says("shop 1.0")
@@ -149,7 +169,7 @@ def restarted_processes_agree_after_a_forced_value(fleet):
     confman("put", "/shop/limit", 5, "--wait")
 
 
-def history_survives_restarts_and_a_restore(fleet):
+def test_history_survives_restarts_and_a_restore(fleet):
     confman, mode = fleet.confman, stored(fleet, "/shop/mode")[0]
     first = confman.put("/shop/limit", "11", "--actor", "ann", "-m", "more orders")
     confman("erase", "/shop/limit", "--actor", "bob", "-m", "use the default")

@@ -1,0 +1,1 @@
+"""Members that are killed or paused lose no write and no lock."""

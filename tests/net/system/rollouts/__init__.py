@@ -1,0 +1,1 @@
+"""Safe changes in a fleet of real processes, which a supervisor restarts."""
