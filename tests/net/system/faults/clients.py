@@ -9,8 +9,7 @@ import threading
 import time
 from urllib.parse import quote
 
-from network import HTTP_PORT
-from nodes import Failed
+from harness import Wrong
 
 KEYS = 6        # of one period
 PERIOD = 4.0    # seconds; then other keys, so that no key has a long history
@@ -53,7 +52,7 @@ class Wire:
             return connection
         if connection:
             connection.close()
-        connection = http.client.HTTPConnection(self.addresses[node], HTTP_PORT, timeout=PATIENCE)
+        connection = http.client.HTTPConnection(self.addresses[node], timeout=PATIENCE)
         try:
             connection.connect()
         except OSError as error:
@@ -71,7 +70,7 @@ def get_answer(status, headers, body):
 def list_answer(headers, body):
     page = json.loads(body)
     if page["more"]:
-        raise Failed("a list does not fit into one page")
+        raise Wrong("a list does not fit into one page")
     entries = [[e["key"], e["revision"], e["value"]] for e in page["entries"]]
     return {"entries": entries, "version": headers["X-Confman-Version"]}
 
@@ -165,7 +164,7 @@ class Client:
             return True, list_answer(headers, body)
         if status in (200, 201) or status == 412 and op == "cas":
             return True, write_answer(status, headers, body)
-        raise Failed(f"client {self.number}: {op} was answered with {status}: {body[:300]}")
+        raise Wrong(f"client {self.number}: {op} was answered with {status}: {body[:300]}")
 
     def key(self):
         return self.load.some_key(self.dice)
@@ -318,7 +317,7 @@ class Watcher(Client):
         """Where a subscription begins is asked for, but for the first one after `compacted`: a node that went
         on further ahead would leave a gap that its own history doesn't show."""
         if self.after is not None and said != self.after:
-            raise Failed(f"node {node} was asked for changes after {self.after}, and begins after {said}")
+            raise Wrong(f"node {node} was asked for changes after {self.after}, and begins after {said}")
         self.after = said
 
     def follow(self, response, events):
@@ -363,7 +362,7 @@ class Load:
         self.stopping, self.watch_stopping = threading.Event(), threading.Event()
         self.problems = []
         self.required = ["write answered", "read answered", "events watched"]
-        addresses = {i: cluster.network.address(i) for i in cluster.nodes}
+        addresses = {i: cluster.http_address(i) for i in cluster.nodes}
         kinds = [Client] * clients + [SessionClient]
         if monotonic:
             kinds = [MonotonicClient] * clients + [SessionClient] + [Reader] * len(cluster.nodes)
@@ -401,10 +400,10 @@ class Load:
         before = self.counts()["write answered"]
         while self.counts()["write answered"] < before + writes:
             if self.problems:
-                raise Failed(self.problems[0])
+                raise Wrong(self.problems[0])
             if time.monotonic() > began + seconds:
                 ends = "\n".join(map(self.cluster.log_of, self.cluster.nodes))
-                raise Failed(f"no {writes} writes were acknowledged within {seconds} s\n{ends}")
+                raise Wrong(f"no {writes} writes were acknowledged within {seconds} s\n{ends}")
             time.sleep(0.01)
         return time.monotonic() - began
 
@@ -423,7 +422,7 @@ class Load:
                     client.stop()
                 thread.join(0.1)
                 if time.monotonic() > deadline:
-                    raise Failed(f"client {client.number} does not end")
+                    raise Wrong(f"client {client.number} does not end")
 
     def finish_watch(self, seconds):
         """The others have ended: now the watch must come to the end of the history, which is a last write."""
@@ -432,7 +431,7 @@ class Load:
         while (last is None or self.watcher.newest_event < last) and not self.problems:
             now = time.monotonic()
             if now > deadline:
-                raise Failed(f"the last write, at {last}, was not watched within {seconds} s: the newest "
+                raise Wrong(f"the last write, at {last}, was not watched within {seconds} s: the newest "
                              f"event is at {self.watcher.newest_event}")
             # Again now and then: a watch that was compacted away in between goes on behind it.
             if last is None or now > tried + 3 * PATIENCE:
@@ -452,5 +451,5 @@ class Load:
         for recorder in recorders:
             recorder.close()
         if self.problems:
-            raise Failed("; ".join(self.problems[:3]))
+            raise Wrong("; ".join(self.problems[:3]))
         return [r.path for r in recorders]

@@ -2,11 +2,10 @@
 tried on, right, and wrong on purpose."""
 import json
 import threading
-import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
-from network import HTTP_PORT
+from harness import eventually
 
 STREAM = 20  # events after which a watch is cut off, so that it is begun again
 
@@ -138,15 +137,18 @@ class Server(ThreadingHTTPServer):
 
 
 class FakeCluster:
-    """As nodes.Cluster, as far as clients and judge ask it."""
+    """As FaultCluster, as far as clients and judge ask it."""
 
-    def __init__(self, network):
-        self.network, self.nodes, self.map = network, tuple(range(1, network.count + 1)), FakeMap()
+    def __init__(self):
+        self.nodes, self.map = (1, 2, 3), FakeMap()
         self.closing = threading.Event()
-        self.servers = [Server((network.address(i), HTTP_PORT), Handler) for i in self.nodes]
+        self.servers = [Server(("127.0.0.1", 0), Handler) for _ in self.nodes]
         for server in self.servers:
             server.map, server.closing = self.map, self.closing
             threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+
+    def http_address(self, node):
+        return f"127.0.0.1:{self.servers[node - 1].server_port}"
 
     def require_running(self, *_):
         """They do."""
@@ -157,12 +159,8 @@ class FakeCluster:
     def status(self, node):
         return {"id": node, "applied": self.map.last, "state_hash": "0", "role": "leader", "term": 1}
 
-    def wait_writes(self, number, seconds=20):
-        deadline = time.monotonic() + seconds
-        while len(self.map.changes) < number:
-            if time.monotonic() > deadline:
-                raise TimeoutError(f"no {number} writes")
-            time.sleep(0.01)
+    def wait_writes(self, number):
+        eventually(lambda: len(self.map.changes) >= number, f"{number} writes")
 
     def close(self):
         self.closing.set()

@@ -5,8 +5,8 @@ import re
 import subprocess
 import time
 
-from clients import PREFIX, Cut, NotSent, Wire, list_answer
-from nodes import Failed
+from .clients import PREFIX, Cut, NotSent, Wire, list_answer
+from harness import Wrong
 
 FIRST_READER = 1000  # number of the client that reads node 1 in the end
 VIOLATION = 1  # exit status of confman_check
@@ -25,9 +25,9 @@ def wait_equal(cluster, seconds=60):
             hashes = {}
             for s in said:
                 if hashes.setdefault(s["applied"], s["state_hash"]) != s["state_hash"]:
-                    raise Failed(f"the nodes have applied the same entries and differ: {sorted(ends)}")
+                    raise Wrong(f"the nodes have applied the same entries and differ: {sorted(ends)}")
         if time.monotonic() > deadline:
-            raise Failed(f"the nodes are not equal after {seconds} s: {said}")
+            raise Wrong(f"the nodes are not equal after {seconds} s: {said}")
         time.sleep(0.1)
 
 
@@ -35,14 +35,14 @@ def read_all(cluster, path, nodes=None, seconds=60):
     """What each of these nodes (all) has in the end, as lines of a history. Each read is linearizable: it
     sees all that was acknowledged before."""
     target = f"/v1/kv?prefix={PREFIX}&limit=10000&consistency=linearizable"
-    wire = Wire({i: cluster.network.address(i) for i in cluster.nodes})
+    wire = Wire({i: cluster.http_address(i) for i in cluster.nodes})
     with open(path, "w", encoding="ascii") as file:
         for node in nodes or cluster.nodes:
             deadline = time.monotonic() + seconds
             status = None
             while status != 200:
                 if time.monotonic() > deadline:
-                    raise Failed(f"the last read of node {node} gets {status}: {cluster.log_of(node)}")
+                    raise Wrong(f"the last read of node {node} gets {status}: {cluster.log_of(node)}")
                 call = time.monotonic_ns()
                 try:
                     status, headers, body = wire.request(node, "GET", target)
@@ -76,7 +76,7 @@ class Judge:
         counts = load.counts()
         idle = [name for name in load.required if not counts[name]]
         if idle:
-            raise Failed(f"that was no load: none {', none '.join(idle)}")
+            raise Wrong(f"that was no load: none {', none '.join(idle)}")
         return files, final, f"all nodes equal at {applied} ({state})"
 
     def check(self, cluster, load, *flags):
@@ -85,10 +85,10 @@ class Judge:
         began = time.monotonic()
         code, said = self.verdict(files, final, *flags)
         if code != 0:
-            raise Failed(f"confman_check ends with {code}:\n{said[:3000]}")
+            raise Wrong(f"confman_check ends with {code}:\n{said[:3000]}")
         judged = re.findall(r"^([a-z ]+): good, (\d+) operations", said, re.MULTILINE)
         if not judged or not all(int(number) for _, number in judged):
-            raise Failed(f"confman_check judged nothing:\n{said[:1000]}")
+            raise Wrong(f"confman_check judged nothing:\n{said[:1000]}")
         counts = load.counts()
         figures = ", ".join(f"{counts[name]} {name}" for name in sorted(counts))
         return (f"{figures}; {equal}; judged in "
@@ -102,5 +102,5 @@ class Judge:
         code, said = self.verdict(files, final, "--witness", *flags)
         found = re.findall(rf"^  {rule}: .*", said, re.MULTILINE)
         if code != VIOLATION or not found:
-            raise Failed(f"wrong by {rule}, and confman_check ends with {code}:\n{said[:3000]}")
+            raise Wrong(f"wrong by {rule}, and confman_check ends with {code}:\n{said[:3000]}")
         return "refused, as it must be: " + " ".join(found[0].split())[:300]

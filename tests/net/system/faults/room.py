@@ -1,69 +1,85 @@
-"""What a scenario is, and what it runs in."""
+"""A scenario runs in a room, which has its members, its clients, its judge and its random numbers."""
+
 import contextlib
 import os
 import random
+import signal
 
-from clients import Load
-from judge import Judge
-from nodes import Cluster
+import pytest
+from harness import DaemonCluster, built, equal
 
-# Snapshots and cut logs all the time, so that faults meet them too.
-BUSY_LOG = ("--snapshot-entries", "500", "--tail-entries", "100")
+from .clients import Load
+from .judge import Judge
+
+ELECTION_MS = 500
+# The members take snapshots and compact their logs all the time, so that faults hit those too.
+BUSY_LOG = {"snapshot_entries": 500, "tail_entries": 100}
+
+
+class FaultCluster(DaemonCluster):
+    """A member that ends by itself fails the test."""
+
+    def home(self, i):
+        return self.path(f"node{i}")
+
+    def data(self, i):
+        return os.path.join(self.home(i), "data")
+
+    def majority(self):
+        return len(self.nodes) // 2 + 1
+
+    def kill(self, *nodes):
+        self.require_running(*nodes)
+        super().kill(*nodes)
+
+    def cut(self, pairs):
+        self.machines[1].network.cut((self.machines[a], self.machines[b]) for a, b in pairs)
+
+    def heal(self):
+        self.cut([])
+
+    def finish(self):
+        self.signal(signal.SIGTERM, *self.nodes)
+        for i in self.nodes:
+            equal(self.members[i].wait(30), 0, f"the exit status of node {i}")
 
 
 class Room:
-    """What one scenario runs in: network, directory, programs, dice; closes what it has opened."""
+    def __init__(self, make_cluster, cleanup, directory, options, rounds):
+        self.make_cluster, self.cleanup, self.directory, self.options = (
+            make_cluster,
+            cleanup,
+            directory,
+            options,
+        )
+        self.rounds, self.dice = options.rounds or rounds, random.Random(options.seed)
+        self.judge = Judge(built(options.build, "confman_check"), directory)
+        self.disks = cleanup.enter_context(
+            contextlib.ExitStack()
+        )  # They are unmounted after the members end.
 
-    def __init__(self, programs, network, directory, rounds, seed):
-        self.network, self.directory, self.rounds = network, directory, rounds
-        self.programs = programs
-        self.dice = random.Random(seed)
-        self.seed = seed
-        self.judge = Judge(os.path.join(programs, "check", "confman_check"), directory)
-        self.opened, self.clusters, self.loads = [], [], []
-
-    def cluster(self, *flags):
-        confmand = os.path.join(self.programs, "cluster", "confmand")
-        self.clusters.append(Cluster(confmand, self.network, self.directory, flags))
-        return self.clusters[-1]
+    def cluster(self, machine=None, **given):
+        """Only members on machines can be partitioned."""
+        nodes = range(1, self.options.nodes + 1)
+        machines = [machine(f"node{i}") for i in nodes if machine]
+        given |= {"cluster": "faults", "election_ms": ELECTION_MS, "request_timeout_ms": 1500}
+        return self.make_cluster(*machines, kind=FaultCluster, nodes=nodes, **given)
 
     def load(self, cluster, **how):
-        self.loads.append(Load(cluster, self.directory, seed=self.seed, **how))
-        return self.loads[-1]
+        load = Load(cluster, self.directory, seed=self.options.seed, **how)
+        self.cleanup.callback(load.end)
+        return load
 
-    def keep(self, thing):
-        """Closed at the end, after the nodes, in the reverse order."""
-        self.opened.append(thing)
-        return thing
-
-    def close(self):
-        """All of it, even if one fails. Also the clients: they would go on with the nodes of the next
-        scenario, which have the same addresses."""
-        with contextlib.ExitStack() as last_in_first_out:
-            for thing in self.opened:
-                last_in_first_out.callback(thing.close)
-            for load in self.loads:
-                last_in_first_out.callback(load.end)
-            for cluster in self.clusters:
-                last_in_first_out.callback(cluster.close)
+    def keep(self, disk):
+        self.disks.callback(disk.close)
+        return disk
 
 
-class Scenario:
-    def __init__(self, name, rounds, smoke_rounds, needs, function):
-        self.name, self.rounds, self.smoke_rounds, self.needs = name, rounds, smoke_rounds, needs
-        self.run = function
-        self.about = " ".join(function.__doc__.split())
-
-    def missing(self, reasons):
-        """Why it can't run here, or None. `reasons`: why there is none of what scenarios need, or None."""
-        return next((reasons[need] for need in self.needs if reasons[need]), None)
-
-
-ALL = []
-
-
-def scenario(rounds, smoke_rounds=0, needs=()):
-    def add(function):
-        ALL.append(Scenario(function.__name__, rounds, smoke_rounds, needs, function))
-        return function
-    return add
+def scenario(rounds, smoke_rounds=0):
+    """Gives the room its rounds with and without --thorough."""
+    counts = [
+        pytest.param(
+            (rounds, smoke_rounds), id="rounds", marks=[] if smoke_rounds else [pytest.mark.thorough]
+        )
+    ]
+    return pytest.mark.parametrize("room", counts, indirect=True)

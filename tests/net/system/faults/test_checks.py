@@ -1,28 +1,22 @@
-#!/usr/bin/env python3
-"""The checks of the harness accept what is right and refuse what is wrong. Started by ../faults_test.sh."""
+"""The checks of the harness accept what is right and refuse what is wrong."""
 import json
 import os
-import sys
-import tempfile
 import unittest
 
-from clients import Load
-from fake_nodes import FakeCluster
-from judge import Judge, read_all
-from network import Loopback
-from nodes import Failed
+import pytest
+from harness import Wrong, built
 
-CONFMAN_CHECK = os.environ["CONFMAN_CHECK"]
+from .clients import Load
+from .fake_nodes import FakeCluster
+from .judge import Judge, read_all
 
 
 class Harness(unittest.TestCase):
-    def setUp(self):
-        directory = tempfile.TemporaryDirectory(prefix="confman-faults-")
-        self.addCleanup(directory.cleanup)
-        self.directory = directory.name
-        self.cluster = FakeCluster(Loopback(3, "these are no processes"))
+    @pytest.fixture(autouse=True)
+    def prepare(self, directory, options):
+        self.directory, self.cluster = directory, FakeCluster()
         self.addCleanup(self.cluster.close)
-        self.judge = Judge(CONFMAN_CHECK, self.directory)
+        self.judge = Judge(built(options.build, "confman_check"), self.directory)
 
     def load(self, writes=150, **how):
         load = Load(self.cluster, self.directory, seed=1, **how)
@@ -32,7 +26,7 @@ class Harness(unittest.TestCase):
         return load
 
     def refused(self, words, call, *arguments):
-        with self.assertRaisesRegex(Failed, words):
+        with self.assertRaisesRegex(Wrong, words):
             call(*arguments)
 
     def test_what_is_right_is_good(self):
@@ -101,7 +95,3 @@ class Harness(unittest.TestCase):
         read_all(self.cluster, final, [2, 3])
         self.assertIn("lost_write", self.judge.must_refuse(files, final, "lost_write"))
         self.refused("wrong by stale_read", self.judge.must_refuse, files, final, "stale_read")
-
-
-if __name__ == "__main__":
-    sys.exit(unittest.main(warnings="ignore"))  # of connections that nobody closes

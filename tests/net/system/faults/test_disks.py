@@ -5,11 +5,12 @@ import subprocess
 import threading
 import time
 
-from disks import Image, Tmpfs, fill
-from judge import read_all
-from nodes import Failed
-from room import BUSY_LOG, scenario
-from scenarios import PARTITIONS
+from harness import Wrong, eventually
+from harness.disks import Image, Tmpfs, fill
+
+from .judge import read_all
+from .room import BUSY_LOG, scenario
+from .test_network import PARTITIONS
 
 SEGMENT = 2 << 20  # bytes of the smallest file of a log
 MAP_STOPPED = 1  # exit status of confmand whose disk failed
@@ -17,7 +18,7 @@ MAP_STOPPED = 1  # exit status of confmand whose disk failed
 
 def with_images(room, cluster, nodes=None, mib=512):
     """Each node's directory on a file system of its own."""
-    return {i: room.keep(Image(os.path.join(room.directory, f"disk{i}.img"), cluster.home[i], mib))
+    return {i: room.keep(Image(os.path.join(room.directory, f"disk{i}.img"), cluster.home(i), mib))
             for i in nodes or cluster.nodes}
 
 
@@ -42,20 +43,18 @@ def lose_power(cluster, images, nodes):
         raise problems[0]
     # A node may have noticed its dead disk and ended before this.
     for node in nodes:
-        cluster.processes[node].kill()
-        cluster.processes[node].wait()
+        cluster.members[node].end()
     for node in nodes:
         images[node].power_on()
 
 
-@scenario(rounds=55, smoke_rounds=2, needs=["disks"])
-def power(room):
+@scenario(rounds=55, smoke_rounds=2)
+def test_power(room):
     """Loss of power of all nodes at once, of one or of a majority, under load: what was not synced is gone.
     ext4 is shut down without flushing its journal, the process is killed, the file system is mounted anew."""
-    cluster, dice = room.cluster(*BUSY_LOG), room.dice
+    cluster, dice = room.cluster(**BUSY_LOG), room.dice
     images = with_images(room, cluster)
-    cluster.start(*cluster.nodes)
-    cluster.leader()
+    cluster.start().leader()
     load = room.load(cluster).start()
     slowest, losses, everywhere, recovering = load.wait_progress(), 0, 0, 0
     while losses < room.rounds:
@@ -73,9 +72,9 @@ def power(room):
         slowest = max(slowest, load.wait_progress())
         cluster.require_running()
     figures = room.judge.check(cluster, load)
-    cluster.stop()
-    return (f"{losses} losses of power, {everywhere} of all nodes at once, {recovering} during recovery, "
-            f"slowest recovery {slowest:.1f} s; {figures}")
+    cluster.finish()
+    print(f"{losses} losses of power, {everywhere} of all nodes at once, {recovering} during recovery, "
+          f"slowest recovery {slowest:.1f} s; {figures}")
 
 
 class Filler:
@@ -89,7 +88,7 @@ class Filler:
         self.count += 1
         node = self.cluster.nodes[self.count % len(self.cluster.nodes)]
         try:
-            status, _ = self.cluster.ask(node, "PUT", f"/v1/kv/fill/{self.count}", b"f" * 200_000)
+            status, _ = self.cluster.request(node, "PUT", f"/v1/kv/fill/{self.count}", b"f" * 200_000, 3)
         except (OSError, ValueError):
             return False
         return status in (200, 201)
@@ -100,28 +99,27 @@ class Filler:
         while not done():
             self.put()
             if time.monotonic() > deadline:
-                raise Failed(f"not within {seconds} s: {what}")
+                raise Wrong(f"not within {seconds} s: {what}")
 
 
 def wait_failed(cluster, filler, node, words):
     """Writes until the node has ended because of its disk: with status 1, and words that say why."""
     filler.until(lambda: not cluster.running(node), f"node {node}, whose disk is full, ends")
-    status, said = cluster.processes[node].returncode, cluster.log_of(node)
+    status, said = cluster.members[node].returncode, cluster.log_of(node)
     if status != MAP_STOPPED:
-        raise Failed(f"node {node} ended with {status}, not {MAP_STOPPED}: {said}")
+        raise Wrong(f"node {node} ended with {status}, not {MAP_STOPPED}: {said}")
     missing = [word for word in words if word not in said]
     if missing:
-        raise Failed(f"node {node} does not say {missing}: {said}")
+        raise Wrong(f"node {node} does not say {missing}: {said}")
 
 
-@scenario(rounds=2, needs=["disks"])
-def full_disk(room):
+@scenario(rounds=2)
+def test_full_disk(room):
     """ENOSPC: a disk fills up under load, that of the leader or all. The node stops acknowledging and ends
     with a clear error, the others elect and go on; when there is space again it starts and catches up."""
     cluster, dice = room.cluster(), room.dice
     images = with_images(room, cluster, mib=700)
-    cluster.start(*cluster.nodes)
-    cluster.leader()
+    cluster.start().leader()
     load = room.load(cluster, pause=0.02).start()
     load.wait_progress()
     filler = Filler(cluster)
@@ -135,14 +133,14 @@ def full_disk(room):
             wait_failed(cluster, filler, lead, ("No space left on device", "free up space"))
             load.wait_progress()
             if cluster.leader() == lead:
-                raise Failed("a node that ended leads")
+                raise Wrong("a node that ended leads")
         else:
             filler.until(lambda: sum(map(cluster.running, cluster.nodes)) < cluster.majority(),
                          "a majority ends whose disks are full")
             before = load.counts()["write answered"]
             time.sleep(1.0)
             if load.counts()["write answered"] > before + len(load.clients):
-                raise Failed("writes are acknowledged while a majority is down")
+                raise Wrong("writes are acknowledged while a majority is down")
         for path in ballast:
             os.unlink(path)
         cluster.start(*(i for i in cluster.nodes if not cluster.running(i)))
@@ -150,9 +148,9 @@ def full_disk(room):
         time.sleep(dice.uniform(0.2, 0.5))
         cluster.require_running()
     figures = room.judge.check(cluster, load)
-    cluster.stop()
-    return (f"{room.rounds} full disks ({everywhere} times on all nodes): each node ended with status 1 and "
-            f"said why, and started again; {figures}")
+    cluster.finish()
+    print(f"{room.rounds} full disks ({everywhere} times on all nodes): each node ended with status 1 and "
+          f"said why, and started again; {figures}")
 
 
 def snapshot_of(cluster, node):
@@ -160,16 +158,8 @@ def snapshot_of(cluster, node):
     return said["snapshot"] if said else 0
 
 
-def wait_for(done, what, seconds=60):
-    deadline = time.monotonic() + seconds
-    while not done():
-        if time.monotonic() > deadline:
-            raise Failed(f"not within {seconds} s: {what}")
-        time.sleep(0.05)
-
-
 def sizes_of(cluster, node, prefix):
-    data = os.path.join(cluster.home[node], "data")
+    data = cluster.data(node)
     try:
         return [file.stat().st_size for file in list(os.scandir(data)) if file.name.startswith(prefix)]
     except FileNotFoundError:  # The node has just renamed or removed one.
@@ -187,48 +177,47 @@ def cannot_snapshot(cluster, images, node):
     return "No space left" in cluster.log_of(node) or not cluster.running(node)
 
 
-@scenario(rounds=3, needs=["disks"])
-def full_snapshot(room):
+@scenario(rounds=3)
+def test_full_snapshot(room):
     """ENOSPC for a snapshot: the log has room in its preallocated files, the next snapshot has none. The node
     says so and goes on; when there is space again it takes one."""
-    cluster, dice = room.cluster(*BUSY_LOG), room.dice
+    cluster, dice = room.cluster(**BUSY_LOG), room.dice
     images = with_images(room, cluster)
-    cluster.start(*cluster.nodes)
-    cluster.leader()
+    cluster.start().leader()
     load = room.load(cluster).start()
     load.wait_progress()
     for n in range(room.rounds):
         node = cluster.leader() if n % 2 == 0 else dice.choice(cluster.nodes)
-        wait_for(lambda node=node: snapshot_of(cluster, node) > 0, f"node {node} takes a snapshot")
-        wait_for(lambda node=node: prepared(cluster, node), f"node {node} prepares its next segment")
+        eventually(lambda node=node: snapshot_of(cluster, node) > 0, f"node {node} takes a snapshot")
+        eventually(lambda node=node: prepared(cluster, node), f"node {node} prepares its next segment")
         before = snapshot_of(cluster, node)
-        wait_for(lambda node=node: cannot_snapshot(cluster, images, node), f"node {node} has no space")
+        eventually(lambda node=node: cannot_snapshot(cluster, images, node), f"node {node} has no space")
         ballast = fill(images[node].mounted_at)
         load.wait_progress()
         cluster.require_running()
         os.unlink(ballast)
-        wait_for(lambda node=node, before=before: snapshot_of(cluster, node) > before + 600,
-                 f"node {node} takes a snapshot again")
+        eventually(lambda node=node, before=before: snapshot_of(cluster, node) > before + 600,
+                   f"node {node} takes a snapshot again")
         cluster.require_running()
     figures = room.judge.check(cluster, load)
-    cluster.stop()
-    return f"{room.rounds} times no space for a snapshot: the node went on; {figures}"
+    cluster.finish()
+    print(f"{room.rounds} times no space for a snapshot: the node went on; {figures}")
 
 
-@scenario(rounds=2, needs=["disks"])
-def failing_sync(room):
+@scenario(rounds=2)
+def test_failing_sync(room):
     """A sync that fails and would then succeed: ext4 without journal on a full tmpfs, so that the loop device
     fails. The node ends at the first and never tries again; on a sound disk it starts and goes on."""
     cluster, victim = room.cluster(), 1
     beneath = room.keep(Tmpfs(os.path.join(room.directory, "beneath"), 600))
-    room.keep(Image(os.path.join(beneath.path, "disk.img"), cluster.home[victim], 900, journal=False))
-    cluster.start(*cluster.nodes)
+    room.keep(Image(os.path.join(beneath.path, "disk.img"), cluster.home(victim), 900, journal=False))
+    cluster.start()
     load = room.load(cluster, pause=0.02).start()
     load.wait_progress()
     filler = Filler(cluster)
     for n in range(room.rounds):
         if n % 2 == 0:  # it leads when its disk fails
-            cluster.ask(cluster.leader(), "POST", f"/v1/leader?to={victim}")
+            cluster.request(cluster.leader(), "POST", f"/v1/leader?to={victim}")
         load.wait_progress()
         ballast = fill(beneath.path)
         wait_failed(cluster, filler, victim, ("ended: sync ",))
@@ -238,8 +227,8 @@ def failing_sync(room):
         load.wait_progress()
         cluster.require_running()
     figures = room.judge.check(cluster, load)
-    cluster.stop()
-    return f"{room.rounds} failed syncs: the node ended with status 1 each time, and started again; {figures}"
+    cluster.finish()
+    print(f"{room.rounds} failed syncs: the node ended with status 1 each time, and started again; {figures}")
 
 
 class Storm:
@@ -275,7 +264,7 @@ class Storm:
 
     def pause(self):
         victims = self.victims()[:1]
-        processes = [self.cluster.processes[i] for i in victims]
+        processes = [self.cluster.members[i] for i in victims]
         self.cluster.signal(signal.SIGSTOP, *victims)
 
         def go_on():
@@ -287,8 +276,8 @@ class Storm:
     def cut(self):
         kind = self.dice.choice(PARTITIONS)
         pairs, _ = kind(self.cluster, self.dice, self.dice.choice(self.cluster.nodes))
-        self.cluster.network.cut(pairs)
-        return self.cluster.network.heal
+        self.cluster.cut(pairs)
+        return self.cluster.heal
 
     def round(self):
         """Some faults, one after another, then their ends, in any order."""
@@ -304,13 +293,12 @@ class Storm:
             time.sleep(self.dice.choice((0, self.dice.uniform(0, 0.5))))
 
 
-@scenario(rounds=40, needs=["disks", "cuts"])
-def storm(room):
+@scenario(rounds=40)
+def test_storm(room, machine):
     """All of it at once: kill -9, loss of power, pauses and partitions that overlap."""
-    cluster = room.cluster(*BUSY_LOG)
+    cluster = room.cluster(machine, **BUSY_LOG)
     weather = Storm(cluster, with_images(room, cluster), room.dice)
-    cluster.start(*cluster.nodes)
-    cluster.leader()
+    cluster.start().leader()
     load = room.load(cluster).start()
     slowest = load.wait_progress()
     for n in range(room.rounds):
@@ -319,9 +307,9 @@ def storm(room):
             slowest = max(slowest, load.wait_progress())
         cluster.require_running()
     figures = room.judge.check(cluster, load)
-    cluster.stop()
+    cluster.finish()
     faults = ", ".join(f"{count} times {name}" for name, count in weather.count.items())
-    return f"{faults}, slowest recovery {slowest:.1f} s; {figures}"
+    print(f"{faults}, slowest recovery {slowest:.1f} s; {figures}")
 
 
 # How a node says that its own disk has lost what it had acknowledged: when it starts, or when its leader
@@ -349,8 +337,8 @@ def wait_refusals(cluster, seconds=10):
     return refusing
 
 
-@scenario(rounds=1, needs=["disks", "compiler"])
-def no_sync(room):
+@scenario(rounds=1)
+def test_no_sync(room):
     """Proof that the loss of power is one: nodes whose syncs do nothing lose power all at once. A majority
     must say what its disks have lost, or the judge must miss in the others what was acknowledged."""
     library = os.path.join(room.directory, "no_sync.so")
@@ -358,18 +346,18 @@ def no_sync(room):
     subprocess.run(["g++", "-shared", "-fPIC", "-o", library, source], check=True)
     cluster = room.cluster()
     images = with_images(room, cluster)
-    cluster.environment["LD_PRELOAD"] = library
-    cluster.start(*cluster.nodes)
-    cluster.leader()
+    cluster.member_prefix = ["env", f"LD_PRELOAD={library}"]
+    cluster.start().leader()
     load = room.load(cluster).start()
     load.wait_progress(200, 60)
     files = load.stop()
     lose_power(cluster, images, cluster.nodes)
-    cluster.start(*cluster.nodes)
+    cluster.start()
     refusing = wait_refusals(cluster)
     up = [i for i in cluster.nodes if i not in refusing]
     if len(up) < cluster.majority():
-        return f"nodes {refusing} refuse to go on, as they must: {cluster.log_of(refusing[0])[-300:].strip()}"
+        print(f"nodes {refusing} refuse to go on, as they must: {cluster.log_of(refusing[0])[-300:].strip()}")
+        return
     final = os.path.join(room.directory, "final.jsonl")
     read_all(cluster, final, up)
-    return room.judge.must_refuse(files, final, "lost_write")
+    print(room.judge.must_refuse(files, final, "lost_write"))

@@ -1,16 +1,13 @@
 """Faults of processes and of the network: what each does to the nodes, and what must hold."""
 import itertools
-import json
-import os
 import signal
 import socket
-import subprocess
-import sys
 import time
 
-from network import HTTP_PORT, PEER_PORT
-from nodes import ELECTION_MS, Failed
-from room import BUSY_LOG, scenario
+from harness import Wrong
+from harness.proxy import endpoint
+from .room import BUSY_LOG, ELECTION_MS, scenario
+
 
 def some_victims(cluster, dice):
     """One node, mostly, and often the leader; sometimes as many as the cluster can't do without."""
@@ -23,11 +20,10 @@ def some_victims(cluster, dice):
 
 
 @scenario(rounds=310, smoke_rounds=12)
-def kill(room):
+def test_kill(room):
     """kill -9 of one node, most or all, again and again under load, also while they recover."""
-    cluster, dice = room.cluster(*BUSY_LOG), room.dice
-    cluster.start(*cluster.nodes)
-    cluster.leader()
+    cluster, dice = room.cluster(**BUSY_LOG), room.dice
+    cluster.start().leader()
     load = room.load(cluster).start()
     kills = at_once = recovering = 0
     slowest = load.wait_progress()
@@ -52,11 +48,11 @@ def kill(room):
             print(f"   {kills} kills, {load.counts()['write answered']} writes answered", flush=True)
     slowest = max(slowest, load.wait_progress())
     figures = room.judge.check(cluster, load)
-    cluster.stop()
+    cluster.finish()
     if load.counts()["write answered"] < 10 * kills:
-        raise Failed(f"only {load.counts()['write answered']} writes were answered: that is no load")
-    return (f"{kills} kills ({at_once} times several at once, {recovering} times again at once), "
-            f"slowest recovery {slowest:.1f} s; {figures}")
+        raise Wrong(f"only {load.counts()['write answered']} writes were answered: that is no load")
+    print(f"{kills} kills ({at_once} times several at once, {recovering} times again at once), "
+          f"slowest recovery {slowest:.1f} s; {figures}")
 
 
 class EarlyReads:
@@ -65,7 +61,7 @@ class EarlyReads:
 
     def __init__(self, cluster, load, node, count=12):
         self.load = load
-        self.sockets = [socket.create_connection((cluster.network.address(node), HTTP_PORT), timeout=10)
+        self.sockets = [socket.create_connection(endpoint(cluster.http_address(node)), timeout=10)
                         for _ in range(count)]
         self.sent = []
 
@@ -102,12 +98,11 @@ def stop_leader(cluster, load, dice, mode):
 
 
 @scenario(rounds=12)
-def stop(room):
+def test_stop(room):
     """SIGSTOP of the leader for three election timeouts, meanwhile others are elected and written to; then it
     goes on and answers reads that were sent to it before: none may be stale."""
-    cluster, dice = room.cluster(*BUSY_LOG), room.dice
-    cluster.start(*cluster.nodes)
-    cluster.leader()
+    cluster, dice = room.cluster(**BUSY_LOG), room.dice
+    cluster.start().leader()
     load = room.load(cluster).start()
     load.wait_progress()
     answered = 0
@@ -116,19 +111,18 @@ def stop(room):
         load.wait_progress()
         time.sleep(dice.uniform(0.1, 0.5))
     figures = room.judge.check(cluster, load)
-    cluster.stop()
+    cluster.finish()
     if not answered:
-        raise Failed("no early read was answered: nothing was shown")
-    return f"{room.rounds} stops of a leader, {answered} early reads answered; {figures}"
+        raise Wrong("no early read was answered: nothing was shown")
+    print(f"{room.rounds} stops of a leader, {answered} early reads answered; {figures}")
 
 
 @scenario(rounds=1)
-def stale_reads(room):
+def test_stale_reads(room):
     """Proof that a stale read would be noticed: the early reads of `stop` are local ones, written down as
     linearizable, and the judge must refuse them."""
     cluster = room.cluster()
-    cluster.start(*cluster.nodes)
-    cluster.leader()
+    cluster.start().leader()
     load = room.load(cluster).start()
     load.wait_progress()
     answered = 0
@@ -136,9 +130,9 @@ def stale_reads(room):
         answered += stop_leader(cluster, load, room.dice, "local")
         load.wait_progress()
     if not answered:
-        raise Failed("no early read was answered: nothing was shown")
+        raise Wrong("no early read was answered: nothing was shown")
     files, final, _ = room.judge.gather(cluster, load)
-    return room.judge.must_refuse(files, final, "stale_read")
+    print(room.judge.must_refuse(files, final, "stale_read"))
 
 
 def both_ways(pairs):
@@ -189,106 +183,83 @@ def scattered(cluster, _dice, _lead):
 PARTITIONS = (halves, isolate, one_way, bridge, scattered)
 
 
-@scenario(rounds=30, smoke_rounds=2, needs=["cuts"])
-def partition(room):
+@scenario(rounds=30, smoke_rounds=2)
+def test_partition(room, machine):
     """nftables drops what some nodes send to others: halves, one node alone, one way, a bridge, all apart;
     the side with a majority goes on, and when all is healed all go on; no client's reads go back."""
-    cluster, dice = room.cluster(*BUSY_LOG), room.dice
-    cluster.start(*cluster.nodes)
-    cluster.leader()
+    cluster, dice = room.cluster(machine, **BUSY_LOG), room.dice
+    cluster.start().leader()
     load = room.load(cluster, monotonic=True).start()
     load.wait_progress()
     slowest_inside = slowest_after = 0.0
     for n in range(room.rounds):
         kind = PARTITIONS[n % len(PARTITIONS)]
         pairs, goes_on = kind(cluster, dice, cluster.leader())
-        cluster.network.cut(pairs)
+        cluster.cut(pairs)
         time.sleep(dice.uniform(0.3, 2.0))
         if goes_on:
             slowest_inside = max(slowest_inside, load.wait_progress())
         else:
             require_standstill(load)
-        cluster.network.heal()
+        cluster.heal()
         slowest_after = max(slowest_after, load.wait_progress())
         cluster.require_running()
     figures = room.judge.check(cluster, load, "--monotonic")
-    cluster.stop()
-    return (f"{room.rounds} partitions, slowest progress within {slowest_inside:.1f} s, after healing "
-            f"{slowest_after:.1f} s; {figures}")
+    cluster.finish()
+    print(f"{room.rounds} partitions, slowest progress within {slowest_inside:.1f} s, after healing "
+          f"{slowest_after:.1f} s; {figures}")
 
 
-@scenario(rounds=1, needs=["cuts"])
-def going_back(room):
+@scenario(rounds=1)
+def test_going_back(room, machine):
     """Proof that a client would be noticed that goes back: clients that read from any node what it has, one
     of which hears nothing new; and the judge, told that they don't go back, must refuse them."""
-    cluster = room.cluster()
-    cluster.start(*cluster.nodes)
+    cluster = room.cluster(machine)
+    cluster.start()
     behind = next(i for i in cluster.nodes if i != cluster.leader())
     load = room.load(cluster).start()
     load.wait_progress()
-    cluster.network.cut(both_ways((behind, i) for i in cluster.nodes if i != behind))
+    cluster.cut(both_ways((behind, i) for i in cluster.nodes if i != behind))
     load.wait_progress(200)
-    cluster.network.heal()
+    cluster.heal()
     load.wait_progress()
     files, final, _ = room.judge.gather(cluster, load)
-    return room.judge.must_refuse(files, final, "monotonic", "--monotonic")
+    print(room.judge.must_refuse(files, final, "monotonic", "--monotonic"))
 
 
 def require_standstill(load):
     before = load.counts()["write answered"]
     time.sleep(2 * ELECTION_MS / 1000)
     if (more := load.counts()["write answered"] - before) != 0:
-        raise Failed(f"{more} writes were acknowledged while no two nodes heard each other")
-
-
-class SlowLinks:
-    """The nodes reach each other through proxies in the hub, one for each node, which delay everything."""
-
-    def __init__(self, cluster):
-        self.proxies = {}
-        program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "proxy.py")
-        for node, address in cluster.members.items():
-            port = PEER_PORT + 100 + node
-            command = ["setpriv", "--pdeathsig", "KILL", sys.executable, program,
-                       f"{cluster.network.hub}:{port}", address]
-            self.proxies[node] = subprocess.Popen(command, stdin=subprocess.PIPE, text=True)
-            cluster.members[node] = f"{cluster.network.hub}:{port}"
-
-    def set(self, node, **how):
-        """delay and jitter in seconds, bytes_per_second; what isn't named is as fast as it can."""
-        self.proxies[node].stdin.write(json.dumps(how) + "\n")
-        self.proxies[node].stdin.flush()
-
-    def close(self):
-        for proxy in self.proxies.values():
-            proxy.kill()
-            proxy.wait()
-            proxy.stdin.close()
+        raise Wrong(f"{more} writes were acknowledged while no two nodes heard each other")
 
 
 @scenario(rounds=12)
-def slow(room):
+def test_slow(room, proxy):
     """Links through a proxy with 1 to 150 ms of delay and jitter, or 20 to 200 KB/s, towards some nodes or
     all, changing every few seconds; now and then one is silent for longer than an election takes."""
-    cluster, dice = room.cluster(*BUSY_LOG), room.dice
-    links = room.keep(SlowLinks(cluster))
-    cluster.start(*cluster.nodes)
+    cluster, dice = room.cluster(**BUSY_LOG), room.dice
+    direct = cluster.addresses
+    links = {node: proxy(address) for node, address in direct.items()}
+    cluster.addresses = {node: link.address for node, link in links.items()}
+    for node, address in direct.items():
+        cluster.start(node, listen=address)
     cluster.leader()
     load = room.load(cluster).start()
     slowest = load.wait_progress()
     for _ in range(room.rounds):
         for node in cluster.nodes:
             delay = dice.choice((0, 0.001, 0.02, 0.15))
-            links.set(node, delay=delay, jitter=delay * dice.random(),
-                      bytes_per_second=dice.choice((0, 0, 20_000, 200_000)))
+            links[node].slow_down(delay=delay, jitter=delay * dice.random(),
+                                  bytes_per_second=dice.choice((0, 0, 20_000, 200_000)))
         if dice.random() < 0.3:
-            links.set(cluster.leader(), delay=4 * ELECTION_MS / 1000)
+            links[cluster.leader()].slow_down(delay=4 * ELECTION_MS / 1000)
         time.sleep(dice.uniform(1, 3))
         slowest = max(slowest, load.wait_progress(seconds=60))
         cluster.require_running()
     for node in cluster.nodes:
-        links.set(node)
+        links[node].slow_down()
     load.wait_progress()
     figures = room.judge.check(cluster, load)
-    cluster.stop()
-    return f"{room.rounds} settings of the links, slowest progress {slowest:.1f} s; {figures}"
+    cluster.finish()
+    print(f"{room.rounds} settings of the links, slowest progress {slowest:.1f} s; {figures}")

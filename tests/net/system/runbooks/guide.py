@@ -9,7 +9,7 @@ A comment behind a command may say "until it passes" or "until it shows", and "e
 import re
 from dataclasses import dataclass, field
 
-from cluster import require
+from harness import require
 
 STEP = re.compile(r"^```(\w*)\n(.*?)^```$|^\| where \| what you see \|\n\|---\|---\|\n((?:\|[^\n]*\n)+)",
                   re.MULTILINE | re.DOTALL)

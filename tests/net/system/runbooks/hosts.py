@@ -9,8 +9,8 @@ import shutil
 import signal
 import threading
 
-from cluster import eventually, require
-from machines import PATIENCE, PEER_PORT, Node, Site
+from harness import built, eventually, require
+from .machines import PATIENCE, PEER_PORT, Node, Site
 
 DATA = "/var/lib/billing/data"
 
@@ -36,7 +36,7 @@ class Host(Node):
             "election_ms=400",
             "max_config=65536",
             f"metrics={self.path('/metrics')}",
-            *(f"{n}={self.site.network.address(n)}:{PEER_PORT}" for n in members),
+            *(f"{n}={self.site.address(n)}:{PEER_PORT}" for n in members),
             *(["join=1"] if os.path.exists(self.path("/etc/billing/join")) else []),
             *(f"{flag[2:]}={value}" for flag, value in flags),
         ]
@@ -74,7 +74,7 @@ class HostSite(Site):
 
     def __init__(self, build, directory):
         super().__init__(build, directory)
-        self.server, self.founders = os.path.join(build, "tests/confman_cli_host"), ()
+        self.server, self.founders = built(build, "confman_cli_host"), ()
 
     def running(self):
         return [node for node in super().running() if not node.frozen]

@@ -4,7 +4,6 @@ A machine's /etc, /var and /usr/local lie in its folder, and 10.0.0.N is 127.x.y
 translated on their way in, and what programs say on its way out. systemctl, journalctl, scp and chown have
 stand-ins, so neither the unit file nor the rights of its user are tested here.
 """
-import http.client
 import json
 import os
 import re
@@ -14,11 +13,10 @@ import signal
 import subprocess
 import tomllib
 
-import guide
-from cluster import equal, eventually, require
-from network import Loopback
+from harness import ENVIRONMENT, ROOT, Processes, built, equal, eventually, request, require
 
-ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../.."))
+from . import guide
+
 CONFIG, HOME, PROGRAM = "/etc/confmand/confmand.toml", "/var/lib/confmand", "/usr/local/bin/confmand"
 PEER_PORT, HTTP_PORT = 7401, 8401
 PATIENCE = 60  # seconds, for whatever must happen
@@ -31,8 +29,7 @@ class Machine:
         self.site, self.name = site, name
         self.folder = os.path.join(site.directory, name)
         os.makedirs(self.path("/usr/local/bin"))
-        self.environment = {k: v for k, v in os.environ.items()
-                            if not re.match(r"CONFMAN_|NOTIFY_SOCKET|JOURNAL_STREAM|(?i:.*_proxy)", k)}
+        self.environment = dict(ENVIRONMENT)
         self.environment["PATH"] = self.path("/usr/local/bin") + ":" + os.environ["PATH"]
 
     def path(self, absolute):
@@ -42,7 +39,7 @@ class Machine:
         def moved(found):
             return os.path.join(self.site.directory, found[1] or self.name) + found[2]
         text = re.sub(r"(?<![\w/.])(?:(node\d):)?(/(?:etc|var|usr/local)/)", moved, text)
-        return text.replace("10.0.0.", self.site.network.base + ".")
+        return text.replace("10.0.0.", self.site.base + ".")
 
     def run(self, line):
         """(exit status, all that it printed)"""
@@ -65,8 +62,8 @@ class Node(Machine):
 
     def __init__(self, site, number, id_in_file):
         super().__init__(site, f"node{number}")
-        self.number, self.host = number, site.network.address(number)
-        self.process, self.began = None, 0
+        self.number, self.host = number, site.address(number)
+        self.process = None
         self.flags, self.preload = list(CALM), {}
         self.reads_file = True  # false: its unit has the file's settings as flags, as 0.1.0 needs them
         os.makedirs(self.path("/etc/confmand"))
@@ -114,16 +111,13 @@ class Node(Machine):
         return [self.path(PROGRAM), *self.settings(), *self.flags]
 
     def launch(self):
-        with open(self.path("/journal"), "ab") as journal:
-            self.began = journal.tell()
-            self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", *self.command()],
-                env=self.environment | self.preload, stdin=subprocess.DEVNULL, stdout=journal, stderr=journal)
+        self.process = self.site.launch(*self.command(), log=f"{self.name}.log",
+                                        environment=self.environment | self.preload)
 
     def start(self):
         """Returns when it answers HTTP, as systemctl does with the unit."""
         def answers():
-            require(self.runs(), self.name, "did not start:", self.log(self.began))
+            self.process.require_running()
             return self.ask("GET", "/healthz")[0] == 200
         if not self.runs():
             self.launch()
@@ -131,8 +125,7 @@ class Node(Machine):
 
     def stop(self):
         if self.runs():
-            self.process.terminate()
-            equal(self.process.wait(PATIENCE), 0, f"the exit status of {self.name}")
+            equal(self.process.stop(), 0, f"the exit status of {self.name}")
 
     def reload(self):
         require(self.runs(), self.name, "doesn't run")
@@ -140,8 +133,7 @@ class Node(Machine):
 
     def kill(self):
         if self.process:
-            self.process.kill()
-            self.process.wait()
+            self.process.end()
 
     def wipe(self):
         self.kill()
@@ -150,24 +142,11 @@ class Node(Machine):
     def runs(self):
         return self.process is not None and self.process.poll() is None
 
-    def log(self, offset=0):
-        if not self.process:
-            return ""
-        with open(self.path("/journal"), "rb") as journal:
-            journal.seek(offset)
-            return self.site.as_in_guide(journal.read().decode(errors="replace"))
+    def log(self):
+        return self.site.as_in_guide(self.site.read(f"{self.name}.log").decode(errors="replace"))
 
     def ask(self, method, target, body=None):
-        """(status, text); raises OSError."""
-        connection = http.client.HTTPConnection(self.host, HTTP_PORT, timeout=20)
-        try:
-            connection.request(method, target, body)
-            response = connection.getresponse()
-            return response.status, response.read().decode()
-        except http.client.HTTPException as error:
-            raise ConnectionError(str(error)) from error
-        finally:
-            connection.close()
+        return request(f"{self.host}:{HTTP_PORT}", method, target, body)
 
     def get(self, target):
         status, text = self.ask("GET", target)
@@ -184,27 +163,31 @@ class Node(Machine):
         return {series: float(value) for series, _, value in rows}
 
 
-class Site:
+class Site(Processes):
     """node1 to node3, a spare node4 with the file of node2, and the desk."""
 
     machine_type, numbers = Node, (1, 2, 3, 4)
 
     def __init__(self, build, directory):
-        self.directory, self.network = directory, Loopback(len(self.numbers), None)
-        self.confmand = os.path.join(build, "examples/cluster/confmand")
+        super().__init__(directory)
+        self.base = f"127.{64 + os.getpid() // 250 % 128}.{1 + os.getpid() % 250}"  # Other runs differ.
+        self.confmand = built(build, "confmand")
         self.nodes = {n: self.machine_type(self, n, 2 if n == 4 else n) for n in self.numbers}
         self.desk = Machine(self, "desk")
-        self.desk.environment["CONFMAN_ADDRESS"] = f"{self.network.address(1)}:{PEER_PORT}"
-        os.symlink(os.path.join(build, "tools/confman/confman"), self.desk.path("/usr/local/bin/confman"))
+        self.desk.environment["CONFMAN_ADDRESS"] = f"{self.address(1)}:{PEER_PORT}"
+        os.symlink(built(build, "confman"), self.desk.path("/usr/local/bin/confman"))
         os.symlink(os.path.join(ROOT, "tools/make-certificates.sh"),
                    self.desk.path("/usr/local/bin/confman-make-certificates"))
+
+    def address(self, number):
+        return f"{self.base}.{number}"
 
     def machine(self, name):
         return self.desk if name == "desk" else self.nodes[int(name.removeprefix("node"))]
 
     def as_in_guide(self, text):
         text = re.sub(re.escape(self.directory) + r"/(node\d|desk)", "", text)
-        return text.replace(self.network.base + ".", "10.0.0.")
+        return text.replace(self.base + ".", "10.0.0.")
 
     def running(self):
         return [node for node in self.nodes.values() if node.runs()]
@@ -222,7 +205,3 @@ class Site:
                 leader.ask("POST", f"/v1/leader?to={number}")
             return all(node.status()["leader"] == number for node in self.running())
         eventually(leads, f"node {number} leads", PATIENCE)
-
-    def close(self):
-        for node in self.nodes.values():
-            node.kill()

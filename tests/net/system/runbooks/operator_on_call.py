@@ -5,34 +5,28 @@ import shutil
 import subprocess
 import time
 
-import guide
-from cluster import Wrong, require
-from machines import CONFIG, PATIENCE, ROOT
+from harness import ROOT, require, until
+
+from . import guide
+from .machines import CONFIG, PATIENCE
 
 
 def insist(look, what, seconds=PATIENCE):
     """Calls look(), which gives (good, what it saw), until it is good."""
-    deadline = time.monotonic() + seconds
-    while True:
-        try:
-            good, seen = look()
-        except (ConnectionError, TimeoutError) as error:
-            good, seen = False, error
-        if good:
-            return seen
-        if time.monotonic() >= deadline:
-            raise Wrong(f"{what}\ninstead:\n{str(seen)[-2500:]}")
-        time.sleep(0.4)
+    def judge(looked):
+        require(looked[0], f"{what}\ninstead:\n", str(looked[1])[-2500:])
+        return looked[1]
+    return until(look, judge, seconds, pause=0.4)
 
 
 class Operator:
-    def __init__(self, site, verbose):
-        self.site, self.verbose = site, verbose
+    def __init__(self, site):
+        self.site = site
         self.remarks = set()  # what the result has to say beside "passed"
         self.logs_before, self.metrics_before = {}, {}
 
     def say(self, text):
-        if self.verbose and text:
+        if text:
             print(text.rstrip("\n"), flush=True)
 
     def follow(self, *steps, node=None, away=None):

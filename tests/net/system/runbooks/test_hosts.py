@@ -1,22 +1,16 @@
-"""A function for each runbook of partitioned clusters, as in runbooks.py.
+"""A function for each runbook of partitioned clusters, as in test_members.py.
 
 At first, partition p is on the hosts p + 1, p + 2 and p + 3, counted round the founders.
 """
 
-import shutil
+import pytest
+from harness import equal, eventually, require
 
-from cluster import equal, eventually, require
-from machines import PATIENCE
-from troubles import Relays, SlowDisk
+from .drills import FOUNDERS, HostDrill
+from .machines import PATIENCE
+from .troubles import Relays, SlowDisk
 
-FOUNDERS = (1, 2, 3, 4, 5)
 HANGS = 1_000_000  # milliseconds
-
-
-def disk_of(drill, number):
-    if not shutil.which("g++"):
-        drill.skip("g++ is missing, which builds the slow disk")
-    return SlowDisk(drill.nodes[number])
 
 
 def host_down(drill, signs, restart, all_clear):
@@ -27,7 +21,7 @@ def host_down(drill, signs, restart, all_clear):
 
 
 def host_lags(drill, signs, look, check):
-    disk = disk_of(drill, 3)
+    disk = SlowDisk(drill.nodes[3])
     drill.begin()
     disk.takes(HANGS)
     drill.follow(signs, look)
@@ -37,7 +31,7 @@ def host_lags(drill, signs, look, check):
 
 
 def host_cut_off(drill, signs, check):
-    relays = drill.keep(Relays([drill.nodes[n] for n in FOUNDERS]))
+    relays = Relays(drill, FOUNDERS)
     drill.begin()
     alone = relays.cut_off = drill.nodes[3]
     drill.follow(signs)
@@ -74,7 +68,7 @@ def recover_partitions(drill, plan, recover):
 
 
 def stalled_move(drill, signs, wait, remove):
-    relays = drill.keep(Relays([drill.nodes[n] for n in FOUNDERS]))
+    relays = Relays(drill, FOUNDERS)
     drill.begin()
     relays.broken_link = {drill.nodes[1], drill.nodes[4]}  # Host 1 leads partition 0.
     drill.run("confman hosts move 0 1 4 --detach")
@@ -100,7 +94,7 @@ def config_space_full(drill, signs, erase):
 
 
 def mistaken_removal(drill, cancel, check, join):
-    disk = disk_of(drill, 4)
+    disk = SlowDisk(drill.nodes[4])
     drill.begin(founders=(1, 2, 3, 4))
     with drill.writer.writing:  # Partition 0 must move to host 4, so the removal can't finish.
         disk.takes(HANGS)
@@ -123,7 +117,6 @@ def rolling_restart(drill, restart, check):
         equal([word for word in ("no majority", "no leader", "cut off") if word in log], [], log)
 
 
-# The longest first.
 ALL = [
     stalled_move,
     host_lags,
@@ -136,3 +129,8 @@ ALL = [
     recover_partitions,
     config_space_full,
 ]
+
+
+@pytest.mark.parametrize("runbook", ALL)
+def test_runbook(runbook, options, directory, cleanup):
+    HostDrill(options.build, directory, cleanup).perform(runbook)

@@ -1,16 +1,18 @@
 """A function for each section of the guide: it brings the failure about, and says when which of the section's
-steps is due. It gets a Drill, and those steps as arguments. Afterwards main.py looks for lost writes."""
+steps is due. It gets a Drill, and those steps as arguments. The drill then looks for lost writes."""
 import glob
 import os
 import shutil
 
-from cluster import equal, eventually, require
-from disks import Tmpfs, fill
-from machines import HOME, PATIENCE, PROGRAM
-from troubles import Relays, SlowDisk, age_certificate
-from writer import keys_of
+import pytest
+from harness import equal, eventually, require
+from harness.disks import Tmpfs, fill
 
-FIRST = (1, 2, 3)
+from . import guide, test_hosts
+from .drills import FIRST, GUIDE, Drill
+from .machines import HOME, PATIENCE, PROGRAM
+from .troubles import Relays, SlowDisk, age_certificate
+from .writer import keys_of
 
 
 def member_lost(drill, signs, start):
@@ -57,7 +59,7 @@ def majority_lost(drill, signs, start_one, look, alone, recover, joins, start, c
 
 
 def partition(drill, signs, which_way, check):
-    relays = drill.keep(Relays([drill.nodes[n] for n in FIRST]))
+    relays = Relays(drill, FIRST)
     drill.begin(leader=3)
     alone = relays.cut_off = drill.nodes[3]
     drill.follow(signs, which_way)
@@ -70,8 +72,6 @@ def partition(drill, signs, which_way, check):
 
 
 def slow_member(drill, slow, step_back, behind, mended):
-    if not shutil.which("g++"):
-        drill.skip("g++ is missing, which builds the slow disk")
     disk = SlowDisk(drill.nodes[3])
     drill.begin(leader=3)
     disk.takes(450)  # over a third of the election timeout
@@ -86,11 +86,8 @@ def slow_member(drill, slow, step_back, behind, mended):
 
 
 def full_disk(drill, signs, make_room):
-    if drill.cannot_mount:
-        drill.skip(drill.cannot_mount)
     node = drill.nodes[3]
-    os.rmdir(node.path(HOME))
-    drill.keep(Tmpfs(node.path(HOME), 400))
+    drill.cleanup.callback(Tmpfs(node.path(HOME), 400).close)
     os.mkdir(node.path(HOME + "/data.old"))
     with open(node.path(HOME + "/data.old/most"), "wb") as file:
         os.posix_fallocate(file.fileno(), 0, 320 << 20)  # The runbook frees this space.
@@ -164,8 +161,8 @@ def replace_a_machine__that_is_dead(drill, joins, replace):
 
 def upgrade(drill, ready, back_up, install, go_back, check):
     site = drill.site
-    old = drill.old if os.path.exists(drill.old) else site.confmand
-    drill.remarks.add("from today's confmand, since no release is built (tests/run.sh --only releases)"
+    old = os.getenv("OLD_CONFMAND", site.confmand)
+    drill.remarks.add("from today's confmand, since OLD_CONFMAND names no release"
                       if old == site.confmand else f"from {old}")
     for n in FIRST:
         node = drill.nodes[n]
@@ -216,6 +213,16 @@ def renew_certificates(drill, ends_soon, expired, renew):
     equal([node.process for node in drill.site.running()], processes, "the processes")
 
 
-# The longest first. "__" begins the name of a variant.
+# "__" begins the name of a variant.
 ALL = [slow_member, majority_lost, plain_text_to_tls, renew_certificates, member_lost, partition, full_disk,
        upgrade, restore, damaged_log, leader_lost, replace_a_machine, replace_a_machine__that_is_dead]
+
+
+@pytest.mark.parametrize("runbook", ALL)
+def test_runbook(runbook, options, directory, cleanup):
+    Drill(options.build, directory, cleanup).perform(runbook)
+
+
+def test_each_section_has_a_drill():
+    drilled = {runbook.__name__.partition("__")[0] for runbook in ALL + test_hosts.ALL}
+    assert drilled == set(guide.read(GUIDE)) - {guide.BEGINNING, guide.HOSTS_BEGINNING}

@@ -1,14 +1,12 @@
 """What brings failures about, beside a signal: a cut network, a slow disk, an old certificate."""
-import contextlib
+import functools
 import os
-import select
-import socket
 import subprocess
-import threading
 import time
 
-from machines import PEER_PORT
-from network import run
+from harness import Proxy, run
+
+from .machines import PEER_PORT
 
 BEHIND_RELAY = 7402
 
@@ -17,40 +15,17 @@ class Relays:
     """In front of each member's port. On loopback all connections come from one address, so a relay tells a
     member by the address in its hello, and the desk by the lack of one."""
 
-    def __init__(self, nodes):
-        self.nodes, self.cut_off, self.listeners = nodes, None, []
+    def __init__(self, drill, numbers):
+        self.nodes, self.cut_off = [drill.nodes[n] for n in numbers], None
         self.broken_link = set()  # two nodes
-        for node in nodes:
-            node.flags += ["--listen", f"{node.host}:{BEHIND_RELAY}"]
-            self.listeners.append(socket.create_server((node.host, PEER_PORT)))
-            threading.Thread(target=self.accept, args=(self.listeners[-1], node), daemon=True).start()
+        for node in self.nodes:
+            behind, blocks = f"{node.host}:{BEHIND_RELAY}", functools.partial(self.blocks, node)
+            node.flags += ["--listen", behind]
+            drill.cleanup.enter_context(Proxy(behind, f"{node.host}:{PEER_PORT}", blocks=blocks))
 
-    def accept(self, listener, node):
-        with contextlib.suppress(OSError):
-            while True:
-                threading.Thread(target=self.relay, args=(listener.accept()[0], node), daemon=True).start()
-
-    def relay(self, caller, callee):
-        with contextlib.suppress(OSError), caller, \
-                socket.create_connection((callee.host, BEHIND_RELAY)) as called:
-            hello = caller.recv(4096, socket.MSG_PEEK)
-            callers = [node for node in self.nodes if f"{node.host}:{PEER_PORT}".encode() in hello]
-            other = {caller: called, called: caller}
-            for end in other:
-                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while True:
-                for end in select.select(list(other), [], [])[0]:
-                    data = end.recv(65536)
-                    if not data or (callers and self.cut_off in (callee, *callers)):
-                        return
-                    if self.broken_link == {callee, *callers} and callers:
-                        return
-                    other[end].sendall(data)
-
-    def close(self):
-        for listener in self.listeners:
-            listener.shutdown(socket.SHUT_RDWR)
-            listener.close()
+    def blocks(self, callee, hello):
+        callers = [node for node in self.nodes if f"{node.host}:{PEER_PORT}".encode() in hello]
+        return callers and (self.cut_off in (callee, *callers) or self.broken_link == {callee, *callers})
 
 
 class SlowDisk:

@@ -3,8 +3,8 @@ import itertools
 import json
 import threading
 
-from cluster import eventually, require
-from machines import PATIENCE
+from harness import eventually, require
+from .machines import PATIENCE
 
 
 class Writer:

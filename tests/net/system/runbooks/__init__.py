@@ -1,0 +1,1 @@
+"""These tests cause each failure of docs/operate/runbooks.md, and follow its runbook."""
