@@ -77,7 +77,10 @@ use_with_cmake() {
   "$work/consumer/judge"
 }
 
-three_processes() { python3 tests/net/three_processes.py "$root/usr/bin/confman" "$1"; } # program
+three_processes() { # program
+  TEST_CONFMAN=$root/usr/bin/confman TEST_BILLING=$1 \
+    tests/net/run.sh tests/net/system/test_readme_program.py::test_failover
+}
 
 use_with_pkg_config() { # package source compiler...
   local flags
@@ -118,8 +121,8 @@ export LD_LIBRARY_PATH=$libraries # The dynamic linker's cache does not know tha
 copy_programs "$work/user"
 
 check "the service is installed and not enabled" check_service
-check confmand python3 tests/net/one_confmand.py "$root/usr/bin/confmand" \
-  "$root/usr/share/confman/confmand.toml"
+check confmand env TEST_CONFMAND="$root/usr/bin/confmand" TEST_SAMPLE="$root/usr/share/confman/confmand.toml" \
+  tests/net/run.sh tests/net/system/confmand/test_sample.py
 check "the README's program as three processes" use_with_pkg_config confman-node billing.cpp g++ -std=c++20
 check "the C example as three processes" use_with_pkg_config confman-c follow.c gcc -std=c99
 check "CMake, a project in C" use_from_c_project

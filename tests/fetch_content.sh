@@ -47,7 +47,10 @@ build_from_tag() {
   cmake --build "$work/build" --parallel "${JOBS:-$(nproc)}"
 }
 
-three_processes() { python3 tests/net/three_processes.py "$confman" "$1"; } # program
+three_processes() { # program
+  TEST_CONFMAN=$confman TEST_BILLING=$1 \
+    tests/net/run.sh tests/net/system/test_readme_program.py::test_failover
+}
 
 require "the command line" "$confman" --version
 require "a local repository" make_repository

@@ -28,7 +28,8 @@ extra=(newest-examples --no-deps 'spdlog>=1.17' 'cpp-httplib>=0.43' 'prometheus-
   zlib libzlib libcurl)
 tools=(newest-cmake 'cmake>=4.4')
 
-install_missing ccache=ccache ninja-build=ninja pkg-config=pkg-config python3=python3 curl=curl
+install_missing ccache=ccache ninja-build=ninja pkg-config=pkg-config python3=python3 curl=curl zsh=zsh \
+  fish=fish prometheus=promtool
 conda_environment "${main[@]}"
 conda_environment "${extra[@]}"
 conda_environment "${tools[@]}"
@@ -92,12 +93,12 @@ run_example() { # test
 }
 
 test_gcc() {
-  check "gcc: command line" tests/net/cli_test.sh
+  check "gcc: command line" tests/net/run.sh tests/net/system/cli --ignore-glob='*exports.py'
 }
 
 test_clang() {
   local name
-  check "clang: confmand" tests/net/http_test.sh
+  check "clang: confmand" tests/net/run.sh tests/net/system/confmand
   check "clang: example service" tests/net/service_example_test.sh
   check "clang: simulator" timeout 600 "$folder/examples/simulation/port_allocator_sim" --seeds 3
   for name in confman_check_program example_follow_keys example_with_spdlog example_with_prometheus_cpp \

@@ -1,4 +1,4 @@
-# The examples of the C API. tests/net/c_api_test.sh runs them, and follow.py too.
+# The examples of the C API. tests/net/system/test_c_api.py runs them, and follow.py too.
 
 add_executable(follow_c follow.c)
 target_link_libraries(follow_c PRIVATE confman::c)

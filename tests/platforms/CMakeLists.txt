@@ -1,4 +1,4 @@
-# The programs that mixed.py runs on each platform. Not part of `all`: tests/platforms.sh names them.
+# The programs that test_mixed.py runs on each platform. Not part of `all`: tests/platforms.sh names them.
 
 add_executable(confman_platform_member EXCLUDE_FROM_ALL member.cpp)
 confman_own_target(confman_platform_member)

@@ -1,8 +1,9 @@
-// confman_platform_member: the process that mixed.py starts on each platform. It reads a request from each
-// line of its input, answers "ok WORDS" or "error CODE TEXT", and ends with the input. Events go to stderr.
+// confman_platform_member: the process that test_mixed.py starts on each platform. It reads a request from
+// each line of its input, answers "ok WORDS" or "error CODE TEXT", and ends with the input. Events go to
+// stderr.
 //
 // The first word names one of four parts, which may be open together: member (config_map), host
-// (partitioned_map), client, reader. The second names a call. The process judges nothing: mixed.py does.
+// (partitioned_map), client, reader. The second names a call. The process judges nothing: test_mixed.py does.
 #include <confman/client.hpp>
 #include <confman/config_map.hpp>
 #include <confman/lock.hpp>

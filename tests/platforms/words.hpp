@@ -1,5 +1,5 @@
-// How member.cpp and mixed.py talk: a line of words. Bytes other than letters, digits and a few signs stand
-// as %XX, so that no platform's console or text mode changes them. The empty word is a single %.
+// How member.cpp and test_mixed.py talk: a line of words. Bytes other than letters, digits and a few signs
+// stand as %XX, so that no platform's console or text mode changes them. The empty word is a single %.
 #pragma once
 
 #include <array>

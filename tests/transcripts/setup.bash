@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# These functions prepare the clusters that the manual's transcripts show. tests/tutorial.py loads this file
+# These functions prepare the clusters that the manual's transcripts show. test_transcripts.py loads this file
 # into each page's shell, limits the time of each call, and ends the processes.
 
 loopback=${CONFMAN_ADDRESS%:*}

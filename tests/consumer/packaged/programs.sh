@@ -20,5 +20,5 @@ if [[ $features == *" cli "* ]]; then
   confman txn --dry-run <<<'put /a 1' | grep -Fx "put '/a' = '1'"
 fi
 if [[ $features == *" daemon "* ]]; then
-  python3 "$top/tests/net/one_confmand.py" confmand "$top/examples/cluster/confmand.toml"
+  TEST_CONFMAND=$(command -v confmand) "$top/tests/net/run.sh" "$top/tests/net/system/confmand/test_sample.py"
 fi

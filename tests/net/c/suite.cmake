@@ -1,8 +1,8 @@
-# The C API, through the shared library. tests/net/c_api_test.sh runs its examples.
+# The C API, through the shared library. tests/net/system/test_c_api.py runs its examples.
 if(NOT confman_c_programs)
   return()
 endif()
-confman_suite(confman_c_tests net/c 300)
+confman_suite(confman_c_tests net/c)
 confman_batches(confman_c_tests "net/c/*.cpp")
 # It has its own target, because the suite's precompiled header is C++.
 add_library(confman_from_c OBJECT net/c/from_c.c)

@@ -1,22 +1,26 @@
-"""The cases of tests/net/c_api_test.sh: outside.py BUILD [CASE...]"""
+"""The C API from outside: its header, its symbols, its examples, and the ways in which a process ends."""
 
-import contextlib
 import os
 import re
 import socket
 import subprocess
 import sys
 import tempfile
-import time
-import traceback
 from pathlib import Path
 
-BUILD = Path(sys.argv[1])
-HEADER = Path('include/confman/confman.h').read_text()
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith('CONFMAN_')}
-ENVIRONMENT |= {'LD_LIBRARY_PATH': str(BUILD), 'PYTHONPATH': 'examples/c', 'PYTHONDONTWRITEBYTECODE': '1'}
+import pytest
+from harness import ENVIRONMENT, ROOT, built, until
+
+HEADER = (ROOT / 'include/confman/confman.h').read_text()
 DEVELOPMENT = ['--confman-dev', '--confman-listen=127.0.0.1:0']
 LIMIT_S = 120
+
+
+@pytest.fixture(autouse=True)
+def build(options, monkeypatch):
+    monkeypatch.setitem(ENVIRONMENT, 'LD_LIBRARY_PATH', options.build)
+    monkeypatch.setitem(ENVIRONMENT, 'PYTHONPATH', 'examples/c')
+    return options.build
 
 
 def run(*command, text=None):
@@ -31,70 +35,48 @@ def passes(*command, text=None):
     return done.stdout
 
 
-class Program:
-    def __init__(self, process, log):
-        self.process, self.log = process, log
-
-    def wait_for(self, pattern):
-        deadline = time.monotonic() + LIMIT_S
-        while not (found := re.search(pattern, self.log.read_text())):
-            assert self.process.poll() is None and time.monotonic() < deadline, self.log.read_text()
-            time.sleep(0.02)
-        return found
-
-    def address(self):
-        return self.wait_for(r'CONFMAN_ADDRESS=(\S+)\n')[1]
-
-    def ask(self, *words):
-        return run(BUILD / 'tools/confman/confman', '--address', self.address(), *words)
+@pytest.fixture
+def c(cluster):
+    """Its one member runs in development mode, and must end by SIGTERM with status 0."""
+    yield (one := cluster(nodes=()))
+    assert one.stop(1) == 0
 
 
-@contextlib.contextmanager
-def running(*command):
-    """Yields the program in development mode, and expects it to end by SIGTERM with status 0."""
-    with tempfile.NamedTemporaryFile('a') as log:
-        process = subprocess.Popen([*command, *DEVELOPMENT], env=ENVIRONMENT, stdout=log, stderr=log)
-        try:
-            yield Program(process, Path(log.name))
-            process.terminate()
-            assert process.wait(LIMIT_S) == 0, Path(log.name).read_text()
-        finally:
-            process.kill()
-            process.wait()
+def start(c, *command):
+    program = c.members[1] = c.launch(*command, *DEVELOPMENT)
+    c.addresses[1] = c.environment['CONFMAN_ADDRESS'] = program.wait_for(r'CONFMAN_ADDRESS=(\S+)\n')[1]
+    return program
 
 
-def follows_setting(*command, then=lambda program: None):
+def follows_setting(c, *command):
     refused = run(*command)
     assert refused.returncode == 1 and 'CONFMAN_DEV=1' in refused.stderr, refused
-    with running(*command) as program:
-        program.wait_for(r'(?m)^4 workers\n')
-        for value, reason in (('0', 'minimum'), ('many', 'whole number')):
-            wrong = program.ask('put', '/billing/workers', value)
-            assert wrong.returncode != 0 and reason in wrong.stderr, wrong
-        assert (right := program.ask('put', '/billing/workers', '16')).returncode == 0, right
-        program.wait_for(r'(?m)^16 workers\n')
-        assert 'Worker threads' in program.ask('settings', '--json').stdout
-        then(program)
+    program = start(c, *command)
+    program.wait_for(r'(?m)^4 workers\n')
+    for value, reason in (('0', 'minimum'), ('many', 'whole number')):
+        c('put', '/billing/workers', value, code=1).says(reason)
+    c('put', '/billing/workers', '16')
+    program.wait_for(r'(?m)^16 workers\n')
+    c('settings', '--json').prints('Worker threads')
+    return program
 
 
-def case_c():
-    follows_setting(BUILD / 'examples/c/follow_c')
+def test_c(c):
+    follows_setting(c, built(c.build, 'follow_c'))
 
 
-def case_python():
-    follows_setting(sys.executable, 'examples/c/follow.py')
+def test_python(c):
+    follows_setting(c, sys.executable, 'examples/c/follow.py')
 
 
-def case_boost_server():
-    def ask(program):
-        port = int(program.wait_for(r'listening at 127.0.0.1:(\d+)\n')[1])
-        with socket.create_connection(('127.0.0.1', port), LIMIT_S) as peer, peer.makefile() as lines:
-            assert lines.read() == '16 workers\n'
-
-    follows_setting(BUILD / 'examples/c/boost_server', then=ask)
+def test_boost_server(c):
+    program = follows_setting(c, built(c.build, 'boost_server'))
+    port = int(program.wait_for(r'listening at 127.0.0.1:(\d+)\n')[1])
+    with socket.create_connection(('127.0.0.1', port), LIMIT_S) as peer, peer.makefile() as lines:
+        assert lines.read() == '16 workers\n'
 
 
-def case_health():
+def test_health(c):
     script = """
 from ctypes import c_size_t, memmove
 from follow import *
@@ -111,15 +93,14 @@ argv = (c_char_p * 4)(*map(os.fsencode, sys.argv))
 check(lib.confman_start(b'billing', byref(c_int(3)), argv, options, byref(node)))
 signal.sigwait({signal.SIGTERM})
 """
-    with running(sys.executable, '-c', script) as program:
-        deadline = time.monotonic() + LIMIT_S
-        while 'the pool is empty' not in (fleet := program.ask('fleet', '--all', '--json')).stdout:
-            assert time.monotonic() < deadline, fleet
-            time.sleep(0.2)
-        assert '2.4.1' in fleet.stdout, fleet
+    start(c, sys.executable, '-c', script)
+    until(
+        lambda: c('fleet', '--all', '--json', code=None),
+        lambda fleet: fleet.prints('the pool is empty', '2.4.1'),
+    )
 
 
-def case_outcome_unknown():
+def test_outcome_unknown(c):
     """The member is paused while it has a client's write. A busy machine may drop the connection earlier."""
     script = """
 from ctypes import c_size_t
@@ -138,32 +119,32 @@ while code != 6:
 assert b'may' in lib.confman_last_error(), lib.confman_last_error()
 lib.confman_free(node)
 """
-    with running(BUILD / 'examples/c/follow_c') as program:
-        flags = [f'--confman-address={program.address()}', '--confman-timeout=1s']
-        passes(sys.executable, '-c', script, str(program.process.pid), *flags)
+    member = start(c, built(c.build, 'follow_c'))
+    flags = [f'--confman-address={c.addresses[1]}', '--confman-timeout=1s']
+    passes(sys.executable, '-c', script, str(member.pid), *flags)
 
 
-def case_exports():
+def test_exports(build):
     declared = set(re.findall(r'(?m)^CONFMAN_API [^(]*\b(confman_\w+)\(', HEADER))
-    listed = passes('nm', '--dynamic', '--defined-only', BUILD / 'libconfman-c.so.0').splitlines()
+    listed = passes('nm', '--dynamic', '--defined-only', f'{build}/libconfman-c.so.0').splitlines()
     exported = {line.split()[-1] for line in listed}
     assert len(declared) > 50 and exported == declared, exported ^ declared
-    tests = ''.join(path.read_text() for path in Path('tests/net/c').glob('*') if path.is_file())
+    tests = ''.join(path.read_text() for path in (Path(__file__), *ROOT.glob('tests/net/c/*.*')))
     assert not (untested := [name for name in declared if not re.search(rf'\b{name}\b', tests)]), untested
 
 
-def case_comments():
+def test_comments():
     for comment, name in re.findall(r'((?://.*\n)+)CONFMAN_API [^(]*\b(\w+)\(', HEADER):
         assert all(topic in comment for topic in ('Ownership:', 'Threads:', 'Errors:')), name
 
 
-def case_error_numbers():
+def test_error_numbers():
     documented = re.findall(r'(?m)^\| (\d+) \| `(\w+)` \|', Path('docs/reference/errors.md').read_text())
     declared = re.findall(r'CONFMAN_ERR_(\w+) = (\d{1,3}),', HEADER)
     assert len(declared) > 50 and [(number, name.lower()) for name, number in declared] == documented
 
 
-def case_standards():
+def test_standards():
     warnings = ['-Wall', '-Wextra', '-Wconversion', '-Wundef', '-pedantic', '-Werror']
     for compiler in ('gcc', 'clang'):
         for standard in ('c99', 'c17', 'c++11', 'c++14', 'c++17', 'c++20'):
@@ -172,11 +153,11 @@ def case_standards():
             passes(*command, '-Iinclude', '-fsyntax-only', '-', text='#include <confman/confman.h>\n')
 
 
-def case_boost_included_first():
-    assert passes(BUILD / 'tests/confman_boost_first') == 'a = 1\n'
+def test_boost_included_first(build):
+    assert passes(built(build, 'confman_boost_first')) == 'a = 1\n'
 
 
-def case_any_header_follows_boost():
+def test_any_header_follows_boost():
     """Each of these headers leads to Asio's executors in its own way. The preprocessor shows a clash."""
     for header in (
         'transport/tcp_transport',
@@ -192,7 +173,7 @@ def case_any_header_follows_boost():
         assert output.count('\nnamespace asio_prefer_fn') <= 1, header
 
 
-def case_boost_included_later():
+def test_boost_included_later():
     """The preprocessor finds the clash, so this case compiles nothing."""
     version = passes('g++', '-xc++', '-E', '-P', '-', text='#include <boost/version.hpp>\nBOOST_VERSION\n')
     clashes = 107400 <= int(version.split()[-1]) < 107700
@@ -215,7 +196,7 @@ def case_boost_included_later():
     assert not errors('clang++', 'boost/asio/buffer.hpp', 'confman/confman.hpp', 'asio.hpp')
 
 
-def case_exit_and_dlclose():
+def test_exit_and_dlclose():
     with tempfile.TemporaryDirectory() as work:
         program = f'{work}/endings'
         passes('gcc', '-std=c99', '-Iinclude', 'tests/net/c/endings.c', '-o', program, '-ldl', '-pthread')
@@ -223,7 +204,7 @@ def case_exit_and_dlclose():
             assert passes(program, how, *DEVELOPMENT) == 'ended\n', how
 
 
-def case_interpreter_shutdown():
+def test_interpreter_shutdown():
     """Callbacks arrive all the time, and the program frees nothing."""
     script = """
 import threading
@@ -242,21 +223,3 @@ for _ in range(20):
     calls.acquire()
 """
     passes(sys.executable, '-', *DEVELOPMENT, text=script)
-
-
-def main():
-    cases = sys.argv[2:] or [name.removeprefix('case_') for name in globals() if name.startswith('case_')]
-    failed = 0
-    for name in cases:
-        try:
-            globals()['case_' + name]()
-            print('ok  ', name, flush=True)
-        except (AssertionError, OSError, subprocess.SubprocessError):
-            print('FAIL', name, traceback.format_exc(), flush=True)
-            failed += 1
-    print(f'{len(cases) - failed} passed, {failed} failed')
-    return 1 if failed else 0
-
-
-if __name__ == '__main__':
-    sys.exit(main())

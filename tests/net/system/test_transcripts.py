@@ -1,9 +1,8 @@
-#!/usr/bin/env python3
 """Follows the transcripts of README.md and the manual as a user would, with an installed confman.
 
-    tests/tutorial.py PREFIX DIRECTORY [PAGE...]
+TEST_PREFIX names the installation.
 
-A block after <!-- file: NAME --> is saved as NAME in a folder below DIRECTORY. The `$ ` lines of the
+A block after <!-- file: NAME --> is saved as NAME in a folder beside it. The `$ ` lines of the
 ```console blocks run in one shell. Each must succeed, and must print the lines that follow it, if there are
 any. A command whose output shows a refusal or a rollback must exit with 1 instead. In the output, `...`
 stands for any text, or for any lines if it is alone. Revisions, ids, times and sizes may differ.
@@ -13,7 +12,7 @@ stands for any text, or for any lines if it is alone. Revisions, ids, times and 
     <!-- numbers vary -->       lets all numbers differ in the output of the next block
     <!-- from: PAGE -->         marks the next block as a quotation: PAGE must run the same steps
 
-By default, all pages with a `$ ` line are followed. Such a line outside a ```console block fails.
+All pages with a `$ ` line are followed. Such a line outside a ```console block fails.
 
 The pages' 127.0.0.1 is replaced by another loopback address, so that a developer's own cluster is not used.
 """
@@ -23,15 +22,15 @@ import re
 import select
 import shlex
 import shutil
-import signal
 import socket
 import subprocess
-import sys
 import time
 import zlib
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
+import pytest
+from harness import ROOT, Wrong
+
 PORTS = [7401, 7402, 7403]
 FILE = re.compile(r'^<!-- file: (\S+) -->\n```\w*\n(.*?)^```$', re.MULTILINE | re.DOTALL)
 FILES_FROM = re.compile(r'^<!-- files from: (\S+) -->$', re.MULTILINE)
@@ -53,18 +52,15 @@ STEP_SECONDS = 120
 NOT_APPLIED = 3  # This exit code of the command line says that a retry is safe.
 
 
-class Failure(Exception):
-    pass
-
-
 class Shell:
     """A bash in a process group of its own, which also contains the servers that the page starts."""
 
-    def __init__(self, directory, environment):
-        self.process = subprocess.Popen(
-            ['bash', '--norc'],
+    def __init__(self, process, directory, environment):
+        self.process = process(
+            'bash',
+            '--norc',
             cwd=directory,
-            env=environment,
+            environment=environment,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -78,17 +74,13 @@ class Shell:
         deadline, output = time.monotonic() + seconds, b''
         while output.count(b'\0') < 2:
             if not select.select([self.process.stdout], [], [], max(0, deadline - time.monotonic()))[0]:
-                raise Failure(f'$ {command}\ndid not finish in {seconds} s; it printed {output!r}')
+                raise Wrong(f'$ {command}\ndid not finish in {seconds} s; it printed {output!r}')
             more = self.process.stdout.read(65536)
             if not more:
-                raise Failure(f'$ {command}\nended the shell; it printed {output!r}')
+                raise Wrong(f'$ {command}\nended the shell; it printed {output!r}')
             output += more
         text, status, _ = output.split(b'\0', 2)
         return int(status), text.decode(errors='replace')
-
-    def close(self):
-        os.killpg(self.process.pid, signal.SIGKILL)
-        self.process.wait()
 
 
 def matches(expected, output, numbers_vary):
@@ -114,7 +106,7 @@ def run_step(shell, command, expected, numbers_vary):
             return
         repeatable = READS.match(command) or (command.startswith('confman ') and status == NOT_APPLIED)
         if not repeatable or time.monotonic() > deadline:
-            raise Failure(
+            raise Wrong(
                 f'$ {command}\nexited with {status} and printed:\n{output}The page shows:\n{expected}'
             )
         time.sleep(0.1)
@@ -131,20 +123,18 @@ def free_address(directory):
             return address
         except OSError:
             continue
-    raise Failure(f'the ports {PORTS} are in use on all addresses; stop the program that listens there')
+    raise Wrong(f'the ports {PORTS} are in use on all addresses; stop the program that listens there')
 
 
 def environment_for(prefix, address):
-    environment = {name: value for name, value in os.environ.items() if not name.startswith('CONFMAN_')}
     pkg_config = [folder for folder, _, files in os.walk(prefix) if 'confman.pc' in files]
-    environment.update(
-        PATH=f'{prefix}/bin:{environment["PATH"]}',
+    return dict(
+        PATH=f'{prefix}/bin:{os.environ["PATH"]}',
         CMAKE_PREFIX_PATH=prefix,
         PKG_CONFIG_PATH=':'.join(pkg_config),
         CONFMAN_ADDRESS=f'{address}:{PORTS[0]}',
         CONFMAN_TIMEOUT='60s',
     )
-    return environment
 
 
 def read(page):
@@ -169,14 +159,18 @@ def steps_of(text):
 
 def check_steps_that_do_not_run(text):
     if stray := STEP.search(BLOCK.sub('', text)):
-        raise Failure(f'$ {stray[1]}\nis never run; put it into a ```console block')
+        raise Wrong(f'$ {stray[1]}\nis never run; put it into a ```console block')
     for _, source, _, block in BLOCK.findall(text):
         for step in STEP.findall(block) if source else ():
             if step not in [original[:2] for original in steps_of(read(source))]:
-                raise Failure(f'$ {step[0]}\ndoes not run with this output in {source}')
+                raise Wrong(f'$ {step[0]}\ndoes not run with this output in {source}')
 
 
-def follow(page, prefix, directory):
+@pytest.mark.skipif('TEST_PREFIX' not in os.environ, reason='TEST_PREFIX names no installation')
+@pytest.mark.parametrize('page', pages_with_transcripts())
+def test_transcript(page, process):
+    prefix = os.path.abspath(os.environ['TEST_PREFIX'])
+    directory = f'{prefix}-transcripts/{Path(page).stem}'
     shutil.rmtree(directory, ignore_errors=True)
     os.makedirs(directory)
     address = free_address(directory)
@@ -190,35 +184,11 @@ def follow(page, prefix, directory):
     files = FILE.findall(text)
     steps = steps_of(text)
     if not files or not any(expected for _, expected, _ in steps):
-        raise Failure('the page has no program, or no command with output')
+        raise Wrong('the page has no program, or no command with output')
     for name, content in files:
         with open(os.path.join(directory, name), 'w', encoding='utf-8') as file:
             file.write(content)
-    shell = Shell(directory, environment_for(prefix, address))
-    try:
-        shell.run(shlex.join(['source', str(ROOT / 'tests/transcripts/setup.bash')]), STEP_SECONDS)
-        for step in steps:
-            run_step(shell, *step)
-    finally:
-        shell.close()
-
-
-def main():
-    if len(sys.argv) < 3:
-        sys.exit(__doc__)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # The `finally` above then stops the servers.
-    prefix, work = map(os.path.abspath, sys.argv[1:3])
-    pages, failed = sys.argv[3:] or pages_with_transcripts(), 0
-    for page in pages:
-        directory = os.path.join(work, os.path.splitext(os.path.basename(page))[0])
-        try:
-            follow(page, prefix, directory)
-        except Failure as failure:
-            failed += 1
-            print(f'error: {page}: {failure}\nThe files are in {directory}.')
-    print(f'{len(pages) - failed} passed, {failed} failed')
-    return 1 if failed else 0
-
-
-if __name__ == '__main__':
-    sys.exit(main())
+    shell = Shell(process, directory, environment_for(prefix, address))
+    shell.run(shlex.join(['source', str(ROOT / 'tests/transcripts/setup.bash')]), STEP_SECONDS)
+    for step in steps:
+        run_step(shell, *step)

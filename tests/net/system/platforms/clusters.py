@@ -3,21 +3,21 @@
 import itertools
 import os
 
-from model import ODD_KEYS, Load, Model
-from processes import (Process, Refused, expect, expect_equal, expect_refusal, member_words, new_address,
-                       wait_for)
+from .model import ODD_KEYS, Load, Model
+from .processes import (Process, Refused, expect, expect_equal, expect_refusal, member_words, new_address,
+                        wait_for)
 
 ELECTION_MS = 1200
 LARGE_BYTES = 300_000  # more than one entry of the log has
 PARTITIONS = 4
 
 
-class Cluster:
+class Team:
     """Processes by their ids, each with a member or a host."""
 
     def __init__(self, run, platforms, kind):
         self.run, self.kind = run, kind
-        self.name = f"mixed-{os.getpid()}-{run.number}"
+        self.name = f"mixed-{os.getpid()}"
         self.platforms = dict(enumerate(platforms, 1))
         self.addresses = {i: new_address() for i in self.platforms}
         self.founders = dict(self.addresses)
@@ -31,7 +31,7 @@ class Cluster:
 
     def start(self, *ids):
         for i in ids:
-            self.parts[i] = getattr(Process(self.run.children, self.platforms[i]), self.kind)
+            self.parts[i] = getattr(Process(self.run, self.platforms[i]), self.kind)
         for i in ids:
             words = member_words(self.platforms[i], self.name, i, self.directory(i),
                                  {**self.founders, i: self.addresses[i]}, ELECTION_MS,
@@ -200,7 +200,7 @@ def newcomer(cluster, leader, platform):
 
 
 def members(run, platforms):
-    cluster = Cluster(run, platforms, "member")
+    cluster = Team(run, platforms, "member")
     name = {i: p.name for i, p in cluster.platforms.items()}
     with run.check("they form a cluster"):
         cluster.start(*cluster.founders)
@@ -231,12 +231,12 @@ def members(run, platforms):
 
 def readers(run, source, others):
     """The member is alone and has room for one reader, so it is certain who feeds whom."""
-    cluster = Cluster(run, [source], "member")
+    cluster = Team(run, [source], "member")
     model = cluster.model
     with run.check("the member starts"):
         cluster.start(1)
         model.write_some(cluster.parts[1], LARGE_BYTES)
-        guests = [Process(run.children, platform).reader for platform in (others * 2)[:max(2, len(others))]]
+        guests = [Process(run, platform).reader for platform in (others * 2)[:max(2, len(others))]]
     for relay, reader in zip(guests[:1] if run.quick else guests, guests[1:] + guests[:1]):
         with run.check(f"it feeds {relay}, which relays to {reader}; writes, watches, settings"):
             relay.open(cluster.name, cluster.addresses[1], "", "127.0.0.1:0")
@@ -297,7 +297,7 @@ def move(cluster, partition, source, target):
 
 
 def hosts(run, platforms):
-    cluster = Cluster(run, platforms[:3], "host")
+    cluster = Team(run, platforms[:3], "host")
     cluster.compress = all(p.zstd for p in platforms)  # the host that joins counts, too
     model = cluster.model
     with run.check("they form a cluster, and a key has the same partition everywhere"):

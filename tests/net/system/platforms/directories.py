@@ -7,13 +7,15 @@ import shutil
 import subprocess
 import tarfile
 
-from clusters import LARGE_BYTES, PARTITIONS, commit_across, write_once
-from model import Load, Model, entries
-from processes import (PATIENCE, Process, Wrong, expect, expect_equal, last_line, member_words, new_address,
-                       wait_for)
+from harness import ROOT
+
+from .clusters import LARGE_BYTES, PARTITIONS, commit_across, write_once
+from .model import Load, Model, entries
+from .processes import (PATIENCE, Process, Wrong, expect, expect_equal, last_line, member_words, new_address,
+                        wait_for)
 
 ELECTION_MS = 300  # each is alone in its cluster
-STORED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "promises", "data")
+STORED = os.path.join(ROOT, "tests/promises/data")
 
 
 class Disk:
@@ -22,7 +24,7 @@ class Disk:
     def __init__(self, run, compress):
         self.run, self.compress = run, compress
         self.top = os.path.join(run.directory, "Grüße 日本")
-        self.name = f"mixed-{os.getpid()}-{run.number}"
+        self.name = f"mixed-{os.getpid()}"
         self.addresses = {kind: new_address() for kind in ("member", "host", "restored")}
         self.map, self.partitions = Model(), Model()
         self.backups = {}  # file -> model
@@ -134,7 +136,7 @@ def content(name):
 def directories(run, writer, platforms, killed):
     disk = Disk(run, compress=not killed and all(p.zstd for p in platforms))
     with run.check("a member, a host of partitions and a reader write their directories, and backups"):
-        process = Process(run.children, writer)
+        process = Process(run, writer)
         disk.found(process)
         if not killed:
             process.client.open(f"{disk.name}-member", disk.addresses["member"])
@@ -147,7 +149,7 @@ def directories(run, writer, platforms, killed):
         others = others[int(killed)::2] or others
     for other in others:
         moved = disk.copy(other.name)
-        process = Process(run.children, other)
+        process = Process(run, other)
         if not killed:
             with run.check(f"the member's and a client's backup are restored on {other.name}"):
                 moved.restore(process)
@@ -158,7 +160,7 @@ def directories(run, writer, platforms, killed):
         if run.quick:
             continue
         with run.check(f"back from {other.name} they open whole on {writer.name}"):
-            process = Process(run.children, writer)
+            process = Process(run, writer)
             moved.reopen(process)
             moved.stop(process)
 
@@ -173,13 +175,13 @@ def released(run, platform):
         name = os.path.relpath(folder, STORED)
         refused = name.endswith("zstd") and not platform.zstd
         what = "is refused by a build without zstd" if refused else "opens whole"
-        with run.check(f"{name} {what}", go_on=True):
+        with run.check(f"{name} {what}"):
             expect(command != platform.command, "the command doesn't name confman_platform_member")
             at = os.path.join(run.directory, name)
             with tarfile.open(packed) as archive:
                 archive.extractall(at)
             shutil.copy(os.path.join(folder, "expected.json"), at)
-            child, log = run.children.start(platform, [*command, platform.path(at)])
+            child, log = run.start([*command, platform.path(at)])
             try:
                 status = child.wait(2 * PATIENCE)
             except subprocess.TimeoutExpired:

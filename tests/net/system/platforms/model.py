@@ -9,7 +9,7 @@ import threading
 import time
 import zlib
 
-from processes import Wrong, again_after, expect, expect_equal, expect_refusal, wait_for
+from .processes import Wrong, again_after, expect, expect_equal, expect_refusal, wait_for
 
 BEGAN = time.time()
 ERASED = b"erased"

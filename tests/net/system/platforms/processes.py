@@ -1,24 +1,18 @@
-"""The processes of mixed.py: how they are started, asked and ended."""
+"""The processes of test_mixed.py: how they are started, asked and ended."""
 
 import itertools
-import os
 import queue
 import shlex
-import signal
 import subprocess
-import sys
 import threading
 import time
 import urllib.parse
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from ports import free_port  # noqa: E402
+from harness import Wrong, eventually
+from harness import free_address as new_address  # noqa: F401
+from harness import require as expect
 
 PATIENCE = 60  # seconds, as in member.cpp
-
-
-class Wrong(Exception):
-    """A check has failed."""
 
 
 class Refused(Wrong):
@@ -27,11 +21,6 @@ class Refused(Wrong):
     def __init__(self, code, text):
         super().__init__(text)
         self.code = code
-
-
-def expect(good, what):
-    if not good:
-        raise Wrong(what)
 
 
 def expect_equal(found, wanted, what):
@@ -55,13 +44,7 @@ def expect_refusal(code, call, *words):
 
 
 def wait_for(what, ready):
-    end = time.monotonic() + PATIENCE
-    pause = 0.01
-    while not (result := ready()):
-        expect(time.monotonic() < end, f"waited in vain: {what}")
-        time.sleep(pause)
-        pause = min(pause * 1.5, 0.2)
-    return result
+    return eventually(ready, what, PATIENCE)
 
 
 def again_after(codes, call, *words):
@@ -74,10 +57,6 @@ def again_after(codes, call, *words):
             if error.code not in codes or time.monotonic() > end:
                 raise
             time.sleep(0.1)
-
-
-def new_address():
-    return f"127.0.0.1:{free_port()}"
 
 
 class Platform:
@@ -93,50 +72,6 @@ class Platform:
         return "Z:" + path.replace("/", "\\") if self.system == "windows" else path
 
 
-class Children:
-    """Starts processes, and ends those that are left. Each leads a group, since a command may be a script."""
-
-    lock = threading.Lock()
-    every = []
-    ending = False
-
-    def __init__(self, directory):
-        self.directory = directory
-        self.own = []
-
-    def start(self, platform, command, **pipes):
-        """Returns the process and the name of the file that has its events."""
-        # Wine takes the encoding of file names from the locale.
-        environment = {"WINEDEBUG": "-all", **os.environ, "LC_ALL": "C.UTF-8"}
-        with Children.lock:
-            expect(not Children.ending, "the run is ending")
-            name = os.path.join(self.directory, f"{len(self.own) + 1}-{platform.name}.log")
-            with open(name, "wb") as log:
-                child = subprocess.Popen(command, stderr=log, env=environment, start_new_session=True,
-                                         **{"stdin": subprocess.DEVNULL, "stdout": log, **pipes})
-            self.own.append(child)
-            Children.every.append(child)
-        return child, name
-
-    @staticmethod
-    def kill(child):
-        with Children.lock:
-            if child.poll() is None:
-                os.killpg(child.pid, signal.SIGKILL)
-        child.wait()
-
-    def end(self):
-        for child in self.own:
-            Children.kill(child)
-
-    @staticmethod
-    def end_all():
-        with Children.lock:
-            Children.ending = True
-        for child in Children.every:
-            Children.kill(child)
-
-
 def last_line(name):
     with open(name, encoding="utf-8", errors="replace") as file:
         return (file.read().strip().splitlines() or [""])[-1][:300]
@@ -150,10 +85,9 @@ def encode(word):
 class Process:
     """A confman_platform_member. Its parts are called as process.member("put", key, value)."""
 
-    def __init__(self, children, platform):
+    def __init__(self, run, platform):
         self.platform = platform
-        self.child, self.log = children.start(platform, platform.command, stdin=subprocess.PIPE,
-                                              stdout=subprocess.PIPE)
+        self.child, self.log = run.start(platform.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.lock = threading.Lock()
         self.lines = queue.SimpleQueue()
         threading.Thread(target=self.read, daemon=True).start()
@@ -188,7 +122,7 @@ class Process:
         return rest
 
     def kill(self):
-        Children.kill(self.child)
+        self.child.end()
 
     def finish(self):
         """Ends its input: it destroys what is open, and returns from main()."""

@@ -1,27 +1,19 @@
 """The command line for Windows, under Wine, against members on Linux.
 
-    command_line.py BUILD PROGRAM WINE...
-
-BUILD is a build for this machine with the target confman_cli_host, PROGRAM is confman.exe, and WINE are the
-words that start a program of Windows. Both need TLS. Ends with "N passed, N failed".
+TEST_WINDOWS_CLI has the words that start Wine, and then the path of confman.exe. Both builds need TLS.
 """
 import os
 import shlex
-import subprocess
-import sys
-import tempfile
 import termios
 
-TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(TESTS, "net/cli"))
-from harness import PATIENCE, Cluster, Wrong, equal, eventually, next_line, require  # noqa: E402
+import pytest
+from harness import PATIENCE, HostCluster, equal, eventually, next_line, require
 
-PROGRAM = os.path.abspath(sys.argv[2]) if len(sys.argv) > 2 else ""
+*WINE, PROGRAM = shlex.split(os.getenv("TEST_WINDOWS_CLI", "''"))
 ALL_BYTES = bytes(range(256)) + b"\r\n\n\x1a"
 
 
-def case_words_and_bytes_arrive_as_they_are(c):
+def test_words_and_bytes_arrive_as_they_are(c):
     c("put", "/json", "größe ж 😀", environment={"CONFMAN_ACTOR": "änn ж"})
     found = c("get", "/json", "--json").json()
     equal((found["value"], found["actor"]), ("größe ж 😀", "änn ж"))
@@ -33,7 +25,7 @@ def case_words_and_bytes_arrive_as_they_are(c):
     c("put", "/file", "--file", "missing", code=2).says("No such file")
 
 
-def case_files_and_folders(c):
+def test_files_and_folders(c):
     c("import", c.file("ä ж/app.yaml", "a:\r\n  ж: 1\r\nb: x\r\n").replace("/", "\\"), "/files/", "--yes")
     c("export", "/files/", "--output", "ä ж\\out\\")
     equal(c.read("ä ж/out/a/ж"), b"1\n")
@@ -43,7 +35,7 @@ def case_files_and_folders(c):
     c("export", "/files/", "--output", "NUL", "--format", "dump", code=2).says("not a regular file")
 
 
-def case_a_backup_is_private(c):
+def test_a_backup_is_private(c):
     c("backup", "ж.backup")
     equal(os.stat(c.path("ж.backup")).st_mode & 0o007, 0)  # Wine gives "Everyone" these bits
     equal([name for name in os.listdir(c.directory) if name.startswith("ж.backup")], ["ж.backup"])
@@ -52,7 +44,7 @@ def case_a_backup_is_private(c):
     c("check", "ж.backup")
 
 
-def case_a_closed_pipe_ends_it_quietly(c):
+def test_a_closed_pipe_ends_it_quietly(c):
     c.put("/large", "x" * 1_000_000)
     process = c.spawn("get", "/large")
     process.stdout.close()
@@ -65,7 +57,7 @@ def when_reading(terminal):
     return terminal
 
 
-def case_the_console(c):
+def test_the_console(c):
     typing = when_reading(c.terminal("put", "/typed").expect("Ctrl-Z"))
     modes = termios.tcgetattr(typing.master)
     modes[6][termios.VSUSP] = b"\0"  # or Linux takes Ctrl-Z for itself
@@ -78,7 +70,7 @@ def case_the_console(c):
     equal(c.value("/gone/a"), None)
 
 
-def case_lock_runs_the_command(c):
+def test_lock_runs_the_command(c):
     for value in ('a "b" \\"c\\', "ж \\", "", "%PATH% & ^"):
         c("lock", "/l", "--", PROGRAM, "put", "/passed", value)
         equal(c.value("/passed"), value)
@@ -99,19 +91,19 @@ def hold(c, key, *flags):
     return process
 
 
-def case_ctrl_c_frees_the_lock(c):
+def test_ctrl_c_frees_the_lock(c):
     shown = c.terminal("lock", "/c", "--", PROGRAM, "watch", "/nothing").expect("watching").type("\x03")
     shown.process.wait(PATIENCE)
     c("lock", "/c", code=1).says("nobody")
 
 
-def case_the_command_ends_with_confman(c):
+def test_the_command_ends_with_confman(c):
     process = hold(c, "/k")
     process.kill()
     process.communicate(timeout=PATIENCE)
 
 
-def case_a_lost_lock_ends_the_command(c):
+def test_a_lost_lock_ends_the_command(c):
     process = hold(c, "/lost", "--ttl", "5s")
     c.kill(1)
     said = process.communicate(timeout=PATIENCE)[1]
@@ -119,10 +111,9 @@ def case_a_lost_lock_ends_the_command(c):
     equal(process.returncode, 4)
 
 
-def case_tls(c):
+def test_tls(c):
     certificates = c.path("ж")
-    script = os.path.join(TESTS, "../tools/make-certificates.sh")
-    subprocess.run([script, certificates, "shop", "1", "admin/ann"], check=True, stdout=subprocess.DEVNULL)
+    c.make_certificates("ж", 1, "admin/ann")
     with started(c.another("tls", [1], certificates=certificates), c.program) as secure:
         secure.environment.update(CONFMAN_CA="../ж/ca.crt", CONFMAN_CERT="../ж/client-admin-ann.crt",
                                   CONFMAN_KEY="..\\ж\\client-admin-ann.key")
@@ -139,26 +130,11 @@ def started(cluster, program):
     return cluster.start()
 
 
-def main():
-    if len(sys.argv) < 4:
-        sys.exit(__doc__)
-    cases = [function for name, function in globals().items() if name.startswith("case_")]
-    failed = 0
-    with tempfile.TemporaryDirectory(prefix="confman-wine-") as directory:
-        c = Cluster(os.path.abspath(sys.argv[1]), directory, [1])
-        starter = c.path(c.file("confman", f'#!/bin/sh\nexec {shlex.join([*sys.argv[3:], PROGRAM])} "$@"\n'))
+@pytest.fixture(scope="module")
+def c(options, module_directory):
+    if not PROGRAM:
+        pytest.skip("TEST_WINDOWS_CLI names no program")
+    with HostCluster(options.build, module_directory, [1]) as one:
+        starter = one.path(one.file("confman", f'#!/bin/sh\nexec {shlex.join([*WINE, PROGRAM])} "$@"\n'))
         os.chmod(starter, 0o700)
-        with started(c, starter):
-            for case in cases:
-                try:
-                    case(c)
-                    print("ok   ", case.__name__, flush=True)
-                except (Wrong, OSError, LookupError, ValueError, subprocess.SubprocessError) as error:
-                    failed += 1
-                    print(f"error: {case.__name__}: {error!r}", flush=True)
-    print(f"{len(cases) - failed} passed, {failed} failed")
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        yield started(one, starter)

@@ -1,0 +1,1 @@
+"""Mixed clusters and stored data of several platforms. tests/platforms.sh runs these."""
