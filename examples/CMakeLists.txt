@@ -38,7 +38,8 @@ endif()
 # They are run, too, each on a new directory. Some listen at the same port.
 function(run_example name output)  # then arguments
   add_test(NAME example_${name} COMMAND ${name} ${ARGN})
-  set_tests_properties(example_${name} PROPERTIES TIMEOUT 120 LABELS program RESOURCE_LOCK port_of_examples
+  set_tests_properties(example_${name} PROPERTIES TIMEOUT 120 LABELS "ci;program"
+                       RESOURCE_LOCK port_of_examples
                        FIXTURES_REQUIRED new_directories PASS_REGULAR_EXPRESSION "${output}")
 endfunction()
 if(CONFMAN_BUILD_TESTS)
@@ -52,7 +53,7 @@ if(CONFMAN_BUILD_TESTS)
   foreach(phase IN ITEMS SETUP CLEANUP)
     string(TOLOWER "examples_${phase}" name)
     add_test(NAME ${name} COMMAND "${CMAKE_COMMAND}" -E rm -rf data settings jobs follow_keys.revision)
-    set_tests_properties(${name} PROPERTIES LABELS program FIXTURES_${phase} new_directories)
+    set_tests_properties(${name} PROPERTIES LABELS "ci;program" FIXTURES_${phase} new_directories)
   endforeach()
   run_example(transactions "/billing/rate = 5")
   run_example(scope "/prod/search/rate = 100")
@@ -73,13 +74,14 @@ if(CONFMAN_BUILD_TESTS)
     endif()
     add_test(NAME example_${name} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_until.sh" "${text}"
                                           "$<TARGET_FILE:${name}>" ${ARGN})
-    set_tests_properties(example_${name} PROPERTIES TIMEOUT 120 LABELS program RESOURCE_LOCK port_of_examples
+    set_tests_properties(example_${name} PROPERTIES TIMEOUT 120 LABELS "ci;program"
+                         RESOURCE_LOCK port_of_examples
                          FIXTURES_REQUIRED new_directories)
   endfunction()
   run_endless_example(adopt "4 workers" --confman-dev)
   # CTest fails a program that aborts, whatever it prints.
   add_test(NAME example_adopt_mistake COMMAND adopt --confman-nonsense)
-  set_tests_properties(example_adopt_mistake PROPERTIES LABELS program
+  set_tests_properties(example_adopt_mistake PROPERTIES LABELS "ci;program"
                                                         PASS_REGULAR_EXPRESSION "^there is no flag")
   run_endless_example(live_settings "in eu-2" 1 2 3)
   run_endless_example(elected "round 3 is done" 1 2 3)

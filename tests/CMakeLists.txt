@@ -1,5 +1,7 @@
 # One executable per folder; a folder without sources yet is skipped.
 
+include(lib/ctest.cmake)
+
 if(NOT TARGET doctest::doctest)
   find_package(doctest CONFIG QUIET)
 endif()
@@ -22,9 +24,11 @@ target_link_libraries(confman_test_main PUBLIC confman_doctest)
 target_compile_features(confman_test_main PUBLIC cxx_std_20)
 confman_own_target(confman_test_main)
 
-# confman_suite(name folder timeout_s): an executable and a test of folder/*.cpp. A folder with a main.cpp
+add_custom_target(confman_network_suites)
+
+# confman_suite(name folder [PARTS n]): an executable and a test of folder/*.cpp. A folder with a main.cpp
 # of its own (other than unit, whose main is shared) does not get the shared one.
-function(confman_suite name folder timeout_s)
+function(confman_suite name folder)
   file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cpp)
   set(main_source "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/main.cpp")
   set(link_main confman_test_main)
@@ -48,8 +52,12 @@ function(confman_suite name folder timeout_s)
     target_compile_options(${name} PRIVATE ${confman_unoptimised})
   endif()
   set_property(GLOBAL APPEND PROPERTY CONFMAN_SUITES ${name})
-  add_test(NAME ${name} COMMAND ${name})
-  set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout_s} LABELS ${folder})
+  if(folder MATCHES "^net" AND NOT folder STREQUAL "net/cli")  # That one does no I/O.
+    add_dependencies(confman_network_suites ${name})
+    confman_doctest(${name} network ${ARGN})
+  else()
+    confman_doctest(${name} compute ${ARGN})
+  endif()
 endfunction()
 
 # Sources of a suite that are compiled together, since most of their time goes into the headers that all of
@@ -73,7 +81,7 @@ function(confman_batches name)  # batches: patterns of files, in quotes, separat
   endforeach()
 endfunction()
 
-confman_suite(confman_unit unit 300)
+confman_suite(confman_unit unit PARTS 2)
 confman_batches(confman_unit
   "unit/core_[a-i]*.cpp" "unit/core_l*.cpp unit/core_[m-q]*.cpp" "unit/core_[r-z]*.cpp"
   "unit/runtime_[a-f]*.cpp unit/runtime_group*.cpp" "unit/runtime_[h-z]*.cpp"
@@ -92,13 +100,13 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" OR (CONFMAN_OPTIMISE_LOOPS AND NOT CONFMA
   set_source_files_properties(${confman_looping_tests}
                               PROPERTIES SKIP_PRECOMPILE_HEADERS ON COMPILE_OPTIONS -O1)
 endif()
-confman_suite(confman_paper paper 300)
+confman_suite(confman_paper paper)
 confman_batches(confman_paper "paper/*.cpp")
-confman_suite(confman_storage storage 300)
+confman_suite(confman_storage storage)
 confman_batches(confman_storage "storage/snapshot_*.cpp" "storage/log_[a-c]*.cpp storage/log_re[ac]*.cpp"
                 "storage/conformance_*.cpp" "storage/[np]*.cpp storage/spare_*.cpp")
 if(CONFMAN_SIM)
-  confman_suite(confman_sim sim 900)
+  confman_suite(confman_sim sim PARTS 2)
   confman_batches(confman_sim "sim/oracle_*_test.cpp sim/damage_test.cpp" "sim/report.cpp sim/workers.cpp"
                   "sim/disk_test.cpp sim/network_test.cpp sim/memory_test.cpp"
                   "sim/disk_wait_test.cpp sim/fence_test.cpp sim/crash_reporter_test.cpp"
@@ -134,42 +142,42 @@ if(CONFMAN_SIM)
   endif()
 endif()
 if(CONFMAN_CHECK)
-  confman_suite(confman_check_tests check 300)
+  confman_suite(confman_check_tests check)
   target_link_libraries(confman_check_tests PRIVATE confman::check)
   if(NOT CONFMAN_HAS_RAPIDJSON)
     set_source_files_properties(check/history_file_test.cpp PROPERTIES HEADER_FILE_ONLY ON)
   endif()
 endif()
 if(CONFMAN_FILES)
-  confman_suite(confman_files_tests files 300)
+  confman_suite(confman_files_tests files)
   confman_batches(confman_files_tests "files/import_*.cpp" "files/[dlnw]*.cpp" "files/typed_*.cpp")
   target_link_libraries(confman_files_tests PRIVATE confman::files)
 endif()
-confman_suite(confman_net net 600)
+confman_suite(confman_net net PARTS 4)
 confman_batches(confman_net "net/config_map_[a-l]*.cpp" "net/config_map_[m-z]*.cpp" "net/transport*.cpp"
                 "net/conformance_*.cpp net/put_back.cpp")
-confman_suite(confman_fuzz fuzz 300)
+confman_suite(confman_fuzz fuzz)
 confman_batches(confman_fuzz "fuzz/clients.cpp fuzz/commands.cpp fuzz/frames.cpp fuzz/log_*.cpp"
                 "fuzz/map_*.cpp fuzz/message.cpp fuzz/snapshot_file.cpp")
 target_compile_definitions(confman_fuzz PRIVATE FUZZ_CORPUS="${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus")
 include(fuzz/http/http.cmake)
 # Suites of the parts that operators use; each folder says what it needs.
-foreach(part metrics tls service client cli threads rollouts node c)
+foreach(part metrics tls service client cli threads node c system)
   include(net/${part}/suite.cmake)
 endforeach()
 
 # A suite whose files are compiled in one batch for each first word of their names.
-function(confman_suite_by_words name folder timeout_s)
-  confman_suite(${name} ${folder} ${timeout_s})
+function(confman_suite_by_words name folder)
+  confman_suite(${name} ${folder})
   file(GLOB words RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}/${folder}" ${folder}/*_*.cpp)
   list(TRANSFORM words REPLACE "([^_]+)_.*" "${folder}/\\1_*.cpp")
   list(REMOVE_DUPLICATES words)
   confman_batches(${name} ${words})
 endfunction()
-confman_suite_by_words(confman_reader_tests reader 300)
-confman_suite_by_words(confman_partition_tests partition 300)
+confman_suite_by_words(confman_reader_tests reader)
+confman_suite_by_words(confman_partition_tests partition)
 foreach(part reader partition)
-  confman_suite_by_words(confman_${part}_net net/${part} 300)
+  confman_suite_by_words(confman_${part}_net net/${part})
   if(TARGET confman::tls)
     include(net/with_tls.cmake)
     confman_with_tls(confman_${part}_net)
@@ -178,11 +186,11 @@ foreach(part reader partition)
   endif()
 endforeach()
 if(CONFMAN_SIM AND CONFMAN_CHECK)
-  confman_suite_by_words(confman_scale_sim scale 900)
+  confman_suite_by_words(confman_scale_sim scale)
   target_link_libraries(confman_scale_sim PRIVATE confman::sim confman::check)
 endif()
 if(CONFMAN_SIM)
-  confman_suite(confman_fleet_sim fleet 900)
+  confman_suite(confman_fleet_sim fleet)
   confman_batches(confman_fleet_sim "fleet/*.cpp")
   target_link_libraries(confman_fleet_sim PRIVATE confman::sim)
 endif()
@@ -204,6 +212,9 @@ endforeach()
 target_include_directories(confman_threads PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(confman_threads PRIVATE confman::confman confman_test_main)
 confman_own_target(confman_threads)
+if(CONFMAN_SANITIZE MATCHES thread)
+  confman_doctest(confman_threads network TIER deep BUILDS confman_threads)
+endif()
 
 # The runner of data-driven scripts. It needs nothing but core: header-only, it is built without the library.
 add_executable(confman_scripts scripts/main.cpp scripts/members_commands.cpp scripts/quorum_commands.cpp
@@ -212,8 +223,7 @@ target_include_directories(confman_scripts PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}"
 target_link_libraries(confman_scripts PRIVATE confman::header_only)
 confman_batches(confman_scripts "scripts/main.cpp scripts/*_commands.cpp")
 confman_own_target(confman_scripts)
-add_test(NAME confman_scripts COMMAND confman_scripts "${CMAKE_CURRENT_SOURCE_DIR}/scripts/quorum"
-                                      "${CMAKE_CURRENT_SOURCE_DIR}/scripts/confchange")
+confman_test(confman_scripts core COMMAND confman_scripts tests/scripts/quorum tests/scripts/confchange)
 
 # The search of all states of small clusters; tests/exhaustive.sh runs it further. It tries the core alone,
 # which is the same everywhere, and needs Linux for its tables.
@@ -224,22 +234,14 @@ if(LINUX)
   target_link_libraries(confman_exhaustive PRIVATE confman::confman)
   confman_batches(confman_exhaustive "exhaustive/[c-h]*.cpp exhaustive/node.cpp exhaustive/scopes.cpp")
   confman_own_target(confman_exhaustive)
-  add_test(NAME confman_exhaustive COMMAND confman_exhaustive --smoke)
+  confman_test(confman_exhaustive core COMMAND confman_exhaustive --smoke)
 endif()
 
 # Upgrades to a later format: headers alone, with one format more than the library has (api/core/format.hpp).
-confman_suite(confman_formats formats 300)
+confman_suite(confman_formats formats)
 confman_batches(confman_formats "formats/*.cpp")
 set_target_properties(confman_formats PROPERTIES LINK_LIBRARIES "confman::header_only;confman_test_main")
 target_compile_definitions(confman_formats PRIVATE CONFMAN_NEXT_FORMAT)
-
-# The member process of tests/net/kill_test.sh and locks_test.sh.
-file(GLOB kill_sources CONFIGURE_DEPENDS net/kill/*.cpp)
-if(kill_sources)
-  add_executable(confman_kill ${kill_sources})
-  target_link_libraries(confman_kill PRIVATE confman::confman)
-  confman_own_target(confman_kill)
-endif()
 
 if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/platforms/CMakeLists.txt")
   add_subdirectory(platforms)

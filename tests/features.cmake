@@ -2,7 +2,6 @@
 # these, and CI also runs them under the sanitizers. The whole suites contain them too.
 
 add_custom_target(confman_features)
-set(confman_feature_lines "")
 
 # Builds some files of `suite`, with its libraries and flags, as the program confman_features_NAME.
 function(confman_features name suite)  # file without its suffix...
@@ -19,7 +18,7 @@ function(confman_features name suite)  # file without its suffix...
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
   confman_own_target(${target})
   add_dependencies(confman_features ${target})
-  set(confman_feature_lines "${confman_feature_lines}${target}\n" PARENT_SCOPE)
+  confman_doctest(${target} features TIER usual BUILDS ${target})
 endfunction()
 
 # The longest come first.
@@ -38,7 +37,6 @@ confman_features(files confman_files_tests files/nested_test files/lines_test fi
 confman_features(storage confman_storage storage/log_recovery_test)
 confman_features(raft confman_paper paper/figure_2_append_entries paper/figure_2_request_vote
                  paper/figure_2_servers paper/figure_7 paper/section_5)
-file(CONFIGURE OUTPUT features.txt CONTENT "${confman_feature_lines}")
 
 # This runs seeds as confman_sim does, but has neither the simulator's own tests nor the coverage marks.
 if(CONFMAN_SIM)

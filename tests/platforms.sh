@@ -15,7 +15,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source tests/lib/packages.sh
 source tests/lib/platforms.sh
-source tests/lib/stages.sh
+source tests/lib/builds.sh
+source tests/lib/counted.sh
 
 extent=whole
 runs=true
@@ -35,14 +36,13 @@ for argument in "$@"; do
 done
 if [ "${#platforms[@]}" -eq 0 ]; then platforms=(windows arm64 musl macos); fi
 build=build/platforms
-suite_seconds=5400  # under qemu, a slow processor needs half an hour for one suite
+logs=$build/logs
 
-# Those that take longest come first.
 declare -A suites=(
-  [whole_windows]="confman_sim confman_net:4 confman_unit confman_storage confman_paper confman_check_tests
+  [whole_windows]="confman_sim confman_net confman_unit confman_storage confman_paper confman_check_tests
     confman_fuzz confman_formats confman_client_tests confman_service_tests confman_metrics_tests
     confman_scale_sim confman_reader_net confman_partition_net confman_reader_tests confman_partition_tests"
-  [whole_arm64]="confman_sim confman_unit:3 confman_storage confman_paper confman_platform"
+  [whole_arm64]="confman_sim confman_unit confman_storage confman_paper confman_platform"
   [whole_musl]="confman_unit confman_storage confman_platform"
   [quick_windows]="confman_platform"
   [quick_arm64]="confman_platform")
@@ -79,7 +79,7 @@ any_platform() {  # question
 
 targets_of() {  # platform
   echo confman confman_node
-  suites_of "$1" | sed 's/:[0-9]*//g'
+  suites_of "$1"
   if has_member "$1"; then echo confman_platform_member; fi
   if has_simulator "$1"; then echo confman_sim; fi
   case "${extent}_$1" in
@@ -103,10 +103,12 @@ build_platform() {  # platform
     whole_windows | whole_arm64) optimisation=-O1 ;; # this pays for the simulator
   esac
   optimisation=${CONFMAN_OPTIMISATION:-$optimisation}
+  use_platform "$1"
   cmake -S . -B "$build/$1" -G Ninja --toolchain "$PWD/tests/platforms/toolchains/$1.cmake" \
     -DCMAKE_BUILD_TYPE=Release "-DCMAKE_CXX_FLAGS_RELEASE=$optimisation -DNDEBUG" \
     -DCONFMAN_CROSS="$cross" -DCONFMAN_CCACHE=ON -DCONFMAN_LIBRARY_BATCHES=ON -DCONFMAN_BUILD_BENCHMARKS=OFF \
-    -DCONFMAN_{TLS,FILES,CLI}="$parts"
+    -DCONFMAN_{TLS,FILES,CLI}="$parts" \
+    "-DCMAKE_CROSSCOMPILING_EMULATOR=$(IFS=';' && echo "${emulator[*]}")"
   # shellcheck disable=SC2046  # a word for each target
   cmake --build "$build/$1" --parallel "$jobs" --target $(targets_of "$1") -- -k 0
 }
@@ -114,15 +116,9 @@ build_platform() {  # platform
 test_platform() {  # platform
   build_platform "$1"
   if $runs && [ -n "$(suites_of "$1")" ]; then
-    use_platform "$1"
-    run_suites "$1" "$(suites_of "$1")"
+    run_ctest "$1" -R "^($(suites_of "$1" | xargs | tr ' ' '|'))([.][0-9])?\$"
   fi
 }
-
-stage_arm64() { test_platform arm64; }
-stage_windows() { test_platform windows; }
-stage_macos() { test_platform macos; }
-stage_musl() { test_platform musl; }
 
 # A process of Windows that ends while a DLL's static map runs.
 stage_exit() {
@@ -135,8 +131,8 @@ stage_exit() {
 stage_command_line() {
   build_release confman_cli confman_cli_host
   use_platform windows
-  run_counted checks python3 tests/platforms/command_line.py build/release \
-    "$build/windows/tools/confman/confman.exe" "${emulator[@]}"
+  TEST_WINDOWS_CLI="${emulator[*]@Q} '$PWD/$build/windows/tools/confman/confman.exe'" \
+    run_pytest ../release platforms/test_windows_cli.py
 }
 
 # A failure that one platform finds has to replay on another.
@@ -155,30 +151,32 @@ stage_seeds() {
 
 stage_mixed() {
   local platform member=tests/platforms/confman_platform_member
-  local -a options=(--member "linux=build/release/$member")
+  local -a options=("--member=linux=build/release/$member")
   build_release confman_platform_member
-  if [ "$extent" = quick ]; then options+=(--quick); else build_release confman_platform_open_data; fi
+  if [ "$extent" = whole ]; then
+    options+=(--thorough)
+    build_release confman_platform_open_data
+  fi
   for platform in "${platforms[@]}"; do
     if ! has_member "$platform"; then continue; fi
     use_platform "$platform"
-    options+=(--member "$platform=${emulator[*]@Q} $build/$platform/$member$suffix")
+    options+=("--member=$platform=${emulator[*]@Q} $build/$platform/$member$suffix")
   done
-  run_counted mixed python3 tests/platforms/mixed.py "${options[@]}"
+  run_pytest ../release platforms/test_mixed.py "${options[@]}"
 }
 
 install_build_packages python3=python3
 for platform in "${platforms[@]}"; do install_platform "$platform"; done
 if ! $builds; then exit 0; fi
 gather_headers
-mkdir -p "$build/logs"
-for platform in "${platforms[@]}"; do run_stage "$platform"; done
+for platform in "${platforms[@]}"; do check "$platform" test_platform "$platform"; done
 if $runs; then
   if [[ $extent == whole && " ${platforms[*]} " == *" windows "* ]]; then
-    run_stage exit
-    if has_parts windows; then run_stage command_line; fi
+    check exit stage_exit
+    if has_parts windows; then check command_line stage_command_line; fi
   fi
-  if any_platform has_simulator; then run_stage seeds; fi
-  if any_platform has_member; then run_stage mixed; fi
+  if any_platform has_simulator; then check seeds stage_seeds; fi
+  if any_platform has_member; then check mixed stage_mixed; fi
 fi
 if ! command -v micromamba >/dev/null; then
   echo "left out, since micromamba is missing: TLS, files, zstd and the command line"

@@ -15,117 +15,23 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source tests/lib/packages.sh
-source tests/lib/schedule.sh
-source tests/stages/features.sh
-source tests/stages/suites.sh
-source tests/stages/ci.sh
-source tests/stages/deep.sh
-source tests/stages/all.sh
 
-#     tier   name                  kind     needs
-stage usual  build_library         compute
-stage usual  readme                timed    build_library
-stage usual  command_line          timed    build_library
-stage usual  build_features        compute  build_library
-stage usual  features              timed    build_features
-stage usual  seeds                 compute  build_library
-
-stage ci     build_programs        compute
-stage ci     tidy                  timed
-stage ci     shell                 timed
-stage ci     tiers                 timed    build_programs
-stage ci     processes             timed    build_programs
-stage ci     exports               timed    build_programs
-stage ci     build_suites          compute  build_programs
-stage ci     install               timed    build_suites
-stage ci     network               timed    build_suites
-stage ci     build_releases        compute
-stage ci     build_tsan_features   compute
-stage ci     build_asan_features   compute
-stage ci     suites                compute  build_suites
-stage ci     sim                   compute  build_suites
-stage ci     exhaustive            compute  build_suites
-stage ci     scripts               compute  build_suites
-stage ci     python                timed
-stage ci     reference             timed
-stage ci     build_type            timed
-stage ci     tsan_features         timed    build_tsan_features
-stage ci     asan_features         timed    build_asan_features
-stage ci     releases              timed    install build_releases
-stage ci     surface               timed    install
-stage ci     find_package          timed    install
-stage ci     pkg_config            timed    install
-stage ci     promises              timed    install
-stage ci     clang_tidy_new        compute
-stage ci     size                  compute
-
-stage deep   build_tsan            compute  tsan_features
-stage deep   tsan                  timed    build_tsan
-stage deep   build_asan            compute  asan_features
-stage deep   asan_network          timed    build_asan
-stage deep   build_older_releases  compute
-stage deep   older_releases        timed    install build_older_releases
-stage deep   asan                  compute  build_asan
-stage deep   guides                timed    install
-stage deep   header_only           compute  install
-stage deep   impl_headers          compute  install
-stage deep   promises_without_pch  timed    promises
-stage deep   mismatches            timed    size
-stage deep   gcc                   compute
-stage deep   clang_tidy            compute
-
-stage all    browser               timed    build_programs
-stage all    windows               compute
-stage all    build_release         compute
-stage all    release_processes     timed    build_release
-stage all    release_network       timed    build_release
-stage all    release_promises      timed    build_release
-stage all    release_suites        compute  build_release
-stage all    more_seeds            compute  build_release
-stage all    headers               compute
-stage all    benchmarks            compute
-stage all    benchmarks_smoke      timed    benchmarks
-stage all    subdirectory          compute
-stage all    surroundings          compute
-stage all    deb                   compute  build_release
-stage all    fetch_content         compute  build_programs
-stage all    deep_tidy             compute
-stage all    fuzz                  compute
-stage all    mutants               alone
-stage all    demo                  alone
-stage all    large_fleet           alone    build_release
-stage all    newest                alone
-stage all    conan                 alone
-stage all    vcpkg                 alone
-stage all    platforms             alone
-
-stage quick  quick                 compute
-
-sets=(usual)
-chosen=()
+tiers=usual
+only=()
 resume=false
+list=false
 while [ $# -gt 0 ]; do
   case "$1" in
-    --quick) sets=(quick) ;;
-    --ci) sets=(usual ci) ;;
-    --deep) sets=(usual ci deep) ;;
-    --all) sets=(usual ci deep all) ;;
+    --quick) tiers=quick ;;
+    --ci) tiers='usual|ci' ;;
+    --deep) tiers='usual|ci|deep' ;;
+    --all) tiers='usual|ci|deep|all' ;;
     --resume) resume=true ;;
+    --list) list=true ;;
     --only)
       name=${2:?--only takes the name of a stage}
-      name=${name//-/_}
-      if [ -z "${set_of[$name]:-}" ]; then
-        echo "error: there is no stage '$name'; choose one of: ${stages[*]}" >&2
-        exit 2
-      fi
-      chosen+=("$name")
+      only+=("${name//-/_}")
       shift
-      ;;
-    --list)
-      for name in "${stages[@]}"; do
-        if [ "${set_of[$name]}" = usual ]; then echo "$name"; else echo "$name (--${set_of[$name]})"; fi
-      done
-      exit 0
       ;;
     *)
       sed -n '2,14s/^# \{0,1\}//p' "$0" >&2
@@ -134,25 +40,88 @@ while [ $# -gt 0 ]; do
   esac
   shift
 done
-if [ "${#chosen[@]}" -eq 0 ]; then mapfile -t chosen < <(stages_in "${sets[@]}"); fi
 
-install_library_packages clang=clang++ mold=mold python3=python3 procps=pgrep \
+stages=$(sed -nE 's/^stage\((\w+) +(\w+).*/\2 (\1)/p' tests/stages/CMakeLists.txt)
+if $list; then exec echo "$stages"; fi
+selection=(--label-regex "^($tiers)\$")
+if [ "${#only[@]}" -gt 0 ]; then
+  selection=(--tests-regex "^($(IFS='|' && echo "${only[*]}"))\$")
+  for name in "${only[@]}"; do
+    if ! tiers+=$(grep -oP "^\Q$name\E \K.*" <<<"$stages"); then
+      echo "error: there is no stage '$name'; --list names the stages" >&2
+      exit 2
+    fi
+  done
+fi
+
+install_library_packages clang=clang++ mold=mold python3=python3 python3-pytest=pytest-3 procps=pgrep \
   libzstd-dev=/usr/include/zstd.h,/usr/local/include/zstd.h
+export WITH_DAEMON=OFF
+case "$tiers" in
+  *ci* | *deep* | *all*)
+    WITH_DAEMON=ON
+    install_build_packages libspdlog-dev=spdlog/spdlog.h prometheus-cpp-dev=prometheus/exposer.h curl=curl \
+      xz-utils=xz shellcheck=shellcheck clang-format=clang-format-14,clang-format zsh=zsh fish=fish \
+      prometheus=promtool iproute2=ip nftables=nft e2fsprogs=mkfs.ext4
+    ;;
+  *quick*) install_missing nlohmann-json3-dev=nlohmann/json.hpp ;;
+esac
+
+# A stage's result counts only for the sources and the seeds that it ran on.
+checksum_of_sources() {
+  {
+    echo "${CONFMAN_SEEDS:-}"
+    find . \( -name .git -o -name build -o -path './build-*' -o -name .cache -o -name __pycache__ \
+      -o -name '*.swp' -o -name CMakeUserPresets.json \) -prune -o -type f -print0 |
+      LC_ALL=C sort -z | xargs -0 sha256sum
+  } | sha256sum | cut -c1-64
+}
+
+# Ctrl-C does not reach background jobs, nor the process group that `timeout` makes. Each process is paused
+# first, so that it starts nothing new, and is then asked to end, so that it can clean up.
+end_descendants() {  # process id
+  local child
+  for child in $(pgrep -P "$1"); do
+    kill -STOP "$child" 2>/dev/null || continue
+    end_descendants "$child"
+    kill -TERM "$child" 2>/dev/null || true
+    kill -CONT "$child" 2>/dev/null || true
+  done
+}
+
+# CTest is silent during a stage, so this shows the finished steps of a running build.
+show_progress() {
+  while sleep "${PROGRESS_SECONDS:-20}"; do
+    find build/logs -name '*.log' -newermt '-20 seconds' -exec tail -qn 1 {} + |
+      grep -ao '^\[[0-9/]*\] \w*' || true
+  done
+}
+
+mkdir -p build/logs
+rm -rf build/stages  # CTest would otherwise reorder the stages by their earlier times.
+cmake -S tests/stages -B build/stages -G Ninja >/dev/null
+SOURCES_CHECKSUM=$(checksum_of_sources)
+export SOURCES_CHECKSUM
+mapfile -t chosen < <(ctest --test-dir build/stages -N "${selection[@]}" | sed -n 's/^ *Test *#[0-9]*: //p')
+pending=-
 for name in "${chosen[@]}"; do
-  case "${set_of[$name]}" in
-    usual) ;;
-    quick) install_missing nlohmann-json3-dev=nlohmann/json.hpp ;;
-    *)
-      # The scripts in tests/net cannot install packages: under `timeout` sudo cannot ask for a password.
-      install_build_packages libspdlog-dev=spdlog/spdlog.h prometheus-cpp-dev=prometheus/exposer.h curl=curl \
-        xz-utils=xz shellcheck=shellcheck clang-format=clang-format-14,clang-format zsh=zsh fish=fish \
-        prometheus=promtool iproute2=ip nftables=nft e2fsprogs=mkfs.ext4
-      ;;
-  esac
+  # CTest still runs a passed stage if a pending one needs it.
+  if $resume && grep -qsx "$SOURCES_CHECKSUM" "build/logs/$name.passed"; then continue; fi
+  pending+="|$name"
+  rm -f "build/logs/$name".{passed,log}
 done
 
-# The projects that the stages configure use the cache too. With relative paths all checkouts share it.
-export CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+trap 'end_descendants $$' EXIT
+show_progress 2>/dev/null &
+ctest --test-dir build/stages --tests-regex "^($pending)\$" --parallel 2 \
+  --output-on-failure --no-label-summary --no-tests=ignore &
+status=0
+wait $! || status=1
 
-run_stages "$resume" "${chosen[@]}"
-finish
+# The total counts each stage, and the test cases that its log reports.
+for name in "${chosen[@]}"; do
+  if [ -e "build/logs/$name.passed" ]; then echo 1 passed; else echo 1 failed; fi
+  grep -asE '^([0-9]+: )?(=+ )?[0-9]+ (passed|failed)' "build/logs/$name.log" || true
+done | grep -oE '[0-9]+ (passed|failed)' |
+  awk '{ n[$2] += $1 } END { printf "%d passed, %d failed\n", n["passed"], n["failed"] }'
+exit "$status"

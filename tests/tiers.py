@@ -13,8 +13,8 @@ from fnmatch import fnmatch
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-RUN_BY_PATTERN = re.compile(r'tests/net/\w+_test\.sh')  # The stage `processes` runs each of these.
-OWN_STAGES = {'confman_scripts': 'scripts', 'confman_exhaustive': 'exhaustive'}
+LABELS = {'features', 'compute', 'core', 'network', 'program', 'process'}  # The stages select these.
+PYTEST = 'tests/net/system*/test_*.py'
 NO_TIER = {
     'tests/promises/add_data.sh': 'it stores the data of a release',
     'tests/promises/tools/*': 'it prepares the data of a release',
@@ -29,11 +29,7 @@ def code_of(text):
 
 def reachable(files):
     """Returns tests/run.sh, the CMake files, and the scripts that they name, directly or not."""
-    pending = [
-        path
-        for path in files
-        if path.endswith(('tests/run.sh', 'CMakeLists.txt', '.cmake')) or RUN_BY_PATTERN.fullmatch(path)
-    ]
+    pending = [path for path in files if path.endswith(('tests/run.sh', 'CMakeLists.txt', '.cmake'))]
     found = set(pending)
     while pending:
         caller = Path(pending.pop())
@@ -48,25 +44,21 @@ def reachable(files):
 def findings(files, executables, registered, compiled):
     """`registered` maps CTest's tests to their labels, and `compiled` has the sources of those tests."""
     stages = code_of('\n'.join(text for path, text in files.items() if path.startswith('tests/stages/')))
-    declared = re.findall(r'(?m)^stage +(?:usual|ci|deep|all|quick) +(\w+)', files['tests/run.sh'])
+    declared = re.findall(r'(?m)^stage\((?:usual|ci|deep|all|quick) +(\w+)', stages)
     for name in re.findall(r'(?m)^stage_(\w+)\(\)', stages):
         if name not in declared:
-            yield f'the stage {name} has no tier: declare it in tests/run.sh'
-    listed = re.findall(r'\w+', ' '.join(re.findall(r'(?m)^\w+_suites="([^"]*)"', stages)))
+            yield f'the stage {name} has no tier: declare it in tests/stages/CMakeLists.txt'
     for name, labels in registered.items():
-        if 'program' not in labels and name not in listed and OWN_STAGES.get(name) not in declared:
-            yield f'the test {name} has no tier: add it to a list in tests/stages/suites.sh'
+        if not name.startswith('build_') and not (LABELS & {*labels} and {'usual', 'ci'} & {*labels}):
+            yield f'the test {name} has no tier: register it with confman_test() and one of {LABELS}'
     called = reachable(files)
     for path, text in files.items():
         if not path.startswith('tests/') or any(fnmatch(path, pattern) for pattern in NO_TIER):
             continue
         if path.endswith('.cpp') and re.search(r'(?m)^TEST_CASE', text) and path not in compiled:
             yield f'{path} has no tier: add it to a suite in tests/CMakeLists.txt'
-        driver = str(Path(path).with_name('driver.py'))
-        if path.endswith('_cases.py') and not re.search(
-            rf'(?m)^(?!import).*\b{Path(path).stem}\b', files.get(driver, '')
-        ):
-            yield f'{path} has no tier: run its cases from {driver}'
+        if path.endswith('.py') and re.search(r'(?m)^def test_', text) and not fnmatch(path, PYTEST):
+            yield f'{path} has no tier: CTest runs only {PYTEST}'
         if (path in executables or path.endswith('_test.sh')) and path not in called:
             yield f'{path} has no tier: call it from a stage in tests/stages'
 
@@ -83,7 +75,7 @@ def observe(build):
     registered = {}
     for test in json.loads(subprocess.check_output(['ctest', '--show-only=json-v1'], cwd=build))['tests']:
         properties = {each['name']: each['value'] for each in test.get('properties', [])}
-        registered[test['name']] = properties.get('LABELS', [])
+        registered[re.sub(r'\.\d+$', '', test['name'])] = properties.get('LABELS', [])
     sources = []
     for entry in json.loads((build / 'compile_commands.json').read_text()):
         if re.search(r' -o \S*CMakeFiles/([^/]+)\.dir/', entry['command'])[1] in registered:
@@ -96,19 +88,20 @@ def observe(build):
 
 def self_test():
     good = {
-        'tests/run.sh': 'source tests/stages/a.sh\nstage ci one timed\n',
-        'tests/stages/a.sh': 'a_suites="suite:2"\nstage_one() { ./tests/old.sh other; }  # tests/new.sh\n',
+        'tests/run.sh': 'source tests/stages/a.sh\n',
+        'tests/stages/CMakeLists.txt': 'stage(ci one timed)\n',
+        'tests/stages/a.sh': 'stage_one() { ./tests/old.sh other; }  # tests/new.sh\n',
         'tests/old.sh': '',
-        'tests/net/new_test.sh': '',
+        'tests/net/system/test_a.py': 'def test_a(): ...',
         'tests/unit/a.cpp': 'TEST_CASE("a") {}\n',
     }
     for files, registered, expected in [
-        ({}, {'suite': [], 'example': ['program']}, []),
-        ({}, {'other': []}, ['the test other']),
+        ({}, {'example': ['ci', 'program']}, []),
+        ({}, {'other': ['ci']}, ['the test other']),
         ({'tests/new.sh': ''}, {}, ['tests/new.sh']),
         ({'tests/net/sub/new_test.sh': ''}, {}, ['tests/net/sub/new_test.sh']),
         ({'tests/new/a.cpp': 'TEST_CASE("a") {}\n'}, {}, ['tests/new/a.cpp']),
-        ({'tests/a_cases.py': '', 'tests/driver.py': 'import a_cases\n'}, {}, ['tests/a_cases.py']),
+        ({'tests/a_cases.py': 'def test_a(): ...'}, {}, ['tests/a_cases.py']),
         ({'tests/stages/b.sh': 'stage_two() { :; }\n'}, {}, ['the stage two']),
     ]:
         found = findings(good | files, {'tests/old.sh', 'tests/new.sh'}, registered, {'tests/unit/a.cpp'})

@@ -8,7 +8,7 @@ if(CONFMAN_BUILD_TESTS AND NOT WIN32 AND NOT CMAKE_CROSSCOMPILING)  # shell scri
   if(TARGET confman_sim)
     add_test(NAME confman_check_simulated COMMAND "${PROJECT_SOURCE_DIR}/tests/check/simulated_test.sh"
                                                   $<TARGET_FILE:confman_check> $<TARGET_FILE:confman_sim>)
-    set_tests_properties(confman_check_simulated PROPERTIES TIMEOUT 120 LABELS program)
+    set_tests_properties(confman_check_simulated PROPERTIES TIMEOUT 120 LABELS "ci;program")
   endif()
-  set_tests_properties(confman_check_program PROPERTIES TIMEOUT 60 LABELS program)
+  set_tests_properties(confman_check_program PROPERTIES TIMEOUT 60 LABELS "ci;program")
 endif()

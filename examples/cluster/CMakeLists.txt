@@ -51,12 +51,6 @@ if(CONFMAN_DAEMON AND CONFMAN_INSTALL)
           SCRIPT install_unit.cmake COMPONENT daemon)
 endif()
 
-if(CONFMAN_BUILD_TESTS)
-  add_executable(confmand_test_shop "${PROJECT_SOURCE_DIR}/tests/net/http/shop.cpp")
-  target_link_libraries(confmand_test_shop PRIVATE confman::confman)
-  confman_own_target(confmand_test_shop)
-endif()
-
 if(NOT CONFMAN_BUILD_EXAMPLES)
   return()
 endif()

@@ -8,7 +8,8 @@ function(metrics_example name output)  # then libraries
   if(CONFMAN_BUILD_TESTS AND NOT WIN32 AND NOT CMAKE_CROSSCOMPILING)  # a shell starts it
     add_test(NAME example_${name} COMMAND sh -c "rm -rf data/${name} && \"$0\" </dev/null"
                                           "$<TARGET_FILE:${name}>")
-    set_tests_properties(example_${name} PROPERTIES TIMEOUT 120 LABELS program RESOURCE_LOCK port_of_examples
+    set_tests_properties(example_${name} PROPERTIES TIMEOUT 120 LABELS "ci;program"
+                         RESOURCE_LOCK port_of_examples
                          PASS_REGULAR_EXPRESSION "${output}")
   endif()
 endfunction()

@@ -15,5 +15,5 @@ if(CONFMAN_BUILD_TESTS AND NOT WIN32 AND NOT CMAKE_CROSSCOMPILING)  # shell scri
   add_test(NAME port_allocator_simulated
            COMMAND "${PROJECT_SOURCE_DIR}/tests/sim/application_test.sh" $<TARGET_FILE:port_allocator_sim>
                    150)
-  set_tests_properties(port_allocator_simulated PROPERTIES TIMEOUT 300 LABELS program)
+  set_tests_properties(port_allocator_simulated PROPERTIES TIMEOUT 300 LABELS "ci;program")
 endif()

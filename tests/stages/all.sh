@@ -1,12 +1,12 @@
-# shellcheck shell=bash disable=SC2154  # stages.sh, suites.sh and ci.sh set the variables
+# shellcheck shell=bash disable=SC2154  # builds.sh, suites.sh and ci.sh set the variables
 # The stages that tests/run.sh --all adds.
 
 # --- the plain tests again, optimised by g++ and without the precompiled header ---
 
 stage_build_release() { build_release all confman_state_bench; }
-stage_release_suites() { run_suites release "$computing_suites"; }
-stage_release_network() { run_timed_suites release; }
-stage_release_processes() { run_processes release; }
+stage_release_suites() { run_ctest release -L compute; }
+stage_release_network() { run_ctest release -L 'network|program'; }
+stage_release_processes() { run_ctest release -L process; }
 
 stage_release_promises() {
   # shellcheck disable=SC2034  # the next two functions read it
@@ -23,13 +23,23 @@ stage_more_seeds() {
 stage_demo() { BUILD_DIR=$PWD/$build/demo examples/cluster/demo.sh; }
 
 # Rollouts over 200 real processes, with each harmful value and each kill.
-stage_large_fleet() {
-  BUILD_DIR=$PWD/$build/release run_counted all tests/net/rollouts_test.sh --processes 200 --thorough
+stage_large_fleet() { run_pytest release rollouts --processes=200 --thorough -s; }
+
+stage_long_faults() { run_pytest release faults --thorough -s; }
+
+stage_workflow() {
+  source tests/lib/conda.sh
+  conda_environment actionlint actionlint
+  "$conda_root/actionlint/bin/actionlint" .github/workflows/*.yml
 }
 
 # --- confmand's page in Chromium ---
 
-stage_browser() { BUILD_DIR=$PWD/$build/test tests/net/page_test.sh; }
+stage_browser() {
+  install_missing chromium=chromium chromium-driver=chromedriver \
+    python3-selenium=/usr/lib/python3/dist-packages/selenium
+  run_pytest test page
+}
 
 # --- other ways to build ---
 
@@ -55,19 +65,34 @@ stage_surroundings() {
   ./tests/surroundings.sh
 }
 
-stage_newest() { run_counted all ./tests/newest.sh; }
+stage_newest() { ./tests/newest.sh; }
 
 # ARM64, Windows, macOS and musl.
-stage_platforms() { run_counted all ./tests/platforms.sh; }
+stage_platforms() { ./tests/platforms.sh; }
 
 # --- packages ---
 
-stage_deb() { run_counted all ./tests/deb.sh "$build/release"; }
-stage_fetch_content() { run_counted all ./tests/fetch_content.sh "$build/test"; }
-stage_conan() { run_counted all ./tests/conan.sh; }
-stage_vcpkg() { run_counted all ./tests/vcpkg.sh; }
+stage_deb() { ./tests/deb.sh "$build/release"; }
+stage_fetch_content() { ./tests/fetch_content.sh "$build/test"; }
+stage_conan() { ./tests/conan.sh; }
+stage_vcpkg() { ./tests/vcpkg.sh; }
 
 # --- searches for faults ---
+
+# The report is build/coverage/report/index.html. Its columns for lines show what no test has run.
+stage_coverage() {
+  local folder=$PWD/$build/coverage
+  local -a inputs
+  configure_sanitizer coverage
+  build_targets coverage all
+  rm -rf "$folder/profiles"
+  LLVM_PROFILE_FILE=$folder/profiles/%m.profraw run_ctest coverage -L '^ci$'
+  llvm-profdata merge -sparse -failure-mode=all "$folder"/profiles/*.profraw -o "$folder/merged"
+  mapfile -t inputs < <(find "$folder"/{tests,tools} -type f -executable -printf '-object=%p\n')
+  inputs+=("-instr-profile=$folder/merged" '-ignore-filename-regex=(^|/)(tests|build|usr)/')
+  llvm-cov show "${inputs[@]}" -format=html "-output-dir=$folder/report"
+  llvm-cov report "${inputs[@]}"
+}
 
 stage_deep_tidy() { run_clang_tidy --deep; }
 

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154,SC2034  # it shares variables with stages.sh and suites.sh
+# shellcheck shell=bash disable=SC2154,SC2034  # it shares variables with builds.sh and suites.sh
 # The stages that tests/run.sh --ci adds, apart from those in suites.sh.
 
 # --- sanitizers ---
@@ -28,9 +28,9 @@ stage_tsan_features() { run_features tsan; }
 
 run_clang_tidy() {  # [option]
   install_missing clang-22=clang++-22 clang-tidy-22=clang-tidy-22 git=git
-  run_counted self_test tests/lint/self_test.py
+  tests/lint/self_test.py
   configure test -B "$build/lint" -DCONFMAN_PCH=OFF
-  run_counted run tests/lint/clang_tidy.py "$@" "$build/lint"
+  tests/lint/clang_tidy.py "$@" "$build/lint"
 }
 
 stage_clang_tidy_new() { run_clang_tidy --new; }
@@ -38,7 +38,7 @@ stage_clang_tidy_new() { run_clang_tidy --new; }
 stage_python() {
   install_missing git=git
   install_venv
-  run_counted run tests/lint/python.py
+  tests/lint/python.py
 }
 
 # This builds the API reference and the site that includes it. A warning is an error.
@@ -51,7 +51,7 @@ stage_exports() {
   install_missing git=git php-cli=php default-jdk-headless=javac libgflags-dev=gflags/gflags.h \
     "python3-yaml=$python/yaml" "python3-ruamel.yaml=$python/ruamel/yaml" "python3-dotenv=$python/dotenv" \
     mariadb-client-core=my_print_defaults
-  run_counted run /usr/bin/python3 tests/files/put_values.py "$build/test"
+  run_pytest test cli/test_exports.py
 }
 
 # --- the installed libraries, used by other programs ---
@@ -142,10 +142,10 @@ stage_size() {
   (ulimit -d $((2000000000 / 1024)) && build_targets size all)
   rm -rf "$build/size/prefix"
   cmake --install "$build/size" --prefix "$PWD/$build/size/prefix" >/dev/null
-  run_counted program tests/size.sh "$build/size/prefix"
+  tests/size.sh "$build/size/prefix"
 }
 
-stage_build_type() { run_counted all tests/consumer/build_type.sh; }
+stage_build_type() { tests/consumer/build_type.sh; }
 
 # --- compatibility with the releases (tests/promises/README.md) ---
 
@@ -153,7 +153,7 @@ check_promises() {
   link_quickly
   # As many at once as there are processors: some of them give a member three seconds.
   PROMISES_PREFIX=$prefix PROMISES_WORK=$prefix-promises PROMISES_JOBS=$(nproc) \
-    run_counted check ./tests/promises/check.sh .
+    ./tests/promises/check.sh .
 }
 
 # clang takes half of g++'s time here. The stage `release_promises` uses g++.
@@ -162,7 +162,7 @@ check_promises_with_clang() { CXX=clang++ CXXFLAGS=-DASIO_HAS_CO_AWAIT check_pro
 stage_promises() { PROMISES_PCH=ON check_promises_with_clang; }
 
 stage_surface() {
-  run_counted check tests/promises/surface/check.py "$prefix" "$build/test/examples/cluster/confmand"
+  tests/promises/surface/check.py "$prefix" "$build/test/examples/cluster/confmand"
 }
 
 mapfile -t releases < <(cd tests/promises/data && dirname -- */commit | sort -rV)  # The newest comes first.
@@ -175,14 +175,14 @@ build_releases() {  # version...
 
 run_releases() {  # version...
   link_quickly
-  CXX=clang++ run_counted mixed ./tests/promises/releases.sh run "$build/releases" "$prefix" \
+  CXX=clang++ ./tests/promises/releases.sh run "$build/releases" "$prefix" \
     "$build/test/examples/cluster/confmand" "$@"
 }
 
 stage_build_releases() { build_releases "${releases[0]}"; }
 
 run_upgrade_runbook() {  # version
-  OLD_CONFMAND=$PWD/$build/releases/$1/confmand BUILD_DIR=$PWD/$build/test tests/net/runbooks_test.sh upgrade
+  OLD_CONFMAND=$PWD/$build/releases/$1/confmand run_pytest test runbooks -k upgrade
 }
 
 stage_releases() {

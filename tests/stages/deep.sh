@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154,SC2034  # it shares variables with stages.sh, suites.sh and ci.sh
+# shellcheck shell=bash disable=SC2154,SC2034  # it shares variables with builds.sh, suites.sh and ci.sh
 # The stages that tests/run.sh --deep adds.
 
 # --- all suites under the sanitizers ---
@@ -10,29 +10,20 @@ stage_build_asan() {
 
 stage_asan() {
   local status=0
-  run_suites asan "$computing_suites" || status=1
+  run_ctest asan -L compute || status=1
   "$build/asan/tests/confman_sim" --seeds 20 || status=1
   return "$status"
 }
 
-stage_asan_network() { run_suites asan "$timed_suites" "$timed_width"; }
+stage_asan_network() { run_ctest asan -L network; }
 
 # confman_threads has the other tests that start threads.
 stage_build_tsan() {
   configure_sanitizer tsan
-  # shellcheck disable=SC2086  # each word is a target
-  build_targets tsan ${timed_suites//:[0-9]/} confman_threads confman_platform
+  build_targets tsan confman_{network_suites,portable,threads,platform}
 }
 
-# The sanitizer ends a forked child that starts threads if the parent has some, such as Asio's own. The file
-# that forks therefore runs in confman_platform, and not after the other tests of confman_net.
-stage_tsan() {
-  local status=0
-  run_suites tsan "confman_platform confman_portable" || status=1
-  suite_options=("--dt-source-file-exclude=*platform_threads.cpp")
-  run_suites tsan "${timed_suites/confman_portable/confman_threads}" "$timed_width" || status=1
-  return "$status"
-}
+stage_tsan() { run_ctest tsan -L network; }
 
 # --- the whole library under clang-tidy ---
 
@@ -62,7 +53,7 @@ stage_guides() {
   cmake -S tests/consumer/readme -B "$build/consumer/readme" -G Ninja -DCMAKE_PREFIX_PATH="$prefix" \
     -DSNIPPETS="$PWD/$build/readme"
   cmake --build "$build/consumer/readme" --parallel "$jobs"
-  run_counted tutorial python3 tests/tutorial.py "$prefix" "$build/tutorial"
+  TEST_PREFIX=$prefix run_pytest test test_transcripts.py
 }
 
 stage_header_only() {
@@ -82,7 +73,7 @@ stage_impl_headers() {
 
 # --- other compilers ---
 
-stage_mismatches() { run_counted all tests/consumer/mismatches.sh "$build/size/prefix"; }
+stage_mismatches() { tests/consumer/mismatches.sh "$build/size/prefix"; }
 
 # The compiler checks the targets' sources and generates no code, which takes a third of the time. It skips
 # the generated source of confmand's page, which exists only after a build.

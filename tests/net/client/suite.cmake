@@ -1,4 +1,4 @@
-confman_suite(confman_client_tests net/client 300)
+confman_suite(confman_client_tests net/client)
 confman_batches(confman_client_tests "net/client/*.cpp")
 if(TARGET confman::tls)
   include(net/with_tls.cmake)

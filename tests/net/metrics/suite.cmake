@@ -1,1 +1,1 @@
-confman_suite(confman_metrics_tests net/metrics 300)
+confman_suite(confman_metrics_tests net/metrics)

@@ -1,5 +1,5 @@
 # Options from outside, confman::node, and the maps that need no set-up.
-confman_suite(confman_node_tests net/node 300)
+confman_suite(confman_node_tests net/node)
 confman_batches(confman_node_tests "net/node/*.cpp")
 target_link_libraries(confman_node_tests PRIVATE confman::node)
 if(TARGET confman::tls)

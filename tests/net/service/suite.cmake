@@ -1,4 +1,4 @@
-confman_suite(confman_service_tests net/service 300)
+confman_suite(confman_service_tests net/service)
 confman_batches(confman_service_tests "net/service/*.cpp")
 if(TARGET confman::tls)
   include(net/with_tls.cmake)

@@ -1,5 +1,5 @@
 if(TARGET confman::tls)
-  confman_suite(confman_tls_tests net/tls 300)
+  confman_suite(confman_tls_tests net/tls)
   include(net/with_tls.cmake)
   confman_with_tls(confman_tls_tests)
   # OpenSSL makes the certificates that the script won't, and plays peers that confman would never be.
@@ -9,7 +9,4 @@ if(TARGET confman::tls)
     target_compile_definitions(confman_tls_tests PRIVATE MISTAKES_WITH_FILES)
   endif()
   confman_batches(confman_tls_tests "net/tls/*.cpp")
-  # For kill_test.sh --tls. Deferred, since that target is made later.
-  cmake_language(DEFER CALL target_link_libraries confman_kill PRIVATE confman::tls)
-  cmake_language(DEFER CALL target_compile_definitions confman_kill PRIVATE CONFMAN_KILL_TLS)
 endif()
