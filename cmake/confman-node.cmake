@@ -26,3 +26,12 @@ set_source_files_properties(${confman_node_sources} PROPERTIES UNITY_GROUP optio
 set_source_files_properties(src/startup/node.cpp src/startup/node_config.cpp PROPERTIES UNITY_GROUP node)
 target_compile_options(confman_node PRIVATE ${confman_small_code} ${confman_sections})
 confman_own_target(confman_node)
+
+# Gives confman::node the TOML parser even without the rest of confman::files.
+function(confman_node_read_toml)
+  if(NOT TARGET confman::files)
+    include("${PROJECT_SOURCE_DIR}/cmake/confman-files.cmake")
+    confman_add_toml_parser(confman_node)
+    target_compile_definitions(confman_node PRIVATE CONFMAN_NODE_HAS_TOML)
+  endif()
+endfunction()

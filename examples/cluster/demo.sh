@@ -57,7 +57,7 @@ start_node() {  # id [flags of a node that joins, with its own --members]
   local id=$1 launch=() how=(--members "$(address_list 0 1 2 3)")
   if [ $# -gt 1 ]; then how=("${@:2}"); fi
   if [ "$keep" = no ]; then launch=("${tied[@]}"); fi
-  "${launch[@]}" "$bin/confmand" --id "$id" "${how[@]}" --http "$(http "$id")" \
+  "${launch[@]}" "$built/tools/confmand/confmand" --id "$id" "${how[@]}" --http "$(http "$id")" \
     --http-peers "$(address_list 4 1 2 3 4)" --directory "$work/data/$id" --cluster "$cluster" \
     "${timing[@]}" </dev/null >>"$work/node$id.log" 2>&1 &
   pids[id]=$!
@@ -367,7 +367,7 @@ install_missing g++=g++ cmake=cmake ninja-build=ninja pkg-config=pkg-config curl
   libtomlplusplus-dev=toml++/toml.h libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h
 
 say "building"
-build build/demo examples/cluster/confmand "confmand confman_load" \
+build build/demo tools/confmand/confmand "confmand confman_load" \
   '-DCONFMAN_OMITTED_UNITS=client;local_cluster;partition_host;partitioned_client;reader'
 bin=$built/examples/cluster
 began=$SECONDS

@@ -7,7 +7,7 @@
 #include <stdexcept>
 #include <thread>
 
-#include "percent.hpp"
+#include "confmand/percent.hpp"
 
 namespace demo {
 
@@ -90,7 +90,7 @@ load_client::load_client(const std::string& address)
 
 written load_client::put(std::string_view key, const std::string& value) {
   const httplib::Result answer =
-      http_->Put(("/v1/kv" + percent_encode(key)).c_str(), value, "application/octet-stream");
+      http_->Put(("/v1/kv" + confmand::percent_encode(key)).c_str(), value, "application/octet-stream");
   if (!answer) {
     // Without a connection nothing was sent; after that anything may have happened.
     const bool sent =
@@ -111,7 +111,7 @@ written load_client::put(std::string_view key, const std::string& value) {
 }
 
 load_client::reading load_client::get(std::string_view key, std::optional<token> at_least) {
-  std::string target = "/v1/kv" + percent_encode(key);
+  std::string target = "/v1/kv" + confmand::percent_encode(key);
   if (at_least) target += "?at_least=" + to_string(*at_least);
   const httplib::Result answer = http_->Get(target.c_str());
   if (!answer) return {0, httplib::to_string(answer.error()), 0};

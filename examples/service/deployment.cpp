@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "../http_host.hpp"
+#include "../../tools/common/http_host.hpp"
 #include "confman/files/file_document.hpp"
 #include "confman/setting.hpp"
 #include "confman/tls.hpp"

@@ -10,7 +10,7 @@
 #include <system_error>
 #include <utility>
 
-#include "../http_host.hpp"
+#include "../../tools/common/http_host.hpp"
 #include "confman/prometheus.hpp"
 #include "confman/setting.hpp"
 #include "parcels.hpp"

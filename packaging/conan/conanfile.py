@@ -46,8 +46,8 @@ class ConfmanConan(ConanFile):
 
     def export_sources(self):
         for pattern in ('CMakeLists.txt', 'LICENSE', 'cmake/*', 'compat/*', 'include/*', 'src/*',
-                        'tools/confman/*', 'tools/make-certificates.sh', 'examples/cluster/*',
-                        'examples/http_host.hpp'):
+                        'tools/confman/*', 'tools/make-certificates.sh', 'tools/confmand/*',
+                        'tools/common/*'):
             copy(self, pattern, self._root, self.export_sources_folder)
 
     def requirements(self):

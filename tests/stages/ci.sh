@@ -162,7 +162,7 @@ check_promises_with_clang() { CXX=clang++ CXXFLAGS=-DASIO_HAS_CO_AWAIT check_pro
 stage_promises() { PROMISES_PCH=ON check_promises_with_clang; }
 
 stage_surface() {
-  tests/promises/surface/check.py "$prefix" "$build/test/examples/cluster/confmand"
+  tests/promises/surface/check.py "$prefix" "$build/test/tools/confmand/confmand"
 }
 
 mapfile -t releases < <(cd tests/promises/data && dirname -- */commit | sort -rV)  # The newest comes first.
@@ -176,7 +176,7 @@ build_releases() {  # version...
 run_releases() {  # version...
   link_quickly
   CXX=clang++ ./tests/promises/releases.sh run "$build/releases" "$prefix" \
-    "$build/test/examples/cluster/confmand" "$@"
+    "$build/test/tools/confmand/confmand" "$@"
 }
 
 stage_build_releases() { build_releases "${releases[0]}"; }

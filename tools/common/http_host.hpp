@@ -1,4 +1,4 @@
-// What the example servers check of a request's Host header. The functions need no HTTP library.
+// confmand and the example service check a request's Host header here. This needs no HTTP library.
 //
 // Anybody can let a name of theirs resolve to a server's address (DNS rebinding). A browser then takes the
 // server for a part of their site, and lets their page read its answers. Only Host shows the foreign name.

@@ -1,5 +1,4 @@
-# confmand, a host application with an HTTP API, and confman_load, which loads and checks a cluster of them.
-# CONFMAN_DAEMON installs confmand, and builds it even without the other examples.
+# confmand, a standalone member with an HTTP API. The demo needs it, and CONFMAN_DAEMON installs it.
 
 if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
   message(FATAL_ERROR "confman: CONFMAN_DAEMON is ON, but confmand runs only on Linux: switch the option off")
@@ -11,7 +10,7 @@ if(NOT TARGET confmand_libraries)
     message(FATAL_ERROR "confman: CONFMAN_DAEMON is ON and some of confmand's dependencies were not found. "
                         "Install them (Debian: ${missing}).")
   endif()
-  message(STATUS "confman: examples/cluster is not built. Install what it needs (Debian: ${missing}).")
+  message(STATUS "confman: confmand is not built. Install what it needs (Debian: ${missing}).")
   return()
 endif()
 
@@ -33,13 +32,13 @@ foreach(group handlers others small)
 endforeach()
 target_include_directories(confmand PRIVATE .)
 target_link_libraries(confmand PRIVATE confman::confman confman::node confmand_libraries)
-if(NOT TARGET confman::files)
-  # confmand always takes --config, so confman::node gets the TOML parser without the rest of confman::files.
-  include("${PROJECT_SOURCE_DIR}/cmake/confman-files.cmake")
-  confman_add_toml_parser(confman_node)
-  target_compile_definitions(confman_node PRIVATE CONFMAN_NODE_HAS_TOML)
-endif()
+confman_node_read_toml()  # confmand always takes --config.
 confman_own_target(confmand)
+
+# Scripts for the releases up to 0.3.0 find the program at this path.
+set(old_folder "${PROJECT_BINARY_DIR}/examples/cluster")
+add_custom_command(TARGET confmand POST_BUILD VERBATIM COMMAND mkdir -p "${old_folder}"
+                   COMMAND ln -sfr $<TARGET_FILE:confmand> "${old_folder}")
 
 # The sample configuration stays outside /etc, so an installation never replaces an operator's file.
 if(CONFMAN_DAEMON AND CONFMAN_INSTALL)
@@ -50,26 +49,3 @@ if(CONFMAN_DAEMON AND CONFMAN_INSTALL)
           CODE "set(confmand_unit [[${CMAKE_CURRENT_BINARY_DIR}/confmand.service]])"
           SCRIPT install_unit.cmake COMPONENT daemon)
 endif()
-
-if(NOT CONFMAN_BUILD_EXAMPLES)
-  return()
-endif()
-include("${PROJECT_SOURCE_DIR}/cmake/confman-httplib.cmake")
-if(NOT TARGET httplib::httplib)
-  message(STATUS "confman: cpp-httplib was not found, so confman_load is not built. Install it (Debian: "
-                 "libcpp-httplib-dev and pkg-config).")
-  return()
-endif()
-
-add_executable(confman_load
-  confman_load.cpp
-  corpus.cpp
-  load_check.cpp
-  load_client.cpp
-  load_writes.cpp
-  percent.cpp)
-set_target_properties(confman_load PROPERTIES UNITY_BUILD ON)
-target_compile_features(confman_load PRIVATE cxx_std_20)
-find_package(Threads REQUIRED)
-target_link_libraries(confman_load PRIVATE httplib::httplib confmand_libraries Threads::Threads)
-confman_own_target(confman_load)

@@ -11,7 +11,7 @@
 #include "confman/transport/address.hpp"
 #include "http_wire.hpp"
 
-namespace demo {
+namespace confmand {
 
 using asio::ip::tcp;
 
@@ -96,4 +96,4 @@ void leader_asker::ask(const std::string& address, handler done) {
   asked->begin();
 }
 
-}  // namespace demo
+}  // namespace confmand

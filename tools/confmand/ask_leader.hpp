@@ -10,7 +10,7 @@
 
 #include "confman/error.hpp"
 
-namespace demo {
+namespace confmand {
 
 // Belongs to the io_context's thread.
 class leader_asker {
@@ -29,4 +29,4 @@ class leader_asker {
   std::weak_ptr<question> under_way_;
 };
 
-}  // namespace demo
+}  // namespace confmand

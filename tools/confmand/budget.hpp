@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <utility>
 
-namespace demo {
+namespace confmand {
 
 struct budget {
   std::size_t limit = 0;
@@ -45,4 +45,4 @@ class share {
   std::size_t bytes_ = 0;
 };
 
-}  // namespace demo
+}  // namespace confmand

@@ -12,7 +12,7 @@
 #include "json.hpp"
 #include "problem.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -86,4 +86,4 @@ confman::transaction parse_change_list(std::string_view body) {
   return t;
 }
 
-}  // namespace demo
+}  // namespace confmand

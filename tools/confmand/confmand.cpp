@@ -29,13 +29,13 @@ constexpr int exit_bad_start = 2;
 constexpr std::chrono::milliseconds time_for_requests{1000}, time_for_answers{500};
 
 int fail(const failure& error) {
-  std::cerr << "confmand: " << demo::printable(demo::in_terms_of_flags(error.what)) << "\n";
+  std::cerr << "confmand: " << confmand::printable(confmand::in_terms_of_flags(error.what)) << "\n";
   return exit_bad_start;
 }
 
 class service {
  public:
-  service(const demo::settings& settings, const demo::logger& log)
+  service(const confmand::settings& settings, const confmand::logger& log)
       : settings_(settings), log_(log), map_(io_, options()), api_(io_, map_, settings) {}
 
   // Returns the exit status.
@@ -62,7 +62,8 @@ class service {
       if (e.kind == event_kind::life && e.severity == severity::info && !std::exchange(started_, true))
         serve();
       if (e.kind == event_kind::leader)
-        demo::notify_service_manager("STATUS=" + demo::printable(demo::in_terms_of_flags(e.what)));
+        confmand::notify_service_manager("STATUS=" +
+                                         confmand::printable(confmand::in_terms_of_flags(e.what)));
     };
     return o;
   }
@@ -93,7 +94,7 @@ class service {
                " has no TLS and no roles: anyone who can reach it can read every key" +
                (settings_.read_only ? "" : ", and change keys and members (see --read-only)") +
                ". Listen on 127.0.0.1, behind a proxy that authenticates clients");
-    demo::notify_service_manager("READY=1");
+    confmand::notify_service_manager("READY=1");
   }
 
   void await_signal() {
@@ -118,7 +119,7 @@ class service {
   void stop() {
     if (std::exchange(stopping_, true)) return;
     if (started_) log_(severity::info, event_kind::life, "stops");
-    demo::notify_service_manager("STOPPING=1");
+    confmand::notify_service_manager("STOPPING=1");
     signals_.cancel();
     signals_.remove(SIGINT);  // a second signal ends the process at once
     signals_.remove(SIGTERM);
@@ -138,14 +139,14 @@ class service {
     grace_.async_wait([this](std::error_code) { api_.server().close_all(); });
   }
 
-  const demo::settings& settings_;
-  const demo::logger& log_;
+  const confmand::settings& settings_;
+  const confmand::logger& log_;
   bool started_ = false, stopping_ = false, drained_ = false;
   asio::io_context io_;  // before all that use it
   asio::signal_set signals_{io_, SIGINT, SIGTERM, SIGHUP};
   asio::steady_timer grace_{io_};
   confman::config_map map_;
-  demo::http_api api_;
+  confmand::http_api api_;
 };
 
 // For --check: the start would find this when it opens the log.
@@ -157,13 +158,13 @@ failure check_directory(const std::string& directory) {
           "--directory " + directory + ": this path or one of its parents is a file; specify a directory"};
 }
 
-int run(demo::settings settings) {
+int run(confmand::settings settings) {
   std::error_code unknown;
   if (!settings.backup_directory.empty() &&
       !std::filesystem::is_directory(settings.backup_directory, unknown))
     return fail({errc::bad_option,
                  "--backup-dir " + settings.backup_directory + " is not a directory: create it first"});
-  const demo::logger log(settings.map.self, settings.log_level);
+  const confmand::logger log(settings.map.self, settings.log_level);
   for (const std::string& warning : settings.warnings) log(severity::warning, event_kind::host, warning);
   // No refusal: scripts have always been able to write --restore "$BACKUP" for every start.
   if (!settings.empty_source.empty() && settings.restore.empty() && settings.recover_from.empty())
@@ -184,10 +185,10 @@ int run(demo::settings settings) {
 int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
   try {
-    const auto settings = demo::parse_command_line(argc, argv);
+    const auto settings = confmand::parse_command_line(argc, argv);
     if (!settings) return fail(settings.error());
     if (!settings->help && !settings->version) return run(*settings);
-    std::cout << (settings->help ? demo::usage() : "confmand " CONFMAN_VERSION_STRING "\n");
+    std::cout << (settings->help ? confmand::usage() : "confmand " CONFMAN_VERSION_STRING "\n");
     return 0;
   } catch (const std::exception& e) {
     return fail({errc::bad_option, e.what()});

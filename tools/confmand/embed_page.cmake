@@ -12,7 +12,7 @@ file(WRITE "${OUTPUT}" "#include \"page_files.hpp\"
 
 #include <vector>
 
-std::span<const demo::page_file> demo::page_files() {
+std::span<const confmand::page_file> confmand::page_files() {
   static const std::vector<page_file> files{
 ${rows}  };
   return files;

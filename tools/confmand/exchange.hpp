@@ -11,7 +11,7 @@
 #include "http_message.hpp"
 #include "problem.hpp"
 
-namespace demo {
+namespace confmand {
 
 class connection;
 
@@ -60,4 +60,4 @@ template <class... Arguments, class Step>
   };
 }
 
-}  // namespace demo
+}  // namespace confmand

@@ -6,7 +6,7 @@
 #include "confman/prometheus.hpp"
 #include "http_api.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -332,4 +332,4 @@ void http_api::backup(const call& c) {
   map_.async_backup(path, guarded<std::error_code, confman::version>(c, written));
 }
 
-}  // namespace demo
+}  // namespace confmand

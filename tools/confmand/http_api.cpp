@@ -6,7 +6,7 @@
 
 #include "page_files.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -287,4 +287,4 @@ bool http_api::redirected(const call& c, const confman::node_status& s) const {
   return true;
 }
 
-}  // namespace demo
+}  // namespace confmand

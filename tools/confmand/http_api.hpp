@@ -19,7 +19,7 @@
 #include "workers.hpp"
 #include "write_checks.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace control = confman::detail::control;
 namespace rollout = confman::detail::rollout;
@@ -149,4 +149,4 @@ class http_api final : private http_handler {
   bool stopping_ = false;
 };
 
-}  // namespace demo
+}  // namespace confmand

@@ -4,7 +4,7 @@
 #include "http_server.hpp"
 #include "http_wire.hpp"
 
-namespace demo {
+namespace confmand {
 
 // Lives as long as one of its operations is under way, or an exchange refers to it.
 class connection : public std::enable_shared_from_this<connection> {
@@ -76,4 +76,4 @@ class connection : public std::enable_shared_from_this<connection> {
   bool awaits_bytes_ = false;
 };
 
-}  // namespace demo
+}  // namespace confmand

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <utility>
 
-namespace demo {
+namespace confmand {
 
 [[nodiscard]] inline std::string lower_case(std::string_view text) {
   std::string lower(text);
@@ -67,4 +67,4 @@ struct response {
   }
 };
 
-}  // namespace demo
+}  // namespace confmand

@@ -4,7 +4,7 @@
 #include "confman/detail/map/system_state.hpp"
 #include "http_api.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -226,4 +226,4 @@ void http_api::rollback(const call& c) {
   });
 }
 
-}  // namespace demo
+}  // namespace confmand

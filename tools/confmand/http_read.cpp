@@ -4,7 +4,7 @@
 #include "confman/detail/map/system_state.hpp"
 #include "http_api.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -223,4 +223,4 @@ void http_api::open_watch(const call& c, const watch_streams::wish& wanted) {
   watches_.open(c, wanted);
 }
 
-}  // namespace demo
+}  // namespace confmand

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <charconv>
 
-#include "../http_host.hpp"
+#include "../common/http_host.hpp"
 #include "confman/api/map/limits.hpp"
 #include "confman/transport/address.hpp"
 #include "percent.hpp"
 #include "problem.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -359,4 +359,4 @@ std::optional<std::uint64_t> last_event_id(const request& req) {
   return revision;
 }
 
-}  // namespace demo
+}  // namespace confmand

@@ -16,7 +16,7 @@
 #include "confman/api/node/client_session.hpp"
 #include "http_message.hpp"
 
-namespace demo {
+namespace confmand {
 
 enum class resource {
   key,
@@ -124,4 +124,4 @@ struct freshness {
 // The revision of the last event that a reconnecting client has seen.
 [[nodiscard]] std::optional<std::uint64_t> last_event_id(const request& req);
 
-}  // namespace demo
+}  // namespace confmand

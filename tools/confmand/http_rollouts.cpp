@@ -7,7 +7,7 @@
 #include "confman/settings/value_text.hpp"
 #include "http_api.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -173,4 +173,4 @@ void http_api::use_rollout(const route& r, const call& c) {
   });
 }
 
-}  // namespace demo
+}  // namespace confmand

@@ -8,7 +8,7 @@
 #include "http_connection.hpp"
 #include "precondition.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -427,4 +427,4 @@ void exchange::end_stream(piece last) {
   from_->end_stream(std::move(last));
 }
 
-}  // namespace demo
+}  // namespace confmand

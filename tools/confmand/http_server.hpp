@@ -20,7 +20,7 @@
 #include "confman/error.hpp"
 #include "exchange.hpp"
 
-namespace demo {
+namespace confmand {
 
 struct http_limits {
   // Beyond max_connections so many more are taken, for one request each, if that is for health or metrics.
@@ -92,4 +92,4 @@ class http_server {
   bool stopping_ = false;
 };
 
-}  // namespace demo
+}  // namespace confmand

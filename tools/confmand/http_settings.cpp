@@ -6,7 +6,7 @@
 #include "confman/detail/map/system_state.hpp"
 #include "http_api.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -156,4 +156,4 @@ void http_api::summarize_fleet(const call& c) {
   });
 }
 
-}  // namespace demo
+}  // namespace confmand

@@ -12,11 +12,11 @@
 #include <boost/beast/http/message.hpp>
 #include <boost/version.hpp>
 
-#include "../http_host.hpp"
+#include "../common/http_host.hpp"
 #include "percent.hpp"
 #include "problem.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -310,4 +310,4 @@ std::optional<std::string> body_of_success(std::string_view answer) {
   return body;
 }
 
-}  // namespace demo
+}  // namespace confmand

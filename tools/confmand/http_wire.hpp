@@ -12,7 +12,7 @@
 
 #include "http_message.hpp"
 
-namespace demo {
+namespace confmand {
 
 // Makes requests of the bytes of one connection, however these are cut up.
 class request_reader {
@@ -64,4 +64,4 @@ void frame_as_chunk(std::vector<piece>& pieces, bool last);
 [[nodiscard]] std::string get_request(std::string_view host, std::string_view target);
 [[nodiscard]] std::optional<std::string> body_of_success(std::string_view answer);
 
-}  // namespace demo
+}  // namespace confmand

@@ -3,7 +3,7 @@
 
 #include "http_api.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -245,4 +245,4 @@ void http_api::use_session(const route& r, const call& c) {
   map_.async_close_session(r.id, std::move(done));
 }
 
-}  // namespace demo
+}  // namespace confmand

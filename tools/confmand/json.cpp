@@ -6,7 +6,7 @@
 
 #include <cereal/external/base64.hpp>
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -125,4 +125,4 @@ json_writer& truncated_in_json(json_writer& json, std::string_view value, std::s
   return json.bytes("value", front).number("value_bytes", static_cast<std::uint64_t>(value.size()));
 }
 
-}  // namespace demo
+}  // namespace confmand

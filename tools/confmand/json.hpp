@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-namespace demo {
+namespace confmand {
 
 [[nodiscard]] bool is_utf8(std::string_view bytes);
 
@@ -54,4 +54,4 @@ json_writer& origin_in_json(json_writer& json, const Change& change) {
       .string("comment", change.comment());
 }
 
-}  // namespace demo
+}  // namespace confmand

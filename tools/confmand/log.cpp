@@ -12,7 +12,7 @@
 #include "confman/detail/platform/log_line.hpp"
 #include "wording.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -71,4 +71,4 @@ void logger::operator()(confman::severity how, confman::event_kind kind, const s
   confman::detail::write_log_line(std::move(line));  // This thread also serves HTTP and handles signals.
 }
 
-}  // namespace demo
+}  // namespace confmand

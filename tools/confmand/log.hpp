@@ -7,7 +7,7 @@
 
 #include "confman/event.hpp"
 
-namespace demo {
+namespace confmand {
 
 // Has '?' for what would begin a line, steer a terminal or turn the direction of writing, and for bytes that
 // aren't UTF-8.
@@ -27,4 +27,4 @@ class logger {
   bool to_journal_;
 };
 
-}  // namespace demo
+}  // namespace confmand

@@ -4,7 +4,7 @@
 #include <span>
 #include <string_view>
 
-namespace demo {
+namespace confmand {
 
 struct page_file {
   std::string_view name;  // "page.css"
@@ -13,4 +13,4 @@ struct page_file {
 
 [[nodiscard]] std::span<const page_file> page_files();
 
-}  // namespace demo
+}  // namespace confmand

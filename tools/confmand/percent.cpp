@@ -4,7 +4,7 @@
 
 #include <cctype>
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -47,4 +47,4 @@ std::string query_decode(std::string_view text) {
   return decoded(text, URI_TRUE);
 }
 
-}  // namespace demo
+}  // namespace confmand

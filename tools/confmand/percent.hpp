@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace demo {
+namespace confmand {
 
 // Everything but unreserved characters and '/' as %XX. Any bytes are allowed.
 [[nodiscard]] std::string percent_encode(std::string_view bytes);
@@ -16,4 +16,4 @@ namespace demo {
 // Of a name or a value in a query, as browsers do it: '+' is a space, and a stray '%' stays.
 [[nodiscard]] std::string query_decode(std::string_view text);
 
-}  // namespace demo
+}  // namespace confmand

@@ -4,7 +4,7 @@
 #include <charconv>
 #include <string>
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -98,4 +98,4 @@ void require_condition(const request& req, bool exists) {
     throw precondition_failed(0);
 }
 
-}  // namespace demo
+}  // namespace confmand

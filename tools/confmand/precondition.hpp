@@ -10,7 +10,7 @@
 #include "http_message.hpp"
 #include "problem.hpp"
 
-namespace demo {
+namespace confmand {
 
 // The states of a resource that one of the two headers matches.
 struct tag_list {
@@ -42,4 +42,4 @@ struct condition {
 // whether a GET would get a representation of it. Call it after all other checks of the request.
 void require_condition(const request& req, bool exists);
 
-}  // namespace demo
+}  // namespace confmand

@@ -3,7 +3,7 @@
 #include "json.hpp"
 #include "wording.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -182,4 +182,4 @@ std::string to_json(const problem& p, std::string_view instance) {
   return json.finish() + "\n";
 }
 
-}  // namespace demo
+}  // namespace confmand

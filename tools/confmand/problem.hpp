@@ -9,7 +9,7 @@
 
 #include "confman/error.hpp"
 
-namespace demo {
+namespace confmand {
 
 // Thrown by the handlers, written by their connection.
 struct problem {
@@ -45,4 +45,4 @@ struct problem {
 
 [[nodiscard]] std::string to_json(const problem& p, std::string_view instance);
 
-}  // namespace demo
+}  // namespace confmand

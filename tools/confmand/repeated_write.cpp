@@ -2,7 +2,7 @@
 
 #include <string>
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -61,4 +61,4 @@ bool repeated_writes::map_contradicts(const asked_write& asked, bool applied,
   return older && newer && older->size() != newer->size();
 }
 
-}  // namespace demo
+}  // namespace confmand

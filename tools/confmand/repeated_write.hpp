@@ -12,7 +12,7 @@
 
 #include "confman/config_map.hpp"
 
-namespace demo {
+namespace confmand {
 
 struct asked_write {
   std::string_view key;
@@ -39,4 +39,4 @@ class repeated_writes {
   std::map<std::uint64_t, std::size_t> seen_;
 };
 
-}  // namespace demo
+}  // namespace confmand

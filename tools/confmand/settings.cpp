@@ -7,7 +7,7 @@
 #include "confman/detail/startup/member_options.hpp"
 #include "http_message.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -233,4 +233,4 @@ const char* usage() noexcept {
   return usage_text;
 }
 
-}  // namespace demo
+}  // namespace confmand

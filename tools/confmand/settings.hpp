@@ -12,7 +12,7 @@
 #include "confman/options.hpp"
 #include "confman/restore.hpp"
 
-namespace demo {
+namespace confmand {
 
 struct settings {
   settings() { map.history_bytes = 16 << 20; }  // the page shows the history
@@ -48,4 +48,4 @@ struct settings {
 
 [[nodiscard]] const char* usage() noexcept;
 
-}  // namespace demo
+}  // namespace confmand

@@ -15,7 +15,7 @@
 
 #include "confman/restore.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -119,4 +119,4 @@ void notify_service_manager(std::string_view state) {
   ::close(socket);
 }
 
-}  // namespace demo
+}  // namespace confmand

@@ -7,7 +7,7 @@
 #include "log.hpp"
 #include "settings.hpp"
 
-namespace demo {
+namespace confmand {
 
 // Makes the data directory from a backup or from what a lost cluster has left, if that is asked for and
 // wasn't done at an earlier start. Blocks.
@@ -20,4 +20,4 @@ void share_out_files(settings& s, const logger& log);
 // Tells systemd, if that has started this process as a service of Type=notify: "READY=1". See sd_notify(3).
 void notify_service_manager(std::string_view state);
 
-}  // namespace demo
+}  // namespace confmand

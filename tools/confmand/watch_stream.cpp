@@ -6,7 +6,7 @@
 #include "http_request.hpp"
 #include "json.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -246,4 +246,4 @@ piece watch_streams::shared_event(const confman::change& c) {
   return {*text, text};
 }
 
-}  // namespace demo
+}  // namespace confmand

@@ -13,7 +13,7 @@
 #include "confman/config_map.hpp"
 #include "exchange.hpp"
 
-namespace demo {
+namespace confmand {
 
 // How far a watch has come that had nothing to tell. Its heartbeats say that: the revision of its last event
 // would drop out of the history while other keys are written, and a reconnect would fail for no reason.
@@ -72,4 +72,4 @@ class watch_streams {
   std::unordered_set<std::shared_ptr<stream>> open_;
 };
 
-}  // namespace demo
+}  // namespace confmand

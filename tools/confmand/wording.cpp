@@ -2,7 +2,7 @@
 
 #include "confman/detail/startup/option_terms.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -32,4 +32,4 @@ std::string in_terms_of_flags(std::string_view text) {
   return reworded(text, confman::detail::startup::program_kind::confmand, terms);
 }
 
-}  // namespace demo
+}  // namespace confmand

@@ -4,9 +4,9 @@
 #include <string>
 #include <string_view>
 
-namespace demo {
+namespace confmand {
 
 // Names flags and routes where the library names its options and calls. What stands in quotes stays.
 [[nodiscard]] std::string in_terms_of_flags(std::string_view text);
 
-}  // namespace demo
+}  // namespace confmand

@@ -13,7 +13,7 @@
 
 #include "exchange.hpp"
 
-namespace demo {
+namespace confmand {
 
 class workers {
  public:
@@ -55,4 +55,4 @@ class workers {
   std::size_t waiting_ = 0;
 };
 
-}  // namespace demo
+}  // namespace confmand

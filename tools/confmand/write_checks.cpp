@@ -9,7 +9,7 @@
 #include "confman/detail/features/control_access.hpp"
 #include "http_api.hpp"
 
-namespace demo {
+namespace confmand {
 
 namespace {
 
@@ -176,4 +176,4 @@ json_writer& warnings_in_json(json_writer& json, const catalog::verdict& found) 
   return found.warnings.empty() ? json : json.raw("warnings", findings_json(found.warnings));
 }
 
-}  // namespace demo
+}  // namespace confmand

@@ -15,7 +15,7 @@
 #include "http_request.hpp"
 #include "json.hpp"
 
-namespace demo {
+namespace confmand {
 
 // confmand is released with the library, so it may use these internals. Other hosts call config_map::check().
 namespace catalog = confman::detail::catalog;
@@ -54,4 +54,4 @@ void send_dry_run(const call& c, const catalog::verdict& found);
 // Adds "warnings" if there are any.
 json_writer& warnings_in_json(json_writer& json, const catalog::verdict& found);
 
-}  // namespace demo
+}  // namespace confmand

@@ -5,13 +5,13 @@
 #include <string_view>
 #include <vector>
 
-#include "cluster/change_list.hpp"
-#include "cluster/http_request.hpp"
-#include "cluster/http_wire.hpp"
-#include "cluster/json.hpp"
-#include "cluster/percent.hpp"
-#include "cluster/precondition.hpp"
-#include "cluster/problem.hpp"
+#include "confmand/change_list.hpp"
+#include "confmand/http_request.hpp"
+#include "confmand/http_wire.hpp"
+#include "confmand/json.hpp"
+#include "confmand/percent.hpp"
+#include "confmand/precondition.hpp"
+#include "confmand/problem.hpp"
 #include "fuzz/target.hpp"
 
 namespace {
@@ -55,64 +55,65 @@ template <class Function>
 void either(Function&& function) {
   try {
     function();
-  } catch (const demo::problem& p) {
+  } catch (const confmand::problem& p) {
     fuzz::expect(p.status >= 400 && p.status < 600, "a problem has a status");
-    fuzz::expect(demo::is_utf8(demo::to_json(p, "/x")), "a problem can be sent as JSON");
+    fuzz::expect(confmand::is_utf8(confmand::to_json(p, "/x")), "a problem can be sent as JSON");
   }
 }
 
 void check_route(const std::string& target) {
   either([&] {
-    const demo::route found = demo::find_route(target);
-    if (found.what != demo::resource::key) return;
+    const confmand::route found = confmand::find_route(target);
+    if (found.what != confmand::resource::key) return;
     fuzz::expect(found.key.starts_with('/'), "a key begins with a slash");
-    const auto again = demo::find_route("/v1/kv" + demo::percent_encode(found.key));
-    fuzz::expect(again.what == demo::resource::key && again.key == found.key, "a key survives its URL");
+    const auto again = confmand::find_route("/v1/kv" + confmand::percent_encode(found.key));
+    fuzz::expect(again.what == confmand::resource::key && again.key == found.key, "a key survives its URL");
   });
 }
 
-demo::request made_up_request(fuzz::input& in) {
-  demo::request request;
+confmand::request made_up_request(fuzz::input& in) {
+  confmand::request request;
   for (std::size_t n = in.below(5); n > 0; --n)
     request.params.emplace(in.byte() == 255 ? text(in) : parameters[in.below(parameters.size())], text(in));
   for (std::size_t n = in.below(4); n > 0; --n)
-    request.headers.emplace(demo::lower_case(headers[in.below(headers.size())]), text(in));
+    request.headers.emplace(confmand::lower_case(headers[in.below(headers.size())]), text(in));
   return request;
 }
 
-void check_request(const demo::request& request) {
-  either([&] { fuzz::expect(demo::prefix_parameter(request).starts_with('/'), "a prefix has its slash"); });
-  either([&] { (void)demo::wanted_note(request); });
-  either([&] { demo::check_name(request, {"a"}); });
-  either([&] { (void)demo::wanted_checks(request); });
-  either([&] { demo::check_origin(request); });
-  either([&] { demo::allow_parameters(request, {"add", "limit"}); });
-  either([&] { (void)demo::number_parameter(request, "limit"); });
-  either([&] { (void)demo::flag_parameter(request, "flag"); });
-  either([&] { (void)demo::wanted_freshness(request); });
+void check_request(const confmand::request& request) {
+  either(
+      [&] { fuzz::expect(confmand::prefix_parameter(request).starts_with('/'), "a prefix has its slash"); });
+  either([&] { (void)confmand::wanted_note(request); });
+  either([&] { confmand::check_name(request, {"a"}); });
+  either([&] { (void)confmand::wanted_checks(request); });
+  either([&] { confmand::check_origin(request); });
+  either([&] { confmand::allow_parameters(request, {"add", "limit"}); });
+  either([&] { (void)confmand::number_parameter(request, "limit"); });
+  either([&] { (void)confmand::flag_parameter(request, "flag"); });
+  either([&] { (void)confmand::wanted_freshness(request); });
   either([&] {
-    const demo::condition wanted = demo::wanted_condition(request);
+    const confmand::condition wanted = confmand::wanted_condition(request);
     if (const auto only = wanted.only_revision())
       fuzz::expect(wanted.allows(*only) && !wanted.allows(*only + 1), "a condition allows its only revision");
   });
-  either([&] { (void)demo::last_event_id(request); });
-  demo::response answer{200, {{"ETag", "\"4\""}}, {}};
-  (void)demo::apply_condition(request, answer);
+  either([&] { (void)confmand::last_event_id(request); });
+  confmand::response answer{200, {{"ETag", "\"4\""}}, {}};
+  (void)confmand::apply_condition(request, answer);
   either([&] {
-    const std::string name = demo::file_name_parameter(request, "name");
+    const std::string name = confmand::file_name_parameter(request, "name");
     fuzz::expect(!name.empty() && name.front() != '.' && name.find('/') == std::string::npos &&
                      name.find('\0') == std::string::npos,
                  "a file's name leads nowhere else");
   });
   either([&] {
-    if (const auto token = demo::wanted_once(request))
+    if (const auto token = confmand::wanted_once(request))
       fuzz::expect(token->session != 0 && token->sequence != 0 && token->acknowledged <= token->sequence,
                    "a token makes sense");
   });
   either([&] {
     confman::configuration now;
     now.incoming.push_back({confman::node_id(4), {}, "b:2", 1});
-    for (const confman::member_change& c : demo::wanted_changes(request, now))
+    for (const confman::member_change& c : confmand::wanted_changes(request, now))
       fuzz::expect(static_cast<bool>(c.who.id), "a change names a member");
   });
 }
@@ -140,10 +141,10 @@ constexpr std::array lines{"GET /v1/kv?prefix=/a+b%2F&limit=%zz&&=& HTTP/1.1\r\n
                            "0\r\n\r\n"};
 
 // The requests before the end of the bytes, or before the first that is refused.
-std::vector<demo::request> read_in_parts(std::string_view wire, std::size_t part_bytes) {
-  using progress = demo::request_reader::progress;
-  std::vector<demo::request> read;
-  demo::request_reader reader(max_body_bytes);
+std::vector<confmand::request> read_in_parts(std::string_view wire, std::size_t part_bytes) {
+  using progress = confmand::request_reader::progress;
+  std::vector<confmand::request> read;
+  confmand::request_reader reader(max_body_bytes);
   either([&] {
     for (; !wire.empty(); wire.remove_prefix(std::min(wire.size(), part_bytes))) {
       // A copy, so that the sanitizer sees a read beyond its end.
@@ -167,22 +168,22 @@ void check_wire(fuzz::input& in) {
     else
       wire += lines[in.below(lines.size())];
   }
-  const std::vector<demo::request> at_once = read_in_parts(wire, wire.size());
+  const std::vector<confmand::request> at_once = read_in_parts(wire, wire.size());
   fuzz::expect(read_in_parts(wire, 1 + in.below(9)) == at_once,
                "how the network cuts the bytes up changes no request");
-  for (const demo::request& request : at_once) {
+  for (const confmand::request& request : at_once) {
     fuzz::expect(request.target.find_first_of("\r\n ") == std::string::npos,
                  "a target can stand in a header");
     check_route(request.target);
     check_request(request);
   }
-  (void)demo::body_of_success("HTTP/1.1 200 OK\r\n" + wire);
+  (void)confmand::body_of_success("HTTP/1.1 200 OK\r\n" + wire);
 }
 
 // A string of JSON holds no control character and no quote that isn't escaped.
 void check_json(std::string_view value) {
-  std::string json = demo::json_writer().bytes("n", value).finish();
-  fuzz::expect(demo::is_utf8(json), "JSON is UTF-8");
+  std::string json = confmand::json_writer().bytes("n", value).finish();
+  fuzz::expect(confmand::is_utf8(json), "JSON is UTF-8");
   std::size_t quotes = 0;
   for (std::size_t i = 0; i < json.size(); ++i) {
     fuzz::expect(static_cast<unsigned char>(json[i]) >= 0x20, "no control character in JSON");
@@ -192,8 +193,8 @@ void check_json(std::string_view value) {
       ++quotes;
   }
   fuzz::expect(quotes == 4 && json.back() == '}', "one name and one value");
-  fuzz::expect(demo::base64(value).size() == (value.size() + 2) / 3 * 4, "base64 has its size");
-  fuzz::expect(demo::percent_decode(demo::percent_encode(value)) == value, "bytes survive a URL");
+  fuzz::expect(confmand::base64(value).size() == (value.size() + 2) / 3 * 4, "base64 has its size");
+  fuzz::expect(confmand::percent_decode(confmand::percent_encode(value)) == value, "bytes survive a URL");
 }
 
 }  // namespace
@@ -208,5 +209,5 @@ FUZZ_TARGET(http) {
   const std::string rest(in.rest());
   check_json(rest);
   for (const std::string& body : {rest, R"({"changes":[{"key":"/a",)" + rest + "}]}"})
-    either([&] { fuzz::expect(demo::parse_change_list(body).size() != 0, "a list has changes"); });
+    either([&] { fuzz::expect(confmand::parse_change_list(body).size() != 0, "a list has changes"); });
 }

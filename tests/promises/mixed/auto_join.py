@@ -12,7 +12,7 @@ from peers import PATIENCE, equal, eventually
 
 # Release 0.3.0 added auto-join, early commit and --keep-format.
 Release = collections.namedtuple("Release", "name confmand before_0_3")
-SAMPLE = Path(__file__).resolve().parents[3] / "examples/cluster/confmand.toml"
+SAMPLE = Path(__file__).resolve().parents[3] / "tools/confmand/confmand.toml"
 
 
 class Daemon:

@@ -20,7 +20,7 @@ def values(c, prefix):
 
 
 def test_the_page_is_served_and_values_are_never_a_page(c):
-    folder = os.path.join(ROOT, "examples/cluster/page")
+    folder = os.path.join(ROOT, "tools/confmand/page")
     for target, name, kind in (("/", "index.html", "html"), ("/page.css", "page.css", "css"),
                                ("/page.js", "page.js", "javascript")):
         answer = c.ask(1, "GET", target).expect(200, Content_Type=f"text/{kind}; charset=utf-8")

@@ -6,7 +6,7 @@ from harness import DaemonCluster, eventually
 
 
 def test_the_sample_configuration_runs(cluster):
-    sample = os.getenv("TEST_SAMPLE", "examples/cluster/confmand.toml")
+    sample = os.getenv("TEST_SAMPLE", "tools/confmand/confmand.toml")
     c = cluster(kind=DaemonCluster, nodes=[1], config=sample).start()
     key = "/v1/kv/billing/workers"
     eventually(lambda: c.require_running() or c.request(1, "PUT", key, "16")[0] < 300, "a write")

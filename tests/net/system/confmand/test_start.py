@@ -63,7 +63,7 @@ def test_a_file_as_windows_saves_it_works_and_flags_win(c):
         members = c.ask(5, "GET", "/v1/members").json()["members"]
         equal(members["5"]["address"], f"127.0.0.1:{c.peers[4]}", "the address of the flag")
     require(os.path.isdir(os.path.join(c.directory, "by-file")), "a relative path begins beside the file")
-    check = (c.confmand, "--config", os.path.join(ROOT, "examples/cluster/confmand.toml"), "--check")
+    check = (c.confmand, "--config", os.path.join(ROOT, "tools/confmand/confmand.toml"), "--check")
     example = run(*check, "--host-name", "10.0.0.2")
     equal((example.returncode, example.stderr), (0, ""), "the example")
     example = run(*check, "--host-name", "desk")
@@ -290,7 +290,7 @@ def test_systemd_is_told_and_accepts_the_unit(c):
             require(state.startswith(b"STATUS="), state)
     if not shutil.which("systemd-analyze"):
         raise Unavailable("systemd-analyze is missing: the unit is not checked")
-    with open(os.path.join(ROOT, "examples/cluster/confmand.service"), encoding="utf-8") as file:
+    with open(os.path.join(ROOT, "tools/confmand/confmand.service"), encoding="utf-8") as file:
         unit = file.read().replace("/usr/local/bin/confmand", os.path.abspath(c.confmand))
     said = run("systemd-analyze", "verify", saved(c, "confmand.service", unit))
     require(said.returncode == 0 and "confmand" not in said.stderr, said.stderr)

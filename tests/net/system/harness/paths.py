@@ -8,7 +8,7 @@ FOLDERS = {
     "boost_server": "examples/c",
     "confman": "tools/confman",
     "confman_check": "examples/check",
-    "confmand": "examples/cluster",
+    "confmand": "tools/confmand",
     "follow_c": "examples/c",
 }
 

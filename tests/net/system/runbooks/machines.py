@@ -69,7 +69,7 @@ class Node(Machine):
         os.makedirs(self.path("/etc/confmand"))
         os.makedirs(self.path(HOME))
         os.symlink(site.confmand, self.path(PROGRAM))
-        with open(os.path.join(ROOT, "examples/cluster/confmand.toml"), encoding="utf-8") as example:
+        with open(os.path.join(ROOT, "tools/confmand/confmand.toml"), encoding="utf-8") as example:
             # The runbooks set the id and `join` themselves, and older releases must read the file.
             text = re.sub(r"(?m)^auto-join = .*", f"id = {id_in_file}", example.read())
         self.write_config(self.translate(text))
