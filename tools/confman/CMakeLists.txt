@@ -16,32 +16,46 @@ endforeach()
 configure_file(completion_scripts.hpp.in completion_scripts.hpp @ONLY)
 
 # What does no I/O, for the tests, too.
-add_library(confman_cli_parts STATIC amounts.cpp arguments.cpp command_text.cpp completion.cpp dump.cpp
-            entries.cpp exit_code.cpp fleet_health.cpp fleet_views.cpp health.cpp host_health.cpp
-            host_views.cpp invocation.cpp json.cpp key_views.cpp layout_records.cpp layouts.cpp
-            lease_views.cpp member_views.cpp plan.cpp rollout_views.cpp secrets.cpp settings_views.cpp
-            spaces.cpp sync_schedule.cpp text.cpp txn_text.cpp usage.cpp wording.cpp)
+add_library(confman_cli_parts STATIC
+  arguments.cpp completion.cpp exit_code.cpp invocation.cpp usage.cpp
+  changes/fleet_health.cpp changes/fleet_views.cpp changes/rollout_views.cpp changes/secrets.cpp
+  changes/settings_views.cpp
+  cluster/health.cpp cluster/member_views.cpp
+  files/dump.cpp files/layout_records.cpp files/layouts.cpp files/sync_schedule.cpp
+  hosts/host_health.cpp hosts/host_views.cpp hosts/spaces.cpp
+  keys/entries.cpp keys/key_views.cpp keys/plan.cpp keys/txn_text.cpp
+  locks/lease_views.cpp
+  system/command_text.cpp
+  text/amounts.cpp text/json.cpp text/text.cpp text/wording.cpp)
 target_link_libraries(confman_cli_parts PUBLIC confman::confman confman::files)
 target_include_directories(confman_cli_parts PUBLIC . PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_include_directories(confman_cli_parts SYSTEM PRIVATE "${CLI11_INCLUDE_DIR}" "${RAPIDJSON_INCLUDE_DIR}")
-confman_allow_released_rapidjson(dump.cpp)
+confman_allow_released_rapidjson(files/dump.cpp)
 if(CONFMAN_SANITIZE MATCHES "undefined")
   # RapidJSON 1.1 adds to a null pointer where its stack has no room yet.
   target_compile_options(confman_cli_parts PRIVATE -fno-sanitize=pointer-overflow)
 endif()
 
-add_executable(confman_cli backup_command.cpp backup_file.cpp catalogs.cpp change_commands.cpp cluster.cpp
-               file_commands.cpp gate.cpp host_commands.cpp key_commands.cpp layout_store.cpp
-               lease_commands.cpp lock_command.cpp main.cpp member_commands.cpp rollouts.cpp
-               settings_commands.cpp space_hints.cpp surveys.cpp sync_command.cpp synced_file.cpp
-               terminal.cpp watch_command.cpp writer.cpp)
+add_executable(confman_cli
+  main.cpp
+  changes/catalogs.cpp changes/change_commands.cpp changes/gate.cpp changes/rollouts.cpp
+  changes/settings_commands.cpp
+  cluster/backup_command.cpp cluster/backup_file.cpp cluster/cluster.cpp cluster/member_commands.cpp
+  cluster/surveys.cpp
+  files/file_commands.cpp files/layout_store.cpp files/sync_command.cpp files/synced_file.cpp
+  hosts/host_commands.cpp hosts/space_hints.cpp
+  keys/key_commands.cpp keys/watch_command.cpp keys/writer.cpp
+  locks/lease_commands.cpp locks/lock_command.cpp
+  system/terminal.cpp)
 if(WIN32)
-  target_sources(confman_cli PRIVATE child_windows.cpp system_windows.cpp)
+  target_sources(confman_cli PRIVATE system/child_windows.cpp system/system_windows.cpp)
   target_link_libraries(confman_cli PRIVATE shell32)
 elseif(APPLE)
-  target_sources(confman_cli PRIVATE child_posix.cpp processes_macos.cpp system_posix.cpp)
+  target_sources(confman_cli PRIVATE system/child_posix.cpp system/processes_macos.cpp
+                                     system/system_posix.cpp)
 else()
-  target_sources(confman_cli PRIVATE child_posix.cpp processes_linux.cpp system_posix.cpp)
+  target_sources(confman_cli PRIVATE system/child_posix.cpp system/processes_linux.cpp
+                                     system/system_posix.cpp)
 endif()
 set_target_properties(confman_cli PROPERTIES OUTPUT_NAME confman)
 target_link_libraries(confman_cli PRIVATE confman_cli_parts)

@@ -10,9 +10,9 @@
 
 #include "confman/detail/settings/value_spellings.hpp"
 #include "exit_code.hpp"
+#include "hosts/spaces.hpp"
 #include "invocation.hpp"
-#include "spaces.hpp"
-#include "text.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

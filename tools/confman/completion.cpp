@@ -5,8 +5,8 @@
 #include <iterator>
 
 #include "completion_scripts.hpp"
-#include "spaces.hpp"
-#include "text.hpp"
+#include "hosts/spaces.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

@@ -6,10 +6,10 @@
 #include <cctype>
 #include <utility>
 
-#include "amounts.hpp"
 #include "confman/api/map/limits.hpp"
 #include "exit_code.hpp"
-#include "text.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

@@ -4,15 +4,15 @@
 #include <new>
 #include <set>
 
-#include "catalogs.hpp"
-#include "child.hpp"
-#include "cluster.hpp"
+#include "changes/catalogs.hpp"
+#include "cluster/cluster.hpp"
 #include "commands.hpp"
 #include "completion.hpp"
 #include "exit_code.hpp"
-#include "system.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
+#include "system/child.hpp"
+#include "system/system.hpp"
+#include "system/terminal.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

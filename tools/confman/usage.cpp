@@ -7,7 +7,7 @@
 #include <limits>
 #include <utility>
 
-#include "text.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

@@ -3,10 +3,10 @@
 
 #include <string>
 
-#include "health.hpp"
-#include "text.hpp"
+#include "cluster/health.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 #include "usage.hpp"
-#include "views.hpp"
 
 namespace confman::cli {
 namespace {

@@ -3,9 +3,9 @@
 
 #include <string>
 
-#include "dump.hpp"
-#include "text.hpp"
-#include "txn_text.hpp"
+#include "files/dump.hpp"
+#include "keys/txn_text.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 

@@ -1,5 +1,5 @@
 // Layouts pass through records and come back for any directory.
-#include "layouts.hpp"
+#include "files/layouts.hpp"
 
 #include <doctest/doctest.h>
 
@@ -8,10 +8,10 @@
 #include <string>
 
 #include "confman/files/file_document.hpp"
-#include "dump.hpp"
 #include "exit_code.hpp"
-#include "layout_records.hpp"
-#include "wording.hpp"
+#include "files/dump.hpp"
+#include "files/layout_records.hpp"
+#include "text/wording.hpp"
 
 namespace confman::cli {
 namespace {

@@ -6,9 +6,9 @@
 
 #include "completion.hpp"
 #include "exit_code.hpp"
-#include "host_views.hpp"
-#include "spaces.hpp"
-#include "views.hpp"
+#include "hosts/host_views.hpp"
+#include "hosts/spaces.hpp"
+#include "text/views.hpp"
 
 namespace confman::cli {
 namespace {

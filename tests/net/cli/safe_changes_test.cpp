@@ -4,14 +4,14 @@
 #include <string>
 #include <vector>
 
+#include "changes/fleet_health.hpp"
+#include "changes/fleet_views.hpp"
+#include "changes/rollout_views.hpp"
+#include "changes/settings_views.hpp"
 #include "completion.hpp"
-#include "fleet_health.hpp"
-#include "fleet_views.hpp"
-#include "plan.hpp"
-#include "rollout_views.hpp"
-#include "settings_views.hpp"
-#include "text.hpp"
-#include "views.hpp"
+#include "keys/plan.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 
 namespace confman::cli {
 namespace {

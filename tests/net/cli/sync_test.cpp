@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "exit_code.hpp"
-#include "sync_schedule.hpp"
-#include "txn_text.hpp"
+#include "files/sync_schedule.hpp"
+#include "keys/txn_text.hpp"
 
 namespace confman::cli::sync_tests {
 namespace {

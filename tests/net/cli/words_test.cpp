@@ -4,19 +4,19 @@
 #include <string>
 #include <vector>
 
-#include "amounts.hpp"
-#include "command_text.hpp"
 #include "completion.hpp"
 #include "confman/detail/watch/watch_events.hpp"
-#include "dump.hpp"
 #include "exit_code.hpp"
-#include "json.hpp"
-#include "plan.hpp"
-#include "text.hpp"
-#include "txn_text.hpp"
+#include "files/dump.hpp"
+#include "keys/plan.hpp"
+#include "keys/txn_text.hpp"
+#include "system/command_text.hpp"
+#include "text/amounts.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
+#include "text/wording.hpp"
 #include "usage.hpp"
-#include "views.hpp"
-#include "wording.hpp"
 
 namespace confman::cli {
 namespace {

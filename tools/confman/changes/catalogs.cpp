@@ -1,4 +1,4 @@
-#include "catalogs.hpp"
+#include "changes/catalogs.hpp"
 
 #include <fmt/format.h>
 

@@ -9,10 +9,10 @@
 #include <thread>
 #include <vector>
 
-#include "cluster.hpp"
-#include "fleet_health.hpp"
-#include "secrets.hpp"
-#include "settings_views.hpp"
+#include "changes/fleet_health.hpp"
+#include "changes/secrets.hpp"
+#include "changes/settings_views.hpp"
+#include "cluster/cluster.hpp"
 
 namespace confman::cli {
 

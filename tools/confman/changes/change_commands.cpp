@@ -5,16 +5,16 @@
 #include <iterator>
 #include <set>
 
-#include "amounts.hpp"
-#include "catalogs.hpp"
+#include "changes/catalogs.hpp"
 #include "commands.hpp"
 #include "exit_code.hpp"
-#include "layout_records.hpp"
-#include "space_hints.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
-#include "views.hpp"
-#include "writer.hpp"
+#include "files/layout_records.hpp"
+#include "hosts/space_hints.hpp"
+#include "keys/writer.hpp"
+#include "system/terminal.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 
 namespace confman::cli {
 namespace {

@@ -1,14 +1,14 @@
-#include "fleet_health.hpp"
+#include "changes/fleet_health.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <set>
 
-#include "amounts.hpp"
+#include "changes/fleet_views.hpp"
 #include "confman/detail/map/system_keys.hpp"
-#include "fleet_views.hpp"
-#include "text.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

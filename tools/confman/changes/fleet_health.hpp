@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
+#include "cluster/health.hpp"
 #include "confman/detail/catalog/checks.hpp"
 #include "confman/detail/control/messages.hpp"
-#include "health.hpp"
 
 namespace confman::cli {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "confman/detail/control/messages.hpp"
-#include "json.hpp"
+#include "text/json.hpp"
 
 namespace confman::cli {
 

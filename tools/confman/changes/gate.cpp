@@ -1,4 +1,4 @@
-#include "gate.hpp"
+#include "changes/gate.hpp"
 
 #include <fmt/format.h>
 
@@ -8,14 +8,14 @@
 #include <map>
 #include <thread>
 
-#include "catalogs.hpp"
+#include "changes/catalogs.hpp"
+#include "changes/fleet_views.hpp"
+#include "changes/rollouts.hpp"
 #include "confman/detail/rollout/plan.hpp"
-#include "fleet_views.hpp"
-#include "rollouts.hpp"
-#include "space_hints.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
-#include "writer.hpp"
+#include "hosts/space_hints.hpp"
+#include "keys/writer.hpp"
+#include "system/terminal.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

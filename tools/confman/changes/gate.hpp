@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "cluster.hpp"
-#include "plan.hpp"
-#include "rollout_views.hpp"
+#include "changes/rollout_views.hpp"
+#include "cluster/cluster.hpp"
+#include "keys/plan.hpp"
 
 namespace confman::cli {
 

@@ -1,10 +1,10 @@
-#include "rollout_views.hpp"
+#include "changes/rollout_views.hpp"
 
 #include <fmt/format.h>
 
-#include "amounts.hpp"
 #include "confman/detail/rollout/plan.hpp"
-#include "text.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

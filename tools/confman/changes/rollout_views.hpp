@@ -8,7 +8,7 @@
 #include "confman/detail/rollout/rollout_status.hpp"
 #include "exit_code.hpp"
 #include "invocation.hpp"
-#include "json.hpp"
+#include "text/json.hpp"
 
 namespace confman::cli {
 

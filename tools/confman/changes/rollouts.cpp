@@ -1,5 +1,5 @@
 // Starting and watching rollouts, and the command `rollout`.
-#include "rollouts.hpp"
+#include "changes/rollouts.hpp"
 
 #include <fmt/format.h>
 
@@ -7,11 +7,11 @@
 #include <random>
 #include <thread>
 
-#include "catalogs.hpp"
+#include "changes/catalogs.hpp"
 #include "commands.hpp"
-#include "system.hpp"
-#include "terminal.hpp"
-#include "writer.hpp"
+#include "keys/writer.hpp"
+#include "system/system.hpp"
+#include "system/terminal.hpp"
 
 namespace confman::cli {
 namespace {

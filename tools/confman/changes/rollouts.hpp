@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "cluster.hpp"
-#include "rollout_views.hpp"
+#include "changes/rollout_views.hpp"
+#include "cluster/cluster.hpp"
 
 namespace confman::cli {
 

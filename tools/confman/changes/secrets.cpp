@@ -1,4 +1,4 @@
-#include "secrets.hpp"
+#include "changes/secrets.hpp"
 
 #include "exit_code.hpp"
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "confman/transaction.hpp"
-#include "model.hpp"
+#include "keys/model.hpp"
 
 namespace confman::cli {
 

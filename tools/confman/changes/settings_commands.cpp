@@ -4,13 +4,13 @@
 #include <algorithm>
 #include <iterator>
 
-#include "catalogs.hpp"
+#include "changes/catalogs.hpp"
+#include "changes/fleet_views.hpp"
 #include "commands.hpp"
 #include "confman/detail/catalog/json_schema.hpp"
 #include "exit_code.hpp"
-#include "fleet_views.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
+#include "system/terminal.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

@@ -1,4 +1,4 @@
-#include "settings_views.hpp"
+#include "changes/settings_views.hpp"
 
 #include <fmt/format.h>
 
@@ -6,9 +6,9 @@
 #include <map>
 #include <tuple>
 
-#include "amounts.hpp"
-#include "json.hpp"
-#include "text.hpp"
+#include "text/amounts.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

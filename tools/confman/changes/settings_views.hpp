@@ -5,9 +5,9 @@
 #include <string_view>
 #include <vector>
 
+#include "changes/secrets.hpp"
 #include "confman/detail/catalog/checks.hpp"
 #include "confman/detail/control/messages.hpp"
-#include "secrets.hpp"
 
 namespace confman::cli {
 

@@ -4,19 +4,19 @@
 #include <filesystem>
 #include <thread>
 
-#include "amounts.hpp"
-#include "backup_file.hpp"
-#include "child.hpp"
-#include "cluster.hpp"
+#include "cluster/backup_file.hpp"
+#include "cluster/cluster.hpp"
 #include "commands.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/file_paths.hpp"
 #include "confman/storage/file_system.hpp"
 #include "exit_code.hpp"
-#include "json.hpp"
-#include "system.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
+#include "system/child.hpp"
+#include "system/system.hpp"
+#include "system/terminal.hpp"
+#include "text/amounts.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

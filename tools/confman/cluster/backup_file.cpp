@@ -1,4 +1,4 @@
-#include "backup_file.hpp"
+#include "cluster/backup_file.hpp"
 
 #include <fmt/format.h>
 

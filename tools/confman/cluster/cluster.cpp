@@ -1,4 +1,4 @@
-#include "cluster.hpp"
+#include "cluster/cluster.hpp"
 
 #include <fmt/format.h>
 
@@ -7,19 +7,19 @@
 #include <future>
 #include <mutex>
 
+#include "cluster/surveys.hpp"
 #include "confman/client.hpp"
 #include "confman/detail/client/command_line.hpp"
 #include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/timeline_label.hpp"
 #include "confman/detail/map/transaction_items.hpp"
-#include "entries.hpp"
 #include "exit_code.hpp"
-#include "layout_records.hpp"
-#include "spaces.hpp"
-#include "surveys.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
-#include "views.hpp"
+#include "files/layout_records.hpp"
+#include "hosts/spaces.hpp"
+#include "keys/entries.hpp"
+#include "system/terminal.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 #if defined(CONFMAN_CLI_TLS)
 #include "confman/tls.hpp"
 #endif

@@ -11,16 +11,16 @@
 #include <string>
 #include <vector>
 
-#include "amounts.hpp"
 #include "confman/api/core/joint_change.hpp"
 #include "confman/api/map/watch_options.hpp"
 #include "confman/api/partition/partitioned_batch.hpp"
 #include "confman/api/partition/recovery.hpp"
 #include "confman/detail/control/answer_to.hpp"
 #include "confman/transaction.hpp"
-#include "host_health.hpp"
+#include "hosts/host_health.hpp"
 #include "invocation.hpp"
-#include "model.hpp"
+#include "keys/model.hpp"
+#include "text/amounts.hpp"
 
 namespace confman::cli {
 

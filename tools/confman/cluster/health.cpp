@@ -1,4 +1,4 @@
-#include "health.hpp"
+#include "cluster/health.hpp"
 
 #include <fmt/format.h>
 
@@ -8,10 +8,10 @@
 #include <set>
 #include <tuple>
 
-#include "amounts.hpp"
-#include "fleet_health.hpp"
-#include "host_health.hpp"
-#include "text.hpp"
+#include "changes/fleet_health.hpp"
+#include "hosts/host_health.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
 #include "usage.hpp"
 
 namespace confman::cli {

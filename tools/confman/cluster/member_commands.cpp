@@ -5,18 +5,18 @@
 #include <fstream>
 #include <thread>
 
-#include "amounts.hpp"
-#include "backup_file.hpp"
-#include "catalogs.hpp"
-#include "cluster.hpp"
+#include "changes/catalogs.hpp"
+#include "cluster/backup_file.hpp"
+#include "cluster/cluster.hpp"
 #include "commands.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/wire/file_signature.hpp"
 #include "exit_code.hpp"
-#include "json.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
-#include "views.hpp"
+#include "system/terminal.hpp"
+#include "text/amounts.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 
 namespace confman::cli {
 namespace {

@@ -1,12 +1,12 @@
 // The views of members and their health.
 #include <algorithm>
 
-#include "amounts.hpp"
-#include "fleet_health.hpp"
-#include "host_views.hpp"
-#include "json.hpp"
-#include "text.hpp"
-#include "views.hpp"
+#include "changes/fleet_health.hpp"
+#include "hosts/host_views.hpp"
+#include "text/amounts.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 
 namespace confman::cli {
 namespace {

@@ -1,4 +1,4 @@
-#include "surveys.hpp"
+#include "cluster/surveys.hpp"
 
 #include <algorithm>
 #include <future>
@@ -11,8 +11,8 @@
 #include "confman/detail/transport/tcp_context.hpp"
 #include "confman/transport/address.hpp"
 #include "exit_code.hpp"
-#include "host_health.hpp"
-#include "wording.hpp"
+#include "hosts/host_health.hpp"
+#include "text/wording.hpp"
 
 namespace confman::cli {
 namespace {

@@ -5,8 +5,8 @@
 #include <optional>
 #include <string>
 
+#include "cluster/health.hpp"
 #include "confman/client.hpp"
-#include "health.hpp"
 
 namespace confman::cli {
 

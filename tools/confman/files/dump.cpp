@@ -1,4 +1,4 @@
-#include "dump.hpp"
+#include "files/dump.hpp"
 
 #include <fmt/format.h>
 #include <rapidjson/document.h>
@@ -8,8 +8,8 @@
 
 #include "confman/api/map/limits.hpp"
 #include "exit_code.hpp"
-#include "json.hpp"
-#include "text.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

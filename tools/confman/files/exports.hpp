@@ -6,7 +6,7 @@
 #include <string>
 
 #include "confman/files/file_tree.hpp"
-#include "layout_store.hpp"
+#include "files/layout_store.hpp"
 
 namespace confman::cli {
 

@@ -4,23 +4,23 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "amounts.hpp"
 #include "commands.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/file_paths.hpp"
 #include "confman/files/file_document.hpp"
 #include "confman/files/write_file.hpp"
-#include "dump.hpp"
 #include "exit_code.hpp"
-#include "exports.hpp"
-#include "json.hpp"
-#include "layout_store.hpp"
-#include "space_hints.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
-#include "views.hpp"
-#include "wording.hpp"
-#include "writer.hpp"
+#include "files/dump.hpp"
+#include "files/exports.hpp"
+#include "files/layout_store.hpp"
+#include "hosts/space_hints.hpp"
+#include "keys/writer.hpp"
+#include "system/terminal.hpp"
+#include "text/amounts.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
+#include "text/wording.hpp"
 
 namespace confman::cli {
 namespace {

@@ -11,9 +11,9 @@
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/map/layout_keys.hpp"
 #include "confman/detail/partition/health_text.hpp"
-#include "layouts.hpp"
-#include "model.hpp"
-#include "plan.hpp"
+#include "files/layouts.hpp"
+#include "keys/model.hpp"
+#include "keys/plan.hpp"
 
 namespace confman::cli {
 

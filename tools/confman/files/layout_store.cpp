@@ -1,4 +1,4 @@
-#include "layout_store.hpp"
+#include "files/layout_store.hpp"
 
 #include <fmt/format.h>
 
@@ -7,8 +7,8 @@
 #include <random>
 
 #include "exit_code.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
+#include "system/terminal.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

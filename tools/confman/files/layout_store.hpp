@@ -10,8 +10,8 @@
 #include <string_view>
 #include <utility>
 
-#include "cluster.hpp"
-#include "layout_records.hpp"
+#include "cluster/cluster.hpp"
+#include "files/layout_records.hpp"
 
 namespace confman::cli {
 

@@ -1,11 +1,11 @@
-#include "layouts.hpp"
+#include "files/layouts.hpp"
 
 #include <algorithm>
 #include <iterator>
 #include <set>
 
 #include "exit_code.hpp"
-#include "text.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

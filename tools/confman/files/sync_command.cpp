@@ -10,22 +10,22 @@
 #include <set>
 #include <thread>
 
-#include "amounts.hpp"
-#include "child.hpp"
 #include "commands.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/file_paths.hpp"
 #include "exit_code.hpp"
-#include "exports.hpp"
-#include "json.hpp"
-#include "space_hints.hpp"
-#include "sync_schedule.hpp"
-#include "synced_file.hpp"
-#include "system.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
-#include "txn_text.hpp"
-#include "views.hpp"
+#include "files/exports.hpp"
+#include "files/sync_schedule.hpp"
+#include "files/synced_file.hpp"
+#include "hosts/space_hints.hpp"
+#include "keys/txn_text.hpp"
+#include "system/child.hpp"
+#include "system/system.hpp"
+#include "system/terminal.hpp"
+#include "text/amounts.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 
 namespace confman::cli {
 namespace {

@@ -1,4 +1,4 @@
-#include "sync_schedule.hpp"
+#include "files/sync_schedule.hpp"
 
 #include <algorithm>
 

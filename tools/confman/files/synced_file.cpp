@@ -1,4 +1,4 @@
-#include "synced_file.hpp"
+#include "files/synced_file.hpp"
 
 #include <fmt/format.h>
 

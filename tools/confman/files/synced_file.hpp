@@ -14,7 +14,7 @@
 #include <string_view>
 #include <utility>
 
-#include "system.hpp"
+#include "system/system.hpp"
 
 namespace confman::cli {
 

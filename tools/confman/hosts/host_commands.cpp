@@ -4,15 +4,15 @@
 #include <algorithm>
 #include <thread>
 
-#include "amounts.hpp"
-#include "cluster.hpp"
+#include "cluster/cluster.hpp"
 #include "commands.hpp"
 #include "confman/detail/partition/health_text.hpp"
 #include "confman/detail/partition/shard_stop.hpp"
 #include "exit_code.hpp"
-#include "host_views.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
+#include "hosts/host_views.hpp"
+#include "system/terminal.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

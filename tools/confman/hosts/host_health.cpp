@@ -1,13 +1,13 @@
-#include "host_health.hpp"
+#include "hosts/host_health.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <tuple>
 
-#include "amounts.hpp"
 #include "confman/detail/partition/health_text.hpp"
-#include "text.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
+#include "cluster/health.hpp"
 #include "confman/api/partition/cluster_health.hpp"
 #include "confman/api/partition/shard_map.hpp"
-#include "health.hpp"
 
 namespace confman::cli {
 

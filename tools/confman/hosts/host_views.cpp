@@ -1,13 +1,13 @@
-#include "host_views.hpp"
+#include "hosts/host_views.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-#include "amounts.hpp"
 #include "confman/detail/partition/health_text.hpp"
-#include "text.hpp"
-#include "wording.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
+#include "text/wording.hpp"
 
 namespace confman::cli {
 namespace {

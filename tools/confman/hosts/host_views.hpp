@@ -6,8 +6,8 @@
 
 #include "confman/api/partition/recovery.hpp"
 #include "confman/api/partition/stop_verdict.hpp"
-#include "host_health.hpp"
-#include "json.hpp"
+#include "hosts/host_health.hpp"
+#include "text/json.hpp"
 
 namespace confman::cli {
 

@@ -1,13 +1,13 @@
-#include "space_hints.hpp"
+#include "hosts/space_hints.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-#include "catalogs.hpp"
+#include "changes/catalogs.hpp"
 #include "exit_code.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
+#include "system/terminal.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

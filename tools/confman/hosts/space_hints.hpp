@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster.hpp"
+#include "cluster/cluster.hpp"
 
 namespace confman::cli {
 

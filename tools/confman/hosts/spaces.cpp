@@ -1,13 +1,13 @@
-#include "spaces.hpp"
+#include "hosts/spaces.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-#include "amounts.hpp"
 #include "confman/api/partition/shard_map.hpp"
 #include "exit_code.hpp"
-#include "text.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

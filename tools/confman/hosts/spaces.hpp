@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "invocation.hpp"
-#include "model.hpp"
+#include "keys/model.hpp"
 
 namespace confman::cli {
 

@@ -1,4 +1,4 @@
-#include "entries.hpp"
+#include "keys/entries.hpp"
 
 #include <string>
 

@@ -6,7 +6,7 @@
 
 #include "confman/api/map/change.hpp"
 #include "confman/api/map/difference.hpp"
-#include "model.hpp"
+#include "keys/model.hpp"
 
 namespace confman::cli {
 

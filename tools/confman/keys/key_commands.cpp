@@ -1,19 +1,19 @@
 // get, put, erase, ls, tree and txn.
 #include <fmt/format.h>
 
-#include "amounts.hpp"
-#include "catalogs.hpp"
+#include "changes/catalogs.hpp"
 #include "commands.hpp"
 #include "confman/api/map/limits.hpp"
 #include "exit_code.hpp"
-#include "json.hpp"
-#include "space_hints.hpp"
-#include "spaces.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
-#include "txn_text.hpp"
-#include "views.hpp"
-#include "writer.hpp"
+#include "hosts/space_hints.hpp"
+#include "hosts/spaces.hpp"
+#include "keys/txn_text.hpp"
+#include "keys/writer.hpp"
+#include "system/terminal.hpp"
+#include "text/amounts.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 
 namespace confman::cli {
 namespace {

@@ -3,12 +3,12 @@
 
 #include <algorithm>
 
-#include "amounts.hpp"
-#include "json.hpp"
-#include "secrets.hpp"
-#include "spaces.hpp"
-#include "text.hpp"
-#include "views.hpp"
+#include "changes/secrets.hpp"
+#include "hosts/spaces.hpp"
+#include "text/amounts.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 
 namespace confman::cli {
 namespace {

@@ -1,4 +1,4 @@
-#include "plan.hpp"
+#include "keys/plan.hpp"
 
 #include <fmt/format.h>
 
@@ -7,7 +7,7 @@
 
 #include "confman/api/map/limits.hpp"
 #include "exit_code.hpp"
-#include "text.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 

@@ -10,7 +10,7 @@
 #include "confman/files/file_layout.hpp"
 #include "confman/files/file_tree.hpp"
 #include "confman/transaction.hpp"
-#include "model.hpp"
+#include "keys/model.hpp"
 
 namespace confman::cli {
 

@@ -1,14 +1,14 @@
-#include "txn_text.hpp"
+#include "keys/txn_text.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>
 
-#include "amounts.hpp"
 #include "exit_code.hpp"
 #include "invocation.hpp"
-#include "text.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

@@ -6,16 +6,16 @@
 #include <limits>
 #include <mutex>
 
-#include "amounts.hpp"
-#include "catalogs.hpp"
+#include "changes/catalogs.hpp"
 #include "commands.hpp"
 #include "exit_code.hpp"
-#include "space_hints.hpp"
-#include "spaces.hpp"
-#include "system.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
-#include "views.hpp"
+#include "hosts/space_hints.hpp"
+#include "hosts/spaces.hpp"
+#include "system/system.hpp"
+#include "system/terminal.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 
 namespace confman::cli {
 namespace {

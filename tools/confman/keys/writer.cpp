@@ -1,18 +1,18 @@
-#include "writer.hpp"
+#include "keys/writer.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <string_view>
 
-#include "amounts.hpp"
-#include "catalogs.hpp"
+#include "changes/catalogs.hpp"
 #include "exit_code.hpp"
-#include "space_hints.hpp"
-#include "system.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
-#include "views.hpp"
+#include "hosts/space_hints.hpp"
+#include "system/system.hpp"
+#include "system/terminal.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 
 namespace confman::cli {
 namespace {

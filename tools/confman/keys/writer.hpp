@@ -6,11 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "cluster.hpp"
-#include "gate.hpp"
+#include "changes/gate.hpp"
+#include "cluster/cluster.hpp"
+#include "files/layout_store.hpp"
 #include "invocation.hpp"
-#include "layout_store.hpp"
-#include "plan.hpp"
+#include "keys/plan.hpp"
 
 namespace confman::cli {
 

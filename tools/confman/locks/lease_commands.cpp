@@ -4,16 +4,16 @@
 #include <algorithm>
 #include <thread>
 
-#include "amounts.hpp"
-#include "child.hpp"
-#include "cluster.hpp"
+#include "cluster/cluster.hpp"
 #include "commands.hpp"
 #include "exit_code.hpp"
-#include "json.hpp"
-#include "system.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
-#include "views.hpp"
+#include "system/child.hpp"
+#include "system/system.hpp"
+#include "system/terminal.hpp"
+#include "text/amounts.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 
 namespace confman::cli {
 namespace {

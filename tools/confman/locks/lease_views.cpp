@@ -2,11 +2,11 @@
 #include <algorithm>
 #include <tuple>
 
-#include "amounts.hpp"
 #include "confman/detail/map/lock_queue.hpp"
-#include "json.hpp"
-#include "text.hpp"
-#include "views.hpp"
+#include "text/amounts.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
+#include "text/views.hpp"
 
 namespace confman::cli {
 namespace {

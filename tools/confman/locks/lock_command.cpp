@@ -1,15 +1,15 @@
 // lock: runs a command while this process has the lock, or says who has it.
 #include <fmt/format.h>
 
-#include "amounts.hpp"
-#include "child.hpp"
 #include "commands.hpp"
 #include "exit_code.hpp"
-#include "json.hpp"
-#include "system.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
-#include "writer.hpp"
+#include "keys/writer.hpp"
+#include "system/child.hpp"
+#include "system/system.hpp"
+#include "system/terminal.hpp"
+#include "text/amounts.hpp"
+#include "text/json.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

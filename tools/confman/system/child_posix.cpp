@@ -13,12 +13,12 @@
 #include <thread>
 #include <utility>
 
-#include "child.hpp"
 #include "exit_code.hpp"
-#include "processes.hpp"
-#include "system.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
+#include "system/child.hpp"
+#include "system/processes.hpp"
+#include "system/system.hpp"
+#include "system/terminal.hpp"
+#include "text/text.hpp"
 
 extern char** environ;  // NOLINT(readability-redundant-declaration): no header of macOS has it
 

@@ -5,13 +5,13 @@
 #include <atomic>
 #include <csignal>
 
-#include "child.hpp"
-#include "command_text.hpp"
 #include "confman/detail/platform/windows_files.hpp"
 #include "exit_code.hpp"
-#include "system.hpp"
-#include "terminal.hpp"
-#include "text.hpp"
+#include "system/child.hpp"
+#include "system/command_text.hpp"
+#include "system/system.hpp"
+#include "system/terminal.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

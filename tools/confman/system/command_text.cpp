@@ -1,4 +1,4 @@
-#include "command_text.hpp"
+#include "system/command_text.hpp"
 
 #include <string_view>
 

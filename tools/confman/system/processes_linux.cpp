@@ -5,10 +5,10 @@
 #include <fstream>
 #include <map>
 
-#include "amounts.hpp"
-#include "child.hpp"
-#include "processes.hpp"
-#include "text.hpp"
+#include "system/child.hpp"
+#include "system/processes.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

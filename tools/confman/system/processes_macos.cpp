@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "child.hpp"
-#include "processes.hpp"
+#include "system/child.hpp"
+#include "system/processes.hpp"
 
 namespace confman::cli {
 namespace {

@@ -19,7 +19,7 @@
 #include <memory>
 
 #include "confman/detail/platform/posix_files.hpp"
-#include "system.hpp"
+#include "system/system.hpp"
 
 namespace confman::cli {
 namespace {

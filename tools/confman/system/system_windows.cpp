@@ -8,7 +8,7 @@
 #include "confman/detail/platform/regular_file.hpp"
 #include "confman/detail/platform/windows_files.hpp"
 #include "exit_code.hpp"
-#include "system.hpp"
+#include "system/system.hpp"
 
 // After <windows.h>, which it needs.
 #include <shellapi.h>

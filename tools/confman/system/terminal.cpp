@@ -1,4 +1,4 @@
-#include "terminal.hpp"
+#include "system/terminal.hpp"
 
 #include <fmt/format.h>
 
@@ -6,13 +6,13 @@
 #include <cctype>
 #include <filesystem>
 
-#include "amounts.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/platform/regular_file.hpp"
 #include "exit_code.hpp"
-#include "system.hpp"
-#include "text.hpp"
-#include "wording.hpp"
+#include "system/system.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
+#include "text/wording.hpp"
 
 namespace confman::cli {
 namespace {

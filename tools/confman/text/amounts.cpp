@@ -1,4 +1,4 @@
-#include "amounts.hpp"
+#include "text/amounts.hpp"
 
 #include <fmt/format.h>
 

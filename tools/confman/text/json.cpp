@@ -1,4 +1,4 @@
-#include "json.hpp"
+#include "text/json.hpp"
 
 #include <fmt/format.h>
 #include <rapidjson/stringbuffer.h>
@@ -6,8 +6,8 @@
 
 #include <cereal/external/base64.hpp>
 
-#include "amounts.hpp"
-#include "text.hpp"
+#include "text/amounts.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "confman/api/core/ids.hpp"
-#include "model.hpp"
+#include "keys/model.hpp"
 
 namespace confman::cli {
 

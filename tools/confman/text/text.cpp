@@ -1,4 +1,4 @@
-#include "text.hpp"
+#include "text/text.hpp"
 
 #include <fmt/format.h>
 
@@ -6,7 +6,7 @@
 #include <cwchar>
 #include <numeric>
 
-#include "amounts.hpp"
+#include "text/amounts.hpp"
 
 namespace confman::cli {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "health.hpp"
-#include "json.hpp"
-#include "model.hpp"
+#include "cluster/health.hpp"
+#include "keys/model.hpp"
+#include "text/json.hpp"
 
 namespace confman::cli {
 

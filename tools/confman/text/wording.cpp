@@ -1,4 +1,4 @@
-#include "wording.hpp"
+#include "text/wording.hpp"
 
 #include <algorithm>
 #include <utility>
