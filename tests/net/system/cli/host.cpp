@@ -1,7 +1,7 @@
 // A program that embeds the map, and may declare the settings of a billing service.
 //
 //   confman_cli_host self=1 directory=DIR 1=HOST:PORT 2=HOST:PORT ... [history=BYTES] [max_state=BYTES]
-//                    [join=learner] [majority=1] [certificates=DIR] [restore=FILE] [cluster=NAME]
+//                    [join=1|learner] [majority=1] [certificates=DIR] [restore=FILE] [cluster=NAME]
 //                    [max_value=BYTES] [replaces=NAME] [metrics=FILE]
 //                    [settings=VERSION [program=NAME [name=NAME] [zone=NAME]]]
 //   confman_cli_host self=1 directory=DIR 1=HOST:PORT ... partitions=NUMBER [replicas=NUMBER] [join=1]
@@ -140,7 +140,8 @@ int run_member(arguments& given, confman::options& options) {
   options.history_bytes = std::stoull(given["history"]);
   options.max_state_bytes = std::stoull(given["max_state"]);
   if (given.contains("max_value")) options.max_value_bytes = std::stoull(given["max_value"]);
-  options.join = options.join_as_learner = given.contains("join");
+  options.join = given.contains("join");
+  options.join_as_learner = options.join && given.at("join") == "learner";
   options.first_election_by_majority = given.contains("majority");
   options.election_timeout = std::chrono::milliseconds(std::stoi(given["election_ms"]));
   options.segment_bytes = 4 << 20;

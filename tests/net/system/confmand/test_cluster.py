@@ -151,7 +151,7 @@ def test_backups_go_where_the_operator_allows(c):
 def test_a_backup_begins_a_new_cluster(c):
     file = os.path.join(c.backups(), "one")
     new = {"members": (5,), "directory": "restored"}
-    require("not empty" in c.refused(5, "--restore", file, members=(5,), directory="1", cluster="other"),
+    require("not empty" in c.refused(5, "--restore", file, members=(5,), directory="data1", cluster="other"),
             "a restore over a directory in use")
     c.refused(5, "--restore", file, cluster="http-test", **new)  # the name that the backup's cluster has
     c.refused(5, "--restore", os.path.join(c.directory, "node1.log"), cluster="other", **new)
