@@ -433,6 +433,23 @@ TEST_CASE("auto_join: a sole voter whose second member was still a learner waits
   CHECK(c.becomes_whole(2));
 }
 
+TEST_CASE("auto_join: a sole voter does not wait for a permanent learner after another join has failed") {
+  auto_joined c(1);
+  c.start(3, 3);
+  REQUIRE(c.tick_until([&c] { return c[1]->core().members().learners.size() == 1; }));
+  c.crash(3);
+  c.start(2, 2, [](driven& d) {
+    d.options.join = {{node_id(1)}, {auto_joined::address_of(2), true, 1}};
+    d.bootstrap = {};
+  });
+  REQUIRE(c.tick_until([&c] { return c[2]->core().members().contains(node_id(2)); }));
+  c.tick(100);
+  REQUIRE(c[1]->core().members().incoming.size() == 1);
+  c.crash(2);
+  c.start(1, 2);
+  CHECK(c.tick_until([&c] { return c.leader() == 1; }));
+}
+
 TEST_CASE("auto_join: a cluster that has shrunk to one voter starts with its old list") {
   auto_joined c(3);
   for (const std::uint64_t id : {3u, 2u}) {

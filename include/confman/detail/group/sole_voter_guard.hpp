@@ -1,7 +1,6 @@
 // This guard keeps an old disk image of a cluster's only voter from forming a second cluster.
 #pragma once
 
-#include <algorithm>
 #include <optional>
 #include <set>
 #include <string>
@@ -23,12 +22,10 @@ class sole_voter_guard {
   // then only a configuration that has never changed proves that the listed members were not removed.
   sole_voter_guard(const raft_core& core, const std::vector<node_id>& listed,
                    const std::vector<node_id>& listed_before)
-      : core_(core), listed_(listed.size()) {
+      : core_(core), listed_(listed.size()), recorded_(listed_before.begin(), listed_before.end()) {
     if (!core.log().last_index() || (listed_before.empty() && core.members_at() > log_index(1))) return;
     for (const node_id id : listed)
-      if (listed_before.empty() ? !core.members().contains(id)
-                                : std::count(listed_before.begin(), listed_before.end(), id) == 0)
-        unknown_.insert(id);
+      if (listed_before.empty() ? !core.members().contains(id) : !recorded_.contains(id)) unknown_.insert(id);
     follow();
   }
 
@@ -42,17 +39,20 @@ class sole_voter_guard {
     const bool has_no_vote =
         join ? wants_vote || !join->address.ends_with(no_addition_mark) : pre_vote && !pre_vote->last.index;
     if (has_no_vote && m.term <= core_.term()) unknown_.erase(m.from);
-    grows_ = grows_ || wants_vote;
+    if (join) joining_.erase(m.from);
+    if (wants_vote && joining_.size() < max_joining) joining_.insert(m.from);
   }
 
-  // Returns the members that the next start need not wait for, or nothing if the earlier record must stay. It
-  // stays while a second voter is joining, because a copy from that time is soon outdated.
-  [[nodiscard]] std::optional<std::vector<node_id>> record(const std::vector<node_id>& listed) const {
-    if (waits() || (grows_ && is_alone())) return std::nullopt;
-    std::set<node_id> ids(listed.begin(), listed.end());
-    if (!listed.empty())
-      for (const node_id id : core_.members().ids()) ids.insert(id);
-    return std::vector<node_id>(ids.begin(), ids.end());
+  // Returns the members that the next start need not wait for, or nothing if the earlier record must stay.
+  // While a second voter is joining, only permanent learners are added, because a copy from that time is soon
+  // outdated.
+  [[nodiscard]] std::optional<std::vector<node_id>> record(const std::vector<node_id>& listed) {
+    if (waits()) return std::nullopt;
+    if (!is_alone()) joining_.clear();
+    if (joining_.empty()) recorded_ = std::set<node_id>(listed.begin(), listed.end());
+    for (const node_id id : core_.members().ids())
+      if (!listed.empty() && !joining_.contains(id)) recorded_.insert(id);
+    return std::vector<node_id>(recorded_.begin(), recorded_.end());
   }
 
   // Updates waits(). Call it after each input.
@@ -68,11 +68,13 @@ class sole_voter_guard {
         errc::no_leader,
         "no leader: this data directory has only one voter, but options.members also contains " + names +
             ". The directory may be an old copy, so this member waits for a majority of the listed members. "
-            "Start them. If they run and this persists, remove this member from their cluster, and let it "
-            "join with an empty directory. List only this member if the cluster has never had other voters"};
+            "Start them. List only this member if the cluster has never had other voters. If they have a "
+            "leader, remove this member from their cluster, and let it join with an empty directory"};
   }
 
  private:
+  static constexpr std::size_t max_joining = 1024;
+
   [[nodiscard]] bool is_alone() const noexcept {
     const configuration& members = core_.members();
     return members.incoming.size() == 1 && members.outgoing.empty() && members.is_voter(core_.options().self);
@@ -80,7 +82,8 @@ class sole_voter_guard {
 
   const raft_core& core_;
   std::size_t listed_;
-  bool grows_ = false;         // A member has asked for a vote since the start.
+  std::set<node_id> recorded_;
+  std::set<node_id> joining_;  // These members have asked for a vote.
   std::set<node_id> unknown_;  // These listed members may belong to a later configuration.
 };
 
