@@ -58,16 +58,23 @@ namespace {
     if (item.is != node::kind::text && item.is != node::kind::literal) return std::nullopt;
     values.push_back({item.text});
   }
+  // In PHP only an imported value may expand. It keeps its spelling at any position, and passes it to no
+  // other.
+  const std::string_view fingerprints = name.entry->fingerprint;
+  std::map<std::string_view, spelling> imported;
   for (const layout_item& item : name.entry->items) {
-    if (name.entry->list_size == values.size() + 1 && item.position != 0 && item.position <= values.size())
+    if (item.position == 0) continue;
+    const std::string_view own = fingerprints.substr(
+        std::min<std::size_t>((item.position - 1) * checksum_digits, fingerprints.size()), checksum_digits);
+    if (!own.empty() && own != "none")
+      imported.emplace(own, item.as);
+    else if (name.entry->list_size == values.size() + 1 && item.position <= values.size())
       values[item.position - 1].as = item.as;
   }
-  // Only an imported value may expand.
-  std::string_view fingerprints = name.entry->fingerprint;
   for (line_value& value : values) {
-    const std::string_view own = fingerprints.substr(0, checksum_digits);
-    fingerprints.remove_prefix(own.size());
-    if (!own.empty() && value.text.find("${") != std::string::npos && !may_expand(value.text, own, true))
+    if (const auto same = imported.find(fingerprint_of(value.text, false)); same != imported.end())
+      value.as = same->second;
+    else if (!fingerprints.empty() && value.text.find("${") != std::string::npos)
       value.as = spelling::inferred;
   }
   return values;

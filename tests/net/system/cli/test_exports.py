@@ -166,8 +166,9 @@ def test_values_stay_text(cluster, monkeypatch, options, format_name, dialect, t
 
 
 def check_repeated_php_key(c):
-    c('import', c.file('php.ini', 'k[]="${HOME}/a"\nk[]="b"\n'), '/list/', '--yes', '--dialect', 'php')
+    c('import', c.file('php.ini', 'k[]=${HOME}/a\nk[]="b"\n'), '/list/', '--yes', '--dialect', 'php')
     (key,) = re.findall(r'/list/\S+', c('ls', '/list/').out)
-    c.put(key, '["${HOME}/a","${HOME}/b"]')
-    c('export', '/list/', '--output', 'out', '--typed', '--format', 'ini')
-    equal(php(None), {'k': ['/home/ann/a', '${HOME}/b']})
+    for items in ['${HOME}/a', '${HOME}/b'], ['1|2', 'b'], ['b', 'c', '${HOME}/a']:
+        c.put(key, json.dumps(items))
+        c('export', '/list/', '--output', 'out', '--typed', '--format', 'ini')
+        equal(php(None), {'k': [item.replace('${HOME}/a', '/home/ann/a') for item in items]})
