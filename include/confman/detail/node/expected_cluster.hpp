@@ -22,6 +22,7 @@
 #include "confman/api/core/ids.hpp"
 #include "confman/detail/storage/log_directory.hpp"
 #include "confman/detail/storage/log_format.hpp"
+#include "confman/detail/storage/replace_file.hpp"
 #include "confman/detail/transport/cluster_kind.hpp"
 #include "confman/detail/transport/optional_transport.hpp"
 #include "confman/error.hpp"
@@ -237,13 +238,7 @@ void remember_cluster(const Options& options, const StorageTraits& traits = {}) 
   if (before && before->id == now.id && now.name.empty()) now.name = before->name;
   // If it is unknown whether the cluster began with a name, a later start can still record either.
   if ((before && *before == now) || (now.name.empty() && !now.began_unnamed)) return;
-  {
-    auto file = fs->open_file(path + ".new", open_mode::create);
-    const std::string bytes = now.text();
-    const std::string_view piece = bytes;
-    if (!file || fs->resize(*file, 0) || fs->write(*file, 0, {&piece, 1}) || fs->sync(*file)) return;
-  }
-  (void)fs->rename(path + ".new", path);
+  (void)detail::replace_file(*fs, path, now.text());
 }
 
 }  // namespace confman::detail

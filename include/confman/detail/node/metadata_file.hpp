@@ -8,6 +8,7 @@
 
 #include "confman/detail/group/cluster_metadata.hpp"
 #include "confman/detail/node/expected_cluster.hpp"
+#include "confman/detail/storage/replace_file.hpp"
 #include "confman/error.hpp"
 #include "confman/storage/file_system.hpp"
 #include "confman/wire/message_codec.hpp"
@@ -32,20 +33,10 @@ template <file_system FileSystem>
 // sync_failed.
 template <file_system FileSystem>
 [[nodiscard]] failure store_metadata(FileSystem& fs, const std::string& directory, std::string_view bytes) {
-  const auto failed = [](errc code, const failure& why) {
-    return failure(code, "the cluster's timeline and its members' formats were not stored: " + why.what);
-  };
-  const std::string path = directory + '/' + metadata_file_name, aside = path + ".new";
-  {
-    auto file = fs.open_file(aside, open_mode::create);
-    if (!file) return failed(errc::storage_failed, file.error());
-    if (const failure f = fs.resize(*file, 0)) return failed(errc::storage_failed, f);
-    if (const failure f = fs.write(*file, 0, {&bytes, 1})) return failed(errc::storage_failed, f);
-    if (const failure f = fs.sync(*file)) return failed(errc::sync_failed, f);
-  }
-  if (const failure f = fs.rename(aside, path)) return failed(errc::storage_failed, f);
-  const failure f = fs.sync_directory(directory);
-  return f ? failed(errc::sync_failed, f) : f;
+  const failure f = detail::replace_file(fs, directory + '/' + metadata_file_name, bytes);
+  if (!f) return {};
+  return {f.code == errc::sync_failed ? errc::sync_failed : errc::storage_failed,
+          "the cluster's timeline and its members' formats were not stored: " + f.what};
 }
 
 }  // namespace confman::detail

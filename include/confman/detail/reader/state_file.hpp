@@ -13,6 +13,7 @@
 #include "confman/api/map/map_view.hpp"
 #include "confman/detail/map/state_loader.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
+#include "confman/detail/storage/replace_file.hpp"
 #include "confman/storage/file_system.hpp"
 
 namespace confman::detail::readers {
@@ -68,24 +69,8 @@ using file_supply = std::function<result<std::size_t>(std::span<char> into)>;
 // The directory must exist, and nobody else may save there: lock it. Errors: those of the file system.
 template <file_system FileSystem>
 [[nodiscard]] failure save_state(FileSystem& fs, const std::string& directory, const state_to_save& what) {
-  const std::string path = directory + '/' + std::string(state_file_name), draft = path + ".new";
-  const auto write_draft = [&]() -> failure {
-    auto file = fs.open_file(draft, open_mode::create);
-    if (!file) return file.error();
-    if (failure failed = fs.resize(*file, 0)) return failed;
-    std::uint64_t offset = 0;
-    const failure failed = write_state(what, [&](std::string_view bytes) {
-      offset += bytes.size();
-      return fs.write(*file, offset - bytes.size(), std::span<const std::string_view>(&bytes, 1));
-    });
-    return failed ? failed : fs.sync(*file);
-  };
-  if (failure failed = write_draft()) {
-    (void)fs.remove(draft);  // it may be what fills the disk
-    return failed;
-  }
-  if (failure failed = fs.rename(draft, path)) return failed;
-  return fs.sync_directory(directory);
+  return replace_file_by(fs, directory + '/' + std::string(state_file_name),
+                         [&what](const file_sink& append) { return write_state(what, append); });
 }
 
 // The keys of `prefix` in the file; nothing if there is no file. Blocks. Errors, after each of which a reader

@@ -14,6 +14,7 @@
 #include "confman/detail/client/members_file.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/file_paths.hpp"
+#include "confman/detail/storage/replace_file.hpp"
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 #include "confman/storage/file_system.hpp"
@@ -63,20 +64,8 @@ CONFMAN_DECL failure save_members(const std::string& path, const cluster_memory&
   if (const std::string why = why_not_writable(directory); !why.empty())
     return {errc::storage_failed, directory + ": " + why};
   // Several processes may share the file, so each has a draft of its own.
-  const std::string draft = path + '.' + std::to_string(std::random_device{}()) + ".new";
   native_file_system disk;
-  failure error;
-  {
-    result<native_file_system::file> file = disk.open_file(draft, open_mode::create);
-    if (!file) return file.error();
-    const std::string_view bytes = all;
-    error = disk.write(*file, 0, {&bytes, 1});
-    if (!error) error = disk.sync(*file);
-  }
-  if (!error) error = disk.rename(draft, path);
-  if (!error) return disk.sync_directory(directory);
-  (void)disk.remove(draft);
-  return error;
+  return replace_file(disk, path, all, '.' + std::to_string(std::random_device{}()) + ".new");
 }
 
 }  // namespace confman::detail

@@ -19,6 +19,7 @@
 #include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/partition/backup_file.hpp"
 #include "confman/detail/platform/path.hpp"
+#include "confman/detail/storage/replace_file.hpp"
 #include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/restore.hpp"
 
@@ -320,16 +321,7 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
 inline failure write_replaces(const std::string& directory, const restore_options& how) {
   if (how.replaces.empty()) return {};
   native_file_system fs;
-  const std::string path = directory + "/replaces";
-  {
-    auto aside = fs.open_file(path + ".new", open_mode::create);
-    if (!aside) return aside.error();
-    const std::string_view name = how.replaces;
-    if (failure f = fs.write(*aside, 0, {&name, 1})) return f;
-    if (failure f = fs.sync(*aside)) return f;
-  }
-  if (failure f = fs.rename(path + ".new", path)) return f;
-  return fs.sync_directory(directory);
+  return replace_file(fs, directory + "/replaces", how.replaces);
 }
 
 // Creates the data directory of a new cluster's member from a snapshot file, and marks the old leases. Unless
