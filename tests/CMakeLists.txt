@@ -277,8 +277,8 @@ foreach(header IN LISTS confman_public_headers)
   # Those of config_map are its own last lines: the bodies behind them use their templates.
   # The internal headers of the upper layers get some of their bodies from the public header of their layer.
   # The bodies of shard_map.hpp use the planner and the texts, so those two cannot come before it.
-  if(header MATCHES "^confman/(sim/|detail/(service/|client/|watch/|node/reader/|features/config_map_async))"
-     OR header MATCHES "^confman/detail/partition/shard_(planner|texts)")
+  if(header MATCHES "^confman/(sim/|detail/(service/|client/|watch/|node/reader/|config_map/.*_async))"
+     OR header MATCHES "^confman/detail/partition/placement/shard_(planner|texts)")
     set_source_files_properties("${source}" PROPERTIES COMPILE_DEFINITIONS CONFMAN_COMPILED)
   endif()
 endforeach()

@@ -46,14 +46,14 @@ tools/write_data.cpp
 ORDER = ['core clock platform', 'wire', 'storage', 'transport', 'gossip', 'map', 'group settings fleet',
          'catalog', 'rollout', 'async conformance', 'monitor', 'control', 'disk', 'node',
          'node/member watch reader partition', 'protocol locks',
-         'client service', 'features', 'node/reader node/host', 'startup', 'c', 'impl']
+         'client service', 'process', 'config_map', 'restore', 'node/reader node/host', 'startup', 'c', 'impl']
 RANKS = {layer: rank for rank, layers in enumerate(ORDER) for layer in layers.split()}
 # The top-level headers have no folder, so this table states their layers. Every layer may include `base`.
 FRONTS = {
     'base': 'config error event', 'transport': 'tls', 'map': 'edit transaction', 'settings': 'setting',
     'monitor': 'metrics prometheus', 'node': 'client_access options', 'client': 'client partitioned_client',
-    'features': 'config_map confman live_session local_cluster lock restore scope', 'node/reader': 'reader',
-    'node/host': 'partitioned_map', 'startup': 'node node_config',
+    'config_map': 'config_map live_session local_cluster lock scope', 'restore': 'confman restore',
+    'node/reader': 'reader', 'node/host': 'partitioned_map', 'startup': 'node node_config',
 }
 FRONT_LAYERS = {name + '.hpp': layer for layer, names in FRONTS.items() for name in names.split()}
 FRONT_LAYERS['confman.h'] = 'base'
@@ -66,7 +66,7 @@ SIM_SEES = {'core', 'clock', 'platform', 'wire', 'storage', 'transport', 'gossip
 STANDING_APART = {'sim': SIM_SEES, 'check': set(), 'files': {'platform', 'wire', 'map'}}
 CHECK_LIBRARIES = {'fmt', 'rapidjson', 'cereal'}
 ASIO_LAYERS = {'transport', 'conformance', 'async', 'monitor', 'disk', 'node', 'node/member', 'watch',
-               'locks', 'client', 'features', 'node/reader', 'node/host'}
+               'locks', 'client', 'process', 'config_map', 'restore', 'node/reader', 'node/host'}
 # Of the top-level headers only these may include Asio themselves, because it takes seconds to compile.
 ASIO_FRONTS = {'client', 'config_map', 'lock', 'options', 'partitioned_map', 'reader'}
 
@@ -119,6 +119,7 @@ def source_files(root):
 
 def layer_of(path):
     """Returns the layer of a path below include/confman, or None for `base`."""
+    path = path.replace('api/features/', 'api/config_map/')  # The released headers keep their path.
     folders = re.sub(r'^(api|detail)/', '', path).split('/')[:-1]
     if not folders:
         layer = FRONT_LAYERS.get(path, path)

@@ -40,11 +40,11 @@ CASES = [
     ('clock includes fmt', {'include/confman/clock/a.hpp': header('#include <fmt/format.h>')},
      'clock may include only the standard library'),
     ('a body counts as its header',
-     {'include/confman/config_map.hpp': header('#include "confman/detail/features/config_map_async.hpp"'),
-      'include/confman/detail/features/config_map_async.hpp':
+     {'include/confman/config_map.hpp': header('#include "confman/detail/config_map/config_map_async.hpp"'),
+      'include/confman/detail/config_map/config_map_async.hpp':
       header('#include "confman/config_map.hpp"')}, None),
     ('nobody includes sim', {'include/confman/config_map.hpp': header('#include "confman/sim/world.hpp"')},
-     'features may not include sim/world.hpp'),
+     'config_map may not include sim/world.hpp'),
     ('sim includes runtime',
      {'include/confman/sim/a.hpp': header('#include "confman/detail/group/group.hpp"')}, None),
     ('sim includes the face', {'include/confman/sim/a.hpp': header('#include "confman/config_map.hpp"')},

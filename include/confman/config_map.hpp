@@ -30,8 +30,8 @@
 #include "confman/api/watch/watching.hpp"
 #include "confman/detail/async/owned_context.hpp"
 #include "confman/detail/async/update.hpp"
-#include "confman/detail/features/commit.hpp"
-#include "confman/detail/features/config_map_parts.hpp"
+#include "confman/detail/config_map/commit.hpp"
+#include "confman/detail/config_map/config_map_parts.hpp"
 #include "confman/detail/map/map_reader.hpp"
 #include "confman/detail/map/timeline_label.hpp"
 #include "confman/detail/node/any_node.hpp"
@@ -705,8 +705,8 @@ using config_map = basic_config_map<tcp_transport, file_storage>;
 
 }  // namespace confman
 
-#include "confman/detail/features/config_map_async.hpp"
-#include "confman/detail/features/config_map_node.hpp"
+#include "confman/detail/config_map/config_map_async.hpp"
+#include "confman/detail/config_map/config_map_node.hpp"
 
 #if defined(CONFMAN_COMPILED)
 // The library contains the compiled constructors.
@@ -714,9 +714,9 @@ namespace confman {
 extern template class basic_config_map<tcp_transport, file_storage>;
 }  // namespace confman
 #else
-#include "confman/detail/features/impl/config_map.ipp"
-#include "confman/detail/features/impl/config_map_blocking.ipp"
-#include "confman/detail/features/impl/config_map_clients.ipp"
-#include "confman/detail/features/impl/config_map_settings.ipp"
-#include "confman/detail/features/impl/setting_update.ipp"
+#include "confman/detail/config_map/impl/config_map.ipp"
+#include "confman/detail/config_map/impl/config_map_blocking.ipp"
+#include "confman/detail/config_map/impl/config_map_clients.ipp"
+#include "confman/detail/config_map/impl/config_map_settings.ipp"
+#include "confman/detail/config_map/impl/setting_update.ipp"
 #endif

@@ -90,5 +90,5 @@ class live_session {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/features/locks/impl/live_session.ipp"
+#include "confman/detail/config_map/impl/live_session.ipp"
 #endif

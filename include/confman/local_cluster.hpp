@@ -96,5 +96,5 @@ class local_cluster {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/features/impl/local_cluster.ipp"
+#include "confman/detail/config_map/impl/local_cluster.ipp"
 #endif

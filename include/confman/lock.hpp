@@ -126,6 +126,6 @@ inline void any_config_map::withdraw(std::string_view key) {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/features/locks/impl/lock_clients.ipp"
-#include "confman/detail/features/locks/impl/member_locks.ipp"
+#include "confman/detail/config_map/impl/lock_clients.ipp"
+#include "confman/detail/config_map/impl/member_locks.ipp"
 #endif

@@ -129,6 +129,6 @@ struct partitioned_recovery_report : recovery_report {
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/features/impl/restore.ipp"
-#include "confman/detail/features/impl/restore_hosts.ipp"
+#include "confman/detail/restore/impl/restore.ipp"
+#include "confman/detail/restore/impl/restore_hosts.ipp"
 #endif

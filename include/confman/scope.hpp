@@ -28,7 +28,7 @@
 #include "confman/api/watch/watch_handle.hpp"
 #include "confman/api/watch/watch_reader.hpp"
 #include "confman/config_map.hpp"
-#include "confman/detail/features/scope_keys.hpp"
+#include "confman/detail/config_map/scope_keys.hpp"
 #include "confman/error.hpp"
 #include "confman/transaction.hpp"
 

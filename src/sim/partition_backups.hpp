@@ -4,7 +4,7 @@
 #include <deque>
 #include <string>
 
-#include "confman/detail/partition/backup_restore.hpp"
+#include "confman/detail/partition/backup/backup_restore.hpp"
 #include "confman/sim/detail/partition_backup_judge.hpp"
 #include "partition_clients.hpp"
 

@@ -4,7 +4,7 @@
 #include <cinttypes>
 #include <cstdio>
 
-#include "confman/detail/partition/backup_founder.hpp"
+#include "confman/detail/partition/backup/backup_founder.hpp"
 
 namespace confman::sim::detail::partitions {
 

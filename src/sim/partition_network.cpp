@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "confman/detail/partition/host.hpp"
+#include "confman/detail/partition/host/host.hpp"
 #include "confman/sim/detail/trace.hpp"
 #include "confman/wire/message_codec.hpp"
 #include "partition_stage.hpp"

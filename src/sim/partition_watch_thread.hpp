@@ -5,9 +5,9 @@
 #include <functional>
 #include <map>
 
-#include "confman/detail/partition/watch_gate.hpp"
-#include "confman/detail/partition/watch_merger.hpp"
-#include "confman/detail/partition/watch_server.hpp"
+#include "confman/detail/partition/watch/watch_gate.hpp"
+#include "confman/detail/partition/watch/watch_merger.hpp"
+#include "confman/detail/partition/watch/watch_server.hpp"
 #include "partition_stage.hpp"
 
 namespace confman::sim::detail::partitions {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "confman/detail/partition/shard_stop.hpp"
+#include "confman/detail/partition/placement/shard_stop.hpp"
 #include "partition_backups.hpp"
 #include "partition_clients.hpp"
 #include "partition_config.hpp"

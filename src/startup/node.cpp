@@ -7,8 +7,8 @@
 #include <system_error>
 
 #include "confman/detail/base/throw_if_failed.hpp"
-#include "confman/detail/features/config_map_events.hpp"
-#include "confman/detail/features/control_access.hpp"
+#include "confman/detail/config_map/config_map_events.hpp"
+#include "confman/detail/config_map/control_access.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/reader/state_file.hpp"
 #include "confman/detail/startup/member_options.hpp"

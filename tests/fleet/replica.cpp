@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "confman/detail/config_map/config_map_make_node.hpp"
 #include "confman/detail/disk/replay_committed.hpp"
-#include "confman/detail/features/config_map_make_node.hpp"
 #include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/node/metadata_file.hpp"
 #include "confman/detail/node/raft_runtime.hpp"

@@ -1,6 +1,6 @@
 // The input describes the backup of a partitioned cluster: its keys, including the records of open
 // transactions, and changes to its frames. The target computes the checksums.
-#include "confman/detail/partition/backup_file.hpp"
+#include "confman/detail/partition/backup/backup_file.hpp"
 
 #include <array>
 #include <string>
@@ -10,8 +10,8 @@
 #include "confman/api/map/command.hpp"
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/map/state_encoder.hpp"
-#include "confman/detail/partition/backup_restore.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/backup/backup_restore.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 #include "fuzz/target.hpp"

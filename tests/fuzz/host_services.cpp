@@ -7,11 +7,11 @@
 #include <utility>
 #include <variant>
 
-#include "confman/detail/partition/backup_file.hpp"
-#include "confman/detail/partition/backup_service.hpp"
+#include "confman/detail/partition/backup/backup_file.hpp"
+#include "confman/detail/partition/backup/backup_service.hpp"
+#include "confman/detail/partition/health/health_monitor.hpp"
 #include "confman/detail/partition/health_codec.hpp"
-#include "confman/detail/partition/health_monitor.hpp"
-#include "confman/detail/partition/shard_survey.hpp"
+#include "confman/detail/partition/placement/shard_survey.hpp"
 #include "confman/detail/partition/shared_round.hpp"
 #include "fuzz/lone_host.hpp"
 #include "fuzz/target.hpp"

@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/partition/host.hpp"
-#include "confman/detail/partition/host_disk.hpp"
-#include "confman/detail/partition/router.hpp"
+#include "confman/detail/partition/host/host.hpp"
+#include "confman/detail/partition/log/host_disk.hpp"
+#include "confman/detail/partition/routing/router.hpp"
 #include "confman/storage/memory_file_system.hpp"
 
 namespace fuzz {

@@ -4,10 +4,10 @@
 #include <vector>
 
 #include "confman/detail/partition/coalesced_heartbeat.hpp"
-#include "confman/detail/partition/route_host.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
-#include "confman/detail/partition/watch_merger.hpp"
-#include "confman/detail/partition/watch_server.hpp"
+#include "confman/detail/partition/routing/route_host.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
+#include "confman/detail/partition/watch/watch_merger.hpp"
+#include "confman/detail/partition/watch/watch_server.hpp"
 #include "fuzz/lone_host.hpp"
 #include "fuzz/target.hpp"
 

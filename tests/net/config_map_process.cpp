@@ -14,8 +14,8 @@
 #include <thread>
 #include <utility>
 
-#include "confman/detail/features/control_access.hpp"
-#include "confman/detail/features/process_agent.hpp"
+#include "confman/detail/config_map/control_access.hpp"
+#include "confman/detail/process/process_agent.hpp"
 #include "confman/detail/settings/catalog.hpp"
 #include "confman/reader.hpp"
 #include "confman/setting.hpp"

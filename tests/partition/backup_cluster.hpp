@@ -1,8 +1,8 @@
 // Hosts with routers and backup services, and the means to restore their backups, without I/O.
 #pragma once
 
-#include "confman/detail/partition/backup_founder.hpp"
-#include "confman/detail/partition/backup_service.hpp"
+#include "confman/detail/partition/backup/backup_founder.hpp"
+#include "confman/detail/partition/backup/backup_service.hpp"
 #include "partition/host_callers.hpp"
 #include "partition/route_world.hpp"
 

@@ -1,10 +1,10 @@
 // A backup, or the survivors of a cluster, become a new cluster of any shape.
 #include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/map/state_encoder.hpp"
-#include "confman/detail/partition/backup_survivors.hpp"
-#include "confman/detail/partition/config_space.hpp"
-#include "confman/detail/partition/shard_recovery.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/backup/backup_survivors.hpp"
+#include "confman/detail/partition/host/config_space.hpp"
+#include "confman/detail/partition/placement/shard_recovery.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
 #include "partition/backup_cluster.hpp"
 
 #if defined(__GLIBC__) && __GLIBC_MINOR__ >= 33

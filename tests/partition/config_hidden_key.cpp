@@ -8,7 +8,7 @@
 #include "confman/detail/map/state_encoder.hpp"
 #include "confman/detail/map/state_loader.hpp"
 #include "confman/detail/map/system_state.hpp"
-#include "confman/detail/partition/config_space.hpp"
+#include "confman/detail/partition/host/config_space.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "confman/detail/partition/health_monitor.hpp"
+#include "confman/detail/partition/health/health_monitor.hpp"
 #include "partition/host_callers.hpp"
 
 namespace confman::testing {

@@ -4,8 +4,8 @@
 #include <algorithm>
 
 #include "confman/detail/core/random.hpp"
+#include "confman/detail/partition/health/health_events.hpp"
 #include "confman/detail/partition/health_codec.hpp"
-#include "confman/detail/partition/health_events.hpp"
 #include "confman/detail/partition/health_report.hpp"
 #include "confman/prometheus.hpp"
 

@@ -1,9 +1,9 @@
 // The verdict on stopping a host, from the views that running hosts really have.
 #include <doctest/doctest.h>
 
+#include "confman/detail/partition/health/health_text.hpp"
 #include "confman/detail/partition/health_codec.hpp"
-#include "confman/detail/partition/health_text.hpp"
-#include "confman/detail/partition/shard_stop.hpp"
+#include "confman/detail/partition/placement/shard_stop.hpp"
 #include "partition/health_cluster.hpp"
 
 using namespace confman;

@@ -17,10 +17,10 @@
 #include <vector>
 
 #include "confman/detail/core/random.hpp"
-#include "confman/detail/partition/host.hpp"
-#include "confman/detail/partition/host_disk.hpp"
-#include "confman/detail/partition/replica_table.hpp"
-#include "confman/detail/partition/shard_survey.hpp"
+#include "confman/detail/partition/host/host.hpp"
+#include "confman/detail/partition/log/host_disk.hpp"
+#include "confman/detail/partition/placement/shard_survey.hpp"
+#include "confman/detail/partition/routing/replica_table.hpp"
 #include "confman/detail/partition/shared_round.hpp"
 #include "confman/storage/memory_file_system.hpp"
 

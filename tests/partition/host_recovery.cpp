@@ -2,7 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "confman/detail/map/revision_skip.hpp"
-#include "confman/detail/partition/shard_recovery.hpp"
+#include "confman/detail/partition/placement/shard_recovery.hpp"
 #include "partition/host_callers.hpp"
 
 using namespace confman;

@@ -7,7 +7,7 @@
 #include <variant>
 #include <vector>
 
-#include "confman/detail/partition/round_gathering.hpp"
+#include "confman/detail/partition/host/round_gathering.hpp"
 #include "confman/detail/partition/shared_round.hpp"
 #include "partition/host_callers.hpp"
 

@@ -1,7 +1,7 @@
 // The verdict on stopping a host, and the progress of a change, follow from the shard map and the health.
 #include <doctest/doctest.h>
 
-#include "confman/detail/partition/shard_stop.hpp"
+#include "confman/detail/partition/placement/shard_stop.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -1,6 +1,6 @@
 // A host's data directory: maps come back from snapshots and the log; snapshots of many groups side by side.
 #include "confman/detail/core/configuration_log.hpp"
-#include "confman/detail/partition/host_disk.hpp"
+#include "confman/detail/partition/log/host_disk.hpp"
 #include "lib/effort.hpp"
 #include "log_model.hpp"
 

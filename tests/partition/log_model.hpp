@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/detail/partition/shared_log.hpp"
+#include "confman/detail/partition/log/shared_log.hpp"
 #include "storage/crash_file_system.hpp"
 
 namespace confman_test::shared {

@@ -1,5 +1,5 @@
 // Guarded writes: what a replica makes of locks.
-#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
 #include "partition/route_world.hpp"
 
 namespace route_test {

@@ -1,5 +1,5 @@
 // Tests the pages of the router's lists, and the hints of local reads.
-#include "confman/detail/partition/replica_table.hpp"
+#include "confman/detail/partition/routing/replica_table.hpp"
 #include "partition/route_world.hpp"
 
 namespace route_test {

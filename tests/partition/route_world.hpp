@@ -15,8 +15,8 @@
 
 #include "confman/detail/core/random.hpp"
 #include "confman/detail/group/group_writes.hpp"
-#include "confman/detail/partition/route_host.hpp"
-#include "confman/detail/partition/router.hpp"
+#include "confman/detail/partition/routing/route_host.hpp"
+#include "confman/detail/partition/routing/router.hpp"
 
 namespace route_test {
 

@@ -7,8 +7,8 @@
 #include <thread>
 
 #include "confman/detail/map/map_state.hpp"
-#include "confman/detail/partition/watch_merger.hpp"
-#include "confman/detail/partition/watch_server.hpp"
+#include "confman/detail/partition/watch/watch_merger.hpp"
+#include "confman/detail/partition/watch/watch_server.hpp"
 
 using namespace confman;
 using namespace confman::detail;

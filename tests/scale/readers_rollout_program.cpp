@@ -2,7 +2,7 @@
 // do.
 #include <stdexcept>
 
-#include "confman/detail/features/process_reporter.hpp"
+#include "confman/detail/process/process_reporter.hpp"
 #include "confman/detail/settings/map_source.hpp"
 #include "confman/setting.hpp"
 #include "scale/readers_rollout_hosts.hpp"

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/detail/features/config_map_events.hpp"
+#include "confman/detail/config_map/config_map_events.hpp"
 #include "confman/detail/monitor/event_dispatcher.hpp"
 #include "confman/detail/monitor/node_monitor.hpp"
 #include "confman/detail/monitor/request_meter.hpp"

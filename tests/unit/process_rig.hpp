@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/features/process_reporter.hpp"
+#include "confman/detail/process/process_reporter.hpp"
 #include "confman/detail/rollout/candidate_record.hpp"
 #include "confman/detail/settings/map_source.hpp"
 #include "confman/setting.hpp"

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "confman/api/map/limits.hpp"
-#include "confman/detail/features/scope_keys.hpp"
+#include "confman/detail/config_map/scope_keys.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -8,7 +8,7 @@
 
 #include "ask_leader.hpp"
 #include "confman/config_map.hpp"
-#include "confman/detail/features/control_access.hpp"
+#include "confman/detail/config_map/control_access.hpp"
 #include "http_request.hpp"
 #include "http_server.hpp"
 #include "json.hpp"

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/features/control_access.hpp"
+#include "confman/detail/config_map/control_access.hpp"
 #include "http_api.hpp"
 
 namespace confmand {

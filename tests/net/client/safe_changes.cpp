@@ -2,7 +2,7 @@
 #include "net/client/harness.hpp"
 
 #include "confman/detail/client/command_line.hpp"
-#include "confman/detail/features/control_access.hpp"
+#include "confman/detail/config_map/control_access.hpp"
 #include "confman/detail/map/system_state.hpp"
 #include "confman/detail/node/control_bridge.hpp"
 #include "confman/reader.hpp"

@@ -1,7 +1,7 @@
 // Readers, clients' leases and safe changes use the config space of hosts that have opened their ports.
 #include "hosts.hpp"
 
-#include "confman/detail/features/control_access.hpp"
+#include "confman/detail/config_map/control_access.hpp"
 #include "confman/lock.hpp"
 #include "confman/reader.hpp"
 #include "confman/setting.hpp"

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "confman/detail/map/state_loader.hpp"
-#include "confman/detail/partition/backup_file.hpp"
+#include "confman/detail/partition/backup/backup_file.hpp"
 #include "confman/detail/platform/regular_file.hpp"
 #include "confman/detail/storage/snapshot_reader.hpp"
 

@@ -10,7 +10,7 @@
 
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/map/layout_keys.hpp"
-#include "confman/detail/partition/health_text.hpp"
+#include "confman/detail/partition/health/health_text.hpp"
 #include "files/layouts.hpp"
 #include "keys/model.hpp"
 #include "keys/plan.hpp"

@@ -6,8 +6,8 @@
 
 #include "cluster/cluster.hpp"
 #include "commands.hpp"
-#include "confman/detail/partition/health_text.hpp"
-#include "confman/detail/partition/shard_stop.hpp"
+#include "confman/detail/partition/health/health_text.hpp"
+#include "confman/detail/partition/placement/shard_stop.hpp"
 #include "exit_code.hpp"
 #include "hosts/host_views.hpp"
 #include "system/terminal.hpp"

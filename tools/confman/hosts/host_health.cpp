@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "confman/detail/partition/health_text.hpp"
+#include "confman/detail/partition/health/health_text.hpp"
 #include "text/amounts.hpp"
 #include "text/text.hpp"
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "confman/detail/partition/health_text.hpp"
+#include "confman/detail/partition/health/health_text.hpp"
 #include "text/amounts.hpp"
 #include "text/text.hpp"
 #include "text/wording.hpp"

@@ -14,9 +14,9 @@
 #include "confman/api/group/consistency.hpp"
 #include "confman/api/node/client_session.hpp"
 #include "confman/detail/async/update.hpp"
-#include "confman/detail/features/config_map_parts.hpp"
-#include "confman/detail/features/config_map_settings.hpp"
-#include "confman/detail/features/setting_update.hpp"
+#include "confman/detail/config_map/config_map_parts.hpp"
+#include "confman/detail/config_map/config_map_settings.hpp"
+#include "confman/detail/config_map/setting_update.hpp"
 #include "confman/options.hpp"
 
 namespace confman {

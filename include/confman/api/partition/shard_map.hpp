@@ -193,5 +193,5 @@ CONFMAN_DECL bool replenish(shard_map& map, const host_facts& facts = {});
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/shard_map.ipp"
+#include "confman/detail/partition/placement/impl/shard_map.ipp"
 #endif

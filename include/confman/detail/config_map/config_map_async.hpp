@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "confman/config_map.hpp"
-#include "confman/detail/features/scope_keys.hpp"
+#include "confman/detail/config_map/scope_keys.hpp"
 
 namespace confman {
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "confman/detail/features/config_map_node.hpp"
+#include "confman/detail/config_map/config_map_node.hpp"
 #include "confman/detail/node/member/member_node.hpp"
 
 namespace confman::detail {

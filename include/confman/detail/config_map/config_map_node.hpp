@@ -100,5 +100,5 @@ basic_config_map<Transport, Storage>::basic_config_map(options o) : any_config_m
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/features/config_map_make_node.hpp"
+#include "confman/detail/config_map/config_map_make_node.hpp"
 #endif

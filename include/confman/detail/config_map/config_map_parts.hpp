@@ -15,7 +15,7 @@
 #include "confman/api/map/map_view.hpp"
 #include "confman/api/node/client_session.hpp"
 #include "confman/detail/async/update.hpp"
-#include "confman/detail/features/commit.hpp"
+#include "confman/detail/config_map/commit.hpp"
 #include "confman/detail/node/large_write.hpp"
 #include "confman/metrics.hpp"
 #include "confman/options.hpp"

@@ -108,5 +108,5 @@ class scope_keys {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/features/impl/scope_keys.ipp"
+#include "confman/detail/config_map/impl/scope_keys.ipp"
 #endif

@@ -18,7 +18,7 @@
 
 #include "confman/detail/async/application_post.hpp"
 #include "confman/detail/async/owned_context.hpp"
-#include "confman/detail/features/config_map_events.hpp"
+#include "confman/detail/config_map/config_map_events.hpp"
 #include "confman/detail/platform/detach_thread.hpp"
 #include "confman/detail/settings/callback_queue.hpp"
 #include "confman/detail/settings/setting_value.hpp"

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "confman/config.hpp"
-#include "confman/detail/features/config_map_parts.hpp"
+#include "confman/detail/config_map/config_map_parts.hpp"
 #include "confman/edit.hpp"
 #include "confman/error.hpp"
 #include "confman/transaction.hpp"

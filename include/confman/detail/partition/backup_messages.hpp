@@ -8,10 +8,10 @@
 #include <string>
 #include <utility>
 
-#include "confman/detail/partition/backup_file.hpp"
-#include "confman/detail/partition/backup_options.hpp"
-#include "confman/detail/partition/backup_stream.hpp"
-#include "confman/detail/partition/host.hpp"
+#include "confman/detail/partition/backup/backup_file.hpp"
+#include "confman/detail/partition/backup/backup_options.hpp"
+#include "confman/detail/partition/backup/backup_stream.hpp"
+#include "confman/detail/partition/host/host.hpp"
 #include "confman/detail/wire/archive.hpp"
 
 namespace confman::detail {

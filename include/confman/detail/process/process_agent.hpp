@@ -15,10 +15,10 @@
 #include <vector>
 
 #include "confman/config.hpp"
-#include "confman/detail/features/process_reporter.hpp"
 #include "confman/detail/fleet/process_row.hpp"
 #include "confman/detail/map/system_changes.hpp"
 #include "confman/detail/platform/fork_mark.hpp"
+#include "confman/detail/process/process_reporter.hpp"
 #include "confman/settings/process_options.hpp"
 
 namespace confman::detail {
@@ -134,5 +134,5 @@ class process_agent : public std::enable_shared_from_this<process_agent> {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/features/impl/process_agent.ipp"
+#include "confman/detail/process/impl/process_agent.ipp"
 #endif

@@ -127,5 +127,5 @@ class process_reporter {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/features/impl/process_reporter.ipp"
+#include "confman/detail/process/impl/process_reporter.ipp"
 #endif

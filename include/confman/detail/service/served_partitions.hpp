@@ -10,8 +10,8 @@
 #include "confman/api/partition/partitioned_batch.hpp"
 #include "confman/api/partition/partitioned_results.hpp"
 #include "confman/api/partition/recovery.hpp"
-#include "confman/detail/partition/backup_stream.hpp"
-#include "confman/detail/partition/route_operation.hpp"
+#include "confman/detail/partition/backup/backup_stream.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
 #include "confman/detail/protocol/protocol.hpp"
 
 namespace confman::detail::service {

@@ -21,8 +21,8 @@
 #include <vector>
 
 #include "confman/detail/platform/fork_mark.hpp"
-#include "confman/detail/settings/impl/candidate_moment.ipp"
-#include "confman/detail/settings/impl/setting_input.ipp"
+#include "confman/detail/settings/candidate_moment.hpp"
+#include "confman/detail/settings/setting_input.hpp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/detail/settings/settings_source.hpp"
 #include "confman/settings/settings.hpp"

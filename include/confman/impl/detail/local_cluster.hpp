@@ -1,4 +1,4 @@
 // This unit defines local_map and local_cluster.
 #pragma once
 
-#include "confman/detail/features/impl/local_cluster.ipp"
+#include "confman/detail/config_map/impl/local_cluster.ipp"

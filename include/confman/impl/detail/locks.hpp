@@ -3,8 +3,8 @@
 
 #include "confman/lock.hpp"
 
-#include "confman/detail/features/locks/impl/lock_clients.ipp"
-#include "confman/detail/features/locks/impl/member_locks.ipp"
+#include "confman/detail/config_map/impl/lock_clients.ipp"
+#include "confman/detail/config_map/impl/member_locks.ipp"
 #include "confman/detail/locks/impl/elected.ipp"
 #include "confman/detail/locks/impl/lock_manager.ipp"
 #include "confman/detail/locks/impl/lock_place.ipp"

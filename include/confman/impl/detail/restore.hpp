@@ -1,5 +1,5 @@
 // This unit defines restore and recovery.
 #pragma once
 
-#include "confman/detail/features/impl/restore.ipp"
-#include "confman/detail/features/impl/restore_hosts.ipp"
+#include "confman/detail/restore/impl/restore.ipp"
+#include "confman/detail/restore/impl/restore_hosts.ipp"

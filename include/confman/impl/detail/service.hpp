@@ -3,7 +3,7 @@
 
 #include "confman/detail/service/service.hpp"
 
-#include "confman/detail/features/impl/config_map_clients.ipp"
+#include "confman/detail/config_map/impl/config_map_clients.ipp"
 #include "confman/detail/protocol/impl/protocol.ipp"
 #include "confman/detail/service/impl/access.ipp"
 #include "confman/detail/service/impl/connection.ipp"

@@ -1,7 +1,6 @@
 // This unit defines settings and their values.
 #pragma once
 
-#include "confman/detail/settings/impl/candidate_moment.ipp"
 #include "confman/detail/settings/impl/catalog.ipp"
 #include "confman/detail/settings/impl/field_edits.ipp"
 #include "confman/detail/settings/impl/json_elements.ipp"
@@ -10,13 +9,11 @@
 #include "confman/detail/settings/impl/past_inputs.ipp"
 #include "confman/detail/settings/impl/pins.ipp"
 #include "confman/detail/settings/impl/process_options.ipp"
-#include "confman/detail/settings/impl/setting_input.ipp"
 #include "confman/detail/settings/impl/settings.ipp"
 #include "confman/detail/settings/impl/settings_callbacks.ipp"
 #include "confman/detail/settings/impl/settings_candidates.ipp"
 #include "confman/detail/settings/impl/settings_problems.ipp"
 #include "confman/detail/settings/impl/settings_queries.ipp"
-#include "confman/detail/settings/impl/settings_registry.ipp"
 #include "confman/detail/settings/impl/settings_reports.ipp"
 #include "confman/detail/settings/impl/settings_updates.ipp"
 #include "confman/detail/settings/impl/value_durations.ipp"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/detail/partition/route_operation.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
 #include "confman/sim/timeline.hpp"
 
 namespace confman::sim::detail {

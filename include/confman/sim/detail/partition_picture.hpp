@@ -10,7 +10,7 @@
 
 #include "confman/api/partition/cluster_health.hpp"
 #include "confman/api/partition/shard_map.hpp"
-#include "confman/detail/partition/host_write.hpp"
+#include "confman/detail/partition/log/host_write.hpp"
 #include "confman/sim/detail/partition_call.hpp"
 
 namespace confman::sim::detail::partitions {

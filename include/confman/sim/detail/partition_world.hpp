@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "confman/detail/partition/host_options.hpp"
+#include "confman/detail/partition/host/host_options.hpp"
 #include "confman/sim/detail/partition_call.hpp"
 
 namespace confman::sim::detail::partitions {

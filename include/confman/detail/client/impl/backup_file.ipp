@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "confman/detail/client/impl/paged_calls.ipp"
-#include "confman/detail/partition/backup_file.hpp"
+#include "confman/detail/partition/backup/backup_file.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/snapshot_reader.hpp"
 #include "confman/storage/file_system.hpp"

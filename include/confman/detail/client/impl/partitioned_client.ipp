@@ -8,7 +8,7 @@
 #include "confman/detail/client/impl/paged_calls.ipp"
 #include "confman/detail/client/watch_consumers.hpp"
 #include "confman/detail/partition/health_codec.hpp"
-#include "confman/detail/partition/route_operation.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
 #include "confman/partitioned_client.hpp"
 
 namespace confman {

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "confman/config_map.hpp"
-#include "confman/detail/features/config_map_events.hpp"
+#include "confman/detail/config_map/config_map_events.hpp"
 #include "confman/detail/map/session_table.hpp"
 #include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/watch.hpp"

@@ -12,8 +12,8 @@
 #include "confman/config_map.hpp"
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/async/longest_wait.hpp"
-#include "confman/detail/features/config_map_attached.hpp"
-#include "confman/detail/features/config_map_events.hpp"
+#include "confman/detail/config_map/config_map_attached.hpp"
+#include "confman/detail/config_map/config_map_events.hpp"
 #include "confman/detail/locks/lock_errors.hpp"
 #include "confman/detail/node/blocking_operation.hpp"
 

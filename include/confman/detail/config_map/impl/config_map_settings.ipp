@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/features/config_map_attached.hpp"
-#include "confman/detail/features/config_map_settings.hpp"
-#include "confman/detail/features/process_agent.hpp"
+#include "confman/detail/config_map/config_map_attached.hpp"
+#include "confman/detail/config_map/config_map_settings.hpp"
+#include "confman/detail/process/process_agent.hpp"
 
 namespace confman::detail {
 

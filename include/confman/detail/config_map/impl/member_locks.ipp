@@ -22,7 +22,7 @@
 #include "confman/detail/async/application_post.hpp"
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/async/owned_context.hpp"
-#include "confman/detail/features/config_map_events.hpp"
+#include "confman/detail/config_map/config_map_events.hpp"
 #include "confman/detail/locks/lock_core.hpp"
 #include "confman/detail/locks/lock_errors.hpp"
 #include "confman/detail/locks/lock_manager.hpp"

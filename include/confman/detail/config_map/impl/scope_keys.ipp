@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "confman/detail/features/scope_keys.hpp"
+#include "confman/detail/config_map/scope_keys.hpp"
 #include "confman/detail/map/transaction_items.hpp"
 
 namespace confman::detail {

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/features/setting_update.hpp"
+#include "confman/detail/config_map/setting_update.hpp"
 #include "confman/detail/settings/field_edits.hpp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/detail/settings/settings_source.hpp"

@@ -14,7 +14,7 @@
 
 #include "confman/config.hpp"
 #include "confman/detail/async/background_thread.hpp"
-#include "confman/detail/partition/backup_service.hpp"
+#include "confman/detail/partition/backup/backup_service.hpp"
 
 namespace confman::detail {
 

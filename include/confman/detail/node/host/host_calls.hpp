@@ -18,7 +18,7 @@
 #include "confman/api/partition/recovery.hpp"
 #include "confman/detail/node/host/host_requests.hpp"
 #include "confman/detail/node/initiate.hpp"
-#include "confman/detail/partition/route_operation.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
 
 namespace confman::detail {
 

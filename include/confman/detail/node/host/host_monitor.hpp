@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "confman/config.hpp"
-#include "confman/detail/partition/health_monitor.hpp"
-#include "confman/detail/partition/host_options.hpp"
+#include "confman/detail/partition/health/health_monitor.hpp"
+#include "confman/detail/partition/host/host_options.hpp"
 #include "confman/metrics.hpp"
 
 namespace confman::detail {

@@ -4,8 +4,8 @@
 #include "confman/api/partition/partitioned_results.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/node/node_options.hpp"
-#include "confman/detail/partition/host_options.hpp"
-#include "confman/detail/partition/router_options.hpp"
+#include "confman/detail/partition/host/host_options.hpp"
+#include "confman/detail/partition/routing/router_options.hpp"
 #include "confman/options.hpp"
 #include "confman/transport/tcp_options.hpp"
 

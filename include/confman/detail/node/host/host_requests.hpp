@@ -10,7 +10,7 @@
 
 #include "confman/api/partition/partitioned_results.hpp"
 #include "confman/config.hpp"
-#include "confman/detail/partition/route_operation.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
 
 namespace confman::detail {
 

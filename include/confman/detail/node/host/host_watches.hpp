@@ -15,9 +15,9 @@
 #include "confman/detail/async/application_post.hpp"
 #include "confman/detail/async/owned_context.hpp"
 #include "confman/detail/node/host/host_calls.hpp"
-#include "confman/detail/partition/watch_gate.hpp"
-#include "confman/detail/partition/watch_merger.hpp"
-#include "confman/detail/partition/watch_server.hpp"
+#include "confman/detail/partition/watch/watch_gate.hpp"
+#include "confman/detail/partition/watch/watch_merger.hpp"
+#include "confman/detail/partition/watch/watch_server.hpp"
 #include "confman/detail/watch/watch_delivery.hpp"
 
 namespace confman::detail {

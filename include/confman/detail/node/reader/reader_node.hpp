@@ -17,10 +17,10 @@
 #include "confman/config.hpp"
 #include "confman/detail/async/background_thread.hpp"
 #include "confman/detail/async/mailbox.hpp"
-#include "confman/detail/features/process_agent.hpp"
 #include "confman/detail/node/any_node.hpp"
 #include "confman/detail/node/reader/reader_runtime.hpp"
 #include "confman/detail/node/reader/relay_port.hpp"
+#include "confman/detail/process/process_agent.hpp"
 #include "confman/detail/transport/asio_loop.hpp"
 #include "confman/options.hpp"
 

@@ -70,5 +70,5 @@ class backup_captures {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/backup_captures.ipp"
+#include "confman/detail/partition/backup/impl/backup_captures.ipp"
 #endif

@@ -73,5 +73,5 @@ class backup_coordinator {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/backup_coordinator.ipp"
+#include "confman/detail/partition/backup/impl/backup_coordinator.ipp"
 #endif

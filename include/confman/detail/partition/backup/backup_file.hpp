@@ -117,5 +117,5 @@ struct backup_description {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/backup_file.ipp"
+#include "confman/detail/partition/backup/impl/backup_file.ipp"
 #endif

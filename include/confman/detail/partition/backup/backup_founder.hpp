@@ -7,9 +7,9 @@
 #include <utility>
 #include <variant>
 
-#include "confman/detail/partition/backup_restore.hpp"
-#include "confman/detail/partition/host_disk.hpp"
-#include "confman/detail/partition/restore_seed.hpp"
+#include "confman/detail/partition/backup/backup_restore.hpp"
+#include "confman/detail/partition/backup/restore_seed.hpp"
+#include "confman/detail/partition/log/host_disk.hpp"
 
 namespace confman::detail {
 

@@ -11,7 +11,7 @@
 #include "confman/api/core/snapshot_meta.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/map/map_state.hpp"
-#include "confman/detail/partition/backup_file.hpp"
+#include "confman/detail/partition/backup/backup_file.hpp"
 
 namespace confman::detail {
 
@@ -62,5 +62,5 @@ struct old_cluster {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/backup_restore.ipp"
+#include "confman/detail/partition/backup/impl/backup_restore.ipp"
 #endif

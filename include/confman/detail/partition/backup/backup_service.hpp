@@ -8,8 +8,8 @@
 #include "confman/api/core/shared_bytes.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/group/operation.hpp"
-#include "confman/detail/partition/backup_options.hpp"
-#include "confman/detail/partition/backup_stream.hpp"
+#include "confman/detail/partition/backup/backup_options.hpp"
+#include "confman/detail/partition/backup/backup_stream.hpp"
 
 namespace confman::detail {
 
@@ -58,5 +58,5 @@ class backup_service {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/backup_service.ipp"
+#include "confman/detail/partition/backup/impl/backup_service.ipp"
 #endif

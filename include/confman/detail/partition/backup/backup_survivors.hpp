@@ -7,9 +7,9 @@
 
 #include "confman/api/partition/recovery.hpp"
 #include "confman/config.hpp"
-#include "confman/detail/partition/backup_restore.hpp"
-#include "confman/detail/partition/host_disk_jobs.hpp"
-#include "confman/detail/partition/shard_survivors.hpp"
+#include "confman/detail/partition/backup/backup_restore.hpp"
+#include "confman/detail/partition/log/host_disk_jobs.hpp"
+#include "confman/detail/partition/placement/shard_survivors.hpp"
 
 namespace confman::detail {
 
@@ -51,5 +51,5 @@ class survivor_choice {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/backup_survivors.ipp"
+#include "confman/detail/partition/backup/impl/backup_survivors.ipp"
 #endif

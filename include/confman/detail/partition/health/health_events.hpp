@@ -87,5 +87,5 @@ CONFMAN_DECL void log_shard_map_changes(const shard_map& before, const shard_map
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/health_events.ipp"
+#include "confman/detail/partition/health/impl/health_events.ipp"
 #endif

@@ -54,5 +54,5 @@ class health_monitor {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/health_monitor.ipp"
+#include "confman/detail/partition/health/impl/health_monitor.ipp"
 #endif

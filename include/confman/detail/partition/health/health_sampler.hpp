@@ -62,5 +62,5 @@ class health_sampler {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/health_sampler.ipp"
+#include "confman/detail/partition/health/impl/health_sampler.ipp"
 #endif

@@ -29,5 +29,5 @@ inline constexpr std::chrono::minutes stop_reservation_time{1};
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/health_text.ipp"
+#include "confman/detail/partition/health/impl/health_text.ipp"
 #endif

@@ -91,5 +91,5 @@ class health_view {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/health_view.ipp"
+#include "confman/detail/partition/health/impl/health_view.ipp"
 #endif

@@ -36,5 +36,5 @@ inline constexpr std::string_view reserved_config_key = "/shards";
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/config_space.ipp"
+#include "confman/detail/partition/host/impl/config_space.ipp"
 #endif

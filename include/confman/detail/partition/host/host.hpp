@@ -9,8 +9,8 @@
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/group/group.hpp"
-#include "confman/detail/partition/host_options.hpp"
-#include "confman/detail/partition/host_owner.hpp"
+#include "confman/detail/partition/host/host_options.hpp"
+#include "confman/detail/partition/host/host_owner.hpp"
 
 namespace confman::detail {
 
@@ -161,5 +161,5 @@ class host {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/host.ipp"
+#include "confman/detail/partition/host/impl/host.ipp"
 #endif

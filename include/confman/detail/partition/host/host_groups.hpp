@@ -15,9 +15,9 @@
 #include "confman/detail/group/group.hpp"
 #include "confman/detail/group/round_trip_meter.hpp"
 #include "confman/detail/partition/coalesced_heartbeat.hpp"
-#include "confman/detail/partition/host_options.hpp"
-#include "confman/detail/partition/host_owner.hpp"
-#include "confman/detail/partition/round_gathering.hpp"
+#include "confman/detail/partition/host/host_options.hpp"
+#include "confman/detail/partition/host/host_owner.hpp"
+#include "confman/detail/partition/host/round_gathering.hpp"
 #include "confman/detail/partition/shared_round.hpp"
 
 namespace confman::detail {
@@ -343,8 +343,8 @@ class host_groups {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/host_groups.ipp"
-#include "confman/detail/partition/impl/host_quiescing.ipp"
-#include "confman/detail/partition/impl/host_replica.ipp"
-#include "confman/detail/partition/impl/host_rounds.ipp"
+#include "confman/detail/partition/host/impl/host_groups.ipp"
+#include "confman/detail/partition/host/impl/host_quiescing.ipp"
+#include "confman/detail/partition/host/impl/host_replica.ipp"
+#include "confman/detail/partition/host/impl/host_rounds.ipp"
 #endif

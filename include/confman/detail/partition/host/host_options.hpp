@@ -9,7 +9,7 @@
 #include "confman/api/partition/recovery.hpp"
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/group/group.hpp"
-#include "confman/detail/partition/config_space.hpp"
+#include "confman/detail/partition/host/config_space.hpp"
 
 namespace confman::detail {
 

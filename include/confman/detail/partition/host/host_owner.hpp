@@ -9,8 +9,8 @@
 
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/group/group_owner.hpp"
-#include "confman/detail/partition/config_space.hpp"
-#include "confman/detail/partition/host_disk_jobs.hpp"
+#include "confman/detail/partition/host/config_space.hpp"
+#include "confman/detail/partition/log/host_disk_jobs.hpp"
 
 namespace confman::detail {
 

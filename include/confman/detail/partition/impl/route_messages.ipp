@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "confman/detail/partition/route_messages.hpp"
-#include "confman/detail/partition/route_operation.hpp"
 #include "confman/detail/partition/routed_entry.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
 #include "confman/detail/wire/archive.hpp"
 
 namespace confman::detail {

@@ -18,10 +18,10 @@
 #include "confman/config.hpp"
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/disk/snapshot_worker.hpp"
-#include "confman/detail/partition/host_disk_jobs.hpp"
-#include "confman/detail/partition/host_write.hpp"
-#include "confman/detail/partition/shared_log.hpp"
-#include "confman/detail/partition/shared_log_index.hpp"
+#include "confman/detail/partition/log/host_disk_jobs.hpp"
+#include "confman/detail/partition/log/host_write.hpp"
+#include "confman/detail/partition/log/shared_log.hpp"
+#include "confman/detail/partition/log/shared_log_index.hpp"
 
 namespace confman::detail {
 
@@ -297,5 +297,5 @@ class host_disk {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/host_disk_replay.ipp"
+#include "confman/detail/partition/log/impl/host_disk_replay.ipp"
 #endif

@@ -10,7 +10,7 @@
 #include "confman/detail/core/ready.hpp"
 #include "confman/detail/group/group_snapshots.hpp"
 #include "confman/detail/map/map_state.hpp"
-#include "confman/detail/partition/host_write.hpp"
+#include "confman/detail/partition/log/host_write.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {

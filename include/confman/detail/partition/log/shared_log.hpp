@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/partition/host_write.hpp"
-#include "confman/detail/partition/shared_log_index.hpp"
+#include "confman/detail/partition/log/host_write.hpp"
+#include "confman/detail/partition/log/shared_log_index.hpp"
 #include "confman/detail/storage/log_upkeep.hpp"
 #include "confman/storage/log.hpp"
 

@@ -75,5 +75,5 @@ CONFMAN_DECL entry_view take_entry(std::string_view& entries) noexcept;
 }  // namespace confman::detail::shared_log_format
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/shared_log_format.ipp"
+#include "confman/detail/partition/log/impl/shared_log_format.ipp"
 #endif

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "confman/config.hpp"
-#include "confman/detail/partition/host_write.hpp"
-#include "confman/detail/partition/shared_log_format.hpp"
+#include "confman/detail/partition/log/host_write.hpp"
+#include "confman/detail/partition/log/shared_log_format.hpp"
 
 namespace confman::detail {
 
@@ -141,5 +141,5 @@ class shared_log_index {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/shared_log_index.ipp"
+#include "confman/detail/partition/log/impl/shared_log_index.ipp"
 #endif

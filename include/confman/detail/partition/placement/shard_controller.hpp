@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "confman/config.hpp"
-#include "confman/detail/partition/host_groups.hpp"
-#include "confman/detail/partition/shard_restart.hpp"
-#include "confman/detail/partition/shard_survey.hpp"
+#include "confman/detail/partition/host/host_groups.hpp"
+#include "confman/detail/partition/placement/shard_restart.hpp"
+#include "confman/detail/partition/placement/shard_survey.hpp"
 
 namespace confman::detail {
 
@@ -195,7 +195,7 @@ class shard_controller {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/shard_controller.ipp"
-#include "confman/detail/partition/impl/shard_reconciler.ipp"
-#include "confman/detail/partition/impl/shard_requests.ipp"
+#include "confman/detail/partition/placement/impl/shard_controller.ipp"
+#include "confman/detail/partition/placement/impl/shard_reconciler.ipp"
+#include "confman/detail/partition/placement/impl/shard_requests.ipp"
 #endif

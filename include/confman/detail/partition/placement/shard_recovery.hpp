@@ -6,7 +6,7 @@
 #include "confman/api/partition/recovery.hpp"
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/config.hpp"
-#include "confman/detail/partition/shard_survey.hpp"
+#include "confman/detail/partition/placement/shard_survey.hpp"
 
 namespace confman::detail {
 
@@ -31,5 +31,5 @@ inline constexpr unsigned restart_revision_shift = 29;
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/shard_recovery.ipp"
+#include "confman/detail/partition/placement/impl/shard_recovery.ipp"
 #endif

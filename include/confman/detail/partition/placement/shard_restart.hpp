@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "confman/config.hpp"
-#include "confman/detail/partition/host_groups.hpp"
+#include "confman/detail/partition/host/host_groups.hpp"
 
 namespace confman::detail {
 
@@ -42,5 +42,5 @@ class replica_restarter {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/shard_restart.ipp"
+#include "confman/detail/partition/placement/impl/shard_restart.ipp"
 #endif

@@ -8,7 +8,7 @@
 
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/config.hpp"
-#include "confman/detail/partition/shard_survey.hpp"
+#include "confman/detail/partition/placement/shard_survey.hpp"
 
 namespace confman::detail {
 
@@ -57,5 +57,5 @@ namespace confman::detail {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/shard_safety.ipp"
+#include "confman/detail/partition/placement/impl/shard_safety.ipp"
 #endif

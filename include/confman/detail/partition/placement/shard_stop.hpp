@@ -21,5 +21,5 @@ namespace confman::detail {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/shard_stop.ipp"
+#include "confman/detail/partition/placement/impl/shard_stop.ipp"
 #endif

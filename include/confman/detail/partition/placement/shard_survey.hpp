@@ -12,7 +12,7 @@
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/group/operation.hpp"
-#include "confman/detail/partition/shard_survivors.hpp"
+#include "confman/detail/partition/placement/shard_survivors.hpp"
 
 namespace confman::detail {
 
@@ -99,5 +99,5 @@ class host_survey {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/shard_survey.ipp"
+#include "confman/detail/partition/placement/impl/shard_survey.ipp"
 #endif

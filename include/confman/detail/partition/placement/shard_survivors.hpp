@@ -50,5 +50,5 @@ inline constexpr std::size_t most_reported_keys = 16;
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/shard_survivors.ipp"
+#include "confman/detail/partition/placement/impl/shard_survivors.ipp"
 #endif

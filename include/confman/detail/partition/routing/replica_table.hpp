@@ -15,8 +15,8 @@
 #include "confman/config.hpp"
 #include "confman/detail/map/epoch.hpp"
 #include "confman/detail/map/map_reader.hpp"
-#include "confman/detail/partition/read_floors.hpp"
-#include "confman/detail/partition/read_hints.hpp"
+#include "confman/detail/partition/routing/read_floors.hpp"
+#include "confman/detail/partition/routing/read_hints.hpp"
 
 namespace confman::detail {
 
@@ -91,5 +91,5 @@ class replica_table {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/replica_table.ipp"
+#include "confman/detail/partition/routing/impl/replica_table.ipp"
 #endif

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "confman/config.hpp"
-#include "confman/detail/partition/transaction_coordinator.hpp"
+#include "confman/detail/partition/routing/transaction_coordinator.hpp"
 
 namespace confman::detail {
 
@@ -13,5 +13,5 @@ CONFMAN_DECL void gather(const route_calls& calls, const route_request& request,
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/route_gathering.ipp"
+#include "confman/detail/partition/routing/impl/route_gathering.ipp"
 #endif

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "confman/api/partition/shard_map.hpp"
-#include "confman/detail/partition/host_owner.hpp"
+#include "confman/detail/partition/host/host_owner.hpp"
 
 namespace confman::detail {
 

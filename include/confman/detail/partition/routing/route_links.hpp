@@ -10,10 +10,10 @@
 #include "confman/config.hpp"
 #include "confman/detail/core/random.hpp"
 #include "confman/detail/group/forwarding.hpp"
-#include "confman/detail/partition/read_floors.hpp"
-#include "confman/detail/partition/route_host.hpp"
 #include "confman/detail/partition/route_messages.hpp"
-#include "confman/detail/partition/router_options.hpp"
+#include "confman/detail/partition/routing/read_floors.hpp"
+#include "confman/detail/partition/routing/route_host.hpp"
+#include "confman/detail/partition/routing/router_options.hpp"
 
 namespace confman::detail {
 
@@ -127,5 +127,5 @@ class route_links {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/route_links.ipp"
+#include "confman/detail/partition/routing/impl/route_links.ipp"
 #endif

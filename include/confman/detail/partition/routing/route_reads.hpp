@@ -4,8 +4,8 @@
 #include <functional>
 
 #include "confman/config.hpp"
-#include "confman/detail/partition/route_links.hpp"
-#include "confman/detail/partition/route_table.hpp"
+#include "confman/detail/partition/routing/route_links.hpp"
+#include "confman/detail/partition/routing/route_table.hpp"
 
 namespace confman::detail {
 
@@ -42,5 +42,5 @@ class route_reads {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/route_reads.ipp"
+#include "confman/detail/partition/routing/impl/route_reads.ipp"
 #endif

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "confman/config.hpp"
-#include "confman/detail/partition/route_links.hpp"
+#include "confman/detail/partition/routing/route_links.hpp"
 
 namespace confman::detail {
 
@@ -80,5 +80,5 @@ class route_service {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/route_service.ipp"
+#include "confman/detail/partition/routing/impl/route_service.ipp"
 #endif

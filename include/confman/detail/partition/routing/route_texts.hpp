@@ -2,7 +2,7 @@
 #pragma once
 
 #include "confman/config.hpp"
-#include "confman/detail/partition/route_operation.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
 
 namespace confman::detail {
 
@@ -18,5 +18,5 @@ CONFMAN_DECL void explain_answer(const route_request& request, route_answer& ans
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/route_texts.ipp"
+#include "confman/detail/partition/routing/impl/route_texts.ipp"
 #endif

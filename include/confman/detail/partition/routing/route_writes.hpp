@@ -11,8 +11,8 @@
 #include "confman/config.hpp"
 #include "confman/detail/base/send_window.hpp"
 #include "confman/detail/map/upload_progress.hpp"
-#include "confman/detail/partition/route_operation.hpp"
-#include "confman/detail/partition/route_reads.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
+#include "confman/detail/partition/routing/route_reads.hpp"
 
 namespace confman::detail {
 
@@ -140,5 +140,5 @@ class route_writes {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/route_writes.ipp"
+#include "confman/detail/partition/routing/impl/route_writes.ipp"
 #endif

@@ -6,8 +6,8 @@
 #include <memory>
 
 #include "confman/config.hpp"
-#include "confman/detail/partition/route_operation.hpp"
-#include "confman/detail/partition/router_options.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
+#include "confman/detail/partition/routing/router_options.hpp"
 
 namespace confman::detail {
 
@@ -75,6 +75,6 @@ class router {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/router.ipp"
-#include "confman/detail/partition/impl/router_over_host.ipp"
+#include "confman/detail/partition/routing/impl/router.ipp"
+#include "confman/detail/partition/routing/impl/router_over_host.ipp"
 #endif

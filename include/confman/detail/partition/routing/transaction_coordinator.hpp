@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "confman/config.hpp"
-#include "confman/detail/partition/route_operation.hpp"
-#include "confman/detail/partition/route_writes.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
+#include "confman/detail/partition/routing/route_writes.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
 
 namespace confman::detail {
 
@@ -90,5 +90,5 @@ class transaction_coordinator : public std::enable_shared_from_this<transaction_
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/transaction_coordinator.ipp"
+#include "confman/detail/partition/routing/impl/transaction_coordinator.ipp"
 #endif

@@ -86,5 +86,5 @@ struct transaction_part {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/transaction_records.ipp"
+#include "confman/detail/partition/routing/impl/transaction_records.ipp"
 #endif

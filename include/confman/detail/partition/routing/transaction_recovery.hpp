@@ -7,8 +7,8 @@
 #include <string>
 
 #include "confman/config.hpp"
-#include "confman/detail/partition/route_service.hpp"
-#include "confman/detail/partition/transaction_coordinator.hpp"
+#include "confman/detail/partition/routing/route_service.hpp"
+#include "confman/detail/partition/routing/transaction_coordinator.hpp"
 
 namespace confman::detail {
 
@@ -66,5 +66,5 @@ class transaction_recovery {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/transaction_recovery.ipp"
+#include "confman/detail/partition/routing/impl/transaction_recovery.ipp"
 #endif

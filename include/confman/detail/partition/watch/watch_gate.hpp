@@ -14,7 +14,7 @@
 
 #include "confman/api/partition/key_hash.hpp"
 #include "confman/config.hpp"
-#include "confman/detail/partition/route_operation.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
 
 namespace confman::detail {
 
@@ -105,5 +105,5 @@ class held_writes {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/watch_gate.ipp"
+#include "confman/detail/partition/watch/impl/watch_gate.ipp"
 #endif

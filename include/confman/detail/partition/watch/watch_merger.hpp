@@ -14,7 +14,7 @@
 
 #include "confman/api/partition/partitioned_batch.hpp"
 #include "confman/config.hpp"
-#include "confman/detail/partition/replica_table.hpp"
+#include "confman/detail/partition/routing/replica_table.hpp"
 #include "confman/detail/partition/watch_messages.hpp"
 
 namespace confman::detail {
@@ -174,5 +174,5 @@ class watch_merger {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/watch_merger.ipp"
+#include "confman/detail/partition/watch/impl/watch_merger.ipp"
 #endif

@@ -11,7 +11,7 @@
 
 #include "confman/config.hpp"
 #include "confman/detail/map/watch.hpp"
-#include "confman/detail/partition/replica_table.hpp"
+#include "confman/detail/partition/routing/replica_table.hpp"
 #include "confman/detail/partition/watch_messages.hpp"
 
 namespace confman::detail {
@@ -85,5 +85,5 @@ class watch_server {
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)
-#include "confman/detail/partition/impl/watch_server.ipp"
+#include "confman/detail/partition/watch/impl/watch_server.ipp"
 #endif

@@ -6,10 +6,10 @@
 #include <random>
 #include <utility>
 
-#include "confman/detail/features/process_agent.hpp"
 #include "confman/detail/platform/detach_thread.hpp"
 #include "confman/detail/platform/host_name.hpp"
 #include "confman/detail/platform/this_thread.hpp"
+#include "confman/detail/process/process_agent.hpp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/detail/transport/quiet_thread.hpp"
 

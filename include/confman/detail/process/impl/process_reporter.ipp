@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "confman/detail/base/error_text.hpp"
-#include "confman/detail/features/process_reporter.hpp"
 #include "confman/detail/map/system_state.hpp"
+#include "confman/detail/process/process_reporter.hpp"
 #include "confman/detail/settings/catalog.hpp"
 
 namespace confman::detail {

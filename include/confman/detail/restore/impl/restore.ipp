@@ -13,11 +13,11 @@
 #include <utility>
 
 #include "confman/config_map.hpp"
+#include "confman/detail/config_map/config_map_make_node.hpp"
 #include "confman/detail/disk/snapshot_worker.hpp"
-#include "confman/detail/features/config_map_make_node.hpp"
 #include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/node/expected_cluster.hpp"
-#include "confman/detail/partition/backup_file.hpp"
+#include "confman/detail/partition/backup/backup_file.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/replace_file.hpp"
 #include "confman/detail/storage/snapshot_backup.hpp"

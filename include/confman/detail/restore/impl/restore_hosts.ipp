@@ -11,12 +11,12 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/features/impl/restore.ipp"
-#include "confman/detail/partition/backup_founder.hpp"
-#include "confman/detail/partition/backup_survivors.hpp"
-#include "confman/detail/partition/config_space.hpp"
-#include "confman/detail/partition/shard_limits.hpp"
-#include "confman/detail/partition/shard_texts.hpp"
+#include "confman/detail/partition/backup/backup_founder.hpp"
+#include "confman/detail/partition/backup/backup_survivors.hpp"
+#include "confman/detail/partition/host/config_space.hpp"
+#include "confman/detail/partition/placement/shard_limits.hpp"
+#include "confman/detail/partition/placement/shard_texts.hpp"
+#include "confman/detail/restore/impl/restore.ipp"
 #include "confman/detail/transport/cluster_kind.hpp"
 
 namespace confman {

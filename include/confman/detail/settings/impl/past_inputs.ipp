@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/settings/impl/setting_input.ipp"
+#include "confman/detail/settings/setting_input.hpp"
 #include "confman/detail/settings/settings_source.hpp"
 
 namespace confman::detail {

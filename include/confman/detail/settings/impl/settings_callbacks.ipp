@@ -9,7 +9,7 @@
 #include <thread>
 #include <utility>
 
-#include "confman/detail/settings/impl/settings_registry.ipp"
+#include "confman/detail/settings/settings_registry.hpp"
 
 namespace confman::detail {
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "confman/api/map/limits.hpp"
-#include "confman/detail/settings/impl/settings_registry.ipp"
+#include "confman/detail/settings/settings_registry.hpp"
 
 namespace confman::detail {
 

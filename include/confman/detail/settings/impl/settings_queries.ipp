@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "confman/api/map/limits.hpp"
-#include "confman/detail/settings/impl/settings_registry.ipp"
 #include "confman/detail/settings/json_update.hpp"
 #include "confman/detail/settings/setting_value.hpp"
+#include "confman/detail/settings/settings_registry.hpp"
 #include "confman/detail/settings/value_names.hpp"
 #include "confman/settings/settings.hpp"
 

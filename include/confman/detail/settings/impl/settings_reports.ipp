@@ -15,7 +15,7 @@
 
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/settings/catalog.hpp"
-#include "confman/detail/settings/impl/settings_registry.ipp"
+#include "confman/detail/settings/settings_registry.hpp"
 #include "confman/settings/process_options.hpp"
 #include "confman/settings/settings.hpp"
 

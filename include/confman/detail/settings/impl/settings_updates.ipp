@@ -15,7 +15,7 @@
 
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/settings/impl/past_inputs.ipp"
-#include "confman/detail/settings/impl/settings_registry.ipp"
+#include "confman/detail/settings/settings_registry.hpp"
 
 namespace confman::detail {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "confman/detail/node/host/host_node.hpp"
-#include "confman/detail/partition/config_space.hpp"
+#include "confman/detail/partition/host/config_space.hpp"
 
 namespace confman::detail {
 

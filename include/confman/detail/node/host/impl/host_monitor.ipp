@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "confman/detail/node/host/host_monitor.hpp"
-#include "confman/detail/partition/health_events.hpp"
-#include "confman/detail/partition/health_view.hpp"
+#include "confman/detail/partition/health/health_events.hpp"
+#include "confman/detail/partition/health/health_view.hpp"
 
 namespace confman::detail {
 

@@ -7,7 +7,7 @@
 #include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/node/host/host_node.hpp"
 #include "confman/detail/node/setup_warnings.hpp"
-#include "confman/detail/partition/shard_stop.hpp"
+#include "confman/detail/partition/placement/shard_stop.hpp"
 
 namespace confman::detail {
 

@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "confman/config_map.hpp"
-#include "confman/detail/features/config_map_make_node.hpp"
+#include "confman/detail/config_map/config_map_make_node.hpp"
 #include "confman/detail/node/host/host_node_options.hpp"
-#include "confman/detail/partition/shard_limits.hpp"
+#include "confman/detail/partition/placement/shard_limits.hpp"
 #include "confman/detail/transport/cluster_kind.hpp"
 #include "confman/partitioned_map.hpp"
 

@@ -4,8 +4,8 @@
 
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/node/host/host_requests.hpp"
-#include "confman/detail/partition/route_texts.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/routing/route_texts.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
 
 namespace confman::detail {
 

@@ -4,14 +4,14 @@
 #include <utility>
 
 #include "confman/detail/async/longest_wait.hpp"
-#include "confman/detail/features/config_map_events.hpp"
-#include "confman/detail/features/config_map_settings.hpp"
+#include "confman/detail/config_map/config_map_events.hpp"
+#include "confman/detail/config_map/config_map_settings.hpp"
 #include "confman/detail/node/blocking_operation.hpp"
 #include "confman/detail/node/host/host_watches.hpp"
-#include "confman/detail/partition/replica_table.hpp"
-#include "confman/detail/partition/route_texts.hpp"
-#include "confman/detail/partition/shard_stop.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/placement/shard_stop.hpp"
+#include "confman/detail/partition/routing/replica_table.hpp"
+#include "confman/detail/partition/routing/route_texts.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/partitioned_map.hpp"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
-#include "confman/detail/partition/backup_captures.hpp"
+#include "confman/detail/partition/backup/backup_captures.hpp"
 
 namespace confman::detail {
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "confman/detail/map/content_hash.hpp"
-#include "confman/detail/partition/backup_coordinator.hpp"
-#include "confman/detail/partition/shard_texts.hpp"
+#include "confman/detail/partition/backup/backup_coordinator.hpp"
+#include "confman/detail/partition/placement/shard_texts.hpp"
 
 namespace confman::detail {
 

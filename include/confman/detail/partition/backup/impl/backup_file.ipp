@@ -7,9 +7,9 @@
 
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/map/state_loader.hpp"
-#include "confman/detail/partition/backup_file.hpp"
-#include "confman/detail/partition/config_space.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/backup/backup_file.hpp"
+#include "confman/detail/partition/host/config_space.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
 #include "confman/detail/platform/regular_file.hpp"
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/crc32c.hpp"

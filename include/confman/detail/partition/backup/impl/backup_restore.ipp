@@ -10,11 +10,11 @@
 #include "confman/detail/map/kept_record.hpp"
 #include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/map/state_loader.hpp"
-#include "confman/detail/partition/backup_restore.hpp"
-#include "confman/detail/partition/config_space.hpp"
-#include "confman/detail/partition/restore_seed.hpp"
-#include "confman/detail/partition/route_operation.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/backup/backup_restore.hpp"
+#include "confman/detail/partition/backup/restore_seed.hpp"
+#include "confman/detail/partition/host/config_space.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
 
 namespace confman::detail {
 

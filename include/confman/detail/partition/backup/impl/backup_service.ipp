@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "confman/detail/map/content_hash.hpp"
-#include "confman/detail/partition/backup_captures.hpp"
-#include "confman/detail/partition/backup_coordinator.hpp"
-#include "confman/detail/partition/backup_service.hpp"
+#include "confman/detail/partition/backup/backup_captures.hpp"
+#include "confman/detail/partition/backup/backup_coordinator.hpp"
+#include "confman/detail/partition/backup/backup_service.hpp"
 
 namespace confman::detail {
 

@@ -6,9 +6,9 @@
 
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/core/configuration_log.hpp"
-#include "confman/detail/partition/backup_survivors.hpp"
-#include "confman/detail/partition/config_space.hpp"
-#include "confman/detail/partition/restore_seed.hpp"
+#include "confman/detail/partition/backup/backup_survivors.hpp"
+#include "confman/detail/partition/backup/restore_seed.hpp"
+#include "confman/detail/partition/host/config_space.hpp"
 
 namespace confman::detail {
 

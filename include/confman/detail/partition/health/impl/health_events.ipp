@@ -5,9 +5,9 @@
 #include <string>
 
 #include "confman/detail/monitor/lag_times.hpp"
-#include "confman/detail/partition/health_events.hpp"
-#include "confman/detail/partition/health_text.hpp"
-#include "confman/detail/partition/shard_texts.hpp"
+#include "confman/detail/partition/health/health_events.hpp"
+#include "confman/detail/partition/health/health_text.hpp"
+#include "confman/detail/partition/placement/shard_texts.hpp"
 
 namespace confman::detail {
 

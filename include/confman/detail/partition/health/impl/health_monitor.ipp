@@ -7,12 +7,12 @@
 #include <optional>
 #include <utility>
 
-#include "confman/detail/partition/health_events.hpp"
-#include "confman/detail/partition/health_monitor.hpp"
-#include "confman/detail/partition/health_sampler.hpp"
-#include "confman/detail/partition/health_view.hpp"
-#include "confman/detail/partition/host.hpp"
-#include "confman/detail/partition/host_groups.hpp"
+#include "confman/detail/partition/health/health_events.hpp"
+#include "confman/detail/partition/health/health_monitor.hpp"
+#include "confman/detail/partition/health/health_sampler.hpp"
+#include "confman/detail/partition/health/health_view.hpp"
+#include "confman/detail/partition/host/host.hpp"
+#include "confman/detail/partition/host/host_groups.hpp"
 
 namespace confman::detail {
 

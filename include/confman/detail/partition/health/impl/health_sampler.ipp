@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "confman/detail/partition/health_sampler.hpp"
-#include "confman/detail/partition/host.hpp"
+#include "confman/detail/partition/health/health_sampler.hpp"
+#include "confman/detail/partition/host/host.hpp"
 
 namespace confman::detail {
 

@@ -5,8 +5,8 @@
 
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/monitor/lag_times.hpp"
-#include "confman/detail/partition/health_text.hpp"
-#include "confman/detail/partition/shard_texts.hpp"
+#include "confman/detail/partition/health/health_text.hpp"
+#include "confman/detail/partition/placement/shard_texts.hpp"
 
 namespace confman::detail {
 

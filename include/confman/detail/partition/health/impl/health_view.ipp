@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "confman/detail/core/quorum.hpp"
-#include "confman/detail/partition/health_text.hpp"
-#include "confman/detail/partition/health_view.hpp"
-#include "confman/detail/partition/host.hpp"
-#include "confman/detail/partition/host_groups.hpp"
+#include "confman/detail/partition/health/health_text.hpp"
+#include "confman/detail/partition/health/health_view.hpp"
+#include "confman/detail/partition/host/host.hpp"
+#include "confman/detail/partition/host/host_groups.hpp"
 
 namespace confman::detail {
 

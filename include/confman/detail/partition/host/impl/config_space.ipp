@@ -4,7 +4,7 @@
 
 #include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/transaction_items.hpp"
-#include "confman/detail/partition/config_space.hpp"
+#include "confman/detail/partition/host/config_space.hpp"
 
 namespace confman::detail {
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "confman/detail/partition/host.hpp"
-#include "confman/detail/partition/shard_controller.hpp"
+#include "confman/detail/partition/host/host.hpp"
+#include "confman/detail/partition/placement/shard_controller.hpp"
 
 namespace confman::detail {
 

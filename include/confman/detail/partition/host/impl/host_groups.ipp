@@ -5,7 +5,7 @@
 #include <variant>
 
 #include "confman/detail/map/content_hash.hpp"
-#include "confman/detail/partition/host_groups.hpp"
+#include "confman/detail/partition/host/host_groups.hpp"
 #include "confman/detail/partition/watch_messages.hpp"
 
 namespace confman::detail {

@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "confman/detail/partition/host_groups.hpp"
+#include "confman/detail/partition/host/host_groups.hpp"
 
 namespace confman::detail {
 

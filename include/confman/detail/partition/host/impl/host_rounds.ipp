@@ -7,7 +7,7 @@
 #include <utility>
 #include <variant>
 
-#include "confman/detail/partition/host_groups.hpp"
+#include "confman/detail/partition/host/host_groups.hpp"
 
 namespace confman::detail {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "confman/detail/core/raft_core.hpp"
-#include "confman/detail/partition/host_disk.hpp"
+#include "confman/detail/partition/log/host_disk.hpp"
 
 namespace confman::detail {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "confman/detail/partition/shared_log_format.hpp"
+#include "confman/detail/partition/log/shared_log_format.hpp"
 #include "confman/detail/storage/log_format.hpp"
 
 namespace confman::detail::shared_log_format {

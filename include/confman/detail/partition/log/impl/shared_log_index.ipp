@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "confman/detail/base/rejoin_advice.hpp"
-#include "confman/detail/partition/shared_log_index.hpp"
+#include "confman/detail/partition/log/shared_log_index.hpp"
 
 namespace confman::detail {
 

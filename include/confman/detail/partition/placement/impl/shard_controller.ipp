@@ -5,11 +5,11 @@
 #include <utility>
 #include <variant>
 
-#include "confman/detail/partition/config_space.hpp"
-#include "confman/detail/partition/restore_seed.hpp"
-#include "confman/detail/partition/shard_controller.hpp"
-#include "confman/detail/partition/shard_planner.hpp"
-#include "confman/detail/partition/shard_safety.hpp"
+#include "confman/detail/partition/backup/restore_seed.hpp"
+#include "confman/detail/partition/host/config_space.hpp"
+#include "confman/detail/partition/placement/shard_controller.hpp"
+#include "confman/detail/partition/placement/shard_planner.hpp"
+#include "confman/detail/partition/placement/shard_safety.hpp"
 
 namespace confman::detail {
 

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "confman/api/partition/shard_map.hpp"
-#include "confman/detail/partition/shard_planner.hpp"
-#include "confman/detail/partition/shard_texts.hpp"
+#include "confman/detail/partition/placement/shard_planner.hpp"
+#include "confman/detail/partition/placement/shard_texts.hpp"
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/sip_hash.hpp"
 

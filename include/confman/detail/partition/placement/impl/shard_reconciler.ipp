@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "confman/detail/partition/shard_controller.hpp"
-#include "confman/detail/partition/shard_planner.hpp"
+#include "confman/detail/partition/placement/shard_controller.hpp"
+#include "confman/detail/partition/placement/shard_planner.hpp"
 
 namespace confman::detail {
 

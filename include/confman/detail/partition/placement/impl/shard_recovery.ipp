@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "confman/detail/map/revision_skip.hpp"
-#include "confman/detail/partition/shard_planner.hpp"
-#include "confman/detail/partition/shard_recovery.hpp"
-#include "confman/detail/partition/shard_safety.hpp"
-#include "confman/detail/partition/shard_texts.hpp"
+#include "confman/detail/partition/placement/shard_planner.hpp"
+#include "confman/detail/partition/placement/shard_recovery.hpp"
+#include "confman/detail/partition/placement/shard_safety.hpp"
+#include "confman/detail/partition/placement/shard_texts.hpp"
 
 namespace confman::detail {
 

@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "confman/detail/core/quorum.hpp"
-#include "confman/detail/partition/shard_controller.hpp"
-#include "confman/detail/partition/shard_recovery.hpp"
-#include "confman/detail/partition/shard_safety.hpp"
-#include "confman/detail/partition/shard_texts.hpp"
+#include "confman/detail/partition/placement/shard_controller.hpp"
+#include "confman/detail/partition/placement/shard_recovery.hpp"
+#include "confman/detail/partition/placement/shard_safety.hpp"
+#include "confman/detail/partition/placement/shard_texts.hpp"
 
 namespace confman::detail {
 

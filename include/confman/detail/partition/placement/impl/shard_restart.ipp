@@ -8,9 +8,9 @@
 #include "confman/detail/map/content_hash.hpp"
 #include "confman/detail/map/state_encoder.hpp"
 #include "confman/detail/map/state_loader.hpp"
-#include "confman/detail/partition/shard_recovery.hpp"
-#include "confman/detail/partition/shard_restart.hpp"
-#include "confman/detail/partition/shard_texts.hpp"
+#include "confman/detail/partition/placement/shard_recovery.hpp"
+#include "confman/detail/partition/placement/shard_restart.hpp"
+#include "confman/detail/partition/placement/shard_texts.hpp"
 
 namespace confman::detail {
 

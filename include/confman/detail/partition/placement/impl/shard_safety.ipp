@@ -4,9 +4,9 @@
 #include <set>
 
 #include "confman/detail/core/quorum.hpp"
-#include "confman/detail/partition/shard_planner.hpp"
-#include "confman/detail/partition/shard_safety.hpp"
-#include "confman/detail/partition/shard_texts.hpp"
+#include "confman/detail/partition/placement/shard_planner.hpp"
+#include "confman/detail/partition/placement/shard_safety.hpp"
+#include "confman/detail/partition/placement/shard_texts.hpp"
 
 namespace confman::detail {
 

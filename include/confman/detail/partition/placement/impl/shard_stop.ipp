@@ -5,10 +5,10 @@
 #include <utility>
 #include <vector>
 
+#include "confman/detail/partition/health/health_text.hpp"
 #include "confman/detail/partition/health_report.hpp"
-#include "confman/detail/partition/health_text.hpp"
-#include "confman/detail/partition/shard_stop.hpp"
-#include "confman/detail/partition/shard_texts.hpp"
+#include "confman/detail/partition/placement/shard_stop.hpp"
+#include "confman/detail/partition/placement/shard_texts.hpp"
 
 namespace confman::detail {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "confman/detail/partition/host_groups.hpp"
-#include "confman/detail/partition/shard_survey.hpp"
+#include "confman/detail/partition/host/host_groups.hpp"
+#include "confman/detail/partition/placement/shard_survey.hpp"
 #include "confman/detail/wire/archive.hpp"
 
 namespace confman::detail {

@@ -9,8 +9,8 @@
 #include "confman/api/map/map_view.hpp"
 #include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/map/transaction_items.hpp"
-#include "confman/detail/partition/shard_survivors.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/placement/shard_survivors.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
 
 namespace confman::detail {
 

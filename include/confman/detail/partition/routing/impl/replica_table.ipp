@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "confman/detail/map/intents.hpp"
-#include "confman/detail/partition/replica_table.hpp"
+#include "confman/detail/partition/routing/replica_table.hpp"
 
 namespace confman::detail {
 

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/partition/route_gathering.hpp"
+#include "confman/detail/partition/routing/route_gathering.hpp"
 
 namespace confman::detail {
 

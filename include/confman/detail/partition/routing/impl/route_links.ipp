@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "confman/detail/partition/route_links.hpp"
+#include "confman/detail/partition/routing/route_links.hpp"
 
 namespace confman::detail {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "confman/detail/partition/route_reads.hpp"
+#include "confman/detail/partition/routing/route_reads.hpp"
 
 namespace confman::detail {
 

@@ -6,9 +6,9 @@
 #include "confman/detail/map/intents.hpp"
 #include "confman/detail/map/watch.hpp"
 #include "confman/detail/map/without_value.hpp"
-#include "confman/detail/partition/route_operation.hpp"
-#include "confman/detail/partition/route_service.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/routing/route_operation.hpp"
+#include "confman/detail/partition/routing/route_service.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
 #include "confman/detail/platform/prefetch.hpp"
 
 namespace confman::detail {

@@ -3,8 +3,8 @@
 #include <string>
 
 #include "confman/detail/map/session_table.hpp"
-#include "confman/detail/partition/route_texts.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/routing/route_texts.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
 
 namespace confman::detail {
 

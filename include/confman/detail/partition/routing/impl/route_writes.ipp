@@ -5,7 +5,7 @@
 
 #include "confman/detail/map/intents.hpp"
 #include "confman/detail/map/transaction_items.hpp"
-#include "confman/detail/partition/route_writes.hpp"
+#include "confman/detail/partition/routing/route_writes.hpp"
 
 namespace confman::detail {
 

@@ -5,10 +5,10 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/partition/route_gathering.hpp"
-#include "confman/detail/partition/route_texts.hpp"
-#include "confman/detail/partition/router.hpp"
-#include "confman/detail/partition/transaction_recovery.hpp"
+#include "confman/detail/partition/routing/route_gathering.hpp"
+#include "confman/detail/partition/routing/route_texts.hpp"
+#include "confman/detail/partition/routing/router.hpp"
+#include "confman/detail/partition/routing/transaction_recovery.hpp"
 
 namespace confman::detail {
 

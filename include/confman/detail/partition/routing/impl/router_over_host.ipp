@@ -4,9 +4,9 @@
 #include <memory>
 #include <utility>
 
-#include "confman/detail/partition/host.hpp"
-#include "confman/detail/partition/route_host.hpp"
-#include "confman/detail/partition/router.hpp"
+#include "confman/detail/partition/host/host.hpp"
+#include "confman/detail/partition/routing/route_host.hpp"
+#include "confman/detail/partition/routing/router.hpp"
 
 namespace confman::detail {
 

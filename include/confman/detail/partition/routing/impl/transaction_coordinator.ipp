@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "confman/detail/map/transaction_plan.hpp"
-#include "confman/detail/partition/route_texts.hpp"
-#include "confman/detail/partition/transaction_coordinator.hpp"
+#include "confman/detail/partition/routing/route_texts.hpp"
+#include "confman/detail/partition/routing/transaction_coordinator.hpp"
 
 namespace confman::detail {
 

@@ -6,7 +6,7 @@
 
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/map/transaction_plan.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
 #include "confman/detail/wire/archive.hpp"
 
 namespace confman::detail {

@@ -3,7 +3,7 @@
 #include <limits>
 #include <utility>
 
-#include "confman/detail/partition/transaction_recovery.hpp"
+#include "confman/detail/partition/routing/transaction_recovery.hpp"
 
 namespace confman::detail {
 

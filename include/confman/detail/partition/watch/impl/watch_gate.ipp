@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "confman/detail/partition/host.hpp"
-#include "confman/detail/partition/replica_table.hpp"
-#include "confman/detail/partition/router.hpp"
-#include "confman/detail/partition/transaction_records.hpp"
-#include "confman/detail/partition/watch_gate.hpp"
+#include "confman/detail/partition/host/host.hpp"
+#include "confman/detail/partition/routing/replica_table.hpp"
+#include "confman/detail/partition/routing/router.hpp"
+#include "confman/detail/partition/routing/transaction_records.hpp"
+#include "confman/detail/partition/watch/watch_gate.hpp"
 
 namespace confman::detail {
 

@@ -7,7 +7,7 @@
 
 #include "confman/detail/map/intents.hpp"
 #include "confman/detail/map/map_state.hpp"
-#include "confman/detail/partition/watch_merger.hpp"
+#include "confman/detail/partition/watch/watch_merger.hpp"
 
 namespace confman::detail {
 

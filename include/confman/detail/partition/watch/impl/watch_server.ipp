@@ -4,7 +4,7 @@
 
 #include "confman/detail/map/intents.hpp"
 #include "confman/detail/map/map_state.hpp"
-#include "confman/detail/partition/watch_server.hpp"
+#include "confman/detail/partition/watch/watch_server.hpp"
 
 namespace confman::detail {
 
