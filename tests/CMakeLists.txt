@@ -106,12 +106,19 @@ confman_suite(confman_storage storage)
 confman_batches(confman_storage "storage/snapshot_*.cpp" "storage/log_[a-c]*.cpp storage/log_re[ac]*.cpp"
                 "storage/conformance_*.cpp" "storage/[np]*.cpp storage/spare_*.cpp")
 if(CONFMAN_SIM)
+  file(GLOB partition_worlds CONFIGURE_DEPENDS sim/partitions/*.cpp)
+  add_library(confman_partition_worlds STATIC ${partition_worlds})
+  set_target_properties(confman_partition_worlds PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 9)
+  target_include_directories(confman_partition_worlds PRIVATE .)
+  target_link_libraries(confman_partition_worlds PUBLIC confman::sim)
+  confman_own_target(confman_partition_worlds)
+
   confman_suite(confman_sim sim PARTS 2)
   confman_batches(confman_sim "sim/oracle_*_test.cpp sim/damage_test.cpp" "sim/report.cpp sim/workers.cpp"
                   "sim/disk_test.cpp sim/network_test.cpp sim/memory_test.cpp"
                   "sim/disk_wait_test.cpp sim/fence_test.cpp sim/crash_reporter_test.cpp"
                   "sim/operator_test.cpp sim/[pr]*_test.cpp sim/s[ht]*_test.cpp sim/[tu]*_test.cpp")
-  target_link_libraries(confman_sim PRIVATE confman::sim)
+  target_link_libraries(confman_sim PRIVATE confman_partition_worlds confman::sim)
   target_compile_definitions(confman_sim PRIVATE SIM_SCRIPTS="${CMAKE_CURRENT_SOURCE_DIR}/sim/scripts")
   # A core of its own that counts the marks in sim/marks.toml: the linker has it before it comes to the
   # library's (ADR 10). Written anew whenever a file of the core changes.
@@ -187,7 +194,7 @@ foreach(part reader partition)
 endforeach()
 if(CONFMAN_SIM AND CONFMAN_CHECK)
   confman_suite_by_words(confman_scale_sim scale)
-  target_link_libraries(confman_scale_sim PRIVATE confman::sim confman::check)
+  target_link_libraries(confman_scale_sim PRIVATE confman_partition_worlds confman::sim confman::check)
 endif()
 if(CONFMAN_SIM)
   confman_suite(confman_fleet_sim fleet)

@@ -20,7 +20,6 @@ function(use_instrumented_copy)
 endfunction()
 
 file(GLOB simulator CONFIGURE_DEPENDS "${copy}/src/sim/*.cpp")
-list(FILTER simulator EXCLUDE REGEX "/partition_[a-z_]*\\.cpp$")  # the mutants are rules of one group
 add_library(confman_simulator OBJECT ${simulator})
 set_target_properties(confman_simulator PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 9)
 add_executable(confman_sim "${copy}/src/core.cpp" "${copy}/src/group.cpp" "${copy}/src/map.cpp"
@@ -70,7 +69,7 @@ endforeach()
 use_instrumented_copy(confman_rollout_sim rollout_logic rollout_tests)
 
 # The simulation of partitions. It needs no part of the library that uses Asio.
-file(GLOB partition_worlds CONFIGURE_DEPENDS "${copy}/src/sim/partition_*.cpp")
+file(GLOB partition_worlds CONFIGURE_DEPENDS "${root}/tests/sim/partitions/*.cpp")
 list(APPEND partition_worlds "${root}/tests/scale/partitions_worlds.cpp")
 set(partition_logic core group map partition_formats partition_operations partitions check/linearizability
                     check/writes sim/disk sim/trace)

@@ -5,10 +5,10 @@
 #include <map>
 #include <string>
 
-#include "confman/sim/detail/partition_backup_judge.hpp"
-#include "confman/sim/detail/partition_judge.hpp"
-#include "confman/sim/detail/partition_picture.hpp"
-#include "confman/sim/detail/partition_watch_judge.hpp"
+#include "sim/partitions/backup_judge.hpp"
+#include "sim/partitions/judge.hpp"
+#include "sim/partitions/picture.hpp"
+#include "sim/partitions/watch_judge.hpp"
 
 namespace judged_partitions {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 
 #include "confman/check/linearizability.hpp"
-#include "confman/sim/detail/partition_world.hpp"
 #include "lib/effort.hpp"
+#include "sim/partitions/world.hpp"
 
 namespace {
 

@@ -13,13 +13,13 @@
 #include <doctest/doctest.h>
 
 #include "confman/sim/detail/crash_reporter.hpp"
-#include "confman/sim/detail/partition_world.hpp"
 #include "confman/sim/detail/shrink.hpp"
 #include "confman/sim/script.hpp"
 #include "confman/sim/world.hpp"
 #include "lib/effort.hpp"
 #include "marks.hpp"
 #include "report.hpp"
+#include "sim/partitions/world.hpp"
 #include "workers.hpp"
 #if defined(CONFMAN_SIM_HISTORIES)
 #include "history_file.hpp"

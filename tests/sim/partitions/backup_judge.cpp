@@ -1,4 +1,4 @@
-#include "confman/sim/detail/partition_backup_judge.hpp"
+#include "sim/partitions/backup_judge.hpp"
 
 #include <fmt/format.h>
 

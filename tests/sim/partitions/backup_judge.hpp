@@ -5,7 +5,7 @@
 #include <string>
 
 #include "confman/api/partition/partitioned_backup_result.hpp"
-#include "confman/sim/detail/partition_judge.hpp"
+#include "sim/partitions/judge.hpp"
 
 namespace confman::sim::detail::partitions {
 

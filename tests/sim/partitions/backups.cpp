@@ -1,4 +1,4 @@
-#include "partition_backups.hpp"
+#include "sim/partitions/backups.hpp"
 
 #include "confman/detail/map/intents.hpp"
 

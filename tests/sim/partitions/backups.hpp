@@ -5,8 +5,8 @@
 #include <string>
 
 #include "confman/detail/partition/backup/backup_restore.hpp"
-#include "confman/sim/detail/partition_backup_judge.hpp"
-#include "partition_clients.hpp"
+#include "sim/partitions/backup_judge.hpp"
+#include "sim/partitions/clients.hpp"
 
 namespace confman::sim::detail::partitions {
 

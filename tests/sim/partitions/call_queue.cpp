@@ -1,9 +1,9 @@
-#include "partition_call_queue.hpp"
+#include "sim/partitions/call_queue.hpp"
 
 #include <memory>
 #include <utility>
 
-#include "partition_machine.hpp"
+#include "sim/partitions/machine.hpp"
 
 namespace confman::sim::detail::partitions {
 

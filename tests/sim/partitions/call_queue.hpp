@@ -7,7 +7,7 @@
 
 #include "confman/detail/node/batching_queue.hpp"
 #include "confman/detail/node/round_pacing.hpp"
-#include "partition_stage.hpp"
+#include "sim/partitions/stage.hpp"
 
 namespace confman::sim::detail::partitions {
 

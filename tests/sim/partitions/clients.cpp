@@ -1,8 +1,8 @@
-#include "partition_clients.hpp"
+#include "sim/partitions/clients.hpp"
 
 #include <algorithm>
 
-#include "partition_config.hpp"
+#include "sim/partitions/config.hpp"
 
 namespace confman::sim::detail::partitions {
 

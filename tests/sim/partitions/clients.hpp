@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "partition_machine.hpp"
+#include "sim/partitions/machine.hpp"
 
 namespace confman::sim::detail::partitions {
 

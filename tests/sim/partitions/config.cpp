@@ -1,4 +1,4 @@
-#include "partition_config.hpp"
+#include "sim/partitions/config.hpp"
 
 #include "confman/detail/map/transaction_plan.hpp"
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "partition_clients.hpp"
+#include "sim/partitions/clients.hpp"
 
 namespace confman::sim::detail::partitions {
 

@@ -1,4 +1,4 @@
-#include "confman/sim/detail/partition_judge.hpp"
+#include "sim/partitions/judge.hpp"
 
 #include <fmt/format.h>
 

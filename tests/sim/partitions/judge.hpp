@@ -14,7 +14,7 @@
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/partition/log/host_write.hpp"
-#include "confman/sim/detail/partition_call.hpp"
+#include "sim/partitions/call.hpp"
 
 namespace confman::sim::detail::partitions {
 

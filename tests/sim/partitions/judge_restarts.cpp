@@ -5,7 +5,7 @@
 
 #include "confman/detail/map/state_encoder.hpp"
 #include "confman/detail/map/state_loader.hpp"
-#include "confman/sim/detail/partition_judge.hpp"
+#include "sim/partitions/judge.hpp"
 
 namespace confman::sim::detail::partitions {
 

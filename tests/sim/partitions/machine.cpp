@@ -1,4 +1,4 @@
-#include "partition_machine.hpp"
+#include "sim/partitions/machine.hpp"
 
 #include <algorithm>
 #include <cinttypes>

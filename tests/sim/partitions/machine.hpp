@@ -16,11 +16,11 @@
 #include "confman/detail/partition/log/host_disk.hpp"
 #include "confman/detail/partition/routing/replica_table.hpp"
 #include "confman/detail/partition/routing/router.hpp"
-#include "confman/sim/detail/partition_picture.hpp"
 #include "confman/sim/disk.hpp"
-#include "partition_call_queue.hpp"
-#include "partition_stage.hpp"
-#include "partition_watch_thread.hpp"
+#include "sim/partitions/call_queue.hpp"
+#include "sim/partitions/picture.hpp"
+#include "sim/partitions/stage.hpp"
+#include "sim/partitions/watch_thread.hpp"
 
 namespace confman::sim::detail::partitions {
 

@@ -3,7 +3,7 @@
 #include "confman/detail/partition/host/host.hpp"
 #include "confman/sim/detail/trace.hpp"
 #include "confman/wire/message_codec.hpp"
-#include "partition_stage.hpp"
+#include "sim/partitions/stage.hpp"
 
 namespace confman::sim::detail::partitions {
 

@@ -1,4 +1,4 @@
-#include "partition_operator.hpp"
+#include "sim/partitions/operator.hpp"
 
 #include <algorithm>
 

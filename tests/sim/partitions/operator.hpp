@@ -6,7 +6,7 @@
 #include <set>
 #include <vector>
 
-#include "partition_machine.hpp"
+#include "sim/partitions/machine.hpp"
 
 namespace confman::sim::detail::partitions {
 

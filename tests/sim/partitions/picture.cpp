@@ -1,4 +1,4 @@
-#include "confman/sim/detail/partition_picture.hpp"
+#include "sim/partitions/picture.hpp"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
 #include <fmt/format.h>
 
 #include "confman/sim/detail/dice.hpp"
-#include "confman/sim/detail/partition_world.hpp"
+#include "sim/partitions/world.hpp"
 
 namespace confman::sim::detail::partitions {
 

@@ -1,7 +1,7 @@
 // These parts of the operator lose the majority of some partitions, and recover them.
 #include <algorithm>
 
-#include "partition_operator.hpp"
+#include "sim/partitions/operator.hpp"
 
 namespace confman::sim::detail::partitions {
 

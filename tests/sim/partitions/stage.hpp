@@ -13,8 +13,8 @@
 
 #include "confman/api/core/message.hpp"
 #include "confman/sim/detail/dice.hpp"
-#include "confman/sim/detail/partition_judge.hpp"
-#include "confman/sim/detail/partition_world.hpp"
+#include "sim/partitions/judge.hpp"
+#include "sim/partitions/world.hpp"
 
 namespace confman::sim::detail::partitions {
 

@@ -1,4 +1,4 @@
-#include "confman/sim/detail/partition_watch_judge.hpp"
+#include "sim/partitions/watch_judge.hpp"
 
 #include <fmt/format.h>
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "confman/api/partition/partitioned_batch.hpp"
-#include "confman/sim/detail/partition_judge.hpp"
+#include "sim/partitions/judge.hpp"
 
 namespace confman::sim::detail::partitions {
 

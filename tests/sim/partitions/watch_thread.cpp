@@ -1,6 +1,6 @@
-#include "partition_watch_thread.hpp"
+#include "sim/partitions/watch_thread.hpp"
 
-#include "partition_machine.hpp"
+#include "sim/partitions/machine.hpp"
 
 namespace confman::sim::detail::partitions {
 

@@ -8,7 +8,7 @@
 #include "confman/detail/partition/watch/watch_gate.hpp"
 #include "confman/detail/partition/watch/watch_merger.hpp"
 #include "confman/detail/partition/watch/watch_server.hpp"
-#include "partition_stage.hpp"
+#include "sim/partitions/stage.hpp"
 
 namespace confman::sim::detail::partitions {
 

@@ -1,4 +1,4 @@
-#include "partition_watchers.hpp"
+#include "sim/partitions/watchers.hpp"
 
 #include <algorithm>
 

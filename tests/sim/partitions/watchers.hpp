@@ -4,8 +4,8 @@
 #include <deque>
 #include <optional>
 
-#include "confman/sim/detail/partition_watch_judge.hpp"
-#include "partition_clients.hpp"
+#include "sim/partitions/clients.hpp"
+#include "sim/partitions/watch_judge.hpp"
 
 namespace confman::sim::detail::partitions {
 

@@ -1,13 +1,13 @@
-#include "confman/sim/detail/partition_world.hpp"
+#include "sim/partitions/world.hpp"
 
 #include <algorithm>
 
 #include "confman/detail/partition/placement/shard_stop.hpp"
-#include "partition_backups.hpp"
-#include "partition_clients.hpp"
-#include "partition_config.hpp"
-#include "partition_operator.hpp"
-#include "partition_watchers.hpp"
+#include "sim/partitions/backups.hpp"
+#include "sim/partitions/clients.hpp"
+#include "sim/partitions/config.hpp"
+#include "sim/partitions/operator.hpp"
+#include "sim/partitions/watchers.hpp"
 
 namespace confman::sim::detail::partitions {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "confman/detail/partition/host/host_options.hpp"
-#include "confman/sim/detail/partition_call.hpp"
+#include "sim/partitions/call.hpp"
 
 namespace confman::sim::detail::partitions {
 
