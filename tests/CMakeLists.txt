@@ -33,7 +33,7 @@ function(confman_suite name folder)
   set(main_source "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/main.cpp")
   set(link_main confman_test_main)
   if(folder STREQUAL "unit")
-    list(REMOVE_ITEM sources "${main_source}")
+    file(GLOB sources CONFIGURE_DEPENDS unit/*/*.cpp)
   elseif(main_source IN_LIST sources)
     set(link_main confman_doctest)
   endif()
@@ -83,18 +83,19 @@ endfunction()
 
 confman_suite(confman_unit unit PARTS 2)
 confman_batches(confman_unit
-  "unit/core_[a-i]*.cpp" "unit/core_l*.cpp unit/core_[m-q]*.cpp" "unit/core_[r-z]*.cpp"
-  "unit/runtime_[a-f]*.cpp unit/runtime_group*.cpp" "unit/runtime_[h-z]*.cpp"
-  "unit/map_[bcfh]*.cpp unit/map_reclaimer*.cpp unit/map_tra*.cpp"
-  "unit/map_l*.cpp unit/map_s[en]*.cpp unit/map_tri*.cpp" "unit/map_rev*.cpp unit/map_th*.cpp unit/map_u*.cpp"
-  "unit/setting_fo*.cpp unit/setting_st*.cpp unit/setting_values.cpp unit/setting_w*.cpp"
-  "unit/setting_fi*.cpp unit/setting_sp*.cpp unit/setting_value_*.cpp"
-  "unit/clock_*.cpp unit/error_*.cpp unit/wire_[a-ln]*.cpp"
-  "unit/metrics_*.cpp unit/service_*.cpp" "unit/client_*.cpp" "unit/catalog_*.cpp"
-  "unit/control_*.cpp unit/rollout_*.cpp" "unit/process_*.cpp")
+  "unit/core/[a-i]*.cpp" "unit/core/l*.cpp unit/core/[m-q]*.cpp" "unit/core/[r-z]*.cpp"
+  "unit/group/[a-g]*.cpp" "unit/group/[h-z]*.cpp"
+  "unit/node/*.cpp unit/watch/*.cpp unit/async/*.cpp unit/disk/[de]*.cpp"
+  "unit/map/[bcfh]*.cpp unit/map/reclaimer*.cpp unit/map/tra*.cpp"
+  "unit/map/l*.cpp unit/map/s[en]*.cpp unit/map/tri*.cpp" "unit/map/rev*.cpp unit/map/th*.cpp unit/map/u*.cpp"
+  "unit/settings/fo*.cpp unit/settings/st*.cpp unit/settings/values.cpp unit/settings/w*.cpp"
+  "unit/settings/fi*.cpp unit/settings/sp*.cpp unit/settings/value_*.cpp"
+  "unit/clock/*.cpp unit/base/error_*.cpp unit/wire/[a-ln]*.cpp"
+  "unit/monitor/*.cpp unit/service/*.cpp" "unit/client/*.cpp" "unit/catalog/*.cpp"
+  "unit/control/*.cpp unit/rollout/*.cpp" "unit/process/*.cpp")
 # Without optimisation their loops take longer than optimising them does.
-set(confman_looping_tests unit/core_churn.cpp unit/core_joint_change.cpp unit/core_quorum_exhaustive.cpp
-                          unit/core_random.cpp unit/core_snapshot_random.cpp storage/log_damage_test.cpp)
+set(confman_looping_tests unit/core/churn.cpp unit/core/joint_change.cpp unit/core/quorum_exhaustive.cpp
+                          unit/core/random.cpp unit/core/snapshot_random.cpp storage/log_damage_test.cpp)
 set_source_files_properties(${confman_looping_tests} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(CMAKE_BUILD_TYPE STREQUAL "Release" OR (CONFMAN_OPTIMISE_LOOPS AND NOT CONFMAN_SANITIZE))
   set_source_files_properties(${confman_looping_tests}
@@ -208,7 +209,7 @@ endif()
 
 # The thread sanitizer runs these files, which start threads, and the suites in net/.
 add_executable(confman_threads EXCLUDE_FROM_ALL)
-file(GLOB candidates unit/*.cpp storage/*.cpp partition/*.cpp reader/*.cpp)
+file(GLOB candidates unit/*/*.cpp storage/*.cpp partition/*.cpp reader/*.cpp)
 foreach(source IN LISTS candidates)
   file(STRINGS "${source}" uses LIMIT_COUNT 1
        REGEX "<thread>|std::(j?thread|async)|thread_pool|clock_threads\\.hpp")

@@ -4,7 +4,7 @@
 #include <doctest/doctest.h>
 
 #include "confman/files/read_file.hpp"
-#include "unit/map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 using namespace confman::files;
 

@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "unit/map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 using namespace confman::files;
 

@@ -1,2 +1,2 @@
 // The rule for custom transports must also hold for a later format.
-#include "unit/runtime_custom_formats.cpp"  // NOLINT(bugprone-suspicious-include)
+#include "unit/group/custom_formats.cpp"  // NOLINT(bugprone-suspicious-include)

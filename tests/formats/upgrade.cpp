@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "unit/runtime_mixed_cluster.hpp"
+#include "unit/group/mixed_cluster.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -15,7 +15,7 @@
 #include "confman/detail/transport/asio_loop.hpp"
 #include "confman/lock.hpp"
 #include "net_harness.hpp"
-#include "unit/lock_cluster.hpp"
+#include "unit/locks/cluster.hpp"
 
 namespace confman::testing {
 namespace {

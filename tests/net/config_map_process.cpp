@@ -20,7 +20,7 @@
 #include "confman/reader.hpp"
 #include "confman/setting.hpp"
 #include "net_harness.hpp"
-#include "unit/process_rig.hpp"
+#include "unit/process/rig.hpp"
 
 using namespace confman;
 using namespace confman::detail;

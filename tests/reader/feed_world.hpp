@@ -17,7 +17,7 @@
 #include "confman/detail/reader/reader_core.hpp"
 #include "confman/storage/memory_file_system.hpp"
 #include "confman/transaction.hpp"
-#include "unit/map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 namespace feed_test {
 

@@ -12,7 +12,7 @@
 
 #include "confman/detail/node/reader/reader_runtime.hpp"
 #include "confman/detail/reader/member_feed.hpp"
-#include "unit/map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 namespace runtime_test {
 namespace {

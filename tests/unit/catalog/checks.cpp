@@ -9,8 +9,8 @@
 #include "confman/detail/catalog/checks.hpp"
 #include "confman/setting.hpp"
 #include "lib/from_environment.hpp"
-#include "unit/catalog_programs.hpp"
-#include "unit/setting_source.hpp"
+#include "unit/catalog/programs.hpp"
+#include "unit/settings/source.hpp"
 
 namespace catalog_test {
 namespace {

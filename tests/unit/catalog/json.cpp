@@ -5,7 +5,7 @@
 
 #include "confman/detail/catalog/checks.hpp"
 #include "confman/detail/catalog/json_schema.hpp"
-#include "unit/catalog_programs.hpp"
+#include "unit/catalog/programs.hpp"
 
 namespace catalog_test {
 namespace {

@@ -16,7 +16,7 @@
 #include "confman/detail/map/map_state.hpp"
 #include "confman/settings/typed_value.hpp"
 #include "confman/transaction.hpp"
-#include "unit/map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 namespace catalog_test {
 

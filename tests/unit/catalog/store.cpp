@@ -5,7 +5,7 @@
 
 #include "confman/detail/catalog/store.hpp"
 #include "confman/detail/map/system_state.hpp"
-#include "unit/catalog_programs.hpp"
+#include "unit/catalog/programs.hpp"
 
 namespace catalog_test {
 namespace {

@@ -1,6 +1,6 @@
 // Tests how a client finds its cluster, stays with it, follows it, and reports that it has none.
 #include "confman/detail/map/timeline_label.hpp"
-#include "unit/client_script.hpp"
+#include "unit/client/script.hpp"
 
 namespace confman::detail::scripted {
 namespace {

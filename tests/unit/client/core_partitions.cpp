@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <deque>
 
-#include "unit/client_script.hpp"
+#include "unit/client/script.hpp"
 
 namespace confman::detail::scripted {
 namespace {

@@ -1,5 +1,5 @@
 // Tests the order of a client's writes, its bulk connections, and the cost of its events.
-#include "unit/client_script.hpp"
+#include "unit/client/script.hpp"
 
 namespace confman::detail::scripted {
 namespace {

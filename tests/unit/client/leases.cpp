@@ -1,7 +1,7 @@
 // Tests how a client opens, renews and closes its leases, and when it asks a member to hold a lock instead.
 #include "confman/detail/client/lock_router.hpp"
 #include "confman/detail/node/reader/replica_locks.hpp"
-#include "unit/client_script.hpp"
+#include "unit/client/script.hpp"
 
 namespace confman::detail::scripted {
 namespace {

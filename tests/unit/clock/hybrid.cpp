@@ -15,8 +15,8 @@
 #include "confman/detail/core/random.hpp"
 #include "confman/detail/wire/archive.hpp"
 #include "lib/effort.hpp"
-#include "unit/clock_causal_run.hpp"
-#include "unit/clock_threads.hpp"
+#include "unit/clock/causal_run.hpp"
+#include "unit/clock/threads.hpp"
 
 using namespace confman;
 using namespace confman::detail;

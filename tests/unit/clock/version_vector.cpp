@@ -11,7 +11,7 @@
 #include "confman/detail/wire/archive.hpp"
 #include "confman/wire/value_codec.hpp"
 #include "lib/effort.hpp"
-#include "unit/clock_causal_run.hpp"
+#include "unit/clock/causal_run.hpp"
 
 using namespace confman;
 using namespace confman::detail;

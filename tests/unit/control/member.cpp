@@ -17,7 +17,7 @@
 #include "confman/detail/control/validation.hpp"
 #include "confman/detail/rollout/plan.hpp"
 #include "confman/setting.hpp"
-#include "unit/map_system.hpp"
+#include "unit/map/system.hpp"
 
 namespace control_test {
 

@@ -11,7 +11,7 @@
 #include "confman/detail/control/fleet_report.hpp"
 #include "confman/detail/control/validation.hpp"
 #include "confman/setting.hpp"
-#include "unit/map_system.hpp"
+#include "unit/map/system.hpp"
 
 namespace control_report_test {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "confman/detail/disk/replay_committed.hpp"
-#include "map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 using namespace map_test;
 

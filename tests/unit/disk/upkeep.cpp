@@ -4,7 +4,7 @@
 #include <random>
 
 #include "confman/detail/storage/log_upkeep.hpp"
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 namespace confman::testing {
 namespace {

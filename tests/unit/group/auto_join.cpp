@@ -1,5 +1,5 @@
 // With options.auto_join, one list serves for the first start, restarts, scale-ups and lost disks.
-#include "runtime_auto_join.hpp"
+#include "unit/group/auto_join.hpp"
 
 #include <doctest/doctest.h>
 

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 namespace confman::testing {
 

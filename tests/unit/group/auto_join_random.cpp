@@ -7,7 +7,7 @@
 #include <string>
 
 #include "lib/from_environment.hpp"
-#include "runtime_auto_join.hpp"
+#include "unit/group/auto_join.hpp"
 
 namespace confman::testing {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "runtime_auto_join.hpp"
+#include "unit/group/auto_join.hpp"
 
 namespace confman::testing {
 namespace {

@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "unit/runtime_mixed_cluster.hpp"
-#include "unit/runtime_snapshots.hpp"
+#include "unit/group/mixed_cluster.hpp"
+#include "unit/group/snapshots.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "confman/transaction.hpp"
-#include "unit/runtime_mixed_cluster.hpp"
+#include "unit/group/mixed_cluster.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "confman/transaction.hpp"
-#include "unit/runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -10,7 +10,7 @@
 #include <variant>
 
 #include "confman/transaction.hpp"
-#include "unit/runtime_mixed_cluster.hpp"
+#include "unit/group/mixed_cluster.hpp"
 
 using namespace confman;
 using namespace confman::detail;

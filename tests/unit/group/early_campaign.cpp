@@ -4,7 +4,7 @@
 #include <array>
 #include <cstdint>
 
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;

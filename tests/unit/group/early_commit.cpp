@@ -3,7 +3,7 @@
 
 #include <chrono>
 
-#include "unit/runtime_mixed_cluster.hpp"
+#include "unit/group/mixed_cluster.hpp"
 
 using namespace confman;
 using namespace confman::detail;

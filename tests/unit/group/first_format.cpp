@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "confman/detail/map/system_state.hpp"
-#include "unit/runtime_mixed_cluster.hpp"
+#include "unit/group/mixed_cluster.hpp"
 
 namespace confman::testing {
 namespace {

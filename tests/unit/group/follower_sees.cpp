@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;

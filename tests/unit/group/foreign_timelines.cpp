@@ -1,7 +1,7 @@
 // A process of another timeline can neither lead a member nor give it that timeline.
 #include <doctest/doctest.h>
 
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 namespace confman::testing {
 namespace {

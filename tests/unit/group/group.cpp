@@ -5,7 +5,7 @@
 #include <array>
 #include <deque>
 
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "runtime_snapshots.hpp"
+#include "unit/group/snapshots.hpp"
 
 using namespace confman;
 using namespace confman::detail;

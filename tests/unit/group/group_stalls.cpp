@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;

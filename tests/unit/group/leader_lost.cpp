@@ -1,7 +1,7 @@
 // Writes on a follower whose connection to the leader is down, and nodes that lost what they acknowledged.
 #include <doctest/doctest.h>
 
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "confman/transaction.hpp"
-#include "unit/runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -7,7 +7,7 @@
 #include <string>
 #include <variant>
 
-#include "unit/runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "runtime_snapshots.hpp"
+#include "unit/group/snapshots.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -13,8 +13,8 @@
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 #include "confman/transaction.hpp"
-#include "unit/runtime_mixed_cluster.hpp"
-#include "unit/runtime_snapshots.hpp"
+#include "unit/group/mixed_cluster.hpp"
+#include "unit/group/snapshots.hpp"
 
 using namespace confman;
 using namespace confman::detail;

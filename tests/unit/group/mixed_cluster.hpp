@@ -11,7 +11,7 @@
 
 #include "confman/detail/transport/framing.hpp"
 #include "confman/detail/transport/peer_formats.hpp"
-#include "unit/runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 namespace confman::testing {
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "confman/api/node/client_session.hpp"
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "runtime_group.hpp"
-#include "runtime_snapshots.hpp"
+#include "unit/group/group.hpp"
+#include "unit/group/snapshots.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "runtime_snapshots.hpp"
+#include "unit/group/snapshots.hpp"
 
 using namespace confman;
 using namespace confman::detail;

@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 namespace confman::testing {
 

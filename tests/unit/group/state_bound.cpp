@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;

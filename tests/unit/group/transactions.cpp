@@ -5,7 +5,7 @@
 #include <string>
 
 #include "confman/transaction.hpp"
-#include "runtime_mixed_cluster.hpp"
+#include "unit/group/mixed_cluster.hpp"
 
 using namespace confman;
 using namespace confman::detail;

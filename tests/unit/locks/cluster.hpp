@@ -15,7 +15,7 @@
 #include "confman/detail/locks/lock_port.hpp"
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/transport/event_loop.hpp"
-#include "unit/map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 namespace lock_test {
 

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "confman/detail/locks/lock_core.hpp"
-#include "unit/lock_cluster.hpp"
+#include "unit/locks/cluster.hpp"
 #include "unit/manual_loop.hpp"
 
 namespace lock_test {

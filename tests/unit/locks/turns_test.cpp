@@ -10,9 +10,9 @@
 
 #include "confman/detail/map/lock_queue.hpp"
 #include "confman/detail/map/lock_turns.hpp"
-#include "unit/lock_cluster.hpp"
+#include "unit/locks/cluster.hpp"
 #include "unit/manual_loop.hpp"
-#include "unit/map_replicas.hpp"
+#include "unit/map/replicas.hpp"
 
 namespace lock_test {
 namespace {

@@ -12,7 +12,7 @@
 #include "confman/detail/map/history_quotas.hpp"
 #include "confman/detail/map/revision_skip.hpp"
 #include "lib/from_environment.hpp"
-#include "unit/map_system.hpp"
+#include "unit/map/system.hpp"
 
 using namespace map_test;
 

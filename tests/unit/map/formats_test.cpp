@@ -9,7 +9,7 @@
 #include "confman/detail/map/state_loader.hpp"
 #include "confman/detail/wire/archive.hpp"
 #include "confman/detail/wire/crc32c.hpp"
-#include "map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 using namespace map_test;
 

@@ -11,8 +11,8 @@
 
 #include "confman/api/map/difference.hpp"
 #include "lib/effort.hpp"
-#include "unit/map_random_keys.hpp"
-#include "unit/map_replicas.hpp"
+#include "unit/map/random_keys.hpp"
+#include "unit/map/replicas.hpp"
 
 using namespace map_test;
 

@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "confman/detail/map/index_writer.hpp"
-#include "unit/map_replicas.hpp"
+#include "unit/map/replicas.hpp"
 
 using namespace confman;
 using namespace confman::detail;

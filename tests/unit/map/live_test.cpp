@@ -12,7 +12,7 @@
 
 #include "confman/detail/map/lock_queue.hpp"
 #include "confman/transaction.hpp"
-#include "unit/map_replicas.hpp"
+#include "unit/map/replicas.hpp"
 
 using namespace map_test;
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "confman/transaction.hpp"
-#include "unit/map_replicas.hpp"
+#include "unit/map/replicas.hpp"
 
 using namespace map_test;
 

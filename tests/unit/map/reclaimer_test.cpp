@@ -6,7 +6,7 @@
 #include <string>
 
 #include "lib/effort.hpp"
-#include "map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 using namespace map_test;
 

@@ -13,7 +13,7 @@
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/map/state_encoder.hpp"
 #include "confman/detail/map/state_loader.hpp"
-#include "unit/map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 namespace map_test {
 

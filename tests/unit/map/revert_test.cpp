@@ -9,7 +9,7 @@
 #include "confman/detail/map/system_state.hpp"
 #include "confman/transaction.hpp"
 #include "lib/effort.hpp"
-#include "unit/map_replicas.hpp"
+#include "unit/map/replicas.hpp"
 
 using namespace map_test;
 

@@ -4,7 +4,7 @@
 #include <limits>
 #include <string>
 
-#include "unit/map_replicas.hpp"
+#include "unit/map/replicas.hpp"
 
 using namespace map_test;
 

@@ -12,7 +12,7 @@
 
 #include "confman/detail/wire/crc32c.hpp"
 #include "lib/effort.hpp"
-#include "unit/map_replicas.hpp"
+#include "unit/map/replicas.hpp"
 
 using namespace map_test;
 

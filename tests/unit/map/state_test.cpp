@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 using namespace map_test;
 

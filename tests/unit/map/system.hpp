@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "confman/detail/map/system_state.hpp"
-#include "unit/map_replicas.hpp"
+#include "unit/map/replicas.hpp"
 
 namespace map_test {
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "unit/map_system.hpp"
+#include "unit/map/system.hpp"
 
 using namespace map_test;
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "confman/detail/platform/thread_object.hpp"
-#include "map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 using namespace map_test;
 

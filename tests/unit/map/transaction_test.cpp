@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "confman/transaction.hpp"
-#include "unit/map_replicas.hpp"
+#include "unit/map/replicas.hpp"
 
 using namespace map_test;
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <thread>
 
-#include "unit/map_replicas.hpp"
+#include "unit/map/replicas.hpp"
 
 using namespace map_test;
 

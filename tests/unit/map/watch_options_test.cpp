@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "lib/effort.hpp"
-#include "unit/map_watching.hpp"
+#include "unit/map/watching.hpp"
 
 using namespace map_test;
 

@@ -15,7 +15,7 @@
 
 #include "confman/detail/map/revision_skip.hpp"
 #include "lib/effort.hpp"
-#include "unit/map_watching.hpp"
+#include "unit/map/watching.hpp"
 
 using namespace map_test;
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "lib/effort.hpp"
-#include "map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 using namespace map_test;
 

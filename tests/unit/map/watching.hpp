@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "unit/map_replicas.hpp"
+#include "unit/map/replicas.hpp"
 
 namespace map_test {
 

@@ -13,7 +13,7 @@
 #include "confman/detail/monitor/event_dispatcher.hpp"
 #include "confman/detail/monitor/node_monitor.hpp"
 #include "confman/detail/monitor/request_meter.hpp"
-#include "unit/runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;

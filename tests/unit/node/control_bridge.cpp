@@ -6,8 +6,8 @@
 
 #include "confman/detail/map/system_state.hpp"
 #include "confman/detail/node/control_bridge.hpp"
-#include "map_entries.hpp"
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
+#include "unit/map/entries.hpp"
 
 namespace confman::testing {
 namespace {

@@ -11,7 +11,7 @@
 
 #include "confman/detail/core/random.hpp"
 #include "confman/detail/node/large_write.hpp"
-#include "runtime_group.hpp"
+#include "unit/group/group.hpp"
 
 namespace confman::testing {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "unit/process_rig.hpp"
+#include "unit/process/rig.hpp"
 
 namespace process_test {
 namespace {

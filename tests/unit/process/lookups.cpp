@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "confman/detail/catalog/catalog_set.hpp"
-#include "unit/process_rig.hpp"
+#include "unit/process/rig.hpp"
 
 namespace process_test {
 namespace {

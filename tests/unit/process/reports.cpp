@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "confman/detail/settings/catalog.hpp"
-#include "unit/process_rig.hpp"
+#include "unit/process/rig.hpp"
 
 namespace process_test {
 namespace {

@@ -21,7 +21,7 @@
 #include "confman/detail/rollout/candidate_record.hpp"
 #include "confman/detail/settings/map_source.hpp"
 #include "confman/setting.hpp"
-#include "unit/map_system.hpp"
+#include "unit/map/system.hpp"
 
 namespace process_test {
 

@@ -1,5 +1,5 @@
 // The controller chooses who checks and uses a candidate, and the canaries follow it.
-#include "rollout_world.hpp"
+#include "unit/rollout/world.hpp"
 
 namespace rollout_test {
 

@@ -1,5 +1,5 @@
 // The controller advances on evidence, and otherwise repeats, holds or rolls back.
-#include "rollout_world.hpp"
+#include "unit/rollout/world.hpp"
 
 namespace rollout_test {
 

@@ -2,7 +2,7 @@
 #include <cstdlib>
 
 #include "lib/from_environment.hpp"
-#include "rollout_world.hpp"
+#include "unit/rollout/world.hpp"
 
 namespace rollout_test {
 

@@ -1,5 +1,5 @@
 // A rollout starts only in the state for which it was planned.
-#include "rollout_world.hpp"
+#include "unit/rollout/world.hpp"
 
 namespace rollout_test {
 

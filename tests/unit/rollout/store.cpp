@@ -1,5 +1,5 @@
 // Rollouts are started, read, aborted and promoted by transactions.
-#include "rollout_world.hpp"
+#include "unit/rollout/world.hpp"
 
 namespace rollout_test {
 

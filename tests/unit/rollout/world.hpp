@@ -25,7 +25,7 @@
 #include "confman/detail/rollout/plan.hpp"
 #include "confman/detail/rollout/records.hpp"
 #include "confman/detail/rollout/store.hpp"
-#include "map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 namespace rollout_test {
 

@@ -8,7 +8,7 @@
 #include "confman/detail/map/system_state.hpp"
 #include "confman/detail/settings/catalog.hpp"
 #include "confman/setting.hpp"
-#include "unit/service_world.hpp"
+#include "unit/service/world.hpp"
 
 namespace service_test {
 namespace {

@@ -1,6 +1,6 @@
 // The client service divides its CPU time among the classes of work, and keeps large answers apart.
 #include "confman/detail/platform/timer_step.hpp"
-#include "unit/service_world.hpp"
+#include "unit/service/world.hpp"
 
 namespace service_test {
 namespace {

@@ -1,5 +1,5 @@
 // The client service negotiates its protocol, and serves leases, locks and ordered writes.
-#include "unit/service_world.hpp"
+#include "unit/service/world.hpp"
 
 namespace service_test {
 namespace {

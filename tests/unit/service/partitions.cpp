@@ -4,7 +4,7 @@
 #include "confman/detail/service/partition_requests.hpp"
 #include "confman/detail/service/served_partitions.hpp"
 #include "confman/setting.hpp"
-#include "unit/service_world.hpp"
+#include "unit/service/world.hpp"
 
 namespace service_test {
 namespace {

@@ -17,7 +17,7 @@
 #include "confman/detail/map/lock_queue.hpp"
 #include "confman/detail/map/system_state.hpp"
 #include "confman/detail/service/service.hpp"
-#include "unit/map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 namespace service_test {
 

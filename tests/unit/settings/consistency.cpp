@@ -14,7 +14,7 @@
 
 #include "confman/detail/settings/callback_queue.hpp"
 #include "confman/setting.hpp"
-#include "setting_source.hpp"
+#include "unit/settings/source.hpp"
 
 namespace {
 

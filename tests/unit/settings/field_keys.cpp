@@ -12,7 +12,7 @@
 #include "confman/detail/settings/field_edits.hpp"
 #include "confman/setting.hpp"
 #include "confman/settings/nlohmann.hpp"
-#include "setting_source.hpp"
+#include "unit/settings/source.hpp"
 
 namespace {
 

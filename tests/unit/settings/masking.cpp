@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "confman/setting.hpp"
-#include "setting_source.hpp"
+#include "unit/settings/source.hpp"
 
 namespace {
 

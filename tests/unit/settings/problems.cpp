@@ -6,7 +6,7 @@
 #include <string>
 
 #include "confman/setting.hpp"
-#include "setting_source.hpp"
+#include "unit/settings/source.hpp"
 
 namespace {
 

@@ -16,7 +16,7 @@
 #include "confman/detail/platform/process_barrier.hpp"
 #include "confman/setting.hpp"
 #include "lib/in_child.hpp"
-#include "setting_source.hpp"
+#include "unit/settings/source.hpp"
 
 namespace {
 

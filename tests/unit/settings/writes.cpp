@@ -78,7 +78,7 @@ TEST_CASE("a value is written as people write it, and refused by the rules of it
   const auto refused = timeout.writer().text(0ms);
   REQUIRE_FALSE(refused);
   CHECK(refused.error().code == errc::bad_value);
-  CHECK(refused.error().what.find("setting_writes.cpp") != std::string::npos);
+  CHECK(refused.error().what.find("unit/settings/writes.cpp") != std::string::npos);
   CHECK(refused.error().what.find("'/key' can't be '0s': the minimum is 1ms") != std::string::npos);
   const declared<double> share(0.5);
   CHECK(*share.writer().text(0.25) == "0.25");

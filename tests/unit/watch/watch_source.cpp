@@ -11,7 +11,7 @@
 
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/watch/watch_source.hpp"
-#include "unit/map_entries.hpp"
+#include "unit/map/entries.hpp"
 
 using namespace confman;
 using namespace confman::detail;
