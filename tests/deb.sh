@@ -121,7 +121,8 @@ export LD_LIBRARY_PATH=$libraries # The dynamic linker's cache does not know tha
 copy_programs "$work/user"
 
 check "the service is installed and not enabled" check_service
-check confmand env TEST_CONFMAND="$root/usr/bin/confmand" TEST_SAMPLE="$root/usr/share/confman/confmand.toml" \
+check confmand env TEST_CONFMAND="$root/usr/bin/confmand" \
+  TEST_SAMPLE="$root/usr/share/confman/confmand.toml" \
   tests/net/run.sh tests/net/system/confmand/test_sample.py
 check "the README's program as three processes" use_with_pkg_config confman-node billing.cpp g++ -std=c++20
 check "the C example as three processes" use_with_pkg_config confman-c follow.c gcc -std=c99

@@ -46,7 +46,8 @@ tools/write_data.cpp
 ORDER = ['core clock platform', 'wire', 'storage', 'transport', 'gossip', 'map', 'group settings fleet',
          'catalog', 'rollout', 'async conformance', 'monitor', 'control', 'disk', 'node',
          'node/member watch reader partition', 'protocol locks',
-         'client service', 'process', 'config_map', 'restore', 'node/reader node/host', 'startup', 'c', 'impl']
+         'client service', 'process', 'config_map', 'restore',
+         'node/reader node/host', 'startup', 'c', 'impl']
 RANKS = {layer: rank for rank, layers in enumerate(ORDER) for layer in layers.split()}
 # The top-level headers have no folder, so this table states their layers. Every layer may include `base`.
 FRONTS = {

@@ -51,7 +51,7 @@ build_release() {  # version
       -DCONFMAN_C=OFF -DCONFMAN_WARNINGS_AS_ERRORS=OFF -DCMAKE_EXE_LINKER_FLAGS_DEBUG=-s &&
     logged "$at/log" cmake --build "$at/build" --parallel "$jobs" --target "${targets[@]}" &&
     logged "$at/log" cmake --install "$at/build" --prefix "$at/prefix" &&
-    mv "$at/build/examples/cluster/confmand" "$at/confmand" &&
+    cp -L "$at/build/examples/cluster/confmand" "$at/confmand" &&
     rm -rf "$at/src.tar" "$at/src" "$at/build" &&
     echo "$commit" > "$at/built"
 }

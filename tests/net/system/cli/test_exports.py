@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 from harness import HostCluster, equal, require
-from reference_parsers import PARSERS
 
+PARSERS = pytest.importorskip('reference_parsers').PARSERS
 PIECES = [
     *'\'"\\$`~#;&|<>(){}[]=:,%!*?@- \t\n',
     *[

@@ -92,7 +92,8 @@ def test_a_write_that_waits_for_a_read_in_vain_gets_503(c):
     slow = ("--election-ms", "6000", "--request-timeout-ms", "500", "--priority", "4=2")
     try:
         for i in (5, 4):
-            c.start_with(i, *slow, redirects=False, members=(4, 5), cluster="stalled", directory=f"stalled-{i}")
+            c.start_with(i, *slow, redirects=False, members=(4, 5), cluster="stalled",
+                         directory=f"stalled-{i}")
         c.wait_ready(4, 5)
         eventually(lambda: c.ask(5, "GET", "/v1/status").json()["leader"] == 4, "node 4 leads", 60)
         c.members[4].send_signal(signal.SIGSTOP)
