@@ -79,6 +79,7 @@ checksum_of_sources() {
 
 # Ctrl-C does not reach background jobs, nor the process group that `timeout` makes. Each process is paused
 # first, so that it starts nothing new, and is then asked to end, so that it can clean up.
+# shellcheck disable=SC2317  # A trap calls it.
 end_descendants() {  # process id
   local child
   for child in $(pgrep -P "$1"); do

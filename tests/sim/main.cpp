@@ -155,7 +155,6 @@ bool run_recorded(const settings& options) {
 
 // A line for each seed, of its world and of its partitioned world: the same on every platform.
 bool print_digests(const settings& options) {
-  namespace partitions = confman::sim::detail::partitions;
   bool good = true;
   for (std::uint64_t seed = options.first; seed - options.first < options.seeds; ++seed) {
     std::printf("seed %" PRIu64 ": ", seed);
@@ -169,6 +168,7 @@ bool print_digests(const settings& options) {
 #if defined(CONFMAN_SIM_WITHOUT_PARTITIONS)
     std::printf("\n");
 #else
+    namespace partitions = confman::sim::detail::partitions;
     const partitions::run_result end = partitions::run(partitions::draw_plan(seed));
     std::printf("; partitioned %016" PRIx64 " of %zu calls\n", end.digest, end.calls.size());
     if (end.broken) good = false, std::printf("FAILED: %s\n", end.broken->what());

@@ -33,8 +33,8 @@ expect 'ab 0 6 passed, 0 failed' --only b
 expect ' 2 ' --only b --only nothing
 
 cat >>tests/stages/all.sh <<'END'
-stage_a() { kill -9 $$; }
-stage_d() { timeout 60 sh -c 'echo $$ >build/child; echo [3/7] Building; exec tail -f /dev/null'; }
+  stage_a() { kill -9 $$; }
+  stage_d() { timeout 60 sh -c 'echo $$ >build/child; echo [3/7] Building; exec tail -f /dev/null'; }
 END
 expect ' 1 0 passed, 1 failed' --only a
 
