@@ -14,7 +14,7 @@ struct directory_sync_fails : memory_file_system {
 TEST_CASE("replace_file: it syncs the directory, and an error keeps the old file and leaves no draft") {
   directory_sync_fails fs;
   REQUIRE_FALSE(fs.make_directory("d"));
-  const failure unsynced = detail::replace_file(fs, "d/f", "old");
+  const failure unsynced = detail::replace_file(fs, "d/f", "old", ".new", errc::sync_failed);
   CHECK(unsynced.code == errc::sync_failed);
   CHECK(unsynced.what == "d");
   CHECK(detail::replace_file_by(fs, "d/f", [](const auto& append) {

@@ -33,7 +33,8 @@ template <file_system FileSystem>
 // sync_failed.
 template <file_system FileSystem>
 [[nodiscard]] failure store_metadata(FileSystem& fs, const std::string& directory, std::string_view bytes) {
-  const failure f = detail::replace_file(fs, directory + '/' + metadata_file_name, bytes);
+  const failure f =
+      detail::replace_file(fs, directory + '/' + metadata_file_name, bytes, ".new", errc::sync_failed);
   if (!f) return {};
   return {f.code == errc::sync_failed ? errc::sync_failed : errc::storage_failed,
           "the cluster's timeline and its members' formats were not stored: " + f.what};

@@ -11,12 +11,12 @@
 namespace confman::detail {
 
 // Calls fill(append), where append(bytes) returns a failure. The draft is `path` + `suffix`, which no other
-// writer may use. Errors: those of `fill` and the file system; sync_failed for any sync. An error leaves no
-// draft, because the draft may be what fills the disk.
+// writer may use. Errors: those of `fill` and the file system. A failed sync gets `sync_code`, if that is
+// set. An error leaves no draft, because the draft may be what fills the disk.
 template <file_system FileSystem, class Fill>
 [[nodiscard]] failure replace_file_by(FileSystem& fs, const std::string& path, const Fill& fill,
-                                      const std::string& suffix = ".new") {
-  const auto of_sync = [](const failure& f) { return f ? failure(errc::sync_failed, f.what) : f; };
+                                      const std::string& suffix = ".new", std::error_code sync_code = {}) {
+  const auto of_sync = [&](const failure& f) { return f && sync_code ? failure(sync_code, f.what) : f; };
   const std::string draft = path + suffix;
   const auto write_draft = [&]() -> failure {
     auto file = fs.open_file(draft, open_mode::create);
@@ -31,16 +31,16 @@ template <file_system FileSystem, class Fill>
   };
   failure error = write_draft();
   if (!error) error = fs.rename(draft, path);
-  if (!error) return of_sync(fs.sync_directory(without_slashes(split_path(path).first)));
+  if (!error) return of_sync(fs.sync_directory(parent_directory(path)));
   (void)fs.remove(draft);
   return error;
 }
 
 template <file_system FileSystem>
 [[nodiscard]] failure replace_file(FileSystem& fs, const std::string& path, std::string_view bytes,
-                                   const std::string& suffix = ".new") {
+                                   const std::string& suffix = ".new", std::error_code sync_code = {}) {
   return replace_file_by(
-      fs, path, [bytes](const auto& append) { return append(bytes); }, suffix);
+      fs, path, [bytes](const auto& append) { return append(bytes); }, suffix, sync_code);
 }
 
 }  // namespace confman::detail
