@@ -442,6 +442,8 @@ TEST_CASE("auto_join: a sole voter does not wait for a permanent learner after a
     d.options.join = {{node_id(1)}, {auto_joined::address_of(2), true, 1}};
     d.bootstrap = {};
   });
+  // With options.join, the transport gets its contacts from the options.
+  c[2].observer.on_contact(node_id(1), auto_joined::address_of(1));
   REQUIRE(c.tick_until([&c] { return c[2]->core().members().contains(node_id(2)); }));
   c.tick(100);
   REQUIRE(c[1]->core().members().incoming.size() == 1);

@@ -99,7 +99,7 @@ TEST_CASE("what can't be read or is refused leaves the last good value, and is t
     CHECK(*timeout == 5s);
     CHECK(timeout.explain().refused.find(why) != std::string::npos);
     REQUIRE(s.problems().size() == 1);
-    CHECK(s.problems()[0].find("setting_values.cpp:") != std::string::npos);
+    CHECK(s.problems()[0].find("values.cpp:") != std::string::npos);
     CHECK(s.problems()[0].find("'/timeout'") != std::string::npos);
   }
   CHECK_FALSE(s.set("/timeout", "1 s"));
