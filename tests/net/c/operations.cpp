@@ -355,7 +355,7 @@ TEST_CASE("C API: a node that starts before its cluster becomes ready later") {
   CHECK(eventually([&] { return confman_ready(client.node) == 1; }, 60s));
 }
 
-// tests/net/c/test_c_api.py has the case in which the outcome is unknown.
+// tests/net/system/test_c_api.py has the case in which the outcome is unknown.
 TEST_CASE("C API: a write that fails with NO_LEADER was not applied") {
   const temporary_directory place;
   const std::string members = free_address() + "," + free_address();

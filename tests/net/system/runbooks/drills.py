@@ -89,7 +89,7 @@ class HostDrill(Drill):
 
     def run(self, line):
         """Runs a command that is not in the guide, and must succeed."""
-        status, output = self.site.desk.run(line)
+        status, output = self.site.workstation.run(line)
         require(status == 0, line[:100], "has failed:", output)
         return output
 

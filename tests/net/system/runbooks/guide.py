@@ -13,7 +13,7 @@ from harness import require
 
 STEP = re.compile(r"^```(\w*)\n(.*?)^```$|^\| where \| what you see \|\n\|---\|---\|\n((?:\|[^\n]*\n)+)",
                   re.MULTILINE | re.DOTALL)
-PROMPT = re.compile(r"(desk|node\d)[$#] (.*?)(?:  +# (.*))?")
+PROMPT = re.compile(r"(workstation|node\d)[$#] (.*?)(?:  +# (.*))?")
 BEGINNING = "runbooks"  # the section before the first runbook
 HOSTS_BEGINNING = "partitioned_clusters"  # the section before the first runbook for hosts
 

@@ -68,7 +68,7 @@ class Host(Node):
 
 
 class HostSite(Site):
-    """The founders, spare machines up to node6, and the desk."""
+    """The founders, spare machines up to node6, and the workstation."""
 
     machine_type, numbers = Host, range(1, 7)
 
@@ -96,7 +96,7 @@ class HostWriter:
             if self.ended.wait(0.2):
                 return
             with self.writing:
-                if self.site.desk.run(f"confman put '/written/{number}' x --timeout 2s")[0] == 0:
+                if self.site.workstation.run(f"confman put '/written/{number}' x --timeout 2s")[0] == 0:
                     self.acknowledged.append(f"/written/{number}")
 
     def goes_on(self, writes=6):
@@ -110,7 +110,7 @@ class HostWriter:
 
     def missing_on(self, node, flags=""):
         address = f"10.0.0.{node.number}:{PEER_PORT}"
-        status, listed = self.site.desk.run(f"confman ls '/written/' -a {address} {flags}")
+        status, listed = self.site.workstation.run(f"confman ls '/written/' -a {address} {flags}")
         require(status == 0, node.name, "does not list the keys:", listed)
         return sorted(set(self.acknowledged) - set(listed.split()))
 

@@ -164,7 +164,7 @@ class Node(Machine):
 
 
 class Site(Processes):
-    """node1 to node3, a spare node4 with the file of node2, and the desk."""
+    """node1 to node3, a spare node4 with the file of node2, and the workstation."""
 
     machine_type, numbers = Node, (1, 2, 3, 4)
 
@@ -173,20 +173,20 @@ class Site(Processes):
         self.base = f"127.{64 + os.getpid() // 250 % 128}.{1 + os.getpid() % 250}"  # Other runs differ.
         self.confmand = built(build, "confmand")
         self.nodes = {n: self.machine_type(self, n, 2 if n == 4 else n) for n in self.numbers}
-        self.desk = Machine(self, "desk")
-        self.desk.environment["CONFMAN_ADDRESS"] = f"{self.address(1)}:{PEER_PORT}"
-        os.symlink(built(build, "confman"), self.desk.path("/usr/local/bin/confman"))
+        self.workstation = Machine(self, "workstation")
+        self.workstation.environment["CONFMAN_ADDRESS"] = f"{self.address(1)}:{PEER_PORT}"
+        os.symlink(built(build, "confman"), self.workstation.path("/usr/local/bin/confman"))
         os.symlink(os.path.join(ROOT, "tools/make-certificates.sh"),
-                   self.desk.path("/usr/local/bin/confman-make-certificates"))
+                   self.workstation.path("/usr/local/bin/confman-make-certificates"))
 
     def address(self, number):
         return f"{self.base}.{number}"
 
     def machine(self, name):
-        return self.desk if name == "desk" else self.nodes[int(name.removeprefix("node"))]
+        return self.workstation if name == "workstation" else self.nodes[int(name.removeprefix("node"))]
 
     def as_in_guide(self, text):
-        text = re.sub(re.escape(self.directory) + r"/(node\d|desk)", "", text)
+        text = re.sub(re.escape(self.directory) + r"/(node\d|workstation)", "", text)
         return text.replace(self.base + ".", "10.0.0.")
 
     def running(self):

@@ -64,7 +64,7 @@ class Operator:
     def see(self, where, sign, remark):
         def look():
             if where == "confman status":
-                seen = self.site.desk.run(where)[1]
+                seen = self.site.workstation.run(where)[1]
                 return guide.shows(seen, sign), seen
             if where == "alert":
                 return self.alert_fires(sign)

@@ -82,7 +82,8 @@ def slow_member(drill, slow, step_back, behind, mended):
     drill.follow(behind)
     disk.takes(0)
     drill.follow(mended)
-    require("disk of node 3" not in drill.site.desk.run("confman status")[1], "the disk still counts as slow")
+    require("disk of node 3" not in drill.site.workstation.run("confman status")[1],
+            "the disk still counts as slow")
 
 
 def full_disk(drill, signs, make_room):

@@ -13,7 +13,7 @@ BEHIND_RELAY = 7402
 
 class Relays:
     """In front of each member's port. On loopback all connections come from one address, so a relay tells a
-    member by the address in its hello, and the desk by the lack of one."""
+    member by the address in its hello, and the workstation by the lack of one."""
 
     def __init__(self, drill, numbers):
         self.nodes, self.cut_off = [drill.nodes[n] for n in numbers], None
@@ -48,7 +48,7 @@ def age_certificate(site, node, seconds_left):
     def openssl(*arguments):
         subprocess.run(["openssl", *arguments], cwd=certs, capture_output=True, check=True)
 
-    certs, stem = site.desk.path("/certs"), f"member-{node.number}"
+    certs, stem = site.workstation.path("/certs"), f"member-{node.number}"
     files = {"index": "", "ca.cnf": "[ca]\ndefault_ca=old\n[old]\ndatabase=index\nnew_certs_dir=.\n"
              "rand_serial=yes\ndefault_md=sha256\ncopy_extensions=copy\npolicy=any\n[any]\nCN=supplied\n"}
     for name, text in files.items():

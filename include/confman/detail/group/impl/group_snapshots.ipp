@@ -52,7 +52,8 @@ CONFMAN_DECL void group_snapshots::rewrite() {
   take();
 }
 
-// One report proves nothing, because the directory may have been listed just before the file was complete.
+// A snapshot counts as deleted only if two consecutive directory listings lack its file, because the first
+// listing may be older than the file.
 CONFMAN_DECL bool group_snapshots::is_missing(const disk_report& report, const std::string& prefix) {
   const std::optional<version> before = std::exchange(missing_, std::nullopt);
   if (!newest_ || !report.snapshots || report.snapshots->contains({prefix, newest_->at.index.value()}))
