@@ -93,12 +93,13 @@ run_example() { # test
 }
 
 test_gcc() {
-  check "gcc: command line" tests/net/run.sh tests/net/system/cli --ignore-glob='*exports.py'
+  check "gcc: command line" timeout --kill-after=5 800 \
+    tests/net/run.sh tests/net/system/cli --ignore-glob='*exports.py'
 }
 
 test_clang() {
   local name
-  check "clang: confmand" tests/net/run.sh tests/net/system/confmand
+  check "clang: confmand" timeout --kill-after=5 800 tests/net/run.sh tests/net/system/confmand
   check "clang: example service" tests/net/service_example_test.sh
   check "clang: simulator" timeout 600 "$folder/examples/simulation/port_allocator_sim" --seeds 3
   for name in confman_check_program example_follow_keys example_with_spdlog example_with_prometheus_cpp \

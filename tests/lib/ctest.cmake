@@ -10,6 +10,8 @@ function(confman_test name label)
   set(seconds 1500)
   if(CMAKE_CROSSCOMPILING)
     set(seconds 5400)  # An emulator may need half an hour for one suite.
+  elseif(label STREQUAL process)
+    set(seconds 900)
   endif()
   add_test(NAME ${name} COMMAND ${test_COMMAND} WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
   set_tests_properties(${name} PROPERTIES LABELS "${test_TIER};${label}" TIMEOUT ${seconds}

@@ -57,7 +57,8 @@ def pytest_runtest_makereport(item, call):
 
 def new_folder(request):
     failed_before = request.session.testsfailed
-    request.node.folder = Path(tempfile.mkdtemp(prefix="confman-", dir=place()))
+    parent = None if request.node.get_closest_marker("on_disk") else place()
+    request.node.folder = Path(tempfile.mkdtemp(prefix="confman-", dir=parent))
     yield request.node.folder
     if request.config.option.keep or request.session.testsfailed > failed_before:
         print(f"The logs and data are kept in {request.node.folder}.")

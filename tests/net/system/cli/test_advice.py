@@ -17,14 +17,13 @@ def test_a_damaged_member_rejoins_by_the_advice(c):
         for name, damage in DAMAGE.items():
             s.wait_healthy().put(f"/{name}", "kept")
             s.kill(2, 3)
-            damage(Path(s.path("data3")))
-            s.file("node3.log", "")
+            damage(Path(s.data(3)))
             require(s.start(3).members[3].wait(PATIENCE) != 0, name, "is not refused")
-            for step in (b"start those that are stopped", b"confman members remove ID", b"options.join"):
-                require(step in s.read("node3.log"), name, s.read("node3.log"))
+            for step in ("start those that are stopped", "confman members remove ID", "options.join"):
+                require(step in s.members[3].output(), name, s.members[3].output())
             s.start(2)
             eventually(lambda: s("members", "remove", 3, "--yes", code=None).code == 0, "the removal")
-            os.rename(s.path("data3"), s.path(name))
+            os.rename(s.data(3), s.path(name))
             s.start(3, join=1)
             eventually(lambda: s("members", "list").out.count("voter") == 3, "the promotion")
             equal(s("get", f"/{name}", "--address", s.addresses[3]).out, "kept")

@@ -9,13 +9,18 @@ import socket
 import subprocess
 import time
 
-from harness import DaemonCluster, built, equal, eventually, free_address, free_port, require
+import harness
+from harness import DaemonCluster, built, equal, free_address, free_port, require
 
 NODES = (1, 2, 3)
 GUESTS = (4, 5)  # ids of members that join later
 MAX_VALUE_BYTES = (3 << 20) + 17  # more than one entry of the log, more than stands in JSON
 MAX_WATCHES = 4
 VERSION = re.compile(r"\d+:\d+")
+
+
+def eventually(done, what, seconds=20):
+    return harness.eventually(done, what, seconds)
 
 
 def in_parallel(functions):
@@ -142,6 +147,9 @@ class ApiCluster(DaemonCluster):
         if i == NODES[0]:
             given["backup_dir"] = self.backups()
         return super().command(i, members, **given | options)
+
+    def stop(self, i):
+        return self.members[i].stop(15)
 
     def start_with(self, i, *flags, **options):
         self.start(i, flags=flags, **options)

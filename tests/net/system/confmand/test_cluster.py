@@ -1,8 +1,8 @@
 """Cases about the cluster itself: sessions, large values, snapshots, backups, members, leadership."""
 import os
 
-from harness import equal, eventually, require
-from .api import MAX_VALUE_BYTES, NODES
+from harness import equal, require
+from .api import MAX_VALUE_BYTES, NODES, eventually
 
 
 def open_session(c, i, time_to_live=60000):

@@ -4,8 +4,8 @@ import resource
 import select
 import time
 
-from harness import equal, eventually, require
-from .api import MAX_VALUE_BYTES, answer_on, in_parallel
+from harness import equal, require
+from .api import MAX_VALUE_BYTES, answer_on, eventually, in_parallel
 
 
 def get(target):

@@ -2,8 +2,8 @@
 import base64
 import time
 
-from harness import equal, eventually, require
-from .api import MAX_VALUE_BYTES, MAX_WATCHES, NODES, in_parallel
+from harness import equal, require
+from .api import MAX_VALUE_BYTES, MAX_WATCHES, NODES, eventually, in_parallel
 
 
 def test_put_creates_then_replaces(c):

@@ -3,8 +3,8 @@ import os
 import shutil
 import subprocess
 
-from harness import ROOT, Unavailable, equal, eventually, require
-from .api import NODES
+from harness import ROOT, Unavailable, equal, require
+from .api import NODES, eventually
 
 
 def put(c, key, value, query=""):

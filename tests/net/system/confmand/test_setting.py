@@ -4,8 +4,8 @@ import json
 import os
 import signal
 
-from harness import equal, eventually, require
-from .api import GUESTS, answer_on
+from harness import equal, require
+from .api import GUESTS, answer_on, eventually
 
 LONE = GUESTS[1]
 MANY_CHANGES = [{"key": f"/many/{n}", "value": "1"} for n in range(70)]

@@ -9,7 +9,8 @@ import ssl
 import subprocess
 import tempfile
 
-from harness import ROOT, Unavailable, equal, eventually, require
+from harness import ROOT, Unavailable, equal, require
+from .api import eventually
 
 
 def run(*command):

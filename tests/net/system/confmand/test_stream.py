@@ -1,8 +1,8 @@
 """Cases about server-sent events: what a client loses when it reconnects (nothing), and slow clients."""
 import re
 
-from harness import equal, eventually, require
-from .api import NODES
+from harness import equal, require
+from .api import NODES, eventually
 
 
 def test_a_change_between_two_connections_is_not_lost(c):

@@ -160,7 +160,7 @@ class FakeCluster:
         return {"id": node, "applied": self.map.last, "state_hash": "0", "role": "leader", "term": 1}
 
     def wait_writes(self, number):
-        eventually(lambda: len(self.map.changes) >= number, f"{number} writes")
+        eventually(lambda: len(self.map.changes) >= number, f"{number} writes", 20)
 
     def close(self):
         self.closing.set()

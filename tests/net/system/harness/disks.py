@@ -5,6 +5,7 @@ import fcntl
 import functools
 import os
 import struct
+import tempfile
 
 from .checks import Unavailable, until
 from .process import run
@@ -22,6 +23,19 @@ def private_mounts():
         raise Unavailable(f"machines and disks need root with namespaces: {os.strerror(ctypes.get_errno())}")
     run("mount", "--make-rprivate", "/")
     run("mount", "--make-rshared", "/")  # Only namespaces that are made from this one are its peers now.
+
+
+@functools.cache
+def require_ext4():
+    """Skips the test if a small image cannot be mounted. An error of a later image fails the test."""
+    private_mounts()
+    with tempfile.TemporaryDirectory() as probe:
+        try:
+            run("mkfs.ext4", "-q", "-F", f"{probe}/image", "16m")
+            run("mount", "-o", "loop", f"{probe}/image", probe)
+        except OSError as error:
+            raise Unavailable(f"there is no ext4 on a loop device: {error}") from None
+        unmount(probe)
 
 
 class Tmpfs:
@@ -46,16 +60,13 @@ class Image:
 
     def __init__(self, path, mounted_at, mib, journal=True):
         self.path, self.mounted_at = path, mounted_at
-        private_mounts()
+        require_ext4()
         with open(path, "wb") as file:
             file.truncate(mib * MIB)
         options = [] if journal else ["-O", "^has_journal"]
         os.makedirs(mounted_at, exist_ok=True)
-        try:
-            run("mkfs.ext4", "-q", "-F", "-m", "0", *options, path)
-            self.mount()
-        except OSError as error:
-            raise Unavailable(f"there is no ext4 on a loop device: {error}") from None
+        run("mkfs.ext4", "-q", "-F", "-m", "0", *options, path)
+        self.mount()
 
     def mount(self):
         run("mount", "-o", "loop", self.path, self.mounted_at)
@@ -79,7 +90,7 @@ class Image:
 
 
 def unmount(path):
-    until(lambda: run("umount", path), str)
+    until(lambda: run("umount", path), str, 10)
 
 
 def fill(directory):

@@ -59,10 +59,10 @@ class Process(subprocess.Popen):
         """Returns the first match in the output. The process must not end before it."""
         return eventually(lambda: re.search(pattern, self.output()) or self.require_running(), pattern)
 
-    def stop(self):
+    def stop(self, seconds=PATIENCE):
         """Sends SIGTERM, and returns the exit status."""
         self.terminate()
-        return self.wait(PATIENCE)
+        return self.wait(seconds)
 
     def end(self):
         """Sends SIGKILL, also to its process group if it has its own, and waits."""

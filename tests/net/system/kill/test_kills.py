@@ -162,6 +162,7 @@ def check_tls(cluster, directory):
             raise RuntimeError(f"node {identity} shows the certificate of {names}")
 
 
+@pytest.mark.on_disk
 @pytest.mark.parametrize("tls, kills", [(False, 50), (True, 10)], ids=["plain", "tls"])
 def test_no_acknowledged_write_is_lost(cluster, cleanup, options, tls, kills):
     kills, ledger, stop = options.rounds or kills, Ledger(), threading.Event()

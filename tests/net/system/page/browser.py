@@ -91,7 +91,7 @@ class Browser:
                          ".filter(e => e.checkVisibility()).map(e => e.textContent)", selector)
 
     def until(self, observe, good, what):
-        until(observe, lambda seen: require(good(seen), f"{what}, but there is {str(seen)[:600]}"))
+        until(observe, lambda seen: require(good(seen), f"{what}, but there is {str(seen)[:600]}"), 20)
 
     def sees(self, selector, part):
         self.until(lambda: self.texts(selector), lambda texts: any(part in text for text in texts),

@@ -14,6 +14,7 @@ import contextlib
 import itertools
 import tempfile
 
+import pytest
 from harness import Processes
 
 from . import clusters, directories
@@ -85,6 +86,7 @@ def pytest_generate_tests(metafunc):
     metafunc.parametrize("scenario", found, ids=[title for title, *_ in found])
 
 
+@pytest.mark.on_disk
 def test_scenario(scenario, directory, options):
     _, function, *arguments = scenario
     with Run(directory) as run:
