@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/wire/utf8.hpp"
+#include "confman/detail/base/utf8.hpp"
 #include "confman/error.hpp"
 
 namespace confman::files::detail {

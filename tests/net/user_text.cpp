@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "confman/client.hpp"
+#include "confman/detail/base/utf8.hpp"
 #include "confman/detail/service/access.hpp"
-#include "confman/detail/wire/utf8.hpp"
 #include "confman/partitioned_map.hpp"
 #include "confman/reader.hpp"
 #include "net_harness.hpp"

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "confman/detail/wire/utf8.hpp"
+#include "confman/detail/base/utf8.hpp"
 #include "confman/error.hpp"
 
 TEST_CASE("a failure escapes what could forge a log line or control a terminal") {

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "confman/detail/wire/utf8.hpp"
+#include "confman/detail/base/utf8.hpp"
 
 namespace confman::cli {
 

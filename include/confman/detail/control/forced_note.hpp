@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
+#include "confman/detail/base/utf8.hpp"
 #include "confman/detail/map/transaction_items.hpp"
-#include "confman/detail/wire/utf8.hpp"
 #include "confman/transaction.hpp"
 
 namespace confman::detail::control {

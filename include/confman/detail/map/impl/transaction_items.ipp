@@ -1,9 +1,9 @@
 #pragma once
 
+#include "confman/detail/base/utf8.hpp"
 #include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/wire/archive.hpp"
-#include "confman/detail/wire/utf8.hpp"
 
 namespace confman::detail {
 

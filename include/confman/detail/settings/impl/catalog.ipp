@@ -10,11 +10,11 @@
 
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/base/error_text.hpp"
+#include "confman/detail/base/utf8.hpp"
 #include "confman/detail/map/content_hash.hpp"
 #include "confman/detail/settings/catalog.hpp"
 #include "confman/detail/settings/json_value.hpp"
 #include "confman/detail/settings/value_target.hpp"
-#include "confman/detail/wire/utf8.hpp"
 
 namespace confman::detail {
 

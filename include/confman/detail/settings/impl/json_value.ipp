@@ -2,8 +2,8 @@
 
 #include <cstdint>
 
+#include "confman/detail/base/utf8.hpp"
 #include "confman/detail/settings/json_value.hpp"
-#include "confman/detail/wire/utf8.hpp"
 
 namespace confman::detail {
 
