@@ -18,7 +18,7 @@ constexpr UINT iso_8859 = 28590;  // and the number of the part
 
 // 0: no such name. The names are iconv's, so that one configuration serves all systems.
 UINT code_page_of(const std::string& encoding) {
-  std::string name = lower(encoding);
+  std::string name = lower_case(encoding);
   std::erase_if(name, [](char c) { return c == '-' || c == '_'; });
   constexpr std::pair<std::string_view, UINT> names[] = {
       {"utf8", CP_UTF8},   {"utf16", utf16_le},   {"utf16le", utf16_le}, {"utf16be", utf16_be},

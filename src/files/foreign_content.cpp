@@ -34,7 +34,7 @@ void refuse_foreign_text(const source& from) {
   const std::size_t first = text.find_first_not_of(" \t\n");
   if (first == text.npos) return;
   constexpr std::string_view markup[] = {"<!doctype ", "<html", "<?xml "};
-  const std::string beginning = lower(text.substr(first, 16));
+  const std::string beginning = lower_case(text.substr(first, 16));
   if (text[text.find_last_not_of(" \t\n")] == '>' &&
       std::ranges::any_of(markup, [&](std::string_view tag) { return beginning.starts_with(tag); })) {
     from.refuse(

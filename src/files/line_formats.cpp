@@ -29,7 +29,7 @@ void check_dialect_of_lines(const std::string& dialect, file_format format) {
 
 // Returns the path in lower case, without the suffixes of a template.
 [[nodiscard]] std::string significant_name(const std::string& path) {
-  const std::string whole = lower(path);
+  const std::string whole = lower_case(path);
   std::string_view name = whole;
   for (bool more = true; more;) more = remove_template_suffix(name);
   return std::string(name);

@@ -29,7 +29,7 @@ namespace {
 // Suffixes that mark a template, as in app.yaml.example, do not change the format.
 std::optional<file_format> format_of_name(const std::string& path) {
   using enum file_format;
-  const std::string in_lower_case = lower(from_path(path_of(path).filename()));
+  const std::string in_lower_case = lower_case(from_path(path_of(path).filename()));
   std::string_view name = in_lower_case;
   using ending = std::pair<std::string_view, file_format>;
   constexpr ending endings[] = {{".json", json}, {".jsonc", json}, {".yaml", yaml},

@@ -49,12 +49,12 @@ class strict_ini_checks {
   // Checks the key that was added last.
   void refuse_other_capitals(std::size_t at) {
     const std::string_view path = keys_.path_at(keys_.size() - 1);
-    const std::string folded = lower(path);
+    const std::string folded = lower_case(path);
     const std::size_t hash = std::hash<std::string>()(folded);
     for (auto each = names_.lower_bound(hash); each != names_.end() && each->first == hash; ++each) {
       const std::string_view other = keys_.path_at(each->second);
       if (other == path) return;  // The collector refuses it later.
-      if (lower(other) != folded) continue;
+      if (lower_case(other) != folded) continue;
       from_.refuse(at, fmt::format("{} differs only in case from {} in line {}, and some programs ignore "
                                    "case: rename or remove one of them",
                                    path, other, from_.line_of(keys_.place_at(each->second))));
@@ -376,7 +376,7 @@ class ini_reader {
       if (text.find("%(") != text.npos || text.find("${") != text.npos || text.find("%%") != text.npos)
         lines_.note_once(at, "%(name)s, ${name} and %% are stored as they are written, and never expanded");
       // PHP and OpenSSL resolve references to earlier lines, and many parsers ignore the case of names.
-      const auto [other, fresh] = spellings_.try_emplace(lower(name), name);
+      const auto [other, fresh] = spellings_.try_emplace(lower_case(name), name);
       if (text.find('$') != text.npos || other->second != name) lines_.keep_order();
     }
     lines_.add(std::move(definition), rule_for(name));

@@ -64,7 +64,7 @@ class listing_parser : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, li
   bool String(const char* text, unsigned size, bool) { return add(begun(node::kind::text, {text, size})); }
   bool Key(const char* text, unsigned size, bool) {
     constexpr std::size_t max_fields = 32;
-    name_ = lower({text, size});  // Consul's HTTP API has the same fields as its export, with capitals.
+    name_ = lower_case({text, size});  // Consul's HTTP API has the same fields as its export, with capitals.
     return open_.back().items.size() < max_fields;
   }
   bool StartObject() { return open(node::kind::map, "header"); }

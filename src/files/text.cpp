@@ -29,19 +29,6 @@ char32_t first_character(std::string_view text) noexcept {
   return c.bytes != 0 ? c.code : char32_t{static_cast<unsigned char>(text.front())};
 }
 
-std::string lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return out;
-}
-
-std::string_view trimmed(std::string_view text) noexcept {
-  while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
-  while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
-  return text;
-}
-
 source::source(std::string name, std::string text, findings* found)
     : name_(std::move(name)), text_(std::move(text)), lines_{0}, found_(found) {
   lines_.reserve(1 + static_cast<std::size_t>(std::count(text_.begin(), text_.end(), '\n')));

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "confman/detail/base/text.hpp"
 #include "confman/detail/base/utf8.hpp"
 #include "confman/error.hpp"
 
@@ -43,6 +44,8 @@ template <class T, class Work>
 [[nodiscard]] char32_t first_character(std::string_view text) noexcept;
 using confman::detail::append_utf8;
 using confman::detail::is_utf8;
+using confman::detail::lower_case;
+using confman::detail::trimmed;
 
 [[nodiscard]] constexpr bool is_blank(char c) noexcept {
   return c == ' ' || c == '\t';
@@ -53,10 +56,6 @@ using confman::detail::is_utf8;
 [[nodiscard]] constexpr bool is_letter(char c) noexcept {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
-// Converts ASCII letters to lower case.
-[[nodiscard]] std::string lower(std::string_view text);
-// Without blanks at its ends.
-[[nodiscard]] std::string_view trimmed(std::string_view text) noexcept;
 
 inline constexpr std::size_t max_findings = 100;
 

@@ -44,7 +44,7 @@ std::string translated_bare(const std::string& text, file_format format) {
   std::erase(digits, '_');
   if (std::string number = same_json_number(digits); !number.empty()) return number;
   if (format == file_format::json) return {};  // Most parsers refuse NaN and Infinity.
-  const std::string word = lower(text), dot = format == file_format::yaml ? "." : "";
+  const std::string word = lower_case(text), dot = format == file_format::yaml ? "." : "";
   if (word.ends_with("inf") || word.ends_with("infinity"))
     return (word.starts_with('-') ? "-" : "") + dot + "inf";
   if (word.ends_with("nan")) return dot + "nan";

@@ -173,7 +173,7 @@ void move_directory(const std::wstring& from, const std::wstring& to, const righ
 }
 
 bool is_device_name(std::string_view name) {
-  const std::string stem = lower(trimmed(name.substr(0, name.find('.'))));
+  const std::string stem = lower_case(trimmed(name.substr(0, name.find('.'))));
   for (const std::string_view device : {"con", "prn", "aux", "nul", "conin$", "conout$"})
     if (stem == device) return true;
   if (!stem.starts_with("com") && !stem.starts_with("lpt")) return false;

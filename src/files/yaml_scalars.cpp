@@ -46,7 +46,7 @@ constexpr std::array<std::string_view, 6> yaml_old_booleans{"yes", "no", "on", "
 // What is wrong with text without quotes that programs read in different ways; empty: nothing.
 [[nodiscard]] std::string ambiguity(std::string_view text) {
   if (text.size() > 64) return {};
-  if (const std::string word = lower(text); is_one_of(word, yaml_old_booleans)) {
+  if (const std::string word = lower_case(text); is_one_of(word, yaml_old_booleans)) {
     const bool yes = word == "yes" || word == "on" || word == "y";
     return fmt::format(
         "{0} is ambiguous: some YAML parsers read it as {1}, and others as text; write {1}, or \"{0}\"", text,
@@ -75,7 +75,7 @@ constexpr std::array<std::string_view, 6> yaml_old_booleans{"yes", "no", "on", "
 // Those that JSON writes in another way, or not at all.
 [[nodiscard]] bool is_other_number(std::string_view text) {
   if (is_json_number(text)) return false;
-  return !as_json_number(text).empty() || lower(magnitude_of(text)) == ".inf" || text == ".nan" ||
+  return !as_json_number(text).empty() || lower_case(magnitude_of(text)) == ".inf" || text == ".nan" ||
          text == ".NaN" || text == ".NAN";
 }
 
@@ -89,7 +89,7 @@ constexpr std::array<std::string_view, 6> yaml_old_booleans{"yes", "no", "on", "
 [[nodiscard]] bool is_number_to_some_parser(std::string_view text) {
   if (text.empty() || !has_only(text.substr(0, 1), "0123456789+-.")) return false;
   if (is_other_number(text) || is_sexagesimal(magnitude_of(text))) return true;
-  std::string digits = lower(magnitude_of(text));
+  std::string digits = lower_case(magnitude_of(text));
   std::erase(digits, '_');
   if (radix_of_prefix(digits) != 0) return has_only(std::string_view(digits).substr(2), "0123456789abcdef");
   std::size_t zeros = 0;
@@ -117,7 +117,7 @@ constexpr std::array<std::string_view, 6> yaml_old_booleans{"yes", "no", "on", "
 
 [[nodiscard]] bool is_typed_by_some_parser(std::string_view text) {
   if (text.size() <= 5) {
-    const std::string word = lower(text);
+    const std::string word = lower_case(text);
     if (is_one_of(word, yaml_nulls) || is_one_of(word, yaml_booleans) || is_one_of(word, yaml_old_booleans))
       return true;
   }
@@ -184,7 +184,7 @@ constexpr std::array<std::string_view, 6> yaml_old_booleans{"yes", "no", "on", "
 
 // Returns whether the text is a value of a tag of the standard. Any text is a value of other tags.
 [[nodiscard]] bool fits_yaml_tag(std::string_view tag, std::string_view text) {
-  const std::string word = lower(text);
+  const std::string word = lower_case(text);
   if (tag == "!!null") return is_one_of(word, yaml_nulls);
   if (tag == "!!bool") return is_one_of(word, yaml_booleans) || is_one_of(word, yaml_old_booleans);
   if (tag == "!!binary") return is_yaml_base64(text);
@@ -205,7 +205,7 @@ void resolve_plain_yaml(const source& from, std::string_view dialect, node& valu
     value.is = node::kind::nothing;
   } else if (is_one_of(text, yaml_booleans)) {
     value.is = node::kind::literal;
-    value.text = lower(text);
+    value.text = lower_case(text);
   } else if (is_json_number(text)) {
     value.is = node::kind::literal;
   } else if (from.strict()) {
@@ -230,7 +230,7 @@ void resolve_tagged_yaml(const source& from, std::string_view dialect, std::stri
   if (tag == "!!null") {
     value.is = node::kind::nothing;
   } else if (tag == "!!bool") {
-    const std::string word = lower(written);
+    const std::string word = lower_case(written);
     value.is = node::kind::literal;
     value.text = word == "true" || word == "on" || word.starts_with('y') ? "true" : "false";
   } else if (tag == "!!int" || tag == "!!float" || tag == "!!timestamp") {
@@ -254,7 +254,7 @@ bool is_bare_yaml_name(const source& from, std::string_view name, std::size_t at
   if (!from.strict()) return is_typed_by_some_parser(name);
   // Programs that convert a name to a number or a boolean may convert it back to other text: 1.10 becomes
   // 1.1. The names y and n are text to the common parsers.
-  if (name.empty() || name.size() > 64 || lower(name) == "y" || lower(name) == "n") return false;
+  if (name.empty() || name.size() > 64 || lower_case(name) == "y" || lower_case(name) == "n") return false;
   const bool whole = is_json_number(name) && name.find_first_of(".eE") == std::string::npos;
   if (is_one_of(name, yaml_nulls) || is_one_of(name, yaml_booleans) || !ambiguity(name).empty() ||
       (!whole && is_json_number(name)) || is_other_number(name))

@@ -138,7 +138,7 @@ std::string nearest_option(std::string_view name, bool protects) {
 // returns nothing.
 std::optional<std::string> name_after_prefix(std::string_view word) {
   constexpr std::string_view prefix = "confman-";
-  std::string name = with_dashes(lowered(word.substr(0, word.find('='))));
+  std::string name = with_dashes(lower_case(word.substr(0, word.find('='))));
   std::replace(name.begin(), name.end(), '.', '-');
   name.erase(0, name.find_first_not_of('-'));
   return name.starts_with(prefix) ? std::optional(name.substr(prefix.size())) : std::nullopt;
@@ -180,12 +180,6 @@ std::string with_absolute_path(const known_option* option, std::string_view valu
 }
 
 }  // namespace
-
-std::string lowered(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = in_lower_case(c);
-  return lower;
-}
 
 std::string with_dashes(std::string_view name) {
   std::string dashed(name);
@@ -509,7 +503,7 @@ std::map<std::uint64_t, std::string> given_options::by_id(std::string_view name,
 void given_options::read(std::string_view name, bool& out) const {
   const given_option* const one = find(name);
   if (!one) return;
-  const std::string value = lowered(one->value);
+  const std::string value = lower_case(one->value);
   out = value == "true" || value == "1";
   if (!out && value != "false" && value != "0") one->refuse(one->value, "true or false");
 }
@@ -518,7 +512,7 @@ void given_options::read(std::string_view name, severity& out) const {
   const given_option* const one = find(name);
   if (!one) return;
   for (const severity level : {severity::info, severity::warning, severity::error})
-    if (lowered(one->value) == to_string(level)) return void(out = level);
+    if (lower_case(one->value) == to_string(level)) return void(out = level);
   one->refuse(one->value, "info, warning or error");
 }
 

@@ -37,7 +37,7 @@ std::string canonical_host(std::string host) {
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
   if (const auto ip = numeric_address(host)) return ip->to_string();
   if (host.ends_with('.')) host.pop_back();
-  return lowered(host);
+  return lower_case(host);
 }
 
 // "billing-0" and "billing-0.billing" are names of one machine, but "billing-0.eu" and "billing-0.us" are

@@ -95,7 +95,7 @@ std::map<std::string, std::string> own_variables() {
   std::map<std::string, std::string> variables;
   for (const std::string& entry : environment_entries())
     if (const std::size_t equals = entry.find('=');
-        lowered(entry.substr(0, 7)) == "confman" && equals != entry.npos)
+        lower_case(entry.substr(0, 7)) == "confman" && equals != entry.npos)
       variables.emplace(entry.substr(0, equals), entry.substr(equals + 1));
   return variables;
 }

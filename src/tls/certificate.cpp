@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "confman/detail/base/text.hpp"
 #include "confman/detail/platform/utc.hpp"
 
 namespace confman::detail::tls {
@@ -21,8 +22,7 @@ constexpr const char* wanted_names =
 
 // The comparison ignores case.
 bool has_scheme(std::string_view uri) {
-  const auto same = [](char ours, char c) { return ours == (c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c); };
-  return uri.size() >= scheme.size() && std::equal(scheme.begin(), scheme.end(), uri.begin(), same);
+  return confman::detail::equal_in_any_case(uri.substr(0, scheme.size()), scheme);
 }
 
 // A stranger's text, fit for a log line.

@@ -7,6 +7,7 @@
 #include <limits>
 #include <utility>
 
+#include "confman/detail/base/text.hpp"
 #include "text/text.hpp"
 
 namespace confman::cli {
@@ -421,8 +422,7 @@ std::vector<std::string_view> commands_below(std::string_view parent) {
 
 std::string_view meant_command(std::string_view parent, std::string_view typed) {
   const std::vector<std::string_view> names = commands_below(parent);
-  std::string lower(typed);
-  for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  const std::string lower = detail::lower_case(typed);
   for (const auto& [theirs, ours] : other_names)
     if (lower == theirs && std::find(names.begin(), names.end(), ours) != names.end()) return ours;
   return nearest(lower, names);

@@ -6,15 +6,12 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include "confman/detail/base/text.hpp"
 
 namespace confmand {
 
-[[nodiscard]] inline std::string lower_case(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return lower;
-}
+using confman::detail::lower_case;
+using confman::detail::trimmed;
 
 struct request {
   std::string method;

@@ -29,12 +29,6 @@ std::optional<confman::version> to_version(std::string_view text) {
   return confman::version{confman::term_t(*term), confman::log_index(*index)};
 }
 
-std::string_view trimmed(std::string_view text) {
-  while (!text.empty() && (text.front() == ' ' || text.front() == '\t')) text.remove_prefix(1);
-  while (!text.empty() && (text.back() == ' ' || text.back() == '\t')) text.remove_suffix(1);
-  return text;
-}
-
 struct named_path {
   std::string_view path;
   resource what;

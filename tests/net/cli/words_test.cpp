@@ -92,6 +92,8 @@ TEST_CASE("cli: amounts in words") {
   CHECK(parse_time("0.5 s").value().count() == 500);
   CHECK(parse_time("2min").value().count() == 120'000);
   CHECK(parse_time("0.30000000000000004s").value().count() == 300);
+  for (const char* text : {"1.500s", "1.4995s", ".5s1.s", "500ms1s", "01.5s", "1500.4ms"})
+    CHECK_MESSAGE(parse_time(text) == 1500ms, text);
   for (const char* day : {"1d", "24 hours", "P1D", "24:00:00"}) CHECK(parse_time(day) == 24h);
   for (const char* wrong : {"", "5", "-1s", "s", "nans", "infs", "5M", "1sx", "99999h", "53w"})
     CHECK(!parse_time(wrong));

@@ -143,7 +143,7 @@ TEST_CASE("system keys: expectations, trials, the longest keys and uploads work"
   write_system(map, trial_key(longest, 256), "trial");
   write_system(map, trial_key(longest, 1), "trial");
   std::vector<std::uint64_t> ids;
-  scan_system(map.read(), trial_prefix(longest), [&](const record& r) {
+  scan_system(map.read(), system_key(key_tag::candidate, longest) + trial_mark + '\0', [&](const record& r) {
     CHECK(plain_key(r.key()) == longest);
     return ids.push_back(number_of_key(r.key())), true;
   });

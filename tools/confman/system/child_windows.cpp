@@ -5,6 +5,7 @@
 #include <atomic>
 #include <csignal>
 
+#include "confman/detail/base/text.hpp"
 #include "confman/detail/platform/windows_files.hpp"
 #include "exit_code.hpp"
 #include "system/child.hpp"
@@ -43,10 +44,7 @@ std::wstring wide(const std::string& text) {
 }
 
 bool has_ending(std::string_view name, std::string_view ending) {
-  const auto same = [](char small_letter, char c) {
-    return small_letter == (c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
-  };
-  return name.size() >= ending.size() && std::equal(ending.rbegin(), ending.rend(), name.rbegin(), same);
+  return detail::lower_case(name).ends_with(ending);
 }
 
 // Doesn't open it: the programs of the Microsoft Store, such as python and pwsh, have aliases in PATH that

@@ -4,12 +4,10 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cmath>
 #include <utility>
 
 #include "confman/detail/platform/utc.hpp"
 #include "confman/detail/settings/value_spellings.hpp"
-#include "confman/detail/wire/number_text.hpp"
 
 namespace confman::cli {
 
@@ -83,38 +81,13 @@ std::optional<std::uint64_t> parse_number(std::string_view text) {
   return number;
 }
 
-namespace {
-
-// Unlike the parser of settings, this one accepts any number of decimals, as scripts compute them.
-std::optional<double> inexact_milliseconds(std::string_view text) {
-  constexpr std::pair<std::string_view, double> units[] = {
-      {"ms", 1}, {"min", 60e3}, {"s", 1e3}, {"m", 60e3}, {"h", 3600e3}};
-  double total = 0;
-  do {
-    double number = 0;
-    const std::string_view digits = text.substr(0, text.find_first_of("eE"));  // there are no exponents
-    const auto [end, error] = detail::number_from_chars(digits.data(), digits.data() + digits.size(), number);
-    if (error != std::errc() || !(number >= 0)) return std::nullopt;
-    text.remove_prefix(static_cast<std::size_t>(end - text.data()));
-    if (text.starts_with(' ')) text.remove_prefix(1);
-    const auto* const unit = std::find_if(std::begin(units), std::end(units),
-                                          [&](const auto& u) { return text.starts_with(u.first); });
-    if (unit == std::end(units)) return std::nullopt;
-    text.remove_prefix(unit->first.size());
-    total += number * unit->second;
-  } while (!text.empty());
-  return total;
-}
-
-}  // namespace
-
+// Scripts compute durations, so any number of decimals is accepted.
 std::optional<std::chrono::milliseconds> parse_time(std::string_view text) {
-  std::optional<double> total = inexact_milliseconds(text);
-  std::int64_t exact = 0;
+  std::int64_t count = 0;
   std::string why;
-  if (!total && detail::read_duration(text, 1, 1000, exact, why)) total = static_cast<double>(exact);
-  if (!total || *total < 0 || *total > 366 * 24 * 3600e3) return std::nullopt;
-  return std::chrono::milliseconds(std::llround(*total));
+  if (!detail::read_duration(text, 1, 1000, count, why, /*rounds=*/true)) return std::nullopt;
+  const std::chrono::milliseconds time(count);
+  return count < 0 || time > std::chrono::hours(366 * 24) ? std::nullopt : std::optional(time);
 }
 
 std::string progress_line(std::string_view label, std::uint64_t done, std::uint64_t total, bool bytes,

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 #include <cwchar>
-#include <numeric>
 
+#include "confman/detail/settings/value_names.hpp"
 #include "text/amounts.hpp"
 
 namespace confman::cli {
@@ -79,21 +79,6 @@ std::size_t columns_of(std::string_view text) {
     columns += width < 0 ? 1 : static_cast<std::size_t>(width);
   });
   return columns;
-}
-
-// Insertions, deletions, replacements and swaps of neighbours.
-std::size_t edit_distance(std::string_view a, std::string_view b) {
-  std::vector<std::vector<std::size_t>> d(a.size() + 1, std::vector<std::size_t>(b.size() + 1));
-  std::iota(d[0].begin(), d[0].end(), std::size_t{0});
-  for (std::size_t i = 1; i <= a.size(); ++i) {
-    d[i][0] = i;
-    for (std::size_t j = 1; j <= b.size(); ++j) {
-      d[i][j] = std::min({d[i - 1][j] + 1, d[i][j - 1] + 1, d[i - 1][j - 1] + (a[i - 1] != b[j - 1])});
-      if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
-        d[i][j] = std::min(d[i][j], d[i - 2][j - 2] + 1);
-    }
-  }
-  return d.back().back();
 }
 
 }  // namespace
@@ -175,14 +160,11 @@ std::string aligned(const table& rows, std::string_view indent) {
 
 std::string_view nearest(std::string_view typed, const std::vector<std::string_view>& candidates) {
   std::string_view best;
-  if (typed.size() > 40) return best;
-  std::size_t least = typed.size() < 5 ? 2 : 3;  // one more than counts as near
+  detail::nearest_name search(typed, typed.size() < 5 ? 1 : 2);
   for (const std::string_view candidate : candidates) {
+    // An abbreviation counts as one typing error.
     const bool begun = typed.size() >= 3 && candidate.starts_with(typed);
-    const std::size_t distance = begun ? 1 : edit_distance(typed, candidate);
-    if (distance >= least) continue;
-    least = distance;
-    best = candidate;
+    if (search.consider(begun ? candidate.substr(0, typed.size() + 1) : candidate)) best = candidate;
   }
   return best;
 }

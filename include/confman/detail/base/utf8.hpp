@@ -5,9 +5,30 @@
 #include <string>
 #include <string_view>
 
-#include "confman/detail/base/error_text.hpp"  // decode_utf8() is there, because errors need it
-
 namespace confman::detail {
+
+struct utf8_character {
+  char32_t code = 0;
+  std::size_t bytes = 0;  // It is 0 if the text is empty or does not begin with valid UTF-8.
+};
+
+// Decodes the first character of `text`. Overlong forms, surrogates and codes above U+10FFFF are invalid.
+[[nodiscard]] inline utf8_character decode_utf8(std::string_view text) noexcept {
+  if (text.empty()) return {};
+  const auto first = static_cast<unsigned char>(text[0]);
+  if (first < 0x80) return {first, 1};
+  const std::size_t size = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+  if (first < 0xc2 || first > 0xf4 || text.size() < size) return {};
+  char32_t code = first & (0x7fu >> size);
+  for (std::size_t i = 1; i < size; ++i) {
+    const auto next = static_cast<unsigned char>(text[i]);
+    if ((next & 0xc0) != 0x80) return {};
+    code = code << 6 | (next & 0x3fu);
+  }
+  const char32_t least = size == 2 ? 0x80 : size == 3 ? 0x800 : 0x10000;
+  if (code < least || code > 0x10ffff || (code >= 0xd800 && code < 0xe000)) return {};
+  return {code, size};
+}
 
 [[nodiscard]] inline bool is_utf8(std::string_view text) noexcept {
   while (!text.empty()) {

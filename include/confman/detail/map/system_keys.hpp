@@ -82,9 +82,6 @@ inline constexpr std::string_view declared_secret = "s";
 }
 
 // Several trials of one key may run at once, so each has a `candidate` key of its own.
-[[nodiscard]] inline std::string trial_prefix(std::string_view plain) {
-  return system_key(key_tag::candidate, plain) + trial_mark + '\0';
-}
 [[nodiscard]] inline std::string trial_key(std::string_view plain, std::uint64_t id) {
   return numbered_key(system_key(key_tag::candidate, plain) + trial_mark, id);
 }

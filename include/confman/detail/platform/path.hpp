@@ -10,6 +10,7 @@
 #include <string_view>
 #include <system_error>
 
+#include "confman/detail/base/utf8.hpp"
 #include "confman/detail/platform/windows.hpp"
 #include "confman/error.hpp"
 
@@ -17,20 +18,12 @@ namespace confman::detail {
 
 // Nothing: the text is not UTF-8. Each wchar_t holds 16 bits, on every platform.
 [[nodiscard]] inline std::optional<std::wstring> to_utf16(std::string_view text) {
-  constexpr char32_t least[] = {0, 0x80, 0x800, 0x10000};  // that needs so many further bytes
   std::wstring wide;
   wide.reserve(text.size());
-  for (std::size_t at = 0; at < text.size();) {
-    const auto first = static_cast<unsigned char>(text[at++]);
-    const std::size_t more = first < 0x80 ? 0 : first < 0xe0 ? 1 : first < 0xf0 ? 2 : 3;
-    if ((first & 0xc0) == 0x80 || first > 0xf4 || text.size() - at < more) return std::nullopt;
-    char32_t point = more == 0 ? first : first & (0x3fu >> more);
-    for (const std::size_t end = at + more; at < end; ++at) {
-      const auto next = static_cast<unsigned char>(text[at]);
-      if ((next & 0xc0) != 0x80) return std::nullopt;
-      point = (point << 6) | (next & 0x3fu);
-    }
-    if (point < least[more] || point > 0x10ffff || (point >= 0xd800 && point < 0xe000)) return std::nullopt;
+  while (!text.empty()) {
+    const auto [point, size] = decode_utf8(text);
+    if (size == 0) return std::nullopt;
+    text.remove_prefix(size);
     if (point >= 0x10000) wide += static_cast<wchar_t>(0xd800 + ((point - 0x10000) >> 10));
     wide += static_cast<wchar_t>(point >= 0x10000 ? 0xdc00 + (point & 0x3ff) : point);
   }
@@ -40,16 +33,13 @@ namespace confman::detail {
 // A name on Windows may hold half of a surrogate pair. It becomes three bytes that to_utf16() refuses: a
 // replacement character would name another file.
 [[nodiscard]] inline std::string from_utf16(std::wstring_view wide) {
-  constexpr char32_t mark[] = {0, 0xc0, 0xe0, 0xf0};
   std::string text;
   text.reserve(wide.size());
   for (std::size_t at = 0; at < wide.size(); ++at) {
     auto point = static_cast<char32_t>(wide[at]);
     if ((point & 0xfc00) == 0xd800 && at + 1 < wide.size() && (wide[at + 1] & 0xfc00) == 0xdc00)
       point = 0x10000 + ((point & 0x3ff) << 10) + (static_cast<char32_t>(wide[++at]) & 0x3ff);
-    int more = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
-    text += static_cast<char>(mark[more] | (point >> (6 * more)));
-    while (more-- != 0) text += static_cast<char>(0x80 | ((point >> (6 * more)) & 0x3f));
+    append_utf8(text, point);
   }
   return text;
 }

@@ -60,7 +60,7 @@ class exact_number {
     normalize();
   }
 
-  // Divides the number by `divisor`, which is positive and below 2^63. `quotient` is valid if that is exact.
+  // Divides the number by `divisor`, which is positive and below 2^63. `quotient` is rounded down.
   [[nodiscard]] fit divide(std::uint64_t divisor, std::uint64_t& quotient) const noexcept {
     const auto size = static_cast<std::int64_t>(digits_.size());
     std::uint64_t rest = 0;

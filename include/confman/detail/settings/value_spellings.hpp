@@ -7,15 +7,9 @@
 #include <string_view>
 
 #include "confman/config.hpp"
+#include "confman/detail/base/text.hpp"
 
 namespace confman::detail {
-
-[[nodiscard]] constexpr std::string_view strip_spaces(std::string_view text) noexcept {
-  constexpr std::string_view spaces = " \t\r\n\v\f";
-  const std::size_t first = text.find_first_not_of(spaces);
-  if (first == std::string_view::npos) return text.substr(text.size());
-  return text.substr(first, text.find_last_not_of(spaces) + 1 - first);
-}
 
 // Removes the surrounding white space, and one pair of quotes, which `docker run --env-file` leaves in place.
 [[nodiscard]] constexpr std::string_view bare_value(std::string_view text) noexcept {
@@ -23,28 +17,6 @@ namespace confman::detail {
   const bool in_quotes =
       text.size() >= 2 && (text[0] == '"' || text[0] == '\'') && text.find(text[0], 1) == text.size() - 1;
   return in_quotes ? strip_spaces(text.substr(1, text.size() - 2)) : text;
-}
-
-[[nodiscard]] constexpr char in_lower_case(char c) noexcept {
-  return c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c;
-}
-
-// Compares two texts, and ignores the case of ASCII letters.
-[[nodiscard]] constexpr bool equal_in_any_case(std::string_view one, std::string_view other) noexcept {
-  if (one.size() != other.size()) return false;
-  for (std::size_t i = 0; i < one.size(); ++i)
-    if (in_lower_case(one[i]) != in_lower_case(other[i])) return false;
-  return true;
-}
-
-// Returns whether `text` is one of the space-separated `words`, in any letter case.
-[[nodiscard]] constexpr bool is_one_of_words(std::string_view text, std::string_view words) noexcept {
-  for (;;) {
-    const std::size_t end = words.find(' ');
-    if (equal_in_any_case(text, words.substr(0, end))) return true;
-    if (end == std::string_view::npos) return false;
-    words.remove_prefix(end + 1);
-  }
 }
 
 // On failure, each read function returns false, puts the reason in `why`, and leaves `value` unchanged. The
@@ -56,10 +28,11 @@ namespace confman::detail {
                                               std::uint64_t& value, std::string& why);
 [[nodiscard]] CONFMAN_DECL bool read_real(std::string_view text, double highest, double& value,
                                           std::string& why);
-// Parses a duration that is a whole number of ticks of `numerator` / `denominator` seconds.
+// Parses a duration that is a whole number of ticks of `numerator` / `denominator` seconds. With `rounds`,
+// any other duration becomes the nearest tick.
 [[nodiscard]] CONFMAN_DECL bool read_duration(std::string_view text, std::int64_t numerator,
-                                              std::int64_t denominator, std::int64_t& value,
-                                              std::string& why);
+                                              std::int64_t denominator, std::int64_t& value, std::string& why,
+                                              bool rounds = false);
 [[nodiscard]] CONFMAN_DECL bool read_bytes(std::string_view text, std::uint64_t& value, std::string& why);
 
 // A visitor_ref refers to a function that returns whether its arguments are valid. It replaces std::function,

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "confman/detail/base/text.hpp"
 #include "confman/detail/startup/option_terms.hpp"
 #include "confman/node_config.hpp"
 
@@ -33,8 +34,6 @@ struct given_option {
 
 [[noreturn]] void refuse(std::string what);
 
-// Returns the text with its ASCII letters in lower case.
-[[nodiscard]] std::string lowered(std::string_view text);
 // Returns the name with '-' for each '_', which TOML files, gflags and Abseil often have.
 [[nodiscard]] std::string with_dashes(std::string_view name);
 

@@ -4,15 +4,10 @@
 #include <optional>
 #include <utility>
 
+#include "confman/detail/base/text.hpp"
 #include "confman/detail/rollout/plan.hpp"
 
 namespace confman::detail::rollout {
-
-[[nodiscard]] inline std::string_view without_blanks(std::string_view text) noexcept {
-  constexpr std::string_view blanks = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
-  return text.substr(0, text.find_last_not_of(blanks) + 1);
-}
 
 // A number that is too large for any stage becomes a million.
 [[nodiscard]] inline std::optional<std::uint32_t> whole_number(std::string_view digits) noexcept {
@@ -24,14 +19,14 @@ namespace confman::detail::rollout {
 }
 
 CONFMAN_DECL result<std::uint32_t> parse_share(std::string_view text) {
-  text = without_blanks(text);
+  text = strip_spaces(text);
   if (text == "0") return std::uint32_t{0};
   const failure wrong(errc::bad_option,
                       detail::quoted(text) +
                           " is not a share. Write a percentage from 0% to 100% with at most "
                           "two decimals, such as 0.5%");
   if (!text.ends_with('%')) return wrong;
-  const std::string_view number = without_blanks(text.substr(0, text.size() - 1));
+  const std::string_view number = strip_spaces(text.substr(0, text.size() - 1));
   const std::size_t point = std::min(number.find('.'), number.size());
   std::string decimals(number.substr(std::min(point + 1, number.size())));
   if (point == 0 && decimals.empty()) return wrong;
@@ -45,8 +40,8 @@ CONFMAN_DECL result<std::uint32_t> parse_share(std::string_view text) {
 
 [[nodiscard]] inline result<stage> parse_stage(std::string_view text) {
   if (const std::size_t equals = text.find('='); equals != std::string_view::npos)
-    return stage{stage_kind::label, 0, std::string(without_blanks(text.substr(0, equals))),
-                 std::string(without_blanks(text.substr(equals + 1)))};
+    return stage{stage_kind::label, 0, std::string(strip_spaces(text.substr(0, equals))),
+                 std::string(strip_spaces(text.substr(equals + 1)))};
   if (text.ends_with('%')) {
     const result<std::uint32_t> share = parse_share(text);
     if (!share) return share.error();
@@ -106,7 +101,7 @@ CONFMAN_DECL result<std::vector<stage>> parse_stages(std::string_view text) {
   std::vector<stage> stages;
   for (bool more = true; more && stages.size() <= max_stages;) {
     const std::size_t comma = text.find(',');
-    result<stage> next = parse_stage(without_blanks(text.substr(0, comma)));
+    result<stage> next = parse_stage(strip_spaces(text.substr(0, comma)));
     if (!next) return next.error();
     stages.push_back(std::move(*next));
     more = comma != std::string_view::npos;

@@ -157,16 +157,22 @@ class duration_reader {
 };
 
 CONFMAN_DECL bool read_duration(std::string_view text, std::int64_t numerator, std::int64_t denominator,
-                                std::int64_t& value, std::string& why) {
+                                std::int64_t& value, std::string& why, bool rounds) {
   text = bare_value(text);
   const bool negative = take_minus(text);
   duration_reader reader(text, why);
   if (!reader.read()) return false;
   exact_number ticks = reader.nanoseconds();
   ticks.scale(static_cast<std::uint64_t>(denominator), -9);
+  if (rounds) {
+    exact_number half("5", -1);
+    half.scale(static_cast<std::uint64_t>(numerator));
+    ticks.add(std::move(half));
+  }
   std::uint64_t count = 0;
   const exact_number::fit fit = ticks.divide(static_cast<std::uint64_t>(numerator), count);
-  if (fit == exact_number::fit::has_fraction) return refuse_value(why, duration_reader::too_precise);
+  if (fit == exact_number::fit::has_fraction && !rounds)
+    return refuse_value(why, duration_reader::too_precise);
   if (fit == exact_number::fit::too_large || !apply_sign(negative, count, value))
     return refuse_value(why, value_out_of_range);
   return true;
