@@ -1,6 +1,7 @@
 // This file reads the output of `etcdctl get -w json` and `consul kv export`. Both are JSON with values in
 // base64. etcd also encodes its keys.
 #include <fmt/format.h>
+#include "confman/detail/base/base64.hpp"
 
 #if __has_include(<cereal/external/rapidjson/reader.h>)
 #include <cereal/external/rapidjson/reader.h>
@@ -147,24 +148,6 @@ struct listing_outline {
   return flags != nullptr && (flags->text == "3304740253564472344" || flags->text == "16210313421097356768");
 }
 
-[[nodiscard]] std::optional<std::string> decoded_base64(std::string_view text) {
-  constexpr std::string_view digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  if (text.size() % 4 != 0) return std::nullopt;
-  text.remove_suffix(text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0);
-  std::string bytes;
-  std::size_t bits = 0, count = 0;
-  for (const char c : text) {
-    const std::size_t digit = digits.find(c);
-    if (digit == digits.npos) return std::nullopt;
-    bits = (bits << 6 | digit) & 0xffff;
-    count += 6;
-    if (count < 8) continue;
-    count -= 8;
-    bytes += static_cast<char>(bits >> count & 0xff);
-  }
-  return bytes;
-}
-
 // A key must be UTF-8 for an export, so other bytes are escaped as key_part() escapes NUL.
 [[nodiscard]] std::string with_escaped_bytes(std::string_view name) {
   std::string text;
@@ -245,7 +228,7 @@ class store_reader {
     const node* const field = field_of(item, name);
     if (field == nullptr || field->is == node::kind::nothing) return std::string();
     std::optional<std::string> bytes =
-        field->is == node::kind::text ? decoded_base64(field->text) : std::nullopt;
+        field->is == node::kind::text ? confman::detail::from_base64(field->text) : std::nullopt;
     if (!bytes)
       from_.problem(
           field->at,

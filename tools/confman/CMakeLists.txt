@@ -26,7 +26,7 @@ add_library(confman_cli_parts STATIC
   keys/entries.cpp keys/key_views.cpp keys/plan.cpp keys/txn_text.cpp
   locks/lease_views.cpp
   system/command_text.cpp
-  text/amounts.cpp text/json.cpp text/text.cpp text/wording.cpp)
+  text/amounts.cpp text/json.cpp text/text.cpp text/wording.cpp ../common/json_writer.cpp)
 target_link_libraries(confman_cli_parts PUBLIC confman::confman confman::files)
 target_include_directories(confman_cli_parts PUBLIC . PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_include_directories(confman_cli_parts SYSTEM PRIVATE "${CLI11_INCLUDE_DIR}" "${RAPIDJSON_INCLUDE_DIR}")

@@ -25,7 +25,8 @@ set(handlers http_admin.cpp http_api.cpp http_past.cpp http_read.cpp http_rollou
 set(others ask_leader.cpp confmand.cpp http_server.cpp watch_stream.cpp)
 set(small change_list.cpp http_request.cpp json.cpp log.cpp percent.cpp precondition.cpp problem.cpp
           settings.cpp surroundings.cpp wording.cpp)
-add_executable(confmand ${handlers} ${others} ${small} http_wire.cpp page_files.cpp)
+add_executable(confmand ${handlers} ${others} ${small} ../common/json_writer.cpp http_wire.cpp
+                        page_files.cpp)
 set_target_properties(confmand PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
 foreach(group handlers others small)
   set_source_files_properties(${${group}} PROPERTIES UNITY_GROUP ${group})

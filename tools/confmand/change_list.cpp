@@ -3,11 +3,11 @@
 #include <rapidjson/document.h>
 #include <rapidjson/error/en.h>
 
-#include <cereal/external/base64.hpp>
 #include <optional>
 #include <set>
 #include <string>
 
+#include "confman/detail/base/base64.hpp"
 #include "http_request.hpp"
 #include "json.hpp"
 #include "problem.hpp"
@@ -28,9 +28,9 @@ std::string bytes_in(std::string_view name, const rapidjson::Value& value) {
   if (!value.IsString()) throw bad_change_list(std::string(name) + " is not a JSON string");
   std::string text(value.GetString(), value.GetStringLength());
   if (!name.ends_with("_base64")) return text;
-  std::string bytes = cereal::base64::decode(text);
-  if (base64(bytes) != text) throw bad_request(std::string(name) + " is not base64 with padding");
-  return bytes;
+  std::optional<std::string> bytes = confman::detail::from_base64(text);
+  if (!bytes) throw bad_request(std::string(name) + " is not base64 with padding");
+  return *std::move(bytes);
 }
 
 // Returns the key.

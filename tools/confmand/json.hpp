@@ -1,44 +1,17 @@
-// The JSON of confmand's answers. RapidJSON writes it; this adds what keys and values need, which may be any
-// bytes.
+// These functions write the JSON fields that several of confmand's responses share.
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <string_view>
+#include "../common/json_writer.hpp"
 
 namespace confmand {
 
-[[nodiscard]] bool is_utf8(std::string_view bytes);
+using confman::tools::json_writer;
 
 // Values in JSON, that is in lists and watches, have at most so many bytes; of larger ones it says the size.
 inline constexpr std::size_t largest_value_in_json = std::size_t{1} << 20;
-
-[[nodiscard]] std::string base64(std::string_view bytes);
-
-// An object or array, written from front to back; nest by passing a finished one to raw().
-class json_writer {
- public:
-  explicit json_writer(char open = '{');
-  ~json_writer();
-
-  // Bytes that aren't UTF-8 become U+FFFD: use bytes() where they must not get lost.
-  json_writer& string(std::string_view name, std::string_view value);
-  json_writer& number(std::string_view name, std::uint64_t value);
-  json_writer& number(std::string_view name, std::int64_t value);
-  json_writer& boolean(std::string_view name, bool value);
-  // `json` must be an object or an array. In an array the name is not written.
-  json_writer& raw(std::string_view name, std::string_view json);
-  // NAME as a string if the bytes are UTF-8, else as base64 under NAME_base64.
-  json_writer& bytes(std::string_view name, std::string_view value);
-
-  [[nodiscard]] std::size_t size() const noexcept;
-  [[nodiscard]] std::string finish();
-
- private:
-  struct state;
-  std::unique_ptr<state> state_;
-};
 
 // `value` as the member "value", or "value_bytes" alone if it is too large for JSON.
 json_writer& value_in_json(json_writer& json, std::string_view value);

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "confman/detail/base/base64.hpp"
 #include "confmand/change_list.hpp"
 #include "confmand/http_request.hpp"
 #include "confmand/http_wire.hpp"
@@ -57,7 +58,7 @@ void either(Function&& function) {
     function();
   } catch (const confmand::problem& p) {
     fuzz::expect(p.status >= 400 && p.status < 600, "a problem has a status");
-    fuzz::expect(confmand::is_utf8(confmand::to_json(p, "/x")), "a problem can be sent as JSON");
+    fuzz::expect(confman::detail::is_utf8(confmand::to_json(p, "/x")), "a problem can be sent as JSON");
   }
 }
 
@@ -183,7 +184,7 @@ void check_wire(fuzz::input& in) {
 // A string of JSON holds no control character and no quote that isn't escaped.
 void check_json(std::string_view value) {
   std::string json = confmand::json_writer().bytes("n", value).finish();
-  fuzz::expect(confmand::is_utf8(json), "JSON is UTF-8");
+  fuzz::expect(confman::detail::is_utf8(json), "JSON is UTF-8");
   std::size_t quotes = 0;
   for (std::size_t i = 0; i < json.size(); ++i) {
     fuzz::expect(static_cast<unsigned char>(json[i]) >= 0x20, "no control character in JSON");
@@ -193,7 +194,8 @@ void check_json(std::string_view value) {
       ++quotes;
   }
   fuzz::expect(quotes == 4 && json.back() == '}', "one name and one value");
-  fuzz::expect(confmand::base64(value).size() == (value.size() + 2) / 3 * 4, "base64 has its size");
+  fuzz::expect(confman::detail::from_base64(confman::detail::to_base64(value)) == value,
+               "bytes survive base64");
   fuzz::expect(confmand::percent_decode(confmand::percent_encode(value)) == value, "bytes survive a URL");
 }
 

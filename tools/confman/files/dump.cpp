@@ -7,6 +7,7 @@
 #include <map>
 
 #include "confman/api/map/limits.hpp"
+#include "confman/detail/base/base64.hpp"
 #include "exit_code.hpp"
 #include "text/json.hpp"
 #include "text/text.hpp"
@@ -22,7 +23,7 @@ std::string bytes_in(const rapidjson::Value& line, const std::string& name) {
   if (!value.IsString()) wrong_usage(fmt::format("\"{}\" must be a string: put it in double quotes", name));
   std::string text(value.GetString(), value.GetStringLength());
   if (plain != line.MemberEnd()) return text;
-  std::optional<std::string> bytes = from_base64(text);
+  std::optional<std::string> bytes = detail::from_base64(text);
   if (!bytes) wrong_usage(fmt::format("\"{}_base64\" isn't base64", name));
   return *std::move(bytes);
 }

@@ -1,32 +1,31 @@
-// What --json prints. RapidJSON does the work, and stays in json.cpp, since it is slow to compile.
+// This class builds what --json prints.
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "../../common/json_writer.hpp"
 #include "confman/api/core/ids.hpp"
 #include "keys/model.hpp"
+#include "text/text.hpp"
 
 namespace confman::cli {
 
 // One object on one line. Names are given inside objects, and left out inside arrays.
 class json_line {
  public:
-  json_line();
-  ~json_line();
+  json_line& object(std::string_view name = {}) { return after(json_.begin(name, '{')); }
+  json_line& array(std::string_view name) { return after(json_.begin(name, '[')); }
+  json_line& end() { return after(json_.end()); }
 
-  json_line& object();
-  json_line& object(std::string_view name);
-  json_line& array(std::string_view name);
-  json_line& end();  // of the innermost object or array
-
-  json_line& number(std::string_view name, std::optional<std::uint64_t> value);  // nothing: null
-  json_line& boolean(std::string_view name, bool value);
-  json_line& text(std::string_view name, std::string_view value);
+  json_line& number(std::string_view name, std::optional<std::uint64_t> value) {
+    return after(value ? json_.number(name, *value) : json_.raw(name, "null"));
+  }
+  json_line& boolean(std::string_view name, bool value) { return after(json_.boolean(name, value)); }
+  json_line& text(std::string_view name, std::string_view value) { return after(json_.string(name, value)); }
   json_line& texts(std::string_view name, const std::vector<std::string>& values);
   json_line& ids(std::string_view name, const std::vector<node_id>& values);
   json_line& time(std::string_view name, std::int64_t microseconds);  // since 1970; 0: null
@@ -39,11 +38,9 @@ class json_line {
   [[nodiscard]] std::string finish();
 
  private:
-  struct state;
-  std::unique_ptr<state> state_;
-};
+  json_line& after(const tools::json_writer& /*written*/) { return *this; }
 
-// Nothing if the text isn't base64 with padding.
-[[nodiscard]] std::optional<std::string> from_base64(const std::string& text);
+  tools::json_writer json_{'{', printable};
+};
 
 }  // namespace confman::cli

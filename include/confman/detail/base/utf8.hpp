@@ -30,13 +30,15 @@ struct utf8_character {
   return {code, size};
 }
 
+// Returns the number of bytes before the first invalid character.
+[[nodiscard]] inline std::size_t utf8_length(std::string_view text) noexcept {
+  std::size_t valid = 0;
+  while (const std::size_t size = decode_utf8(text.substr(valid)).bytes) valid += size;
+  return valid;
+}
+
 [[nodiscard]] inline bool is_utf8(std::string_view text) noexcept {
-  while (!text.empty()) {
-    const std::size_t bytes = decode_utf8(text).bytes;
-    if (bytes == 0) return false;
-    text.remove_prefix(bytes);
-  }
-  return true;
+  return utf8_length(text) == text.size();
 }
 
 inline void append_utf8(std::string& out, char32_t code) {
