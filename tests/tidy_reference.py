@@ -10,7 +10,7 @@ Value = int | str
 INCLUDE = 'include/confman/'
 OPTIONS, LIMITS = 'docs/reference/options.md', 'docs/reference/limits.md'
 COMMAND_LINE = 'docs/reference/command-line.md'
-OPTION_NAMES = 'src/startup/given_options.cpp'
+OPTION_NAMES = INCLUDE + 'detail/startup/option_table.hpp'
 
 # (header, struct, the section of the options page that lists its fields)
 STRUCTS = [
@@ -133,7 +133,7 @@ def check_option_names(read: Read) -> Iterator[Check]:
     line, text = section(read(OPTIONS), 'Flags, variables and files')
     rows = re.findall(r'^\| (`.*?`) \|', text, re.MULTILINE)
     listed = set(re.findall(r'`([a-z-]+)`', ' '.join(rows)))
-    entries = re.findall(r'^    \{"([a-z-]+)"(.*)\},$', read(OPTION_NAMES), re.MULTILINE)
+    entries = re.findall(r'^    \{"([a-z-]+)"([^"}]*)', read(OPTION_NAMES), re.MULTILINE)
     known = {name for name, traits in entries if 'of_confmand' not in traits}
     for name in sorted(listed | known):
         where = 'here' if name in known else f'in {OPTION_NAMES}'

@@ -9,6 +9,7 @@
 
 #include "confman/config.hpp"
 #include "confman/detail/base/error_text.hpp"
+#include "confman/detail/base/wording.hpp"
 
 namespace confman {
 

@@ -138,6 +138,11 @@ struct options {
 // Checks the options without side effects. A failure names the invalid option, its value and its valid range.
 [[nodiscard]] CONFMAN_DECL failure validate(const options& o);
 
+namespace detail {
+// Checks the options that a reader has too. In messages, `owner` precedes the name of each field.
+[[nodiscard]] CONFMAN_DECL failure validate_common(const options& o, const std::string& owner);
+}  // namespace detail
+
 // Returns the id that the members and data directories of this cluster carry.
 [[nodiscard]] CONFMAN_DECL cluster_id identify_cluster(const options& o);
 

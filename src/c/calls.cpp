@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "confman/api/map/limits.hpp"
-#include "confman/detail/startup/option_terms.hpp"
+#include "confman/detail/startup/given_options.hpp"
 
 namespace confman::detail::c_api {
 
@@ -29,23 +29,19 @@ namespace {
 // It has no destructor, so exit handlers and the destructors of other thread-local objects may use it.
 thread_local char last_error[4200];
 
-constexpr startup::term c_terms[] = {
+constexpr std::pair<std::string_view, std::string_view> c_terms[] = {
     {"lock_options.wait", "wait_ms"},
     {"lock_options.time_to_live", "time_to_live_ms"},
-    {"client_options.request_timeout", "CONFMAN_TIMEOUT"},
-    {"reader_options.request_timeout", "CONFMAN_TIMEOUT"},
     {"options.process.program", "`program`"},
     {"options.process.version", "the version"},
     {"options.process.closed", "confman_options_close_directory()"},
-    {"config_map::attach():", "CONFMAN_SETTINGS_PREFIX:"},
-    {"change. revert() and import_transaction() return an empty transaction when nothing differs, so check "
-     "size() before you commit",
-     "change"},
+    {"config_map::attach()", "CONFMAN_SETTINGS_PREFIX"},
+    {"empty_transaction", ""},
     {"holder()", "confman_lock_holder()"},
-    {"a map: destroy that map first",
+    {"attached_twice",
      "a node: stop that node first, or give this one its own group with confman_options_set_settings()"},
-    {"map.attach(confman::settings::of_process())", "confman_start() without confman_options_set_settings()"},
-    {"map.attach() with its `settings` object", "confman_options_set_settings() with its group"},
+    {"attach_process", "confman_start() without confman_options_set_settings()"},
+    {"attach_group", "confman_options_set_settings() with its group"},
 };
 
 // Returns the text of a code that the C++ API lacks, or whose remedy there does not exist here.
@@ -80,11 +76,12 @@ const char* own_text(int code) noexcept {
 
 const std::map<int, std::string>& shared_texts() {
   static const auto* const all = [] {
+    const vocabulary_scope words(c_words);
     std::map<int, std::string> texts;
     const std::string unknown = confman_category().message(CONFMAN_ERR_NOT_FOUND - 1);
     for (int code = 1; code < CONFMAN_ERR_NOT_FOUND; ++code)
       if (const std::string text = confman_category().message(code); text != unknown)
-        texts.emplace(code, in_c_terms(text));
+        texts.emplace(code, text);
     return new std::map<int, std::string>(std::move(texts));  // The texts must outlast the exit handlers.
   }();
   return *all;
@@ -98,8 +95,10 @@ int code_of(std::error_code code) noexcept {
   return code == std::errc::not_enough_memory ? CONFMAN_ERR_OUT_OF_MEMORY : CONFMAN_ERR_SYSTEM;
 }
 
-std::string in_c_terms(std::string_view message) {
-  return startup::reworded(message, startup::program_kind::host, c_terms);
+std::optional<std::string> c_words(std::string_view code) {
+  for (const auto& [known, words] : c_terms)
+    if (known == code) return std::string(words);
+  return startup::host_words(code);
 }
 
 std::string message_of(const failure& error) {
@@ -110,7 +109,7 @@ std::string message_of(const failure& error) {
            "key with CONFMAN_LINEARIZABLE before you retry";
   const bool is_replaced =
       code == CONFMAN_ERR_STOPPED || code == CONFMAN_ERR_WOULD_DEADLOCK || code == CONFMAN_ERR_PROCESS_FORKED;
-  return is_replaced || error.what.empty() ? confman_error_text(code) : in_c_terms(error.what);
+  return is_replaced || error.what.empty() ? confman_error_text(code) : error.what;
 }
 
 void fail(confman_error code, std::string what) {

@@ -16,8 +16,8 @@
 namespace confman::detail::c_api {
 
 [[nodiscard]] int code_of(std::error_code code) noexcept;
-// Rewrites a message that names the C++ API in the terms of the C API.
-[[nodiscard]] std::string in_c_terms(std::string_view message);
+// This is the vocabulary of the C API.
+[[nodiscard]] std::optional<std::string> c_words(std::string_view code);
 [[nodiscard]] std::string message_of(const failure& error);
 
 // Throws failure_exception.
@@ -44,6 +44,7 @@ class uncancellable {
 template <class Body>
 int attempt(const char* function, Body body) noexcept {
   const uncancellable throughout;
+  const vocabulary_scope words(c_words);
   try {
     body();
     return CONFMAN_OK;
@@ -65,6 +66,7 @@ template <class Handle>
 template <class Builder, class Change>
 void build(const char* function, Builder* builder, Change change) noexcept {
   if (builder == nullptr || builder->mistake) return;
+  const vocabulary_scope words(c_words);
   try {
     try {
       change(*builder);

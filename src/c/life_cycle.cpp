@@ -25,8 +25,6 @@ struct confman_options {
 
 namespace {
 
-using log_function = std::function<void(const confman::event&)>;
-
 std::atomic<bool> process_has_had_node{false};  // A node has supplied the settings of the process.
 
 // The library's threads may outlive every handle, so it must never be unloaded. Elsewhere the linker sees to
@@ -79,13 +77,6 @@ confman::option_sources sources_of(const confman_options& given, int* argc, char
       return reason;
     };
   return from;
-}
-
-void translate_log(log_function& on_log) {
-  on_log = [inner = std::move(on_log)](confman::event line) {
-    line.what = in_c_terms(line.what);
-    if (inner) inner(line);
-  };
 }
 
 // `make` takes the options and the node's gate, and returns the running_node.
@@ -160,7 +151,6 @@ int confman_start(const char* program, int* argc, char** argv, const confman_opt
     confman::option_sources from = sources_of(given, argc, argv, gate);
     from.process.program = program;
     confman::node_config config = *confman::read_node_config(from);
-    translate_log(config.kind == confman::node_kind::reader ? config.reader.on_log : config.member.on_log);
     if (!given.group) process_has_had_node = true;
     return std::make_shared<running_node>(gate, std::move(config),
                                           given.group ? *given.group : confman::settings::of_process());
@@ -174,7 +164,6 @@ int confman_connect(int* argc, char** argv, const confman_options* options, conf
            "a client has no copy of the map, so it has no settings, health callback or closed directories: "
            "remove these options, or start a reader with confman_start()");
     confman::client_options config = *confman::read_client_options(sources_of(given, argc, argv, gate));
-    translate_log(config.on_log);
     if (!process_has_had_node && !confman::settings::of_process().explain().empty())
       config.on_log({confman::severity::warning, confman::event_kind::host, confman::errc::bad_option,
                      "this process has declared settings, but a client does not supply them: they keep their "

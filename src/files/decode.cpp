@@ -32,9 +32,9 @@ std::string with_line_feeds(std::string text) {
   if (const std::optional<converted> western = to_utf8(byte, "windows-1252"); western && western->read == 1)
     hint = fmt::format(" (in that encoding, this byte means \"{}\")", western->text);
   so_far.refuse(so_far.text().size(),
-                fmt::format("{} isn't UTF-8. Save the file as UTF-8, or set the option `encoding`, for "
-                            "example to \"windows-1252\"{}",
-                            what, hint),
+                worded_format("{} isn't UTF-8. Save the file as UTF-8, or set [[file.encoding|the option "
+                              "`encoding`]], for example to \"windows-1252\"{}",
+                              what, hint),
                 std::errc::illegal_byte_sequence);
 }
 
@@ -84,9 +84,9 @@ std::string decode(std::string_view bytes, const std::string& encoding, const st
     from = marked->encoding;
   } else if (const char* const guess = unmarked_utf16(bytes); guess && from.empty()) {
     throw refusal(std::errc::illegal_byte_sequence,
-                  fmt::format("{}{}this looks like UTF-16 without a byte-order mark: save the file as UTF-8, "
-                              "or set the option `encoding` to \"{}\"",
-                              name, name.empty() ? "" : ": ", guess));
+                  worded_format("{}{}this looks like UTF-16 without a byte-order mark: save the file as "
+                                "UTF-8, or set [[file.encoding|the option `encoding`]] to \"{}\"",
+                                name, name.empty() ? "" : ": ", guess));
   }
   std::string text = with_line_feeds(from.empty() ? checked(bytes, name) : convert(bytes, from, name));
   if (is_plain_text(text)) return text;

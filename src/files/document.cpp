@@ -20,9 +20,9 @@ void note_duplicate(const source& from, std::size_t at, std::string_view name, s
 std::string problem_of_path(std::string_view path) {
   if (path.empty()) return "a name is empty: each part of a key must have a name";
   if (path.front() == '/' || path.back() == '/' || path.find("//") != std::string_view::npos) {
-    return fmt::format(
+    return worded_format(
         "the name {} has an empty part: a '/' is allowed only between two names. To add a common prefix to "
-        "all keys, use the option `prefix`",
+        "all keys, use [[file.prefix|the option `prefix`]]",
         confman::detail::quoted(path));
   }
   return {};
@@ -231,7 +231,9 @@ void write_value(std::string& out, const node& value, list_style style) {
 void refuse_too_many(const source& from, std::size_t at, std::size_t limit) {
   from.refuse(
       at,
-      fmt::format("more than {} keys and list items: split the file, or raise the option `max_keys`", limit),
+      worded_format(
+          "more than {} keys and list items: split the file[[for_programs|, or raise the option `max_keys`]]",
+          limit),
       std::errc::value_too_large);
 }
 

@@ -243,20 +243,21 @@ class flattener {
 [[noreturn]] void refuse_root(const source& from, const node& root) {
   // An import that erases what the file lacks would erase everything.
   if (root.is == node::kind::nothing) {
-    from.refuse(root.at,
-                fmt::format("the file contains only null, which suggests a failed export: write {{}} if it "
-                            "should have no keys{}",
-                            from.strict() ? "" : ", or set the option `root` to a name for this null"));
+    from.refuse(
+        root.at,
+        fmt::format(
+            "the file contains only null, which suggests a failed export: write {{}} if it "
+            "should have no keys{}",
+            from.strict() ? "" : worded(", or set [[file.root|the option `root`]] to a name for this null")));
   }
   if (from.strict()) {
     from.refuse(root.at,
                 "the file must consist of names with values, such as {\"port\": 80} in JSON, port: 80 in "
                 "YAML, port = 80 in TOML");
   }
-  from.refuse(root.at,
-              fmt::format("the file is {} rather than names with values: set the option `root` to the "
-                          "name of a key that should hold it",
-                          root.is == node::kind::list ? "a list" : "a single value"));
+  from.refuse(root.at, worded_format("the file is {} rather than names with values: set [[file.root|the "
+                                     "option `root`]] to the name of a key that should hold it",
+                                     root.is == node::kind::list ? "a list" : "a single value"));
 }
 
 }  // namespace

@@ -47,10 +47,8 @@ namespace {
 [[nodiscard]] line_value common_value(std::string_view line, std::size_t at, line_collector& lines) {
   const std::string_view value = without_ini_comment(line, ini_dialect::common);
   if (value.size() != trimmed(line).size())
-    lines.note_once(
-        at,
-        "text after ; or # is a comment, here and in later lines: if it is part of the value, set "
-        "the option `dialect` to python or systemd");
+    lines.note_once(at, worded("text after ; or # is a comment, here and in later lines: if it is part of "
+                               "the value, set [[file.dialect|the option `dialect`]] to python or systemd"));
   if (value.size() < 2 || !is_ini_quote(value.front()) || closing_quote(value, 0, false) != value.size() - 1)
     return {std::string(value)};
   return {std::string(value.substr(1, value.size() - 2)), spelling_of_quote(value.front())};

@@ -72,11 +72,13 @@ void line_collector::repeat(record& earlier, line_definition later, repeating ru
     earlier.first.value.text += ',' + later.value.text;
   } else {
     if (earlier.more.empty()) {
-      from_.note(later.at,
-                 fmt::format("{} is already defined in line {}: its values become a list{}", name, line,
-                             options_.dialect.empty()
-                                 ? ". To use only the last one, set the option `dialect` to python"
-                                 : ""));
+      from_.note(
+          later.at,
+          fmt::format(
+              "{} is already defined in line {}: its values become a list{}", name, line,
+              options_.dialect.empty()
+                  ? worded(". To use only the last one, set [[file.dialect|the option `dialect`]] to python")
+                  : ""));
     }
     earlier.more.push_back(std::move(later.value));
   }
@@ -144,10 +146,11 @@ void line_collector::check_for_flag(std::string_view line, std::size_t at, std::
   line.remove_prefix(line.starts_with("--") ? 2 : 1);
   if (line.empty() || !is_letter(line.front())) return;
   flag_reported_ = true;
-  from_.problem(at,
-                fmt::format("this line looks like a command-line flag: set the option `format` to gflags. "
-                            "If the dash belongs to the name, set the option `dialect` to {}",
-                            dialect));
+  from_.problem(
+      at, worded_format(
+              "this line looks like a command-line flag: set [[file.format|the option `format`]] to gflags. "
+              "If the dash belongs to the name, set [[file.dialect|the option `dialect`]] to {}",
+              dialect));
 }
 
 }  // namespace confman::files::detail

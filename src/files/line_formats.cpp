@@ -23,8 +23,9 @@ void check_dialect_of_lines(const std::string& dialect, file_format format) {
   for (const std::string_view name : known)
     choices.append(choices.empty() ? ", or set it to " : name == known.back() ? " or " : ", ").append(name);
   throw refusal(
-      failure(errc::bad_option, fmt::format("the format {} has no dialect {}: omit the option `dialect`{}",
-                                            name_of(format), confman::detail::quoted(dialect), choices)));
+      failure(errc::bad_option,
+              worded_format("the format {} has no dialect {}: omit [[file.dialect|the option `dialect`]]{}",
+                            name_of(format), confman::detail::quoted(dialect), choices)));
 }
 
 // Returns the path in lower case, without the suffixes of a template.

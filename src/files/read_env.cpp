@@ -43,9 +43,9 @@ class env_reader {
 
   void report_quotes(std::size_t at, std::string_view what) const {
     refuse_if_strict(at, what);
-    from_.problem(at, fmt::format("{}. If quotes are part of the values, as for `docker run --env-file`, set "
-                                  "the option `dialect` to docker",
-                                  what));
+    from_.problem(at, worded_format("{}. If quotes are part of the values, as for `docker run --env-file`, "
+                                    "set [[file.dialect|the option `dialect`]] to docker",
+                                    what));
   }
 
   void report_line(std::size_t at) const {
@@ -123,11 +123,11 @@ class env_reader {
     const line_value* const earlier = referred_to ? lines_.find(definition.names) : nullptr;
     if (earlier == nullptr) return lines_.add(std::move(definition));
     if (!refers && earlier->as != spelling::null && earlier->text == definition.value.text) return;
-    from_.problem(at,
-                  fmt::format("{} is defined again after a reference to it, but a key has only one value: "
-                              "merge the definitions, or set the option `dialect` to docker if $ is "
-                              "ordinary text",
-                              confman::detail::quoted(name)));
+    from_.problem(
+        at, worded_format(
+                "{} is defined again after a reference to it, but a key has only one value: merge the "
+                "definitions, or set [[file.dialect|the option `dialect`]] to docker if $ is ordinary text",
+                confman::detail::quoted(name)));
   }
 
   void remember_references(std::string_view value, std::size_t at) {
@@ -244,9 +244,9 @@ class env_reader {
     value = trimmed(value);
     from_.refuse_invisible(at_, value);
     if (!special && options_.dialect.empty() && !is_portable_env_value(value))
-      lines_.note_once(at_,
-                       "an export puts quotes around this value: if the file is for `docker run --env-file`, "
-                       "which keeps quotes, set the option `dialect` to docker");
+      lines_.note_once(
+          at_, worded("an export puts quotes around this value: if the file is for `docker run --env-file`, "
+                      "which keeps quotes, set [[file.dialect|the option `dialect`]] to docker"));
     return {std::string(value), special ? spelling::bare : spelling::inferred};
   }
 

@@ -56,11 +56,12 @@ std::optional<file_format> format_of_name(const std::string& path) {
 file_format format_of(const std::string& path, const std::optional<file_format>& said) {
   if (said) return *said;
   if (const auto format = format_of_name(path)) return *format;
-  throw refusal(
-      failure(errc::bad_option,
-              fmt::format("{}: the format can't be determined from the file name: set the option `format`, "
-                          "or use a name that ends in .json, .yaml, .toml, .env, .properties, .ini or .flags",
-                          path)));
+  throw refusal(failure(
+      errc::bad_option,
+      worded_format(
+          "{}: the format can't be determined from the file name: set [[file.format|the option `format`]], "
+          "or use a name that ends in .json, .yaml, .toml, .env, .properties, .ini or .flags",
+          path)));
 }
 
 node read_nested(const source& from, file_format format, const document_options& options,
@@ -94,16 +95,17 @@ namespace {
 // An empty one, perhaps of a variable that isn't set, must not let an import erase all of the map.
 void check_prefix(const read_options& options) {
   if (validate_key(options.prefix))
-    throw refusal(failure(errc::bad_option, fmt::format("the option `prefix` is {}: it must be a directory "
-                                                        "of the map, such as /prod/, or / for the whole map",
-                                                        confman::detail::quoted(options.prefix))));
+    throw refusal(failure(errc::bad_option,
+                          worded_format("[[file.prefix|the option `prefix`]] is {}: it must be a directory "
+                                        "of the map, such as /prod/, or / for the whole map",
+                                        confman::detail::quoted(options.prefix))));
 }
 
 [[noreturn]] void refuse_size(const std::string& path, std::size_t limit) {
-  throw refusal(
-      std::errc::file_too_large,
-      fmt::format("{}: more than {} bytes: is this a configuration file? If so, raise the option `max_bytes`",
-                  path, limit));
+  throw refusal(std::errc::file_too_large,
+                worded_format("{}: more than {} bytes: is this a configuration file? If so, "
+                              "[[raise_max_bytes|raise the option `max_bytes`]]",
+                              path, limit));
 }
 
 // `left`: how many bytes may still be read.
@@ -174,9 +176,9 @@ class directory_reader {
   void read_entry(const fs::path& path, const fs::path& real, const std::string& key, std::size_t depth) {
     if (++entries_ > options_.max_keys)
       throw refusal(std::errc::value_too_large,
-                    fmt::format("{}: there are more than {} files: read each subdirectory separately, or "
-                                "raise the option `max_keys`",
-                                from_path(path), options_.max_keys));
+                    worded_format("{}: there are more than {} files: read each subdirectory "
+                                  "separately[[for_programs|, or raise the option `max_keys`]]",
+                                  from_path(path), options_.max_keys));
     std::error_code failed;
     const fs::file_type type = type_of(path, failed);
     if (failed) refuse_code(from_path(path), failed);
@@ -220,14 +222,14 @@ file_format format_of_json(const source& from, const document_options& options) 
   if (!store) return file_format::json;
   const std::string_view name = *store == file_format::etcd ? "etcd" : "Consul";
   if (!asked) {
-    from.note(0, fmt::format("this file is read as an export of {}: to read it as ordinary JSON, set the "
-                             "option `format` to json",
-                             name));
+    from.note(0, worded_format("this file is read as an export of {}: to read it as ordinary JSON, set "
+                               "[[file.format|the option `format`]] to json",
+                               name));
     return *store;
   }
-  const std::string advice = fmt::format(
-      "this is an export of {}, but it is read as ordinary JSON: to import the store's keys, set the option "
-      "`format` to {}",
+  const std::string advice = worded_format(
+      "this is an export of {}, but it is read as ordinary JSON: to import the store's keys, set "
+      "[[file.format|the option `format`]] to {}",
       name, name_of(*store));
   // A list without `root` is refused next, and a refusal shows no notes.
   if (*store == file_format::consul && options.root.empty())
@@ -261,7 +263,10 @@ file_document read_source(const source& from, file_format format, const document
     read.layout.dialect = read_lines(from, format, options, keys);
   }
   if (read.layout.root != options.root)
-    from.note(0, "the option `root` is ignored, because the file is not a list or a single value");
+    from.note(
+        0,
+        worded(
+            "[[file.root|the option `root`]] is ignored, because the file is not a list or a single value"));
   read.tree = keys.finish();
   read.layout.entries = keys.take_layout();
   return read;
@@ -272,13 +277,16 @@ void check_options(file_format format, const document_options& options) {
   const auto refuse = [](std::string what) { throw refusal(failure(errc::bad_option, std::move(what))); };
   if (!options.dialect.empty() &&
       (format == file_format::toml || format == file_format::json || format == file_format::directory))
-    refuse(fmt::format("the format {} has no dialects: remove the option `dialect`", name_of(format)));
+    refuse(worded_format("the format {} has no dialects: remove [[file.dialect|the option `dialect`]]",
+                         name_of(format)));
   if (options.document.value_or(1) != 1 && format != file_format::yaml)
-    refuse(fmt::format("a file in the format {} has one document: remove the option `document`",
-                       name_of(format)));
+    refuse(worded_format(
+        "a file in the format {} has one document: remove [[file.document|the option `document`]]",
+        name_of(format)));
   if (!options.root.empty() && (key_part(options.root) != options.root || !is_utf8(options.root))) {
-    refuse(fmt::format("the option `root` is {}: it must be a name without '/' at its ends, such as items",
-                       confman::detail::quoted(options.root)));
+    refuse(worded_format(
+        "[[file.root|the option `root`]] is {}: it must be a name without '/' at its ends, such as items",
+        confman::detail::quoted(options.root)));
   }
 }
 
@@ -315,9 +323,8 @@ file_document read_text(std::string_view bytes, file_format format, const docume
                     decode(bytes, latin ? "ISO-8859-1" : reading.encoding, reading.name, controls),
                     strict ? nullptr : &found);
   if (latin)
-    from.note(0,
-              "the file is not UTF-8, so it is read as ISO-8859-1: set the option `encoding` if it has "
-              "another one");
+    from.note(0, worded("the file is not UTF-8, so it is read as ISO-8859-1: set [[file.encoding|the option "
+                        "`encoding`]] if it has another one"));
   result<file_document> read = result_of<file_document>([&] { return read_source(from, format, options); });
   const bool failed = !read || !found.problems.empty();
   // These formats take nearly any line for a name, so their readers don't fail on other text.
@@ -338,8 +345,11 @@ file_document read_path(const std::string& path, document_options options, bool 
   if (failed) refuse_path(path, failed);
   if (type == fs::file_type::directory) {
     if (reading.format && *reading.format != file_format::directory)
-      throw refusal(failure(errc::bad_option,
-                            path + ": this is a directory, but the option `format` specifies a file format"));
+      throw refusal(failure(
+          errc::bad_option,
+          path +
+              worded(
+                  ": this is a directory, but [[file.format|the option `format`]] specifies a file format")));
     check_options(file_format::directory, options);
     return {read_directory(path, reading), {file_format::directory}};
   }
@@ -359,8 +369,9 @@ file_document read_path(const std::string& path, document_options options, bool 
   }
   const file_format format = format_of(path, reading.format);
   if (format == file_format::directory)
-    throw refusal(
-        failure(errc::bad_option, path + ": this is a file, but the option `format` specifies a directory"));
+    throw refusal(failure(
+        errc::bad_option,
+        path + worded(": this is a file, but [[file.format|the option `format`]] specifies a directory")));
   return read_text(read_bytes(path, left, reading.max_bytes), format, options, strict);
 }
 

@@ -44,9 +44,9 @@ class gflags_reader {
  private:
   void filter(std::string_view line, std::size_t at) {
     if (line.find('=') != line.npos) {
-      return from_.problem(at,
-                           "gflags would read this line as the name of a program: put -- before a flag, or "
-                           "set the option `format` if this is not a flag file");
+      return from_.problem(
+          at, worded("gflags would read this line as the name of a program: put -- before a flag, or set "
+                     "[[file.format|the option `format`]] if this is not a flag file"));
     }
     if (!in_filter_) programs_.clear();
     seen_.clear();

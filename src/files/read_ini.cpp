@@ -182,8 +182,8 @@ class ini_reader {
           at + end + 1,
           fmt::format("there is text after the section's name: begin a new line{}",
                       from_.strict() ? ""
-                                     : ", or set the option `dialect` to git, which reads the text, "
-                                       "or to python, which ignores it"));
+                                     : worded(", or set [[file.dialect|the option `dialect`]] to git, which "
+                                              "reads the text, or to python, which ignores it")));
     }
     if (from_.strict()) return strict_.begin_section(section_.emplace(trimmed(name)), at);
     if (trimmed(name) == "DEFAULT")
@@ -215,11 +215,10 @@ class ini_reader {
     if (!reopened_ || !names_since_reopening_.insert(names.back()).second || lines_.find(names) == nullptr)
       return;
     reopened_ = false;
-    from_.problem(at,
-                  fmt::format("{} is also defined in an earlier section with the same name: set the option "
-                              "`dialect` to systemd to keep the sections apart, to python to use the last "
-                              "value, or to git to make a list",
-                              confman::detail::quoted(names.back())));
+    from_.problem(at, worded_format("{} is also defined in an earlier section with the same name: set "
+                                    "[[file.dialect|the option `dialect`]] to systemd to keep the sections "
+                                    "apart, to python to use the last value, or to git to make a list",
+                                    confman::detail::quoted(names.back())));
   }
 
   // Returns the offset of the = or : after the name, or npos if the name has no value.
@@ -234,10 +233,8 @@ class ini_reader {
     if (!is_env_name(trimmed(between.substr(between.rfind(':') + 1))) || is_blank(between.front()) ||
         between.find('/') != between.npos)
       return colon;
-    lines_.note_once(
-        at + colon,
-        "a colon before the = is part of the name: if it ends the name, set the option `dialect` "
-        "to python");
+    lines_.note_once(at + colon, worded("a colon before the = is part of the name: if it ends the name, set "
+                                        "[[file.dialect|the option `dialect`]] to python"));
     return equals;
   }
 
@@ -267,8 +264,8 @@ class ini_reader {
   void report_words_without_value(std::size_t at) const {
     if (guessed_)
       from_.refuse(at,
-                   "this line has no =, so the file is probably not INI: store all of it as the value of one "
-                   "key, or set the option `format` to ini if it is INI");
+                   worded("this line has no =, so the file is probably not INI: store all of it as the value "
+                          "of one key, or set [[file.format|the option `format`]] to ini if it is INI"));
     from_.note(at, "this line has no =, so all of it is a name without a value");
   }
 
@@ -311,23 +308,20 @@ class ini_reader {
     const std::string_view section = name_of_plain_heading(line);
     const bool like_list = section.find(',') != section.npos || section.find_first_of("\"'[{") == 0;
     if (!section.empty() && !like_list) {
-      lines_.note_once(at,
-                       "this indented line begins a section: if it continues the value above, set the option "
-                       "`dialect` to python");
+      lines_.note_once(at, worded("this indented line begins a section: if it continues the value above, set "
+                                  "[[file.dialect|the option `dialect`]] to python"));
       return false;
     }
     if (section.empty() && !looks_like_assignment(line)) return true;
     const bool unfinished = first.empty() || first.find('=') != first.npos ||
                             std::string_view("\\,([{").find(first.back()) != first.npos;
     if (section.empty() && unfinished) {
-      lines_.note_once(at,
-                       "this indented line continues the value above: if it is a new name, set the option "
-                       "`dialect` to mysql, php, git or systemd");
+      lines_.note_once(at, worded("this indented line continues the value above: if it is a new name, set "
+                                  "[[file.dialect|the option `dialect`]] to mysql, php, git or systemd"));
     } else {
-      from_.problem(at,
-                    "some programs read this indented line as a continuation of the value above, others as a "
-                    "new name: set the option `dialect` to python for the former, or to mysql, php, git or "
-                    "systemd for the latter");
+      from_.problem(at, worded("some programs read this indented line as a continuation of the value above, "
+                               "others as a new name: set [[file.dialect|the option `dialect`]] to python "
+                               "for the former, or to mysql, php, git or systemd for the latter"));
     }
     return true;
   }
@@ -338,18 +332,20 @@ class ini_reader {
     const bool fragment = !indented && !next.empty() && !next.starts_with('[') && !starts_ini_comment(next) &&
                           next.find('=') == next.npos;
     if (first.ends_with(" \\") || first.ends_with(",\\")) {
-      constexpr std::string_view advice =
-          "the backslash at the end of this line continues the value only in some dialects: set the option "
-          "`dialect` to systemd or git to join the lines, or to python to keep the backslash";
+      const std::string advice = worded(
+          "the backslash at the end of this line continues the value only in some dialects: set "
+          "[[file.dialect|the option `dialect`]] to systemd or git to join the lines, or to python to keep "
+          "the backslash");
       lines_.keep_order();
       if (fragment)
         from_.problem(at, advice);
       else
         lines_.note_once(at, advice);
     } else if (!indented && first.size() > 1 && first.starts_with('"') && first.find('"', 1) == first.npos) {
-      from_.problem(at,
-                    "the quote in this line is not closed: set the option `dialect` to php if the value "
-                    "continues in the next line, or to python if the quote is part of the value");
+      from_.problem(
+          at,
+          worded("the quote in this line is not closed: set [[file.dialect|the option `dialect`]] to php if "
+                 "the value continues in the next line, or to python if the quote is part of the value"));
     }
   }
 

@@ -172,10 +172,9 @@ class store_reader {
       from_.problem(field_of(root, "more")->at,
                     "etcd has more keys than this file lists: run etcdctl again without --limit");
     if (options_.dialect.empty() && !outline_.has_values) {
-      from_.problem(
-          root.at,
-          "no key has a value: run etcdctl again without --keys-only. If all values are empty, set the "
-          "option `format` to etcd and the option `dialect` to empty-values");
+      from_.problem(root.at, worded("no key has a value: run etcdctl again without --keys-only. If all "
+                                    "values are empty, set [[file.format|the option `format`]] to etcd and "
+                                    "[[file.dialect|the option `dialect`]] to empty-values"));
     }
     (void)listing_parser(from_, [&](const node& item) {
       const std::optional<std::string> key = bytes_of(item, "key");
@@ -204,9 +203,9 @@ class store_reader {
   void check_outline(bool fits, std::string_view command) const {
     const rapidjson::ParseResult& parsed = outline_.parsed;
     if (!fits || outline_.has_other_shape())
-      from_.refuse(0, fmt::format("this is not the output of `{}`: use that command, or correct the option "
-                                  "`format`",
-                                  command));
+      from_.refuse(0, worded_format("this is not the output of `{}`: use that command, or correct "
+                                    "[[file.format|the option `format`]]",
+                                    command));
     if (parsed.Code() == rapidjson::kParseErrorDocumentRootNotSingular)
       from_.refuse(
           parsed.Offset(),

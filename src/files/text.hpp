@@ -15,6 +15,7 @@
 
 #include "confman/detail/base/text.hpp"
 #include "confman/detail/base/utf8.hpp"
+#include "confman/detail/base/worded_format.hpp"
 #include "confman/error.hpp"
 
 namespace confman::files::detail {
@@ -46,6 +47,8 @@ using confman::detail::append_utf8;
 using confman::detail::is_utf8;
 using confman::detail::lower_case;
 using confman::detail::trimmed;
+using confman::detail::worded;
+using confman::detail::worded_format;
 
 [[nodiscard]] constexpr bool is_blank(char c) noexcept {
   return c == ' ' || c == '\t';

@@ -161,9 +161,9 @@ class yaml_recorder {
   [[noreturn]] void refuse_expansion(std::size_t at, std::size_t limit, std::string_view unit,
                                      std::string_view option, std::errc code) const {
     from_.refuse(at,
-                 fmt::format("with its aliases expanded, the file has more than {} {}: use fewer aliases or "
-                             "split the file, or raise the option `{}`",
-                             limit, unit, option),
+                 worded_format("with its aliases expanded, the file has more than {} {}: use fewer aliases "
+                               "or split the file[[for_programs|, or raise the option `{}`]]",
+                               limit, unit, option),
                  code);
   }
 
@@ -227,19 +227,19 @@ class yaml_chooser {
   [[nodiscard]] yaml_events finish() {
     if (chosen() == 0 || chosen() > std::max<std::size_t>(count_, 1)) {
       refuse_yaml_option(
-          options_, fmt::format("the option `document` is {}, but the file has {} that {} not "
-                                "empty: choose a number from 1 to {}",
-                                chosen(), count_ == 1 ? "1 document" : fmt::format("{} documents", count_),
-                                count_ == 1 ? "is" : "are", std::max<std::size_t>(count_, 1)));
+          options_, worded_format("[[file.document|the option `document`]] is {}, but the file has {} that "
+                                  "{} not empty: choose a number from 1 to {}",
+                                  chosen(), count_ == 1 ? "1 document" : fmt::format("{} documents", count_),
+                                  count_ == 1 ? "is" : "are", std::max<std::size_t>(count_, 1)));
     }
     if (count_ > 1 && !options_.document) {
       std::string lines;
       for (const std::size_t at : starts_)
         lines += fmt::format("{}{}", lines.empty() ? "" : ", ", from_.line_of(at));
       from_.problem(starts_[1],
-                    fmt::format("the file has {0} documents, which begin in lines {1}{2}: set the "
-                                "option `document` to a number from 1 to {0}",
-                                count_, lines, count_ > listed ? " and so on" : ""));
+                    worded_format("the file has {0} documents, which begin in lines {1}{2}: set "
+                                  "[[file.document|the option `document`]] to a number from 1 to {0}",
+                                  count_, lines, count_ > listed ? " and so on" : ""));
     }
     for (const auto& [name, at] : unused_null_anchors_) report_lost_text(at, "an anchor", '&');
     for (const auto& [name, at] : unused_text_anchors_)
@@ -272,7 +272,11 @@ class yaml_chooser {
     const std::string text =
         fmt::format("this is {} without a value: put quotes around text that begins with {}", what, first);
     if (!options_.dialect.empty()) return from_.note(at, text);
-    from_.problem(at, text + ". If the empty value is intended, set the option `dialect` to 1.1 or 1.2");
+    from_.problem(
+        at,
+        text +
+            worded(
+                ". If the empty value is intended, set [[file.dialect|the option `dialect`]] to 1.1 or 1.2"));
   }
 
   const source& from_;
@@ -291,8 +295,10 @@ class yaml_chooser {
 
 yaml_events read_yaml_events(const source& from, const document_options& options) {
   if (!options.dialect.empty() && options.dialect != "1.1" && options.dialect != "1.2") {
-    refuse_yaml_option(options, fmt::format("YAML has no dialect {}: set the option `dialect` to 1.1 or 1.2",
-                                            confman::detail::quoted(options.dialect)));
+    refuse_yaml_option(
+        options,
+        worded_format("YAML has no dialect {}: set [[file.dialect|the option `dialect`]] to 1.1 or 1.2",
+                      confman::detail::quoted(options.dialect)));
   }
   auto chooser = std::make_unique<yaml_chooser>(from, options);
   parse_yaml(

@@ -312,9 +312,10 @@ class yaml_pass {
     const char chomping = is_digit(first) ? character(content_of(block) + 2) : first;
     if (character(line) != '\n' || chomping == '-' || (chomping != '+' && !block.text.ends_with(' '))) return;
     if (dialect.empty()) {
-      from_.problem(line + 1,
-                    "YAML parsers disagree on whether this last line of spaces ends with a line "
-                    "break: remove the spaces, or set the option `dialect` to 1.1 or 1.2");
+      from_.problem(
+          line + 1,
+          worded("YAML parsers disagree on whether this last line of spaces ends with a line break: remove "
+                 "the spaces, or set [[file.dialect|the option `dialect`]] to 1.1 or 1.2"));
     }
     corrected_ = std::string(block.text) + '\n';
     block.text = corrected_;

@@ -153,9 +153,10 @@ constexpr std::array<std::string_view, 6> yaml_old_booleans{"yes", "no", "on", "
   } else {
     const std::string octal = yaml_decimal(negative, digits, 8), other = yaml_decimal(negative, digits, 10);
     if (!octal.empty() && octal != other) {
-      from.note(value.at, fmt::format("{} is stored as written, because it is {} in YAML 1.1 and {} in YAML "
-                                      "1.2: to store the number, set the option `dialect` to 1.1 or 1.2",
-                                      value.text, octal, other));
+      from.note(value.at,
+                worded_format("{} is stored as written, because it is {} in YAML 1.1 and {} in YAML 1.2: to "
+                              "store the number, set [[file.dialect|the option `dialect`]] to 1.1 or 1.2",
+                              value.text, octal, other));
     }
   }
   if (decimal.empty()) return false;

@@ -18,105 +18,7 @@ namespace confman::detail::startup {
 
 namespace {
 
-enum option_trait : unsigned {
-  is_switch = 1,  // Its flag needs no value.
-  is_path = 2,    // In a file, it is relative to the file's directory.
-  is_secure = 4,  // An empty value must not mean plain text.
-  // A file or the environment may have these for the other kind of program, which ignores them.
-  of_host = 8,
-  of_confmand = 16,
-  of_shell = 32,   // The command line reads the same variable.
-  restricts = 64,  // It limits what clients may do.
-};
-
-struct known_option {
-  std::string_view name;
-  unsigned traits = 0;
-
-  [[nodiscard]] bool has(option_trait trait) const noexcept { return (traits & trait) != 0; }
-  [[nodiscard]] bool protects() const noexcept { return has(is_secure) || has(restricts); }
-  [[nodiscard]] bool serves(program_kind program) const noexcept {
-    return !has(program == program_kind::host ? of_confmand : of_host);
-  }
-};
-
-// tests/tidy_reference.py compares this table with docs/reference/options.md.
-constexpr known_option known_options[] = {
-    {"config"},
-    {"log-level"},
-    {"id"},
-    {"members"},
-    {"directory", is_path},
-    {"cluster", of_shell},
-    {"listen"},
-    {"host-name"},
-    {"labels"},
-    {"priority"},
-    {"auto-join", is_switch},
-    {"join", is_switch},
-    {"learner", is_switch},
-    {"first-election-by-majority", is_switch},
-    {"keep-format", is_switch},
-    {"snapshot-entries"},
-    {"snapshot-bytes"},
-    {"tail-entries"},
-    {"snapshot-on-stop", is_switch},
-    {"compress-snapshots", is_switch},
-    {"election-ms"},
-    {"request-timeout-ms"},
-    {"max-value-bytes"},
-    {"max-state-bytes"},
-    {"history-bytes"},
-    {"tls-certificate", is_path | is_secure},
-    {"tls-key", is_path | is_secure},
-    {"tls-ca", is_path | is_secure},
-    {"tls-stage", is_secure},
-    {"role", restricts},
-    {"plain-clients", restricts},
-    {"max-clients"},
-    {"time-percent"},
-    {"busy-time-percent"},
-    {"no-clients", is_switch | restricts},
-
-    {"kind", of_host},
-    {"dev", of_host | is_switch},
-    {"ready-timeout", of_host},
-    {"settings-prefix", of_host},
-    {"prefix", of_host},
-    {"relay", of_host},
-    {"advertise", of_host},
-    {"address", of_host | of_shell},
-    {"timeout", of_host | of_shell},
-    {"cert", of_host | of_shell | is_path | is_secure},
-    {"key", of_host | of_shell | is_path | is_secure},
-    {"ca", of_host | of_shell | is_path | is_secure},
-
-    {"check", of_confmand | is_switch},
-    {"http", of_confmand},
-    {"http-peers", of_confmand},
-    {"http-names", of_confmand},
-    {"http-threads", of_confmand},
-    {"max-connections", of_confmand},
-    {"max-watches", of_confmand},
-    {"idle-timeout-ms", of_confmand},
-    {"pause-timeout-ms", of_confmand},
-    {"read-only", of_confmand | is_switch | restricts},
-    {"backup-dir", of_confmand | is_path},
-    {"restore", of_confmand | is_path},
-    {"recover-from", of_confmand | is_path},
-    {"acknowledged-writes-may-be-lost", of_confmand | is_switch},
-    {"replaces", of_confmand},
-    {"revisions-above", of_confmand},
-    {"keep-revisions", of_confmand | is_switch},
-};
-
 constexpr std::string_view host_prefix = "--confman-", variable_prefix = "CONFMAN_";
-
-const known_option* find_known(std::string_view name) {
-  for (const known_option& known : known_options)
-    if (known.name == name) return &known;
-  return nullptr;
-}
 
 // Returns the option that `name` resembles, or "".
 std::string meant_by(std::string_view name, program_kind program) {
@@ -237,6 +139,11 @@ std::uint64_t given_option::number(std::string_view part, std::uint64_t least, s
     refuse(part, "a number from " + std::to_string(least) + " to " + std::to_string(most) +
                      (why.empty() ? "" : ", or a size such as 64MiB"));
   return *found;
+}
+
+std::uint64_t given_option::number() const {
+  const known_option& known = *find_known(name);
+  return number(value, known.least, known.most);
 }
 
 std::vector<std::string> given_option::items() const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include <cctype>
 #include "confman/detail/settings/value_spellings.hpp"
 #include "confman/transport/address.hpp"
 #include "confman/transport/host_addresses.hpp"
@@ -21,7 +22,9 @@ namespace {
 std::string with_port(const given_option& list, const std::string& address) {
   const bool has_colon = address.find(':') != std::string::npos;
   // With the quote or bracket of a list in its entry, a member would not find itself, and become a reader.
-  const auto fits_name = [](char c) { return is_of_name(c) || c == '-' || c == '.'; };
+  const auto fits_name = [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || c == '-' || c == '.';
+  };
   constexpr std::size_t max_bytes = 260;  // DNS allows 253 bytes, and a dot and a port may follow.
   if (address.size() > max_bytes || address.find_first_not_of("0123456789") == std::string::npos ||
       (!has_colon && !std::all_of(address.begin(), address.end(), fits_name)))
@@ -71,7 +74,7 @@ std::string default_listen(const std::string& address, const host_identity& host
 void read_place(const given_options& given, const host_identity& host, options& o) {
   o.members = read_addresses(given, "members");
   o.listen = given.text("listen");
-  given.read("id", 1, ~std::uint64_t{0}, o.self);
+  given.read("id", o.self);
   if (o.self == 0) {
     o.self = own_entry(o.members, given, host);
     if (o.self == 0)
@@ -239,17 +242,16 @@ std::string not_listed(const given_options& given, const host_identity& host) {
 }
 
 void read_tuning(const given_options& given, options& o) {
-  constexpr std::uint64_t most = std::uint64_t{1} << 40;
-  given.read("snapshot-entries", 1, most, o.snapshot_log_entries);
-  given.read("snapshot-bytes", 1024, most, o.snapshot_log_bytes);
-  given.read("tail-entries", 0, most, o.log_tail_entries);
+  given.read("snapshot-entries", o.snapshot_log_entries);
+  given.read("snapshot-bytes", o.snapshot_log_bytes);
+  given.read("tail-entries", o.log_tail_entries);
   given.read("snapshot-on-stop", o.snapshot_on_stop);
   given.read("compress-snapshots", o.compress_snapshots);
-  given.read("history-bytes", 0, most, o.history_bytes);
-  given.read("max-state-bytes", 0, most, o.max_state_bytes);
-  given.read("max-value-bytes", 1, 128 << 20, o.max_value_bytes);
-  given.read("request-timeout-ms", 1, 600'000, o.request_timeout);
-  given.read("election-ms", 3, 60'000, o.election_timeout);
+  given.read("history-bytes", o.history_bytes);
+  given.read("max-state-bytes", o.max_state_bytes);
+  given.read("max-value-bytes", o.max_value_bytes);
+  given.read("request-timeout-ms", o.request_timeout);
+  given.read("election-ms", o.election_timeout);
   // Six to an election timeout, as by default; a lost one or two must not depose the leader.
   if (given.find("election-ms"))
     o.heartbeat_interval = std::max(o.election_timeout / 6, std::chrono::milliseconds(1));
@@ -267,9 +269,9 @@ void read_client_access(const given_options& given, client_access& clients) {
     client_role& role = clients.plain.emplace();
     for (const std::string& right : items_of_lines(*plain)) read_right(*plain, right, role);
   }
-  given.read("max-clients", 1, 1'000'000, clients.max_connections);
-  given.read("time-percent", 1, 100, clients.time_percent);
-  given.read("busy-time-percent", 1, 100, clients.busy_time_percent);
+  given.read("max-clients", clients.max_connections);
+  given.read("time-percent", clients.time_percent);
+  given.read("busy-time-percent", clients.busy_time_percent);
   clients.enabled = !given.is_on("no-clients");
 }
 

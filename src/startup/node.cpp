@@ -120,11 +120,9 @@ class node::running {
   bool takes_last_snapshot_ = false;
 };
 
-node::node(node_config config, settings& attached) try
-    : running_(std::make_unique<running>(std::move(config), attached)) {
-} catch (const failure_exception& refused) {
-  throw failure_exception(
-      {refused.code(), detail::startup::reworded(refused.what(), detail::startup::program_kind::host)});
+node::node(node_config config, settings& attached) {
+  const detail::vocabulary_scope words(detail::startup::host_vocabulary());
+  running_ = std::make_unique<running>(std::move(config), attached);
 }
 
 result<node> node::start(result<node_config> config, settings& attached) {

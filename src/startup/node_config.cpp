@@ -28,7 +28,7 @@ log_function make_log(const option_sources& from, const given_options& given, se
   given.read("log-level", least);
   return [own = from.on_log, least](event e) {
     if (!own && e.severity < least) return;
-    e.what = one_line(reworded(e.what, program_kind::host));
+    e.what = one_line(std::move(e.what));
     if (own) return own(e);
     write_log_line("confman: " + std::string(to_string(e.severity)) + ": " + e.what + "\n");
   };
@@ -43,21 +43,23 @@ void tell(const option_sources& from, const given_options& given, severity how, 
   }
 }
 
+// These options are being validated.
+thread_local const given_options* options_in_use = nullptr;
+
 template <class Options, class Read>
 result<Options> read_with(const option_sources& from, Read read) {
-  std::optional<given_options> parsed;
+  struct in_use {
+    const given_options* before;
+    ~in_use() { options_in_use = before; }
+  };
+  const vocabulary_scope words(host_vocabulary());
   try {
-    const given_options& given = parsed.emplace(from, program_kind::host);
+    const given_options given(from, program_kind::host);
+    const in_use scope{std::exchange(options_in_use, &given)};
     for (const std::string& warning : given.warnings()) tell(from, given, severity::warning, warning);
     return read(given);
   } catch (const failure_exception& refused) {
-    // The message names the flag of an option that was given as one, and otherwise its variable.
-    std::vector<term> flags;
-    for (const term& field : option_terms) {
-      const given_option* const one = parsed ? parsed->find(field.ours) : nullptr;
-      if (one != nullptr && one->layer == option_layer::flags) flags.push_back({field.theirs, one->source});
-    }
-    return failure(refused.code(), reworded(refused.what(), program_kind::host, flags));
+    return failure(refused.code(), refused.what());
   }
 }
 
@@ -169,7 +171,7 @@ void read_connection(const given_options& given, Options& o) {
   o.addresses = contact_addresses(given);
   if (given.find("cluster")) o.cluster = given.text("cluster");
   o.tls = load_certificates(given, 0);
-  given.read("request-timeout-ms", 1, 600'000, o.request_timeout);
+  given.read("request-timeout-ms", o.request_timeout);
   given.read_duration("timeout", std::chrono::milliseconds(1), o.request_timeout);
 }
 
@@ -248,6 +250,13 @@ client_options read_client(const option_sources& from, const given_options& give
 }
 
 }  // namespace
+
+std::optional<std::string> host_words(std::string_view code) {
+  const known_option* const known = option_of_field(code, program_kind::host);
+  if (known == nullptr) return std::nullopt;
+  const given_option* const one = options_in_use != nullptr ? options_in_use->find(known->name) : nullptr;
+  return one != nullptr && one->layer == option_layer::flags ? one->source : variable_of(known->name);
+}
 
 result<node_config> read_node_config(const option_sources& from, const host_identity& host) {
   return read_with<node_config>(from,

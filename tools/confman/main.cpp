@@ -13,6 +13,7 @@
 #include "system/system.hpp"
 #include "system/terminal.hpp"
 #include "text/text.hpp"
+#include "text/wording.hpp"
 
 namespace confman::cli {
 namespace {
@@ -137,6 +138,7 @@ int report(const command_error& error, const invocation& asked) {
 
 int main(int argc, char** argv) {
   using namespace confman::cli;
+  confman::detail::set_program_vocabulary(program_words);
   const std::vector<std::string> words = prepare_process(argc, argv);
   invocation asked;
   try {

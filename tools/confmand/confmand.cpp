@@ -29,7 +29,7 @@ constexpr int exit_bad_start = 2;
 constexpr std::chrono::milliseconds time_for_requests{1000}, time_for_answers{500};
 
 int fail(const failure& error) {
-  std::cerr << "confmand: " << confmand::printable(confmand::in_terms_of_flags(error.what)) << "\n";
+  std::cerr << "confmand: " << confmand::printable(error.what) << "\n";
   return exit_bad_start;
 }
 
@@ -62,8 +62,7 @@ class service {
       if (e.kind == event_kind::life && e.severity == severity::info && !std::exchange(started_, true))
         serve();
       if (e.kind == event_kind::leader)
-        confmand::notify_service_manager("STATUS=" +
-                                         confmand::printable(confmand::in_terms_of_flags(e.what)));
+        confmand::notify_service_manager("STATUS=" + confmand::printable(e.what));
     };
     return o;
   }
@@ -184,6 +183,7 @@ int run(confmand::settings settings) {
 
 int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
+  confman::detail::set_program_vocabulary(confmand::program_words);
   try {
     const auto settings = confmand::parse_command_line(argc, argv);
     if (!settings) return fail(settings.error());

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "confman/detail/platform/log_line.hpp"
-#include "wording.hpp"
 
 namespace confmand {
 
@@ -67,7 +66,7 @@ void logger::operator()(confman::severity how, confman::event_kind kind, const s
                                                 : "<6>";
   line += time_now() + " " + std::string(to_string(how)) + " " + std::string(to_string(kind));
   line += " node " + std::to_string(node_) + ": ";
-  line += printable(in_terms_of_flags(what)) + '\n';
+  line += printable(what) + '\n';
   confman::detail::write_log_line(std::move(line));  // This thread also serves HTTP and handles signals.
 }
 

@@ -1,7 +1,6 @@
 #include "problem.hpp"
 
 #include "json.hpp"
-#include "wording.hpp"
 
 namespace confmand {
 
@@ -91,8 +90,7 @@ const char* title_of_status(int status) {
 
 problem problem_of(std::error_code error, std::string_view detail) {
   problem p;
-  p.detail = error == errc::stopped ? "this member is shutting down: use another member"
-                                    : in_terms_of_flags(error.message());
+  p.detail = error == errc::stopped ? "this member is shutting down: use another member" : error.message();
   if (!detail.empty()) p.detail = std::string(detail) + ": " + p.detail;
   if (const row* const r = find_row(error)) {
     p.status = r->status;
@@ -108,7 +106,7 @@ problem problem_of(std::error_code error, std::string_view detail) {
 
 problem problem_with_text(const confman::failure& error) {
   problem p = problem_of(error.code);
-  if (!error.what.empty()) p.detail = in_terms_of_flags(error.what);
+  if (!error.what.empty()) p.detail = error.what;
   return p;
 }
 

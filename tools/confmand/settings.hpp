@@ -46,6 +46,6 @@ struct settings {
 
 [[nodiscard]] confman::result<settings> parse_command_line(int argc, const char* const* argv);
 
-[[nodiscard]] const char* usage() noexcept;
+[[nodiscard]] std::string usage();
 
 }  // namespace confmand

@@ -1,35 +1,28 @@
 #include "wording.hpp"
 
-#include "confman/detail/startup/option_terms.hpp"
+#include <utility>
+
+#include "confman/detail/startup/option_table.hpp"
 
 namespace confmand {
 
-namespace {
-
-// The library knows the options that confmand shares with other programs. The first that fits counts.
-constexpr confman::detail::startup::term terms[] = {
-    {"restore_options.replaces", "--replaces"},
-    {"restore_options.keep_revisions", "--keep-revisions"},
-    {"restore_options.revisions_above", "--revisions-above"},
-    {"set options.clients.enabled", "leave --no-clients out"},
-    {"lost_writes::i_know_that_acknowledged_writes_may_be_lost",
-     "the flag --acknowledged-writes-may-be-lost"},
-    {"recover_lost_majority() (confman/restore.hpp)", "--recover-from"},
-    {"recover_lost_majority()", "--recover-from"},
-    {"members()", "GET /v1/members"},
-    {"status()", "GET /v1/status"},
-    {"diff()", "GET /v1/diff"},
-    {"last_failure()", "the log"},
-    {"use --now instead of --stages", "write the key without a rollout (now=1)"},
-    {"checks with --force", "checks with force=1"},
-    {"note(", "actor or comment ("},
-    {"revert(", "roll back ("},
-};
-
-}  // namespace
-
-std::string in_terms_of_flags(std::string_view text) {
-  return reworded(text, confman::detail::startup::program_kind::confmand, terms);
+std::optional<std::string> program_words(std::string_view code) {
+  static constexpr std::pair<std::string_view, std::string_view> terms[] = {
+      {"enable_clients", "leave --no-clients out"},
+      {"confirm_loss", "the flag --acknowledged-writes-may-be-lost"},
+      {"recover", "--recover-from"},
+      {"members()", "GET /v1/members"},
+      {"status()", "GET /v1/status"},
+      {"diff()", "GET /v1/diff"},
+      {"last_failure()", "the log"},
+      {"note", "actor or comment "},
+      {"revert", "roll back "},
+  };
+  for (const auto& [known, words] : terms)
+    if (known == code) return std::string(words);
+  constexpr auto program = confman::detail::startup::program_kind::confmand;
+  const auto* const option = option_of_field(code, program);
+  return option != nullptr ? std::optional(spelled(option->name, program)) : std::nullopt;
 }
 
 }  // namespace confmand

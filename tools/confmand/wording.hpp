@@ -1,12 +1,12 @@
-// The library's sentences as confmand's user needs them.
+// This is the vocabulary of confmand; see confman/detail/base/wording.hpp.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
 namespace confmand {
 
-// Names flags and routes where the library names its options and calls. What stands in quotes stays.
-[[nodiscard]] std::string in_terms_of_flags(std::string_view text);
+[[nodiscard]] std::optional<std::string> program_words(std::string_view code);
 
 }  // namespace confmand

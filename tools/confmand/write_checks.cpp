@@ -117,6 +117,8 @@ class write_checks::running_trial : public std::enable_shared_from_this<running_
       throw trial_unanswered("the cluster did not start the trial in time");
     // A member is busy for some seconds after its start, until it has heard from all processes.
     if (error == confman::errc::busy) return ask_later(10 * trial_poll_interval, got.error().what);
+    if (error == confman::errc::bad_option)
+      throw problem_with_text({error, got.error().what + "; or skip the checks with force=1"});
     if (!got) throw problem_with_text(got.error());
     const rollout::status& now = got->rollouts.at(0);
     id_ = now.id;

@@ -33,10 +33,11 @@ struct process_options {
 
 namespace detail {
 
-// The message of a failure begins with the option's path, such as "process.program".
+// The message of a failure begins with `owner` and the option's path, such as "process.program".
 // `prefix` is that of a reader. Errors: bad_option.
 [[nodiscard]] CONFMAN_DECL failure validate_process(const process_options& options,
-                                                    std::string_view prefix = "/");
+                                                    std::string_view prefix = "/",
+                                                    const std::string& owner = {});
 
 }  // namespace detail
 

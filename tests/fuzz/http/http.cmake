@@ -2,7 +2,7 @@
 include("${PROJECT_SOURCE_DIR}/cmake/confman-server-libraries.cmake")
 if(TARGET confmand_libraries)
   set(confman_fuzz_http fuzz/http/http.cpp)
-  foreach(name change_list http_request http_wire json percent precondition problem wording)
+  foreach(name change_list http_request http_wire json percent precondition problem ../common/json_writer)
     list(APPEND confman_fuzz_http "${PROJECT_SOURCE_DIR}/tools/confmand/${name}.cpp")
   endforeach()
   target_sources(confman_fuzz PRIVATE ${confman_fuzz_http})

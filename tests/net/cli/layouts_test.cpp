@@ -7,6 +7,7 @@
 #include <random>
 #include <string>
 
+#include "confman/detail/base/worded_format.hpp"
 #include "confman/files/file_document.hpp"
 #include "exit_code.hpp"
 #include "files/dump.hpp"
@@ -140,10 +141,10 @@ TEST_CASE("cli: a null erases its key, but no lock and no key below it") {
 }
 
 TEST_CASE("cli: each line of a file's problems names flags") {
-  CHECK(in_terms_of_flags(
-            "f:1: set the option `dialect` to a\nf:2: The option `root` or the option `document`") ==
-        "f:1: set --dialect to a\nf:2: --root or --document");
-  CHECK(in_terms_of_flags("the name 'the option `root`'") == "the name 'the option `root`'");
+  const detail::vocabulary_scope words(program_words);
+  CHECK(detail::worded_format("{}: set [[file.dialect|the option `dialect`]]",
+                              "[[file.root]] the option `root`") ==
+        "[[file.root]] the option `root`: set --dialect");
 }
 
 }  // namespace

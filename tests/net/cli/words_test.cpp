@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "completion.hpp"
+#include "confman/api/client/options.hpp"
 #include "confman/detail/watch/watch_events.hpp"
 #include "exit_code.hpp"
 #include "files/dump.hpp"
@@ -303,41 +304,29 @@ TEST_CASE("cli: every line of help fits 80 columns") {
 }
 
 TEST_CASE("cli: messages name flags and commands instead of the library's options and functions") {
-  const std::pair<std::string, std::string> messages[] = {
-      {"it wasn't free: wait longer (lock_options.wait)", "it wasn't free: wait longer (--wait)"},
-      {"set client_options.cluster", "set --cluster"},
-      {"allow more time (options.request_timeout)", "allow more time (--timeout)"},
-      {"request_timeout expired", "--timeout expired"},
-      {"Discard the watched keys, call list(), and start a new watch from the versions in its result, with "
-       "the "
-       "map's timeline()",
-       "Discard the watched keys, run `confman ls --json`, and start a new watch with its `position` as "
-       "--after"},
-      {"see members()", "see `confman members`"},
-      {"divide the file, or raise the option `max_keys`", "divide the file"},
-      {"raise options.max_state_bytes", "raise the member option max_state_bytes"}};
-  for (const auto& [library, command_line] : messages) {
-    CHECK(in_terms_of_flags(library) == command_line);
-    CHECK(in_terms_of_flags(command_line) == command_line);
-  }
-  for (const char* text : {"no key /app/request_timeout", "key '/a lock_options.wait'",
-                           "key \"/a options.cluster\"", "can't read options.yaml", "an open ' quote"})
-    CHECK(in_terms_of_flags(text) == text);
+  const detail::vocabulary_scope words(program_words);
+  check_has(validate(client_options()).what, "--address is empty");
+  check_has(failure(errc::timed_out).what, "raise --timeout");
+  check_has(failure(errc::not_a_member).what, "`confman members` lists");
+  check_has(failure(errc::state_full).what, "the member option max_state_bytes");
+  client_options o;
+  o.addresses = {"a' client_options.cluster [[status()]]:1"};
+  check_has(validate(o).what, "client_options.cluster [[status()]]");
 }
 
 TEST_CASE("cli: the error of a watch has no advice that only a program can follow") {
+  const detail::vocabulary_scope words(program_words);
   for (const errc code : {errc::watch_lagged, errc::compacted}) {
-    const std::string text =
-        in_terms_of_flags(detail::watch_ended("the watch", failure(code), 7).what + ". To resume: --after 7");
+    const std::string text = detail::watch_ended("the watch", failure(code), 7).what;
     CHECK_MESSAGE(text.find('_') == text.npos, text);
-    check_has(text, "new watch");
-    CHECK(text.ends_with(". To resume: --after 7"));
+    check_has(text, code == errc::compacted ? "resume the watch" : "new watch");
   }
 }
 
 TEST_CASE("cli: no error code's default message names a library option on the command line") {
+  const detail::vocabulary_scope words(program_words);
   for (int code = 1; code < 256; ++code) {
-    const std::string text = in_terms_of_flags(confman_category().message(code));
+    const std::string text = confman_category().message(code);
     CHECK_MESSAGE(text.find("options.") == text.npos, text);
   }
 }

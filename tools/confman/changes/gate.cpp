@@ -144,11 +144,7 @@ void mention_replaced_versions(cluster& in, const std::vector<control::finding>&
 }  // namespace
 
 void throw_if_refused(const failure& why) {
-  if (why.code != errc::bad_value) return;
-  // The client's message begins with "commit: ", "put 'KEY': " or "erase 'KEY': ".
-  const std::string_view end_of_call = why.what.starts_with("commit: ") ? ": " : "': ";
-  const std::size_t at = why.what.find(end_of_call);
-  refuse_value(at == std::string::npos ? why.what : why.what.substr(at + end_of_call.size()));
+  if (why.code == errc::bad_value) refuse_value(why.what);
 }
 
 gate::gate(cluster& to, const invocation& asked)

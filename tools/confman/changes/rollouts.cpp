@@ -62,9 +62,10 @@ rollout::status run_trial(cluster& in, const invocation& asked, const transactio
     // Whatever has become of the trial, it changes no key.
     const exit_code code = exit_code_of(started.error().code);
     const std::string& why = started.error().what;
-    throw command_error(code == exit_code::unknown ? exit_code::not_done : code,
-                        fmt::format("the processes can't check the change: {}. Nothing was changed{}", why,
-                                    why.find("--force") == why.npos ? "; --force skips that check" : ""));
+    throw command_error(
+        code == exit_code::unknown ? exit_code::not_done : code,
+        fmt::format("the processes can't check the change: {}. Nothing was changed; --force skips that check",
+                    why));
   }
   rollout::status one = *std::move(started);
   // The leader ends a trial after 5 s, unless the cluster loses its leader.

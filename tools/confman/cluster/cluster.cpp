@@ -98,7 +98,7 @@ Result interruptibly(client& through, const Start& start, const std::function<vo
 
 // Other members don't forward these requests, which matters behind a port-forward.
 void require_leaders_success(failure why) {
-  if (why.code == errc::unreachable || why.what.find("ask the leader") != std::string::npos)
+  if (why.code == errc::unreachable || why.code == errc::not_leader || why.code == errc::no_leader)
     why.what += ". Only the leader accepts this request: include an address that reaches it in --address";
   require_success(why);
 }
@@ -166,9 +166,6 @@ struct cluster::state {
   const detail::full_status& kind() {
     if (first_status) return *first_status;
     auto [error, told] = detail::command_line::status(through, {}, {});
-    // The user has not asked for the status.
-    if (constexpr std::string_view call = "status: "; error.what.starts_with(call))
-      error.what.erase(0, call.size());
     require_success(error);
     return first_status.emplace(std::move(told));
   }

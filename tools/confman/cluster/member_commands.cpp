@@ -80,10 +80,7 @@ void check_backup(const invocation& asked) {
       read_backup(path, [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); });
   if (const failure& why = read.error(); why.code == errc::snapshot_damaged) {
     refuse_other_kinds(path);
-    // The library's advice is for members, or would be repeated.
-    const std::size_t advice = std::min(why.what.find(". Check the disk"), why.what.find("; use another"));
-    throw command_error(exit_code::no, why.what.substr(0, advice) +
-                                           ". No cluster can be restored from this file: use another copy");
+    throw command_error(exit_code::no, why.what);
   }
   const backup_contents found = value_of(read);
   if (found.partitions != 0) return print(partitioned_backup_view(path, found, asked.has("json")));

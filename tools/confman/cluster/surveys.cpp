@@ -12,7 +12,6 @@
 #include "confman/transport/address.hpp"
 #include "exit_code.hpp"
 #include "hosts/host_health.hpp"
-#include "text/wording.hpp"
 
 namespace confman::cli {
 namespace {
@@ -145,7 +144,7 @@ bool seems_beyond_loopback(const member_report& r) {
 
 member_report report_of(client& through, const std::string& address, std::optional<std::uint64_t> hash_at) {
   const auto [error, s] = detail::command_line::status(through, address, hash_at);
-  if (error) return {address, failure(error.code, in_terms_of_flags(error.what))};
+  if (error) return {address, error};
   member_report r{address, {}, s.node, s.cluster, s.build, s.state_hash, s.hash_revision, s.metrics};
   r.hides_hash = s.state_hash == 0 && s.keys != 0;
   r.plain_beyond_loopback = s.plain_beyond_loopback;
@@ -158,7 +157,7 @@ member_report report_of(client& through, const std::string& address, std::option
   r.holders_on_other_authority = s.holders_on_other_authority;
   if (!s.partitioned) return r;
   auto [refusal, seen] = detail::command_line::hosts(through, address);
-  if (refusal) return {address, failure(refusal.code, in_terms_of_flags(refusal.what))};
+  if (refusal) return {address, refusal};
   r.host = std::make_shared<const host_view>(host_view{std::move(seen.shards), std::move(seen.health)});
   return r;
 }

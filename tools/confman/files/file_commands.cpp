@@ -20,7 +20,6 @@
 #include "text/json.hpp"
 #include "text/text.hpp"
 #include "text/views.hpp"
-#include "text/wording.hpp"
 
 namespace confman::cli {
 namespace {
@@ -325,7 +324,6 @@ void run_import(const invocation& asked) {
                     input_name(asked.arguments[0]), word(tree.prefix)));
   if (!prune) std::ranges::move(notes_on_kept_keys(current, tree, layout), std::back_inserter(notes));
   tell_some(notes, asked.has("dry-run") ? notes.size() : notes_shown, "note: ", ": --dry-run shows all");
-  for (std::string& note : notes) note = in_terms_of_flags(note);
 
   layout_update update(in, source_of(file, prune));
   std::vector<std::string> keys;

@@ -7,7 +7,6 @@
 #include "confman/detail/partition/health/health_text.hpp"
 #include "text/amounts.hpp"
 #include "text/text.hpp"
-#include "text/wording.hpp"
 
 namespace confman::cli {
 namespace {
@@ -264,8 +263,7 @@ std::string moves_progress(const cluster_health& health) {
 }
 
 std::string stop_view(node_id host, const stop_verdict& verdict, bool json) {
-  std::vector<std::string> reasons = verdict.reasons;
-  for (std::string& reason : reasons) reason = in_terms_of_flags(reason);
+  const std::vector<std::string>& reasons = verdict.reasons;
   if (json)
     return json_line()
         .number("id", host.value())

@@ -78,9 +78,10 @@ written writer::write(const std::string& key, const std::optional<std::string>& 
   if (!if_revision && !value) t.expect_present(key);
   value ? t.put(key, *value) : t.erase(key);
   std::optional<written> noted = try_transaction(std::move(t));
-  // The client calls it a commit, but the user has asked for a put or an erase.
-  if (constexpr std::string_view commit = "commit"; noted && noted->error.what.starts_with(commit))
-    noted->error.what.replace(0, commit.size(), (value ? "put " : "erase ") + detail::quoted(key));
+  // A conflict and a refused value already name their key.
+  if (noted && noted->error && noted->error.code != errc::compare_failed &&
+      noted->error.code != errc::bad_value)
+    noted->error.what.insert(0, (value ? "put " : "erase ") + detail::quoted(key) + ": ");
   if (noted && noted->error.code == errc::compare_failed && !if_revision) return {{}, 0, false};
   // A value may be larger than any transaction. The library refuses those that are too large for a put, too.
   const bool too_large =

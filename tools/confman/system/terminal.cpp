@@ -12,7 +12,6 @@
 #include "system/system.hpp"
 #include "text/amounts.hpp"
 #include "text/text.hpp"
-#include "text/wording.hpp"
 
 namespace confman::cli {
 namespace {
@@ -47,7 +46,7 @@ void print(std::string_view data) {
 
 void tell(std::string_view line) {
   remove_bar();
-  write_all(standard::error, printable(in_terms_of_flags(line)) + '\n');
+  write_all(standard::error, printable(line) + '\n');
 }
 
 tell_if_interrupted::tell_if_interrupted(std::string_view line) {

@@ -85,6 +85,11 @@ struct client_options {
 // Checks the options, and names an invalid one and its allowed values. Errors: bad_option, bad_address.
 [[nodiscard]] CONFMAN_DECL failure validate(const client_options& o);
 
+namespace detail {
+[[nodiscard]] CONFMAN_DECL failure validate_addresses(const std::vector<std::string>& addresses,
+                                                      std::string_view field);
+}  // namespace detail
+
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)

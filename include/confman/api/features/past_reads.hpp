@@ -77,7 +77,7 @@ class past_reads {
     if (failure wrong = validate_key(what)) return wrong;
     if (to == 0)
       return failure(errc::bad_option,
-                     "revert(" + detail::quoted(what) +
+                     detail::worded("[[revert]](") + detail::quoted(what) +
                          "): reverting to revision 0 would erase every selected key. Pass a real revision (1 "
                          "or more), or use erase_below() to erase the keys. If the 0 came from the result of "
                          "a write, that write failed or changed nothing");
@@ -106,9 +106,10 @@ class past_reads {
       return detail::no_history("the history of " + detail::quoted(key));
     std::vector<change> all = detail::whole_history(self().node_->map(), key);
     if (all.empty() && key.ends_with('/'))
-      return failure(errc::bad_option, "history(" + detail::quoted(key) +
-                                           "): that is a directory, but history() takes a single key: pass a "
-                                           "key in it, or use diff() to see the changes in the directory");
+      return failure(errc::bad_option,
+                     "history(" + detail::quoted(key) +
+                         detail::worded("): that is a directory, but history() takes a single key: pass a "
+                                        "key in it, or use [[diff()]] to see the changes in the directory"));
     return all;
   }
 

@@ -139,7 +139,7 @@ class client_call : public std::enable_shared_from_this<client_call> {
     }
     if (const auto* const get = std::get_if<protocol::get>(&request))
       return "get " + detail::quoted(get->key);
-    return std::holds_alternative<protocol::commit>(request) ? "commit" : "";
+    return std::holds_alternative<protocol::commit>(request) ? words_for("call", "commit") : "";
   }
 
   // --- set by the derived class ---

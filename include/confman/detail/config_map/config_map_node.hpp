@@ -46,9 +46,11 @@ template <class Transport, class Storage>
 // Replaces a custom transport when options.tls is set, because that transport would silently use plain text.
 struct transport_without_tls {
   [[nodiscard]] static failure listen() {
-    return {errc::bad_option,
-            "options.tls does not apply to this map's custom transport: leave options.tls empty and secure "
-            "the transport yourself, or use config_map, whose built-in transport supports TLS"};
+    return {
+        errc::bad_option,
+        worded(
+            "[[options.tls]] does not apply to this map's custom transport: leave [[options.tls]] empty and "
+            "secure the transport yourself, or use config_map, whose built-in transport supports TLS")};
   }
   void start(cluster_id, incarnation_id, const transport_handlers&) {}
   void stop() {}

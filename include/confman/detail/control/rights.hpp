@@ -28,12 +28,12 @@ struct rights {
                                     const std::string& field) {
   if (role.empty())
     return {errc::not_allowed, "a client without a certificate may not " + what +
-                                   "; use a certificate, or grant the permission in options.clients.plain->" +
-                                   field};
+                                   "; use a certificate, or grant the permission in " +
+                                   words_for("options.clients.plain", "options.clients.plain->" + field)};
   return {errc::not_allowed,
           "role " + detail::quoted(role) + " may not " + what +
-              "; use another certificate, or grant the permission in options.clients.roles[\"" + role +
-              "\"]." + field};
+              "; use another certificate, or grant the permission in " +
+              words_for("options.clients.roles", "options.clients.roles[\"" + role + "\"]." + field)};
 }
 
 }  // namespace confman::detail::control

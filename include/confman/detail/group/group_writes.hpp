@@ -90,8 +90,8 @@ class write_gate {
   };
   void drop(const proposal& p) noexcept { in_flight_ -= p.bytes; }
   [[nodiscard]] std::string used_text(std::size_t used) const {
-    return "the map uses " + std::to_string(used) + " bytes, and the limit (" + terms_.option + ") is " +
-           std::to_string(limit_) + " bytes";
+    return "the map uses " + std::to_string(used) + " bytes, and the limit (" + words_for(terms_.option) +
+           ") is " + std::to_string(limit_) + " bytes";
   }
 
   const map_state& map_;

@@ -18,6 +18,12 @@
 
 namespace confman::detail {
 
+// Returns advice about an offline recovery, or "" for a partition, which the running cluster recovers.
+// Partitions are the groups above 1.
+[[nodiscard]] inline std::string recovery_advice(group_id of, std::string advice) {
+  return of.value() > 1 ? std::string() : std::move(advice);
+}
+
 // Tracks members that are reached at other addresses than those in the log, so that the leader corrects them.
 class moved_members {
  public:

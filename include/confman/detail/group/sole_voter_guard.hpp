@@ -66,7 +66,8 @@ class sole_voter_guard {
       names += (names.empty() ? "node " : ", node ") + std::to_string(id.value());
     return {
         errc::no_leader,
-        "no leader: this data directory has only one voter, but options.members also contains " + names +
+        worded("no leader: this data directory has only one voter, but [[options.members]] also contains ") +
+            names +
             ". The directory may be an old copy, so this member waits for a majority of the listed members. "
             "Start them. List only this member if the cluster has never had other voters. If they have a "
             "leader, remove this member from their cluster, and let it join with an empty directory"};

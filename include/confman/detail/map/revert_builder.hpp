@@ -22,14 +22,14 @@ class revert_builder {
   explicit revert_builder(std::optional<std::string_view> start_after = {}) : start_after_(start_after) {}
 
   [[nodiscard]] static failure no_such_key(std::string_view what) {
-    return {errc::bad_option, "revert(" + detail::quoted(what) +
+    return {errc::bad_option, worded("[[revert]](") + detail::quoted(what) +
                                   "): there is no such key, neither now nor at the requested "
                                   "revision; to revert a subtree, pass a prefix that ends in '/'"};
   }
   [[nodiscard]] static failure no_such_directory(std::string_view what) {
     return {
         errc::bad_option,
-        "revert(" + detail::quoted(what) +
+        worded("[[revert]](") + detail::quoted(what) +
             "): there is no such directory, neither now nor at the requested revision: check its spelling"};
   }
 
@@ -54,13 +54,13 @@ class revert_builder {
   [[nodiscard]] result<transaction> finish(std::string_view what, std::uint64_t to) {
     if (!too_much_) return std::move(all_);
     if (too_much_.code == errc::value_too_large) return too_much_;
-    return failure(errc::bad_option, "revert(" + detail::quoted(what) + "): " + std::to_string(keys_) +
-                                         " keys differ from revision " + std::to_string(to) +
-                                         ", but one transaction can revert at most " +
+    return failure(errc::bad_option, worded("[[revert]](") + detail::quoted(what) +
+                                         "): " + std::to_string(keys_) + " keys differ from revision " +
+                                         std::to_string(to) + ", but one transaction can revert at most " +
                                          std::to_string(max_transaction_items / 2) + " keys and " +
                                          std::to_string(max_transaction_bytes >> 20) +
                                          " MiB of data; revert smaller subtrees one at a time, or build "
-                                         "several transactions from the result of diff()");
+                                         "several transactions from the differences");
   }
 
  private:

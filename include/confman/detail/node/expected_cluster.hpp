@@ -148,10 +148,11 @@ std::optional<cluster_record> read_cluster_record(FileSystem& fs, const std::str
       record->address != expectation.members.begin()->second)
     return {errc::wrong_cluster,
             directory + " belongs to a cluster whose only member was at " + record->address +
-                ", but options.members now gives the address " + expectation.members.begin()->second +
-                ". Nothing was changed. An unnamed cluster with one member is identified by that member's "
-                "address. If the member has moved, set options.cluster to a name of your choice. If you "
-                "meant a different cluster, choose another directory"};
+                worded(", but [[options.members]] now gives the address ") +
+                expectation.members.begin()->second +
+                worded(". Nothing was changed. An unnamed cluster with one member is identified by that "
+                       "member's address. If the member has moved, set [[options.cluster]] to a name of your "
+                       "choice. If you meant a different cluster, choose another directory")};
   if (expectation.name.empty() || id == cluster_of_name(expectation.name)) return {};
   if (id == of_other_kind(cluster_of_name(expectation.name)))
     return {errc::wrong_cluster, directory +
@@ -159,13 +160,12 @@ std::optional<cluster_record> read_cluster_record(FileSystem& fs, const std::str
                                      "Nothing was changed. Choose another directory"};
   const std::string known = remembered ? record->name : std::string();
   if (expectation.began_unnamed && (known.empty() || known == expectation.name)) return {};
-  return {
-      errc::wrong_cluster,
-      directory + " belongs to " + (known.empty() ? "another cluster" : "cluster '" + known + "'") +
-          ", but this member is configured for cluster '" + expectation.name +
-          "'. Nothing was changed. Correct options.cluster. Choose another directory only for a different "
-          "cluster. If you leave "
-          "options.cluster empty, the member uses the directory's cluster, regardless of options.members"};
+  return {errc::wrong_cluster,
+          directory + " belongs to " + (known.empty() ? "another cluster" : "cluster '" + known + "'") +
+              ", but this member is configured for cluster '" + expectation.name +
+              worded("'. Nothing was changed. Correct [[options.cluster]]. Choose another directory only for "
+                     "a different cluster. If you leave [[options.cluster]] empty, the member uses the "
+                     "directory's cluster, regardless of [[options.members]]")};
 }
 
 // Fails with wrong_cluster if a partition host's data directory belongs to another cluster. The log would
@@ -182,8 +182,8 @@ template <file_system FileSystem, class Options>
           options.directory + " belongs to " +
               (record && record->id == found.cluster ? "cluster '" + record->name + "'" : "another cluster") +
               ", but this host is configured for cluster '" + options.cluster.name +
-              "'. Nothing was changed. Correct options.cluster. Choose another directory only for a "
-              "different cluster"};
+              worded("'. Nothing was changed. Correct [[options.cluster]]. Choose another directory only for "
+                     "a different cluster")};
 }
 
 // Determines the cluster id and sets it in `options` (node_options). It runs just before the data directory
@@ -213,8 +213,8 @@ template <class StorageTraits, class Options, class Transport>
       id = **said;
     } else if (expectation.name.empty()) {
       return {errc::bad_option,
-              "options.join is set, but options.cluster is empty: set options.cluster to the name of the "
-              "cluster to join, because this transport can't discover the name"};
+              worded("[[options.join]] is set, but [[options.cluster]] is empty: set [[options.cluster]] to "
+                     "the name of the cluster to join, because this transport can't discover the name")};
     }
     expectation.began_unnamed = expectation.name.empty() || id != cluster_of_name(expectation.name);
   } else {

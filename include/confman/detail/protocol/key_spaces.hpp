@@ -41,8 +41,8 @@ template <class... Kinds>
 
 [[nodiscard]] inline failure no_history() {
   return {errc::bad_option,
-          "partitioned keys have no history, because each partition counts its own revisions: keep such keys "
-          "in the config space, and set client_options.config_space"};
+          worded("partitioned keys have no history, because each partition counts its own revisions: keep "
+                 "such keys in the config space, and set [[client_options.config_space]]")};
 }
 [[nodiscard]] inline failure not_a_host(const std::string& member) {
   return {errc::bad_option,

@@ -210,13 +210,16 @@ class reader_core {
   CONFMAN_DECL failure take_page(const feed_answer& answer, instant now);
   CONFMAN_DECL void observe(const link& from, const feed_answer& answer, instant now) noexcept;
   CONFMAN_DECL void on_published(instant now);
-  CONFMAN_DECL void lose_source(const failure& why, bool close);
+  // The operator must do this if a source has another cluster or history.
+  enum class remedy : std::uint8_t { restart, wait };
+  [[nodiscard]] CONFMAN_DECL remedy remedy_for(const link& from, const feed_answer& answer) const noexcept;
+  CONFMAN_DECL void lose_source(const failure& why, bool close, remedy how = remedy::restart);
   CONFMAN_DECL void ask(link& to, bool first, instant now);
   CONFMAN_DECL void learn_from(const link& from, const feed_answer& answer, instant now);
   [[nodiscard]] CONFMAN_DECL bool is_fresh(const feed_answer& answer) const noexcept;
   [[nodiscard]] CONFMAN_DECL failure check_answer(const link& from, const feed_answer& answer,
                                                   instant now) const;
-  CONFMAN_DECL void note(const failure& why);
+  CONFMAN_DECL void note(const failure& why, remedy how = remedy::restart);
   // These functions handle demands. On a relay, local reads and the relay's readers use the same table.
   [[nodiscard]] demand_table& demands() noexcept { return relay_ ? relay_->source.demands() : own_demands_; }
   [[nodiscard]] CONFMAN_DECL feed_demand demand() noexcept;
@@ -241,7 +244,8 @@ class reader_core {
   [[nodiscard]] CONFMAN_DECL failure check_cluster(const link& from, const feed_answer& answer) const;
   [[nodiscard]] CONFMAN_DECL std::error_code mismatch_code(const std::string& address, errc code) const;
   CONFMAN_DECL void check_obsolete(const feed_answer& answer, const failure& refused) noexcept;
-  CONFMAN_DECL void note_refusal(const std::string& address, const failure& why, instant now);
+  CONFMAN_DECL void note_refusal(const std::string& address, const failure& why, instant now,
+                                 remedy how = remedy::restart);
   CONFMAN_DECL void report_other_history(instant now);
   CONFMAN_DECL void end_history(instant when);
   CONFMAN_DECL void interrupt_watches(instant now);

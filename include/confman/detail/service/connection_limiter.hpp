@@ -37,7 +37,7 @@ class connection_limiter {
                                        " for its own use; try another member, or raise the limit (" +
                                        detail::remedy.files_tool + ", " + detail::remedy.files_setting + ")"};
     else if (counters_->clients >= max_connections_)
-      given.refusal = {errc::busy, "this member has reached options.clients.max_connections (" +
+      given.refusal = {errc::busy, worded("this member has reached [[options.clients.max_connections]] (") +
                                        std::to_string(max_connections_) +
                                        "): try another member, or raise that limit"};
     if (!given.refusal)

@@ -10,7 +10,8 @@
 #include <vector>
 
 #include "confman/detail/base/text.hpp"
-#include "confman/detail/startup/option_terms.hpp"
+#include "confman/detail/base/wording.hpp"
+#include "confman/detail/startup/option_table.hpp"
 #include "confman/node_config.hpp"
 
 namespace confman::detail::startup {
@@ -28,11 +29,21 @@ struct given_option {
   [[noreturn]] void refuse(std::string_view part, std::string_view wanted) const;
   // Parses `part` of the value. An option whose name ends in "-bytes" also accepts a unit.
   [[nodiscard]] std::uint64_t number(std::string_view part, std::uint64_t least, std::uint64_t most) const;
+  // Parses the whole value, within the limits of the option table.
+  [[nodiscard]] std::uint64_t number() const;
   // Splits the value at its commas, and trims the items.
   [[nodiscard]] std::vector<std::string> items() const;
 };
 
 [[noreturn]] void refuse(std::string what);
+
+// This vocabulary names a host program's options by their variables. While they are read, it names the flag
+// of one that was given as a flag.
+[[nodiscard]] std::optional<std::string> host_words(std::string_view code);
+// The C API has set a vocabulary that extends host_words().
+[[nodiscard]] inline vocabulary host_vocabulary() noexcept {
+  return current_vocabulary() != nullptr ? current_vocabulary() : host_words;
+}
 
 // Returns the name with '-' for each '_', which TOML files, gflags and Abseil often have.
 [[nodiscard]] std::string with_dashes(std::string_view name);
@@ -56,9 +67,8 @@ class given_options {
   void read(std::string_view name, bool& out) const;
   void read(std::string_view name, severity& out) const;
   template <class Number>
-  void read(std::string_view name, std::uint64_t least, std::uint64_t most, Number& out) const {
-    if (const given_option* const one = find(name))
-      out = static_cast<Number>(one->number(one->value, least, most));
+  void read(std::string_view name, Number& out) const {
+    if (const given_option* const one = find(name)) out = static_cast<Number>(one->number());
   }
   // Parses a duration with its unit, of at most a day.
   void read_duration(std::string_view name, std::chrono::milliseconds least,

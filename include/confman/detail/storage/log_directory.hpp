@@ -210,7 +210,7 @@ class log_directory {
             path + " (" + std::to_string(bytes.size()) +
                 " bytes) is damaged or is not a confman file. Nothing was changed. If this is the wrong "
                 "directory, choose another directory. If it is the right directory, " +
-                rejoin_advice);
+                rejoin_advice());
       case log_format::decoded::other_version:
         return failure(errc::format_unsupported,
                        path + " has format version " + std::to_string(version) +
@@ -227,7 +227,7 @@ class log_directory {
       if (log_format::parse_name(segment_prefix, n))
         return {errc::log_damaged, path_ + " holds the log segment " + n + " but no file '" +
                                        log_format::identity_name +
-                                       "'. Nothing was changed. Check the disk, then " + rejoin_advice};
+                                       "'. Nothing was changed. Check the disk, then " + rejoin_advice()};
     for (const std::string& n : names) {
       if (options_.begin_at && n.rfind(log_format::snapshot_prefix, 0) == 0) continue;
       if (options_.group == all_groups && n == log_format::restoring_name) continue;
@@ -252,13 +252,13 @@ class log_directory {
                                        " can't use. Nothing was changed. Choose another directory"};
     if (found.cluster != options_.cluster)
       return differs(errc::wrong_cluster, "cluster", found.cluster.value(), options_.cluster.value(),
-                     "Set options.cluster to its original value");
+                     worded("Set [[options.cluster]] to its original value"));
     if (found.group != options_.group)
       return differs(errc::wrong_cluster, "group", found.group.value(), options_.group.value(),
                      "Start the program that created this directory");
     if (found.node != options_.node)
       return differs(errc::wrong_node, "node", found.node.value(), options_.node.value(),
-                     "Correct options.self unless the directory is a copy");
+                     worded("Correct [[options.self]] unless the directory is a copy"));
     return {};
   }
 

@@ -38,7 +38,7 @@ inline failure directory_lost(const std::string& directory) {
               " was removed, renamed or replaced while this process used it, so later writes would be lost "
               "at a restart. Put the same directory back (never an older copy) and restart the member. If "
               "the directory is permanently lost, " +
-              rejoin_advice};
+              rejoin_advice()};
 }
 
 template <class FileSystem>

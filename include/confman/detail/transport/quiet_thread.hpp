@@ -4,6 +4,7 @@
 #include <thread>
 #include <utility>
 
+#include "confman/detail/base/wording.hpp"
 #include "confman/detail/platform/this_thread.hpp"
 
 #if defined(__unix__) || defined(__APPLE__)
@@ -32,7 +33,10 @@ template <class F>
     sigset_t before;
   } const while_it_starts;  // a thread inherits the mask
 #endif
-  return std::thread(std::forward<F>(run));
+  return std::thread([words = current_vocabulary(), body = std::forward<F>(run)]() mutable {
+    exchange_vocabulary(words);
+    std::move(body)();
+  });
 }
 
 }  // namespace confman::detail

@@ -3,6 +3,7 @@
 
 #include "confman/detail/base/impl/error.ipp"
 #include "confman/detail/base/impl/error_text.ipp"
+#include "confman/detail/base/impl/wording.ipp"
 #include "confman/detail/core/impl/configuration_log.ipp"
 #include "confman/detail/core/impl/early_commit.ipp"
 #include "confman/detail/core/impl/election.ipp"

@@ -23,7 +23,10 @@ CONFMAN_DECL bool background_thread::begin() {
   try {
     if (thread_) return true;
     thread_ = std::make_unique<asio::thread_pool>(1);
-    asio::post(*thread_, [name = name_] { detail::name_this_thread(name); });
+    asio::post(*thread_, [name = name_, words = current_vocabulary()] {
+      detail::name_this_thread(name);
+      exchange_vocabulary(words);
+    });
     return true;
   } catch (const std::system_error&) {
     return false;

@@ -28,7 +28,7 @@ inline constexpr const char* process_forked_text =
 class category_t final : public std::error_category {
  public:
   const char* name() const noexcept override { return "confman"; }
-  std::string message(int value) const override { return text(static_cast<errc>(value)); }
+  std::string message(int value) const override { return worded(text(static_cast<errc>(value))); }
 
  private:
   // tidy: long-function one line per error
@@ -36,15 +36,15 @@ class category_t final : public std::error_category {
     switch (e) {
       case errc::not_leader:
         return "this member is not the leader, so the request was not applied: retry, or send it to the "
-               "leader (see status())";
+               "leader (see [[status()]])";
       case errc::no_leader:
         return "no leader is known: a majority of the members must run and reach each other";
       case errc::busy:
         return "a queue is full, so the request was not applied: retry later";
       case errc::stopped:
         return "the map is not running: if it was never started, call start() or async_run(); if it has "
-               "stopped, see last_failure() for the cause. For a client, this error means that the client "
-               "was destroyed";
+               "stopped, see [[last_failure()]] for the cause. For a client, this error means that the "
+               "client was destroyed";
       case errc::would_deadlock:
         return "this blocking call would deadlock, because it runs on the thread that must complete it: use "
                "the async form here, or call from another thread";
@@ -53,7 +53,7 @@ class category_t final : public std::error_category {
                "check the key with a linearizable read before retrying";
       case errc::timed_out:
         return "timed out waiting for a quorum or for the requested version: check that the members are "
-               "running, or raise options.request_timeout";
+               "running, or raise [[options.request_timeout]]";
       case errc::key_empty:
         return "the key is empty: keys are paths such as /billing/timeout_ms";
       case errc::key_not_a_path:
@@ -63,10 +63,10 @@ class category_t final : public std::error_category {
       case errc::key_too_long:
         return "the key is longer than 512 bytes: shorten it (validate_key() finds such keys)";
       case errc::value_too_large:
-        return "the value is larger than options.max_value_bytes: raise that limit on every member, or split "
-               "the value";
+        return "the value is larger than [[options.max_value_bytes]]: raise that limit on every member, or "
+               "split the value";
       case errc::bad_option:
-        return "an option or argument is invalid: if the map failed to start, see last_failure() for "
+        return "an option or argument is invalid: if the map failed to start, see [[last_failure()]] for "
                "details; otherwise check the arguments of the call";
       case errc::bad_command:
         return "a request or replication message could not be decoded: it may be corrupt or come from a "
@@ -86,11 +86,11 @@ class category_t final : public std::error_category {
         return "the data directory is used by another process, or by another map in this process: stop that "
                "process or map, or choose another directory";
       case errc::wrong_cluster:
-        return "the data directory or peer belongs to another cluster: correct options.cluster, the "
+        return "the data directory or peer belongs to another cluster: correct [[options.cluster]], the "
                "directory or the address";
       case errc::wrong_node:
-        return "the data directory or peer belongs to another member id: correct options.self, the directory "
-               "or the address";
+        return "the data directory or peer belongs to another member id: correct [[options.self]], the "
+               "directory or the address";
       case errc::wrong_incarnation:
         return "this member joined the cluster with a different data directory: use the original directory, "
                "or remove the member and add it again";
@@ -120,7 +120,7 @@ class category_t final : public std::error_category {
         return "the membership change or partition move is invalid, so nothing has changed: check its ids, "
                "and that it names at least one member and no member twice";
       case errc::not_a_member:
-        return "no member of the cluster has that id: members() lists the members";
+        return "no member of the cluster has that id: [[members()]] lists the members";
       case errc::already_a_member:
         return "a member of the cluster already has that id: remove that member first, or use another id";
       case errc::last_voter:
@@ -150,8 +150,8 @@ class category_t final : public std::error_category {
         return "a sync of the data directory failed, so recent writes may not be on disk: check the disk, "
                "then restart the member";
       case errc::state_full:
-        return "the map has reached options.max_state_bytes (in the config space of a partitioned cluster, "
-               "partitioning.max_config_bytes): erase keys, or raise the option on every member";
+        return "the map has reached [[options.max_state_bytes]] (in the config space of a partitioned "
+               "cluster, partitioning.max_config_bytes): erase keys, or raise the option on every member";
       case errc::majority_at_risk:
         return "too few voters would be reachable for a quorum after this membership change: start the "
                "unreachable voters, or force the change";
@@ -159,7 +159,7 @@ class category_t final : public std::error_category {
         return process_forked_text;
       case errc::history_lost:
         return "this member and its leader have different committed entries, because a data directory was "
-               "reverted to an earlier state: do not delete any data directory; call last_failure() for "
+               "reverted to an earlier state: do not delete any data directory; see [[last_failure()]] for "
                "recovery instructions";
       case errc::directory_lost:
         return "the data directory was removed or replaced while the member used it: put that same directory "
@@ -174,11 +174,11 @@ class category_t final : public std::error_category {
                "correct "
                "the clock that produced it";
       case errc::lock_taken:
-        return "the wait timed out because the lock is taken: wait longer, or call holder() to see who holds "
-               "it";
+        return "the wait timed out because the lock is taken: wait longer, or use [[holder()]] to see who "
+               "holds it";
       case errc::not_allowed:
         return "the client's role doesn't allow this: use another certificate, or grant the permission in "
-               "options.clients on every member";
+               "[[options.clients]] on every member";
       case errc::bad_certificate:
         return "a certificate or its key is unreadable, expired, not yet valid, not trusted, or issued to "
                "another identity: install a valid certificate from the cluster's CA";
@@ -195,7 +195,8 @@ class category_t final : public std::error_category {
                "two clusters with the same name were bootstrapped separately; see the members' logs";
       case errc::log_diverged:
         return "two copies of the same log entry differ: a data directory was reverted to an earlier state, "
-               "or the hardware is faulty. Do not delete any data directory; see last_failure() for details";
+               "or the hardware is faulty. Do not delete any data directory; see [[last_failure()]] for "
+               "details";
     }
     return "unknown confman error";
   }

@@ -126,9 +126,11 @@ CONFMAN_DECL write_result client::update_by(std::string_view key, const edit_fun
         return detail::wait_for(engine, detail::plan_edit(key, plan));
       });
   if (done.error.code == errc::compare_failed)
-    done.error.what = "update of " + detail::quoted(key) +
-                      ": every attempt conflicted with another write until client_options.request_timeout "
-                      "expired; retry, or reduce the number of concurrent writers";
+    done.error.what =
+        "update of " + detail::quoted(key) +
+        detail::worded(
+            ": every attempt conflicted with another write until [[client_options.request_timeout]] expired; "
+            "retry, or reduce the number of concurrent writers");
   error.set(std::move(done.error));
   return done.value;
 }

@@ -25,7 +25,7 @@ CONFMAN_DECL failure client_core::recall(const cluster_memory& earlier) {
   if (std::find_first_of(given.begin(), given.end(), earlier.addresses_option.begin(),
                          earlier.addresses_option.end()) == given.end())
     return {errc::wrong_cluster,
-            "it was written by a client that had none of these client_options.addresses"};
+            worded("it was written by a client that had none of these [[client_options.addresses]]")};
   memory_ = earlier;
   cluster_ = earlier.name;
   cluster_id_ = earlier.id;
@@ -85,8 +85,8 @@ CONFMAN_DECL failure client_core::check_cluster(const known_member& who,
   if (!cluster_.empty() && welcome.cluster != cluster_)
     return {errc::wrong_cluster,
             "it is not a member of cluster " + detail::quoted(cluster_) +
-                ", which this client connected to first. Remove the addresses of the wrong cluster, and set "
-                "client_options.cluster to the expected cluster name"};
+                worded(", which this client connected to first. Remove the addresses of the wrong cluster, "
+                       "and set [[client_options.cluster]] to the expected cluster name")};
   if (who.from == known_member::origin::named) return {};
   bool other = who.from == known_member::origin::learned && known_to_differ(welcome.id, cluster_id_);
   if (pinned_.is_set())

@@ -15,9 +15,9 @@ CONFMAN_DECL failure client_core::check_kind(const protocol::welcome& welcome) c
   if (options_.config_space || partitioned_.value_or(welcome.partitioned) == welcome.partitioned) return {};
   return {errc::wrong_cluster,
           welcome.partitioned
-              ? "it is a host of a partitioned cluster, but this client has been using a config_map: correct "
-                "the address, or restart this process, with client_options.config_space if its keys are now "
-                "in the config space"
+              ? worded("it is a host of a partitioned cluster, but this client has been using a config_map: "
+                       "correct the address, or restart this process, with [[client_options.config_space]] "
+                       "if its keys are now in the config space")
               : "it is a member of a config_map, but this client has been using a partitioned cluster: "
                 "correct the address, or restart this process"};
 }

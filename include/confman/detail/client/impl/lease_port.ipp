@@ -151,9 +151,10 @@ CONFMAN_DECL failure lease_port::explain_timeout(std::string_view, std::string_v
   const std::shared_ptr<client_call> pending = latest_write_.lock();
   if (pending && !pending->ended && !pending->link) return core_->why_unserved(*pending, loop_.now());
   if (!core_->main_link()) return core_->why_no_member();
-  return {errc::timed_out, "the cluster didn't answer" + wait_text(wait) +
-                               ": check that a majority of the voters is running, or wait longer "
-                               "(lock_options.wait)"};
+  return {
+      errc::timed_out,
+      "the cluster didn't answer" + wait_text(wait) +
+          worded(": check that a majority of the voters is running, or wait longer ([[lock_options.wait]])")};
 }
 
 CONFMAN_DECL void lease_port::abandon_leases() {

@@ -59,10 +59,10 @@ CONFMAN_DECL void member_link::broken(failure why) {
   // The next connection may do better, with a certificate that was renewed.
   if (welcomed_) return lose({errc::unreachable, "the connection was lost: " + why.what});
   if (why.code == errc::bad_frame)
-    why.what =
-        "the server at this address is not a confman member: use the port from options.members, not an HTTP "
-        "port. Details: " +
-        why.what;
+    why.what = worded(
+                   "the server at this address is not a confman member: use the port from "
+                   "[[options.members]], not an HTTP port. Details: ") +
+               why.what;
   if (needs_operator(why.code) || why.code == errc::busy) return lose(std::move(why));
   if (heard_ || member.met) return lose({errc::unreachable, why.what});
   // Once, that may be a member that is stopping.

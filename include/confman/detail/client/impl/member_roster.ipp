@@ -463,12 +463,14 @@ CONFMAN_DECL member_roster::way member_roster::way_to(node_id id, client_time si
   const std::string node = "node " + std::to_string(id.value());
   if (!members_.contains(id))
     return {nullptr,
-            {errc::not_a_member, node + " is not a member of the cluster: members() lists the members"}};
+            {errc::not_a_member,
+             node + worded(" is not a member of the cluster: [[members()]] lists the members")}};
   return {nullptr,
-          {errc::unreachable, node +
-                                  " is not reachable at any address in client_options.addresses: add the "
-                                  "node's address to that list (the other members reach the node at " +
-                                  members_.find_member(id)->address + ")"}};
+          {errc::unreachable,
+           node +
+               worded(" is not reachable at any address in [[client_options.addresses]]: add the node's "
+                      "address to that list (the other members reach the node at ") +
+               members_.find_member(id)->address + ")"}};
 }
 
 }  // namespace confman::detail

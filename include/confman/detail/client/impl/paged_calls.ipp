@@ -39,9 +39,10 @@ class collecting_call final : public client_call {
   void take(client_core& core, protocol::answer&& answer, client_time now) override {
     if (!answer.error) collected_ += add_(result_, std::get<Page>(answer.body));
     if (collected_ > core.options().max_result_bytes)
-      return core.fail(*this, {errc::value_too_large,
-                               "the result is larger than client_options.max_result_bytes: request less "
-                               "data, raise that limit, or use list_pages()"});
+      return core.fail(*this,
+                       {errc::value_too_large,
+                        worded("the result is larger than [[client_options.max_result_bytes]]: request less "
+                               "data[[for_programs|, raise that limit, or use list_pages()]]")});
     if (answer.last || answer.error) {
       core.finish(*this);
       return reply_(answer.error, answer.error ? Result() : std::move(result_));

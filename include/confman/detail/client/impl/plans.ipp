@@ -171,8 +171,8 @@ class leases_call final : public client_call {
     }
     if (size_ > core.options().max_result_bytes)
       return core.fail(*this, {errc::value_too_large,
-                               "the result is larger than client_options.max_result_bytes: pass a longer "
-                               "prefix, or raise that limit"});
+                               worded("the result is larger than [[client_options.max_result_bytes]]: pass a "
+                                      "longer prefix[[for_programs|, or raise that limit]]")});
     if (!page.truncated) {
       core.finish(*this);
       return reply_({}, std::move(found_));
@@ -220,7 +220,8 @@ template <class Status>
 class status_call final : public client_call {
  public:
   status_call(std::optional<std::uint64_t> hash_at, owned_reply<Status> reply)
-      : client_call(call_kind::local_read, protocol::status{hash_at}, "status"), reply_(std::move(reply)) {}
+      : client_call(call_kind::local_read, protocol::status{hash_at}, words_for("call", "status")),
+        reply_(std::move(reply)) {}
 
   [[nodiscard]] static client_plan<Status> plan(which_member of, std::optional<std::uint64_t> hash_at) {
     return plan_by<Status>([of = std::move(of), hash_at](client_engine& engine, std::uint64_t number,

@@ -148,19 +148,20 @@ class watch_call final : public client_call {
 
   [[nodiscard]] bool lists() const noexcept { return paged; }
   [[nodiscard]] static failure too_large() {
-    return {errc::value_too_large,
-            "the watched keys and values together are larger than client_options.max_result_bytes: raise "
-            "that limit, or watch fewer keys"};
+    return {
+        errc::value_too_large,
+        worded("the watched keys and values together are larger than [[client_options.max_result_bytes]]: "
+               "watch fewer keys[[for_programs|, or raise that limit]]")};
   }
 
   // The host compares the timelines, and ends the watch if they differ.
   void prepare_partitions(client_core& core) {
     if (wanted_.after)
-      return core.fail(*this,
-                       {errc::bad_option,
-                        "a watch of partitioned keys can't start after a single revision, because each "
-                        "partition counts its own: pass a version vector to "
-                        "partitioned_client::watch(), or set client_options.config_space"});
+      return core.fail(
+          *this,
+          {errc::bad_option, worded("a watch of partitioned keys can't start after a single revision, "
+                                    "because each partition counts its own: pass a version vector to "
+                                    "partitioned_client::watch(), or set [[client_options.config_space]]")});
     partition_position& at = partitions_ ? *partitions_ : partitions_.emplace(std::nullopt, timeline_id());
     at.resume();
     keys_.reset();

@@ -461,7 +461,7 @@ CONFMAN_DECL std::chrono::milliseconds any_config_map::timeout(std::size_t more_
 
 CONFMAN_DECL failure any_config_map::attach_settings(settings& which, std::string_view below) {
   if (!below.starts_with('/') || !below.ends_with('/') || !detail::is_valid_key(below))
-    return {errc::bad_option, "config_map::attach(): " + detail::quoted(below) +
+    return {errc::bad_option, detail::worded("[[config_map::attach()]]: ") + detail::quoted(below) +
                                   " is not a valid prefix: it must begin and end with '/', such as /prod/"};
   if (node_->forked()) return failure(errc::process_forked);
   return settings_->add(which, below, node_, owned_ ? owned_->keep_alive() : nullptr,

@@ -198,9 +198,8 @@ class client_service final : public member_service,
     ~pending_reply() {
       try {
         if (done_)
-          (*this)(failure(errc::stopped,
-                          "the member is not running, or has run out of threads: see last_failure(), and "
-                          "check the limits of the process"));
+          (*this)(failure(errc::stopped, worded("the member is not running, or has run out of threads: see "
+                                                "[[last_failure()]], and check the limits of the process")));
       } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): there is no memory for any answer
       }
     }

@@ -55,7 +55,7 @@ class local_machine {
 
   [[nodiscard]] std::string choose_address() {
     result<host_port> place = parse_address(member.listen.empty() ? "127.0.0.1:0" : member.listen);
-    if (!place) throw_failure({errc::bad_address, "options.listen: " + place.error().what});
+    if (!place) throw_failure({errc::bad_address, worded("[[options.listen]]: ") + place.error().what});
     if (place->port == 0) place->port = reserve_port();
     member.listen = to_string(*place);
     if (const auto ip = numeric_address(place->host); ip && ip->is_unspecified()) place->host = "127.0.0.1";
@@ -118,7 +118,8 @@ CONFMAN_DECL local_cluster::local_cluster(std::size_t size, const options& o) {
                                                  std::to_string(detail::max_local_members)});
   if (!o.listen.empty())
     detail::throw_failure(
-        {errc::bad_option, "options.listen is set, but a local_cluster chooses its ports: leave it empty"});
+        {errc::bad_option,
+         detail::worded("[[options.listen]] is set, but a local_cluster chooses its ports: leave it empty")});
   std::map<std::uint64_t, std::string> all;
   for (std::uint64_t id = 1; id <= size; ++id)
     all[id] = machines_.emplace_back(std::make_shared<detail::local_machine>(o, id))->address;

@@ -78,8 +78,8 @@ class member_port final : public lock_port {
     if (!map_.status().leader)
       return {errc::no_leader, "no leader is known: a majority of the voters must run and reach each other"};
     return {errc::timed_out, "nobody holds the lock, but the cluster didn't answer" + wait_text(wait) +
-                                 ": wait longer (lock_options.wait). If this is the cluster's first lock, "
-                                 "all members must be running"};
+                                 worded(": wait longer ([[lock_options.wait]]). If this is the cluster's "
+                                        "first lock, all members must be running")};
   }
 
  private:

@@ -74,7 +74,7 @@ CONFMAN_DECL failure check_recovered(const recovered_log& recovered) {
                            " were compacted into a snapshot, but ";
   const std::string advice =
       std::string("; put the same snapshot file back (an older one does not work). Otherwise ") +
-      rejoin_advice;
+      rejoin_advice();
   if (!recovered.snapshot) return {errc::log_damaged, gone + "no readable snapshot exists" + advice};
   const log_place held{recovered.snapshot->at, recovered.snapshot->hash};
   if (held.at.index < recovered.base.index)

@@ -86,18 +86,20 @@ CONFMAN_DECL failure auto_join::explain_wait(tick_count now) const {
                                  std::to_string(leader.value()) +
                                  ", to add it. If this lasts, check that the two can reach each other"};
   if (id_refused_) return id_refused_;
-  const std::string advice =
+  const std::string advice = worded(
       "It joins when that cluster has a leader: start a majority of the voters with their data directories. "
-      "If those are permanently lost, recover_lost_majority() (confman/restore.hpp) creates a new cluster "
-      "from a surviving directory";
+      "If those are permanently lost, [[recover|recover_lost_majority() (confman/restore.hpp)]] creates a "
+      "new cluster from a surviving directory");
   if (!with_data.empty())
     return {errc::no_leader,
             "no leader: this member has no data, and will not bootstrap a cluster, because one exists on " +
                 names_of(with_data) + ". " + advice};
   if (!with_other_list.empty())
-    return {errc::no_leader,
-            "no leader: this member cannot bootstrap the cluster, because options.members differs on " +
-                names_of(with_other_list) + ". Give all members the same list, and start them all"};
+    return {
+        errc::no_leader,
+        worded(
+            "no leader: this member cannot bootstrap the cluster, because [[options.members]] differs on ") +
+            names_of(with_other_list) + ". Give all members the same list, and start them all"};
   if (silent.empty() && without_list.empty()) return {};
   // Such a peer does not say whether it has data. If it had none, the election would succeed.
   if (silent.empty())
@@ -204,9 +206,9 @@ CONFMAN_DECL failure auto_join::explain_lost_directories(tick_count now) const {
   return {errc::no_leader,
           "no leader: a majority of the voters must run with their data directories, but " + names_of(lost) +
               (lost.size() == 1 ? " runs with a new one" : " run with new ones") +
-              ". Start the voters that are down, or put the original directories back. If a majority is "
-              "permanently lost, recover_lost_majority() (confman/restore.hpp) creates a new cluster from "
-              "this member's data"};
+              worded(". Start the voters that are down, or put the original directories back. If a majority "
+                     "is permanently lost, [[recover|recover_lost_majority() (confman/restore.hpp)]] creates "
+                     "a new cluster from this member's data")};
 }
 
 }  // namespace confman::detail

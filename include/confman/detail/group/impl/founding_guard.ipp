@@ -135,12 +135,12 @@ CONFMAN_DECL failure founding_guard::explain() const {
   const std::string why = voters_.at(id).takes == stance::other_cluster
                               ? " belongs to another cluster"
                               : " belongs to a cluster that does not list this process as a member";
-  return {errc::no_leader,
-          "no leader: " + name_of(*core_.members().find_member(id)) + why +
-              ", so this member will not bootstrap a cluster of its own. To join the existing cluster, "
-              "restart this member with options.join and an empty directory. If this member is "
-              "misconfigured, correct "
-              "options.members or options.cluster, and restart it"};
+  return {
+      errc::no_leader,
+      "no leader: " + name_of(*core_.members().find_member(id)) + why +
+          worded(", so this member will not bootstrap a cluster of its own. To join the existing cluster, "
+                 "restart this member with [[options.join]] and an empty directory. If this member is "
+                 "misconfigured, correct [[options.members]] or [[options.cluster]], and restart it")};
 }
 
 }  // namespace confman::detail

@@ -241,10 +241,9 @@ CONFMAN_DECL void group::submit(read_operation& operation) {
 
 CONFMAN_DECL void group::submit(cluster_operation& operation) {
   if (!running())
-    return operation.complete(
-        {errc::stopped,
-         "the map is not running: start it, or, if it has stopped, call its last_failure() for the cause"},
-        {});
+    return operation.complete({errc::stopped, worded("the map is not running: start it, or, if it has "
+                                                     "stopped, see [[last_failure()]] for the cause")},
+                              {});
   if (cluster_operations() >= options_.max_waiting) return operation.complete(failure(errc::busy), {});
   switch (operation.what) {
     case cluster_operation::action::change_members: {
@@ -514,14 +513,17 @@ CONFMAN_DECL failure group::lost_history() const {
 
 CONFMAN_DECL failure group::another_history(errc code, const std::string& found) const {
   const version last = core_.log().last();
-  return {code, "node " + std::to_string(options_.raft.self.value()) + ": " + found +
-                    ". A data directory is stale (reverted to an earlier state), or a disk has lost data. "
-                    "Keep this member's directory, and find out which member's directory is stale. This "
-                    "member's log ends at entry " +
-                    std::to_string(last.index.value()) + " of term " + std::to_string(last.term.value()) +
-                    ". If the other members lost data that this member still has, stop them and create a new "
-                    "cluster from this directory with recover_lost_majority() (confman/restore.hpp). "
-                    "Otherwise, remove this member and add it again with an empty directory"};
+  return {code,
+          "node " + std::to_string(options_.raft.self.value()) + ": " + found +
+              ". A data directory is stale (reverted to an earlier state), or a disk has lost data. "
+              "Keep this member's directory, and find out which member's directory is stale. This "
+              "member's log ends at entry " +
+              std::to_string(last.index.value()) + " of term " + std::to_string(last.term.value()) +
+              recovery_advice(options_.raft.group,
+                              worded(". If the other members lost data that this member still has, stop them "
+                                     "and create a new cluster from this directory with "
+                                     "[[recover|recover_lost_majority() (confman/restore.hpp)]]. Otherwise, "
+                                     "remove this member and add it again with an empty directory"))};
 }
 
 CONFMAN_DECL std::error_code group::receive_control(message&& m) {

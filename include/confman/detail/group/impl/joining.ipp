@@ -81,14 +81,17 @@ CONFMAN_DECL failure joining::explain_refusal(node_id leader, std::error_code co
   } else if (code == errc::wrong_node) {
     why = "another process is running as node " + id + ". Stop this one, or give it its own id";
   } else if (plan_.automatic && code == errc::already_a_member) {
-    why = "it knows node " + id +
-          " with another data directory, and does not replace that, because it lacks options.auto_join or "
-          "runs confman 0.2.0 or older. Set the option on all members, or remove node " +
-          id + " from the cluster; this process then joins by itself";
+    why =
+        "it knows node " + id +
+        worded(
+            " with another data directory, and does not replace that, because it lacks [[options.auto_join]] "
+            "or runs confman 0.2.0 or older. Set the option on all members, or remove node ") +
+        id + " from the cluster; this process then joins by itself";
   } else if (plan_.automatic && code == errc::bad_address) {
     why = "the cluster has node " + id + " at another address than " + plan_.request.address +
-          ", or another member at this one. Correct options.self or options.members, or remove that member "
-          "from the cluster; this process then joins by itself";
+          worded(
+              ", or another member at this one. Correct [[options.self]] or [[options.members]], or remove "
+              "that member from the cluster; this process then joins by itself");
   }
   return {code, "node " + std::to_string(leader.value()) +
                     " refused this member's request to join the cluster: " + why};
@@ -103,11 +106,13 @@ CONFMAN_DECL failure joining::report(const raft_core& core) {
     contacts.push_back({id, {}});
   }
   reported_ = true;
-  return {errc::no_leader,
-          "there is no cluster to join, because " + names_of(contacts) +
-              (contacts.size() == 1 ? " has" : " have") +
-              " options.join set too. To bootstrap a cluster, restart its first members without "
-              "options.join. To join an existing one, list one of its members in options.members"};
+  return {
+      errc::no_leader,
+      "there is no cluster to join, because " + names_of(contacts) +
+          (contacts.size() == 1 ? " has" : " have") +
+          worded(
+              " [[options.join]] set too. To bootstrap a cluster, restart its first members without "
+              "[[options.join]]. To join an existing one, list one of its members in [[options.members]]")};
 }
 
 CONFMAN_DECL bool joining::has_reason(const raft_core& core, tick_count now) const {

@@ -153,11 +153,11 @@ CONFMAN_DECL void live_sessions::watch_leaders(tick_count now) {
   led_since_ = now;
   if (now - unstable_since_ <= 4 * timeout) return;
   unstable_since_ = now;  // the report repeats after the same time
-  owner_.on_event(
-      {errc::no_leader,
-       "leases (live sessions) can't expire, because failovers are too frequent and each new "
-       "leader restarts the lease timers. Dead processes keep their locks and ephemeral keys until a leader "
-       "is stable. Check for a slow disk, a slow network, or an election_timeout that is too short"});
+  owner_.on_event({errc::no_leader,
+                   worded("leases (live sessions) can't expire, because failovers are too frequent and each "
+                          "new leader restarts the lease timers. Dead processes keep their locks and "
+                          "ephemeral keys until a leader is stable. Check for a slow disk, a slow network, "
+                          "or an [[options.election_timeout|election_timeout]] that is too short")});
 }
 
 CONFMAN_DECL void live_sessions::leadership(bool leads, tick_count now) {

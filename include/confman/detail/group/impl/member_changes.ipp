@@ -133,9 +133,9 @@ CONFMAN_DECL failure missed_members::explain(const raft_core& core, const detail
   };
   if (std::any_of(missed.begin(), missed.end(), refuses))
     return {errc::no_leader,
-            "no leader: the running members reject this process, because it isn't in their member list. If "
-            "this process was removed, stop it, or rejoin with options.join and an empty directory. If it "
-            "was never a member, add it to the cluster"};
+            worded("no leader: the running members reject this process, because it isn't in their member "
+                   "list. If this process was removed, stop it, or rejoin with [[options.join]] and an empty "
+                   "directory. If it was never a member, add it to the cluster")};
   const auto unbound = [](const member& m) { return !m.incarnation; };
   const bool first = core.members_at() == log_index{} &&
                      std::any_of(members.incoming.begin(), members.incoming.end(), unbound);
@@ -147,11 +147,13 @@ CONFMAN_DECL failure missed_members::explain(const raft_core& core, const detail
     return std::optional<bool>(!configuration::find(missed, m.id));
   };
   if (count_votes(members, answers) == vote_result::won) return {};
-  return {errc::no_leader,
-          "no leader: a majority of the voters must run and reach each other, but " + names +
-              (missed.size() == 1 ? " is unreachable; start it" : " are unreachable; start them") +
-              ". If a majority is permanently lost, recover_lost_majority() (confman/restore.hpp) creates a "
-              "new cluster from this member's data"};
+  return {
+      errc::no_leader,
+      "no leader: a majority of the voters must run and reach each other, but " + names +
+          (missed.size() == 1 ? " is unreachable; start it" : " are unreachable; start them") +
+          recovery_advice(core.options().group,
+                          worded(". If a majority is permanently lost, [[recover|recover_lost_majority() "
+                                 "(confman/restore.hpp)]] creates a new cluster from this member's data"))};
 }
 
 CONFMAN_DECL bool missed_members::report_due(const raft_core& core, tick_count now) {

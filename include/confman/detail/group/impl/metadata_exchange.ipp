@@ -112,14 +112,15 @@ inline void metadata_exchange::report_foreign(node_id id, peer& p, tick_count no
   if (now < p.next_report) return;
   p.next_report = now + between_reports * core_.options().election_ticks;
   owner_.on_event(
-      {errc::wrong_cluster, "node " + std::to_string(id.value()) +
-                                " belongs to another cluster with the same name, which was "
-                                "bootstrapped or restored separately: its timeline is " +
-                                std::to_string(p.notice->timeline.value()) + ", but this member's is " +
-                                std::to_string(known_.timeline.value()) +
-                                ". This member ignores that node and keeps its data. Decide which cluster to "
-                                "keep, stop the members of "
-                                "the other one, and start them with options.join and empty directories"});
+      {errc::wrong_cluster,
+       "node " + std::to_string(id.value()) +
+           " belongs to another cluster with the same name, which was "
+           "bootstrapped or restored separately: its timeline is " +
+           std::to_string(p.notice->timeline.value()) + ", but this member's is " +
+           std::to_string(known_.timeline.value()) +
+           worded(
+               ". This member ignores that node and keeps its data. Decide which cluster to keep, stop the "
+               "members of the other one, and start them with [[options.join]] and empty directories")});
 }
 
 // --- notices

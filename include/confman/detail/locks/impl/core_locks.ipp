@@ -178,9 +178,9 @@ CONFMAN_DECL void lock_core::try_again(request& r, const failure& why) {
   } else if (transient && r.deadline) {
     time_out(r);
   } else if (unconfirmed && r.asked.use != lock_use::client) {
-    const char* const what =
+    const std::string what = worded(
         "the cluster did not confirm the request in time, so the lock is not held: try again, or set "
-        "lock_options.wait";
+        "[[lock_options.wait]]");
     give_up(r, of_call("lock", r.asked.key, {errc::timed_out, what}));
   } else {
     give_up(r, of_call("lock", r.asked.key, why));

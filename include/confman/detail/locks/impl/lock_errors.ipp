@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "confman/api/map/limits.hpp"
+#include "confman/detail/base/worded_format.hpp"
 #include "confman/detail/locks/lock_errors.hpp"
 #include "confman/detail/map/lock_queue.hpp"
 
@@ -51,9 +52,9 @@ CONFMAN_DECL failure of_call(std::string_view call, std::string_view key, const 
 CONFMAN_DECL failure lock_was_taken(std::chrono::milliseconds wait, std::string_view who,
                                     std::string_view where) {
   return {errc::lock_taken,
-          fmt::format("the lock wasn't free{}: {}{} holds it or is next in the queue; wait "
-                      "longer (lock_options.wait)",
-                      wait_text(wait), who.empty() ? "somebody" : detail::quoted(who), where)};
+          worded_format("the lock wasn't free{}: {}{} holds it or is next in the queue; wait longer "
+                        "([[lock_options.wait]])",
+                        wait_text(wait), who.empty() ? "somebody" : detail::quoted(who), where)};
 }
 
 CONFMAN_DECL std::string wait_text(std::chrono::milliseconds wait) {

@@ -39,10 +39,10 @@ CONFMAN_DECL failure validate_key(std::string_view key) {
 
 CONFMAN_DECL failure validate_value(std::string_view key, std::size_t value_bytes, std::size_t limit_bytes) {
   if (value_bytes <= limit_bytes) return {};
-  return {errc::value_too_large, "the value of " + detail::quoted(key) + " has " +
-                                     std::to_string(value_bytes) + " bytes: at most " +
-                                     std::to_string(limit_bytes) +
-                                     " are allowed (the limit is the member's options.max_value_bytes)"};
+  return {errc::value_too_large,
+          "the value of " + detail::quoted(key) + " has " + std::to_string(value_bytes) + " bytes: at most " +
+              std::to_string(limit_bytes) +
+              detail::worded(" are allowed (the limit is the member's [[options.max_value_bytes]])")};
 }
 
 }  // namespace confman

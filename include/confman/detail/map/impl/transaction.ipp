@@ -29,7 +29,7 @@ namespace confman::detail {
   if (const std::string_view lock = lock_of_place(expected.key); !lock.empty())
     return "the lock " + quoted(lock) + " was released or lost: acquire it again";
   return key + " isn't at revision " + std::to_string(expected.revision) +
-         " any more: read it again, and retry with its modify_revision()";
+         " any more: read it again, and retry with its new revision";
 }
 
 // Also names what in the transaction itself makes a retry useless.

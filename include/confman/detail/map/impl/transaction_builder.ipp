@@ -75,7 +75,7 @@ CONFMAN_DECL transaction& transaction::erase_below(key_prefix directory) & {
 
 CONFMAN_DECL transaction& transaction::note(std::string_view actor, std::string_view comment) & {
   if (const char* const wrong = detail::wrong_note(actor, comment)) {
-    refuse({errc::bad_option, "note(" + detail::quoted(actor) + "): " + wrong});
+    refuse({errc::bad_option, detail::worded("[[note]](") + detail::quoted(actor) + "): " + wrong});
     return *this;
   }
   note_.clear();
@@ -134,8 +134,9 @@ CONFMAN_DECL result<transaction> transaction::decoded(std::string_view items, st
 CONFMAN_DECL failure transaction::problem() const {
   if (problem_ || count_ != 0) return problem_;
   return {errc::bad_option,
-          "the transaction is empty: add an expectation or a change. revert() and import_transaction() "
-          "return an empty transaction when nothing differs, so check size() before you commit"};
+          detail::worded("the transaction is empty: add an expectation or a change[[empty_transaction|. "
+                         "revert() and import_transaction() return an empty transaction when nothing "
+                         "differs, so check size() before you commit]]")};
 }
 
 namespace detail {

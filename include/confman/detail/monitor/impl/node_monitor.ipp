@@ -40,8 +40,9 @@ namespace confman::detail {
 [[nodiscard]] inline event join_event(alarm::duration waited) {
   return {severity::warning, event_kind::leader, errc::no_leader,
           "no cluster has accepted this member's request to join for " + rough_time(waited) +
-              ": check that the members in options.members are running and have a leader. If options.join is "
-              "set on every member, there is no cluster: to bootstrap one, restart them without it"};
+              worded(": check that the members in [[options.members]] are running and have a leader. If "
+                     "[[options.join]] is set on every member, there is no cluster: to bootstrap one, "
+                     "restart them without it")};
 }
 
 CONFMAN_DECL node_monitor::node_monitor(const group_options& options, std::chrono::milliseconds tick,

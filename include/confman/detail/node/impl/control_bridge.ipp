@@ -67,9 +67,10 @@ CONFMAN_DECL failure control_bridge::publish(const group& raft, const map_state&
   if (!awaits || awaited) return {};
   return {
       errc::format_unsupported,
-      "options.process.program is set, but this cluster has data in a format that release 0.2.0 can read, "
-      "so it has no catalogs, validation, fleet status, rollouts or durable history yet. Run `confman "
-      "upgrade` when all members run 0.3 or later; they cannot be downgraded afterwards"};
+      worded(
+          "[[options.process.program]] is set, but this cluster has data in a format that release 0.2.0 can "
+          "read, so it has no catalogs, validation, fleet status, rollouts or durable history yet. Run "
+          "`confman upgrade` when all members run 0.3 or later; they cannot be downgraded afterwards")};
 }
 
 CONFMAN_DECL void control_bridge::on_metadata(const cluster_metadata& known) {

@@ -35,9 +35,9 @@ CONFMAN_DECL std::optional<event> warn_of_unnamed_custom_storage(const node_opti
   return event{severity::warning,
                event_kind::host,
                {},
-               "options.cluster is empty, so this member's custom storage will refuse its directory if "
-               "options.members changes. Keep both options unchanged in this cluster, and set "
-               "options.cluster when you bootstrap a new one"};
+               worded("[[options.cluster]] is empty, so this member's custom storage will refuse its "
+                      "directory if [[options.members]] changes. Keep both options unchanged in this "
+                      "cluster, and set [[options.cluster]] when you bootstrap a new one")};
 }
 
 // A member with options.join never bootstraps, so its list may be short.
@@ -51,7 +51,7 @@ CONFMAN_DECL std::optional<event> warn_of_unlisted_voters(const node_options& op
   return event{severity::warning,
                event_kind::members,
                {},
-               "options.members lacks " + names_of(unlisted) +
+               worded("[[options.members]] lacks ") + names_of(unlisted) +
                    ": list all voters before this member's next start. With the outdated list, members that "
                    "lose their data directories could bootstrap a second cluster"};
 }
@@ -67,7 +67,7 @@ CONFMAN_DECL std::optional<event> warn_of_ignored_priority(const node_options& o
   return event{severity::warning,
                event_kind::members,
                {},
-               "options.priorities gives this member " + std::to_string(wanted) +
+               worded("[[options.priorities]] gives this member ") + std::to_string(wanted) +
                    ", but its priority in the cluster is " + std::to_string(actual->priority) +
                    ". The option applies only when a member bootstraps or joins: run `confman members "
                    "priority " +

@@ -165,10 +165,11 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     group_->ask_to_join();
     update_status();  // The caller of start() may ask for the status at once.
     if (joins_automatically() && options_.cluster.began_unnamed && !options_.cluster.joins)
-      report_failure(source::application,
-                     {errc::bad_option,
-                      "this cluster was bootstrapped without a name, so a member with an empty directory "
-                      "cannot find it with options.auto_join alone: also set options.join on all members"});
+      report_failure(
+          source::application,
+          {errc::bad_option,
+           worded("this cluster was bootstrapped without a name, so a member with an empty directory cannot "
+                  "find it with [[options.auto_join]] alone: also set [[options.join]] on all members")});
   }
   [[nodiscard]] bool joins_automatically() const noexcept { return options_.group.join.automatic; }
 
@@ -272,14 +273,14 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
       return log_group_event({severity::info,
                               event_kind::members,
                               {},
-                              "options.members contains " + missing +
+                              worded("[[options.members]] contains ") + missing +
                                   ", but the cluster's member list doesn't: a node joins when it starts with "
                                   "an empty directory"});
-    report_failure(
-        source::application,
-        {errc::not_a_member, "options.members contains " + missing +
-                                 ", but the cluster's member list doesn't: either start each missing "
-                                 "node with options.join, or remove that node from options.members"});
+    report_failure(source::application,
+                   {errc::not_a_member,
+                    worded("[[options.members]] contains ") + missing +
+                        worded(", but the cluster's member list doesn't: either start each missing node with "
+                               "[[options.join]], or remove that node from [[options.members]]")});
   }
 
   // --- stopping

@@ -6,6 +6,7 @@
 #include <cstddef>
 
 #include "confman/api/partition/partitioned_results.hpp"
+#include "confman/detail/base/worded_format.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {
@@ -13,7 +14,8 @@ namespace confman::detail {
 // `hosts` is the size of options.members. Errors: bad_option.
 [[nodiscard]] inline failure check_shape(std::size_t hosts, const partitioning& how) {
   if (hosts > max_hosts)
-    return {errc::bad_option, fmt::format("options.members has {} hosts: list at most {}", hosts, max_hosts)};
+    return {errc::bad_option,
+            worded_format("[[options.members]] has {} hosts: list at most {}", hosts, max_hosts)};
   if (how.partitions < 1 || how.partitions > max_partitions)
     return {errc::bad_option,
             fmt::format("partitioning.partitions is {}: choose 1 to {}, ideally several times the largest "

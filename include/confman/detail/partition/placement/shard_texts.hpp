@@ -49,7 +49,8 @@ template <class T, class Number>
 }
 
 [[nodiscard]] inline failure no_such_host(node_id id) {
-  return {errc::not_a_member, "there is no " + host_name(id) + " in this cluster; status() lists the hosts"};
+  return {errc::not_a_member,
+          "there is no " + host_name(id) + " in this cluster; `confman hosts` lists the hosts"};
 }
 
 }  // namespace confman::detail

@@ -16,6 +16,23 @@
 
 namespace confman::detail::protocol {
 
+[[nodiscard]] inline std::optional<std::string> cpp_words(std::string_view /*code*/) {
+  return std::nullopt;
+}
+
+// Many errors end with the standard message of their code, whose remedy is for the caller. Released clients
+// need that text, so it is sent in the C++ API's words, and the receiver words it again from the code.
+[[nodiscard]] inline std::string with_code_message(const failure& error, vocabulary from, vocabulary to) {
+  if (from == nullptr || to == nullptr) return error.what;
+  const auto message = [&error](vocabulary words) {
+    const vocabulary_scope scope(words);
+    return error.code.message();
+  };
+  const std::string old = message(from);
+  return error.what.ends_with(old) ? error.what.substr(0, error.what.size() - old.size()) + message(to)
+                                   : error.what;
+}
+
 namespace codec {
 
 inline constexpr std::size_t max_sentence_bytes = 2048;
@@ -80,7 +97,8 @@ class writer {
     const bool own = error.code.category() == confman_category();
     plain_(own ? code_family::library : code_family::posix,
            own ? std::int32_t{error.code.value()} : detail::to_wire_errno(error.code),
-           std::string_view(error.what).substr(0, max_sentence_bytes));
+           std::string_view(with_code_message(error, current_vocabulary(), cpp_words))
+               .substr(0, max_sentence_bytes));
   }
 
   basic_writer<Sink> plain_;
@@ -208,6 +226,7 @@ class reader {
     error.code = family == code_family::library ? std::error_code(number, confman_category())
                                                 : detail::from_wire_errno(number);
     error.what = detail::one_line(std::string(sentence), max_sentence_bytes);
+    error.what = with_code_message(error, cpp_words, current_vocabulary());
   }
 
   bounded_reader plain_;

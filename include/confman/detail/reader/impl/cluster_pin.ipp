@@ -58,12 +58,13 @@ CONFMAN_DECL void reader_core::adopt_identity(const cluster_identity& theirs, bo
   cluster_.merge(theirs);
   if (cluster_.timeline != mirror_.map().timeline()) mirror_.map().set_timeline(cluster_.timeline);
   if (replaced.empty()) return;
-  owner_.report(reader_event::followed, severity::warning,
-                {std::error_code(),
-                 "this reader now follows cluster " + cluster_in_words(cluster_) +
-                     ", which was restored as the successor of " + detail::quoted(replaced) +
-                     "; writes that came after the backup are lost" +
-                     (options_.cluster.empty() ? "" : ". Change reader_options.cluster to the new name")});
+  owner_.report(
+      reader_event::followed, severity::warning,
+      {std::error_code(),
+       "this reader now follows cluster " + cluster_in_words(cluster_) +
+           ", which was restored as the successor of " + detail::quoted(replaced) +
+           "; writes that came after the backup are lost" +
+           (options_.cluster.empty() ? "" : worded(". Change [[reader_options.cluster]] to the new name"))});
 }
 
 // wrong_cluster and history_lost tell the operator to act, and stop the reader's writes. A referral that is
@@ -87,11 +88,11 @@ CONFMAN_DECL failure reader_core::check_cluster(const link& from, const feed_ans
   if (is_successor(theirs)) {
     const std::string belongs =
         "belongs to " + cluster_in_words(theirs) + ", which replaces this reader's cluster, ";
-    // note() recognizes the last words.
     if (!is_configured(from.address))
       return refused(
           mismatch_code(from.address, errc::wrong_cluster),
-          belongs + "but the reader follows only when one of reader_options.addresses confirms that");
+          belongs +
+              worded("but the reader follows only when one of [[reader_options.addresses]] confirms that"));
     if (answer.revision == 0 || (relay && !is_fresh(answer)))
       return refused(errc::busy, belongs + "but it is not up to date yet");
     return refused(errc::history_lost, belongs + "but it is at revision " + std::to_string(answer.revision) +
@@ -128,8 +129,9 @@ CONFMAN_DECL void reader_core::check_obsolete(const feed_answer& answer, const f
 // After a restore without `replaces`, another cluster answers at a configured address of the reader's own. A
 // mistyped address was never the cluster's, and a learned one may simply have been reused. The delay gives
 // the reader time to find its own cluster, and a starting successor time to declare itself.
-CONFMAN_DECL void reader_core::note_refusal(const std::string& address, const failure& why, instant now) {
-  note(why);
+CONFMAN_DECL void reader_core::note_refusal(const std::string& address, const failure& why, instant now,
+                                            remedy how) {
+  note(why, how);
   if (why.code == errc::wrong_cluster && known_sources_.is_given_and_confirmed(address))
     end_history(now + std::chrono::seconds(10));
 }
@@ -142,7 +144,6 @@ CONFMAN_DECL void reader_core::report_other_history(instant now) {
 
 CONFMAN_DECL void reader_core::end_history(instant when) {
   if (history_end_ || mirror_.revision() == 0) return;
-  // watch_ended() recognizes the first words.
   history_end_ = history_end{{errc::compacted, "this reader gets no more changes: " + problem_.what}, when};
 }
 
@@ -162,6 +163,12 @@ CONFMAN_DECL bool reader_core::is_successor(const cluster_identity& theirs) cons
   if (old.empty() || !theirs.contradicts(wanted_cluster())) return false;
   return old == cluster_.name || old == wanted_cluster().name ||
          (mirror_.revision() == 0 && (old == options_.cluster || old == followed_));
+}
+
+// After a restore, a reader below a relay may reach a member before its relay has followed.
+CONFMAN_DECL reader_core::remedy reader_core::remedy_for(const link& from,
+                                                         const feed_answer& answer) const noexcept {
+  return is_successor(answer.cluster) && !is_configured(from.address) ? remedy::wait : remedy::restart;
 }
 
 // A relay names a successor only when it has that one's state. A stale relay may be left from a restore that

@@ -161,7 +161,7 @@ CONFMAN_DECL void reader_core::hear_source(const feed_answer& answer, instant no
     if (failed.code == errc::state_full || unusable_successor)
       next_search_ = now + jittered(300 * options_.heartbeat);
     check_obsolete(answer, failed);
-    lose_source(failed, true);
+    lose_source(failed, true, remedy_for(from, answer));
     if (unusable_successor) report_other_history(now);
     return;
   }
@@ -283,20 +283,18 @@ CONFMAN_DECL failure reader_core::check_answer(const link& from, const feed_answ
           "can't be used yet, because it is behind this reader: the source has only reached revision " +
               std::to_string(answer.revision));
     case verdict::too_narrow:
-      return refused(errc::unreachable,
-                     "doesn't hold all keys under this reader's prefix: add a member's address to "
-                     "reader_options.addresses");
+      return refused(errc::unreachable, worded("doesn't hold all keys under this reader's prefix: add a "
+                                               "member's address to [[reader_options.addresses]]"));
     case verdict::descendant:
-      return refused(errc::busy,
-                     "can't be used, because the chain of relays would form a loop or be too long: add a "
-                     "member's address to reader_options.addresses");
+      return refused(errc::busy, worded("can't be used, because the chain of relays would form a loop or be "
+                                        "too long: add a member's address to [[reader_options.addresses]]"));
     default:
       return refused(errc::busy, "accepts no more readers: start more relays");
   }
 }
 
 // Of all that goes wrong in a search, the reader keeps what its operator most needs to know.
-CONFMAN_DECL void reader_core::note(const failure& why) {
+CONFMAN_DECL void reader_core::note(const failure& why, remedy how) {
   const auto weight = [](const failure& f) {
     if (f.code == errc::history_lost || f.code == errc::wrong_cluster) return 3;
     if (f.code == errc::not_allowed || f.code == errc::bad_certificate || f.code == errc::tls_mismatch ||
@@ -306,30 +304,30 @@ CONFMAN_DECL void reader_core::note(const failure& why) {
   };
   if (weight(why) < weight(problem_)) return;
   problem_ = why;
-  // After a restore, a reader below a relay may reach a member before its relay has followed.
-  if (weight(why) == 3 && why.what.ends_with("reader_options.addresses confirms that"))
+  if (weight(why) == 3 && how == remedy::wait)
     problem_.what +=
         ". It follows by itself as soon as one of them, such as a relay, has the new cluster's state. If "
         "none of them will, correct those addresses and restart the reader";
   else if (weight(why) == 3 && mirror_.revision() != 0)
-    problem_.what +=
+    problem_.what += worded(
         ". A reader never returns to an older revision, so it keeps its state. If the address is wrong, "
         "correct it. If the cluster was restored or bootstrapped again, restart this process; if you set "
-        "reader_options.cluster, first change it to the cluster's new name";
+        "[[reader_options.cluster]], first change it to the cluster's new name");
   // The file may then lack the mark that check_obsolete() sets.
   if (weight(why) == 3 && told_save_failed_)
     problem_.what += ". The reader can't update its saved state, so delete the file " +
-                     std::string(state_file_name) + " in reader_options.directory before the restart";
+                     std::string(state_file_name) +
+                     worded(" in [[reader_options.directory]] before the restart");
 }
 
-CONFMAN_DECL void reader_core::lose_source(const failure& why, bool close) {
+CONFMAN_DECL void reader_core::lose_source(const failure& why, bool close, remedy how) {
   if (close) owner_.close(source_->id);
   source_.reset();
   uplink_.reset();
   news_ = {};
   silent_ = false;
   mirror_.abandon();
-  note(why);
+  note(why, how);
   owner_.report(reader_event::source_lost, severity::warning, why);
 }
 

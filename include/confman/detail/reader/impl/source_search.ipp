@@ -187,7 +187,7 @@ CONFMAN_DECL void reader_core::hear_candidate(link from, const feed_answer& answ
   if (answer.said == verdict::full && answer.path.empty() && !relay_ && known_sources_.relays() != 0)
     for (const std::string& member : known_sources_.members()) known_sources_.is_full(member, now);
   if (refused)
-    note_refusal(from.address, refused, now);
+    note_refusal(from.address, refused, now, remedy_for(from, answer));
   else if (search_.why == reason::lost)
     note({errc::no_leader, "the source " + from.address +
                                " can't confirm that its map is up to date: it is disconnected from the "

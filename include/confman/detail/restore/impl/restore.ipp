@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "confman/config_map.hpp"
+#include "confman/detail/base/worded_format.hpp"
 #include "confman/detail/config_map/config_map_make_node.hpp"
 #include "confman/detail/disk/snapshot_worker.hpp"
 #include "confman/detail/map/revision_skip.hpp"
@@ -32,21 +33,25 @@ inline result<node_options> translate_new_member(const options& o, const restore
                                                  const char* what) {
   node_options n = translate(o);
   if (n.invalid) return n.invalid;
-  const auto bad = [what](const char* why) {
+  const auto bad = [what](const std::string& why) {
     return failure(errc::bad_option, fmt::format("{}: {}; nothing was changed", what, why));
   };
   if (o.cluster.empty())
-    return bad("options.cluster is empty: give the new cluster a name that no other cluster has ever used");
-  if (o.join) return bad("options.join is set: unset it, because this operation creates a new cluster");
+    return bad(worded(
+        "[[options.cluster]] is empty: give the new cluster a name that no other cluster has ever used"));
+  if (o.join)
+    return bad(worded("[[options.join]] is set: unset it, because this operation creates a new cluster"));
   if (how.replaces == o.cluster)
-    return bad("restore_options.replaces equals options.cluster: set it to the name of the old cluster");
+    return bad(worded(
+        "[[restore_options.replaces]] equals [[options.cluster]]: set it to the name of the old cluster"));
   if (how.replaces.size() > 1024)
-    return bad("restore_options.replaces is longer than 1,024 bytes: set it to the name of the old cluster");
+    return bad(worded(
+        "[[restore_options.replaces]] is longer than 1,024 bytes: set it to the name of the old cluster"));
   if (how.keep_revisions && (how.revisions_above != 0 || !how.replaces.empty()))
     return bad(
-        "restore_options.keep_revisions excludes restore_options.replaces and "
-        "restore_options.revisions_above, "
-        "which need revisions above the old cluster's: unset one of them");
+        worded("[[restore_options.keep_revisions]] excludes [[restore_options.replaces]] and "
+               "[[restore_options.revisions_above]], which need revisions above the old cluster's: unset one "
+               "of them"));
   return n;
 }
 
@@ -77,11 +82,11 @@ inline failure check_directory_is_new(const std::string& directory) {
 }
 
 inline failure same_cluster(const std::string& where, const options& o) {
-  return {
-      errc::bad_option,
-      fmt::format("options.cluster is '{}', but {} comes from a cluster with the same name. Give the new "
-                  "cluster a different name, so that old members can't connect to it; nothing was changed",
-                  o.cluster, where)};
+  return {errc::bad_option,
+          worded_format(
+              "[[options.cluster]] is '{}', but {} comes from a cluster with the same name. Give the new "
+              "cluster a different name, so that old members can't connect to it; nothing was changed",
+              o.cluster, where)};
 }
 
 // Returns whether a member or a recovery, also of this process, has locked the data directory.
@@ -334,13 +339,12 @@ inline failure create_member(const std::string& file, const std::string& directo
   const std::optional<std::uint64_t> first =
       restored_revision(from->meta(), n.log.cluster, how.revisions_above);
   if (!first && !how.keep_revisions)
-    return {
-        errc::bad_option,
-        fmt::format("the new cluster can't skip revisions after revision {}, because it would begin at 2^52 "
-                    "or later, and JSON numbers lose precision soon after that. Lower "
-                    "restore_options.revisions_above, "
-                    "or set restore_options.keep_revisions; nothing was changed",
-                    std::max(from->meta().at.index.value(), how.revisions_above))};
+    return {errc::bad_option,
+            worded_format("the new cluster can't skip revisions after revision {}, because it would begin at "
+                          "2^52 or later, and JSON numbers lose precision soon after that. Lower "
+                          "[[restore_options.revisions_above]], or set [[restore_options.keep_revisions]]; "
+                          "nothing was changed",
+                          std::max(from->meta().at.index.value(), how.revisions_above))};
   result<loaded_map> state = load_state(*from, [] { return failure(); });
   if (!state) return state.error();
   map_state map;
@@ -387,9 +391,9 @@ inline failure check_room_for_copy(const options& o, const node_options& n) {
 // Fails with the description unless the loss is confirmed. Otherwise it reports the description.
 inline failure confirm_loss(const std::string& what, const options& o, lost_writes confirmation) {
   if (confirmation != lost_writes::i_know_that_acknowledged_writes_may_be_lost)
-    return {errc::bad_option, what +
-                                  ". Nothing was changed: to continue, confirm with "
-                                  "lost_writes::i_know_that_acknowledged_writes_may_be_lost"};
+    return {errc::bad_option,
+            what + worded(". Nothing was changed: to continue, confirm with "
+                          "[[confirm_loss|lost_writes::i_know_that_acknowledged_writes_may_be_lost]]")};
   if (o.on_log) o.on_log({severity::warning, event_kind::life, errc::outcome_unknown, what});
   if (o.on_event) o.on_event({errc::outcome_unknown, what});
   return {};
@@ -433,8 +437,8 @@ CONFMAN_DECL result<recovery_report> recover_lost_majority(const std::string& su
   }
   if (o.members.size() != 1)
     return failure(errc::bad_option,
-                   "recovery: options.members must list only this member; the others join with empty "
-                   "directories once it is running. Nothing was changed");
+                   detail::worded("recovery: [[options.members]] must list only this member; the others join "
+                                  "with empty directories once it is running. Nothing was changed"));
   if (failure f = detail::check_room_for_copy(o, *n)) return f;
   if (!who) return who.error();
   native_file_system fs;

@@ -30,7 +30,8 @@ inline result<restore_plan> plan_founder(const options& o, const node_options& n
   };
   if (const failure f = check_shape(o.members.size(), shape)) return bad(f.what);
   if (how.keep_revisions)
-    return bad("restore_options.keep_revisions is set, but restored partitions need new revisions: unset it");
+    return bad(worded(
+        "[[restore_options.keep_revisions]] is set, but restored partitions need new revisions: unset it"));
   for (const std::string& prefix : how.partitioned_prefixes)
     if (!prefix.starts_with('/'))
       return bad(fmt::format("restore_options.partitioned_prefixes has {}: begin each prefix with '/'",

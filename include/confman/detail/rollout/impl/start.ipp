@@ -157,8 +157,7 @@ class starter {
     const std::string count = used.keys == 1 ? "1 key" : std::to_string(used.keys) + " " + std::string(what);
     return refusal("the change has " + count + " with " + std::to_string(used.bytes) +
                    " bytes, but the limit is " + std::to_string(limit.keys) + " with " +
-                   std::to_string(limit.bytes >> 10) + " KiB. Split it" +
-                   (shown_.planned.trial_only ? ", or skip the checks with --force" : ""));
+                   std::to_string(limit.bytes >> 10) + " KiB. Split it");
   }
 
   [[nodiscard]] failure check_sizes() const {
@@ -227,8 +226,8 @@ class starter {
     // Rows that do not bind never count, so it does not matter whether they had room.
     if (const fleet::subtree_summary rows = at_.rows.summary(); rows.exceeded && rows.partial)
       return refusal(
-          "the fleet has more processes than a member can track, so a rollout cannot watch them. Use --now "
-          "instead of --stages");
+          "the fleet has more processes than a member can track, so a rollout cannot watch them. Write the "
+          "change without stages");
     if (!at_.cluster.complete) return {};
     const std::vector<stage>& stages = shown_.planned.stages;
     const choice first = choose_cohort(at_, made_, 1, {});
@@ -240,8 +239,8 @@ class starter {
                        ". `confman fleet --all` lists the labels");
     if (!first.chosen.groups.empty() || first.returning != 0 || awaits_a_voter()) return {};
     return refusal(
-        "no canary is safe, because only the leader or voters that the majority needs have these "
-        "settings. Add a reader or more members, or use --now instead of --stages");
+        "no canary is safe, because only the leader or voters that the majority needs have these settings. "
+        "Add a reader or more members, or write the change without stages");
   }
 
   template <class Test>

@@ -169,8 +169,8 @@ class authorizer {
 CONFMAN_DECL result<caller> identify(const client_access& access, const tls_identity* certificate) {
   if (!access.enabled)
     return failure(errc::not_allowed,
-                   "this member doesn't accept client connections: use another member, or set "
-                   "options.clients.enabled on this member");
+                   worded("this member doesn't accept client connections: use another member, or "
+                          "[[enable_clients|set options.clients.enabled]] on this member"));
   if (certificate == nullptr) {
     // Never destroyed: a member may still serve while the process ends.
     static const client_role* const everything = new client_role(client_role::everything());
@@ -185,7 +185,7 @@ CONFMAN_DECL result<caller> identify(const client_access& access, const tls_iden
   if (found == access.roles.end())
     return failure(errc::not_allowed,
                    "this member has no role named " + detail::quoted(certificate->role) +
-                       ": use another certificate, or add the role to options.clients.roles");
+                       worded(": use another certificate, or add the role to [[options.clients.roles]]"));
   caller who{certificate->role, certificate->role, &found->second};
   if (!certificate->name.empty()) who.actor += "/" + certificate->name;
   if (const char* const wrong = detail::wrong_note(who.actor, {}))

@@ -86,13 +86,13 @@ CONFMAN_DECL failure check_size(const options& o, const caller& who, std::size_t
   if (controls && bytes <= std::size_t{1} << 20 && (who.rights->declare || who.rights->administer)) return {};
   if (bytes <= payload + protocol::request_overhead_bytes)
     return authorize_any_write(who, "send a write or transaction of " + std::to_string(bytes) + " bytes");
-  return {errc::value_too_large,
-          "the request has " + std::to_string(bytes) + " bytes, but " +
-              (writes ? "a value may have at most " + std::to_string(payload) + " (options.max_value_bytes)"
-               : commits ? "a transaction may have at most " + std::to_string(payload)
-                         : "a request of this type may have at most " +
-                               std::to_string(protocol::request_overhead_bytes)) +
-              ": nothing was done; split it into smaller requests"};
+  return {errc::value_too_large, "the request has " + std::to_string(bytes) + " bytes, but " +
+                                     (writes ? "a value may have at most " + std::to_string(payload) +
+                                                   worded(" ([[options.max_value_bytes]])")
+                                      : commits ? "a transaction may have at most " + std::to_string(payload)
+                                                : "a request of this type may have at most " +
+                                                      std::to_string(protocol::request_overhead_bytes)) +
+                                     ": nothing was done; split it into smaller requests"};
 }
 
 CONFMAN_DECL result<call_pointer> request_context::begin_call() const {
@@ -330,10 +330,9 @@ inline void handle(const request_context& o, protocol::change_hosts&& r) {
   }
   if (!host) return {};
   if (protocol::is_any_of<protocol::change_members, protocol::transfer_leadership>(asked))
-    return {
-        errc::bad_option,
-        "a partitioned cluster chooses its voters and leaders itself: use `confman hosts`, or "
-        "partitioned_map's drain(), remove_host() and prefer_leader(). A new host joins with options.join"};
+    return {errc::bad_option, worded("a partitioned cluster chooses its voters and leaders itself: use "
+                                     "`confman hosts`, or partitioned_map's drain(), remove_host() and "
+                                     "prefer_leader(). A new host joins with [[options.join]]")};
   if (std::holds_alternative<protocol::take_snapshot>(asked))
     return {
         errc::bad_option,

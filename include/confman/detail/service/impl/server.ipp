@@ -227,12 +227,13 @@ CONFMAN_DECL void server::report_throttling(loop_time now) {
   const bool lasts = share.take_paused_time() > period / 4;
   if (!lasts || now < throttling_reported_at_ + std::chrono::minutes(10)) return;
   throttling_reported_at_ = now;
-  const std::string limit = share.limited_by_hosts()
-                                ? "busy_time_percent is " + std::to_string(settings.clients.busy_time_percent)
-                                : "time_percent is " + std::to_string(settings.clients.time_percent);
+  const std::string limit = share.limited_by_hosts() ? worded("[[options.clients.busy_time_percent]] is ") +
+                                                           std::to_string(settings.clients.busy_time_percent)
+                                                     : worded("[[options.clients.time_percent]] is ") +
+                                                           std::to_string(settings.clients.time_percent);
   report(severity::warning, event_kind::bound, {},
-         "clients' requests are delayed, because they have used up their share of a core (options.clients." +
-             limit + "): reduce their load, or raise that option");
+         "clients' requests are delayed, because they have used up their share of a core (" + limit +
+             "): reduce their load, or raise that option");
 }
 
 }  // namespace confman::detail::service

@@ -34,29 +34,33 @@ inline constexpr std::size_t max_process_labels = 8;
   return fault_of_process_text(name + value);
 }
 
-CONFMAN_DECL failure validate_process(const process_options& options, std::string_view prefix) {
-  const auto wrong = [](const std::string& what) { return failure(errc::bad_option, "process." + what); };
+CONFMAN_DECL failure validate_process(const process_options& options, std::string_view prefix,
+                                      const std::string& owner) {
+  const auto wrong = [&owner](const char* field, const std::string& what) {
+    return failure(errc::bad_option, words_for(owner + "process." + field) + what);
+  };
   if (options.program.empty() && (!options.version.empty() || !options.name.empty() ||
                                   !options.labels.empty() || !options.closed.empty() || options.health))
-    return wrong("program is empty, so the other process options would have no effect: name the program");
+    return wrong("program", " is empty, so the other process options would have no effect: name the program");
   for (const auto& [option, text] :
        {std::pair("program", &options.program), std::pair("version", &options.version),
         std::pair("name", &options.name)})
     if (const std::string fault = fault_of_process_text(*text); !fault.empty())
-      return wrong(std::string(option) + " " + detail::quoted(*text) + " " + fault);
+      return wrong(option, " " + detail::quoted(*text) + " " + fault);
   if (options.labels.size() > max_process_labels)
-    return wrong("labels has " + std::to_string(options.labels.size()) + " labels: use at most " +
-                 std::to_string(max_process_labels));
+    return wrong("labels", " has " + std::to_string(options.labels.size()) + " labels: use at most " +
+                               std::to_string(max_process_labels));
   for (const auto& [name, value] : options.labels)
     if (const std::string fault = fault_of_process_label(name, value); !fault.empty())
-      return wrong("labels: the label " + detail::quoted(name) + " = " + detail::quoted(value) + " " + fault);
+      return wrong("labels",
+                   ": the label " + detail::quoted(name) + " = " + detail::quoted(value) + " " + fault);
   for (const std::string& directory : options.closed) {
     if (!directory.ends_with('/') || !is_valid_key(directory))
-      return wrong("closed: " + detail::quoted(directory) +
-                   " is not a directory: it must begin and end with '/', such as /billing/");
+      return wrong("closed", ": " + detail::quoted(directory) +
+                                 " is not a directory: it must begin and end with '/', such as /billing/");
     if (!directory.starts_with(prefix))
-      return wrong("closed: " + detail::quoted(directory) + " is outside the reader's prefix " +
-                   detail::quoted(prefix) + ": close only directories that the reader reads");
+      return wrong("closed", ": " + detail::quoted(directory) + " is outside the reader's prefix " +
+                                 detail::quoted(prefix) + ": close only directories that the reader reads");
   }
   return {};
 }

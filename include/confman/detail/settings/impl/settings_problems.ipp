@@ -182,8 +182,8 @@ CONFMAN_DECL bool settings_registry::is_forgotten() const noexcept {
 CONFMAN_DECL std::string settings_registry::unattached_message(const kept_value& value) const {
   return value.place + ": the setting " + detail::quoted(value.key->key) +
          " is not attached to a map, so it keeps its default: call " +
-         (lasting_ ? "map.attach(confman::settings::of_process())"
-                   : "map.attach() with its `settings` object");
+         (lasting_ ? worded("[[attach_process|map.attach(confman::settings::of_process())]]")
+                   : worded("[[attach_group|map.attach() with its `settings` object]]"));
 }
 
 CONFMAN_DECL std::string settings_registry::unattached_warning(bool of_any_object) {

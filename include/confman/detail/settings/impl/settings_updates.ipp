@@ -223,7 +223,9 @@ CONFMAN_DECL failure settings_registry::set(std::string_view key, std::string_vi
 CONFMAN_DECL failure settings_registry::attach(const settings_source& source) {
   const lock guard(mutex_);
   if (source_ != nullptr)
-    return {errc::bad_option, "these settings are already attached to a map: destroy that map first"};
+    return {
+        errc::bad_option,
+        worded("these settings are already attached to [[attached_twice|a map: destroy that map first]]")};
   source_ = &source;
   was_attached_ = true;
   return {};

@@ -13,7 +13,7 @@ CONFMAN_DECL failure log_replay::damage(const std::string& path, std::uint64_t o
                                         const std::string& why) {
   return {errc::log_damaged, "log damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
                                  ". Nothing was changed. Check the disk (" + detail::disk_tools + "). Then " +
-                                 rejoin_advice};
+                                 rejoin_advice()};
 }
 
 CONFMAN_DECL log_replay::log_replay(const log_format::identity& who, const log_format::segment_header& first)

@@ -63,9 +63,11 @@ CONFMAN_DECL void content_digest::add(std::string_view bytes) noexcept {
 CONFMAN_DECL failure damage(const std::string& path, std::uint64_t offset, const std::string& why) {
   return {errc::snapshot_damaged,
           "snapshot damaged: " + path + " at offset " + std::to_string(offset) + ": " + why +
-              ". Check the disk (" + confman::detail::disk_tools +
-              "). If this file is a backup, use another copy. If it keeps a member from running, " +
-              rejoin_advice};
+              confman::detail::words_for(
+                  "damaged_file",
+                  std::string(". Check the disk (") + confman::detail::disk_tools +
+                      "). If this file is a backup, use another copy. If it keeps a member from running, " +
+                      rejoin_advice())};
 }
 
 CONFMAN_DECL result<std::string> encode(const header& head) {
@@ -118,9 +120,9 @@ CONFMAN_DECL result<header> decode_header(std::string_view bytes, const std::str
   head.compressed = static_cast<compression>(compressed);
   if (head.compressed == compression::zstd && !zstd_available())
     return unsupported(
-        "is compressed with zstd, but this build has no zstd support: build confman with -DCONFMAN_ZSTD=ON "
-        "(Debian: libzstd-dev), or, if another member sent this snapshot, turn off "
-        "options.compress_snapshots on the other members");
+        worded("is compressed with zstd, but this build has no zstd support: build confman with "
+               "-DCONFMAN_ZSTD=ON (Debian: libzstd-dev), or, if another member sent this snapshot, turn off "
+               "[[options.compress_snapshots]] on the other members"));
   if (length > bytes.size() - preamble_bytes - detail::header_fields - 4)
     return damage(path, 0, "the header has a valid checksum but invalid values");
   result<snapshot_meta> meta =

@@ -54,7 +54,7 @@ class cluster_question {
     if (found_) return *found_;
     if (cancelled.load(std::memory_order_relaxed)) return failure(errc::stopped);
     failure why(errc::timed_out,
-                "can't join: no member in options.members told this process the cluster's id");
+                worded("can't join: no member in [[options.members]] told this process the cluster's id"));
     for (const auto& [peer, one] : contacts_) {
       if (one.why.code == errc::wrong_cluster || fault_of_tls(one.why)) why.code = one.why.code;
       if (one.why) why.what += "; " + one.why.what;

@@ -229,10 +229,10 @@ CONFMAN_DECL failure check_hello(const hello& theirs, const hello_expectation& o
   const std::string who = "node " + to_text(theirs.from) + " at " + where;
   if (failure older = detail::check_formats(theirs, ours)) return older;
   if (theirs.cluster != ours.cluster)
-    return {errc::wrong_cluster, who + " belongs to cluster " + std::to_string(theirs.cluster.value()) +
-                                     ", but node " + to_text(ours.self) + " belongs to cluster " +
-                                     std::to_string(ours.cluster.value()) +
-                                     ": correct the address, or give both members the same options.cluster"};
+    return {errc::wrong_cluster,
+            who + " belongs to cluster " + std::to_string(theirs.cluster.value()) + ", but node " +
+                to_text(ours.self) + " belongs to cluster " + std::to_string(ours.cluster.value()) +
+                worded(": correct the address, or give both members the same [[options.cluster]]")};
   if (ours.peer && theirs.from != ours.peer)
     return {errc::wrong_node, "node " + to_text(theirs.from) + " answers at " + where + ", where node " +
                                   to_text(ours.peer) + " was expected: correct the members' addresses"};

@@ -105,8 +105,8 @@ CONFMAN_DECL void stream::detect_kind(std::shared_ptr<security> tls, open_handle
   }
   if (!tls)
     return done({errc::tls_mismatch,
-                 "the connecting side speaks TLS, but the member has no certificate: set options.tls on the "
-                 "member, or turn TLS off on the connecting side"});
+                 worded("the connecting side speaks TLS, but the member has no certificate: set "
+                        "[[options.tls]] on the member, or turn TLS off on the connecting side")});
   heard_ = true;
   // A peer that has given up while it waited for its turn is not worth a signature.
   for (int reads = 0; reads < 2 && !error; ++reads) error = receive_more(tls_record_bytes);
@@ -123,9 +123,8 @@ CONFMAN_DECL void stream::shake_hands(open_handler done) {
     if (!heard_ && received_.size() >= 2) {
       heard_ = (received_[0] == 0x15 || received_[0] == 0x16) && received_[1] == 0x03;  // alert, handshake
       if (!heard_) {
-        give_up({errc::tls_mismatch,
-                 "the peer answers the TLS handshake in plain text: give the peer a certificate "
-                 "(options.tls), or turn TLS off here"});
+        give_up({errc::tls_mismatch, worded("the peer answers the TLS handshake in plain text: give the peer "
+                                            "a certificate ([[options.tls]]), or turn TLS off here")});
         return done(broken_);
       }
     }

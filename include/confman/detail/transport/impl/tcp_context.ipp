@@ -132,8 +132,9 @@ CONFMAN_DECL failure tcp_context::check(const hello& theirs, const hello_expecta
                                : "which is in cluster '" + options.cluster_name + "'";
   wrong.what = "node " + std::to_string(theirs.from.value()) + " at " + std::string(ours.where) +
                " is not in the same cluster as node " + std::to_string(options.self.value()) + ", " + mine +
-               ": correct the address or options.cluster. To add a new member, start it with options.join "
-               "and an empty directory";
+               worded(
+                   ": correct the address or [[options.cluster]]. To add a new member, start it with "
+                   "[[options.join]] and an empty directory");
   return wrong;
 }
 

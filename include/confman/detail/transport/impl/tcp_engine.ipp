@@ -57,10 +57,12 @@ CONFMAN_DECL failure tcp_engine::check_own_certificate() const {
   wanted.member = options.self;
   wanted.cluster = options.cluster_name.empty() ? named.cluster : options.cluster_name;
   if (named == wanted) return {};
-  return {errc::bad_certificate,
-          "options.tls has the certificate of " + to_string(named) + ", but this process is configured as " +
-              to_string(wanted) +
-              ": install this member's own certificate, or correct options.self or options.cluster"};
+  return {
+      errc::bad_certificate,
+      worded("[[options.tls]] has the certificate of ") + to_string(named) +
+          ", but this process is configured as " + to_string(wanted) +
+          worded(
+              ": install this member's own certificate, or correct [[options.self]] or [[options.cluster]]")};
 }
 
 CONFMAN_DECL void tcp_engine::observe_certificate() {

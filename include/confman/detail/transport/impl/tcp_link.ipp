@@ -216,11 +216,11 @@ CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
 CONFMAN_DECL void tcp_link::report_address(const tcp_connection& c, bool list_silent) {
   if (guest_ || context_->stray(c.welcome) || !addresses_.is_news(c.address, list_silent)) return;
   context_->found_at(peer_, to_string(c.address));
-  context_->report(
-      {errc::bad_address, "node " + std::to_string(peer_.value()) + " answers at " + to_string(c.address) +
-                              ", not at " + to_string(*addresses_.in_list()) +
-                              " (its address in the cluster's member list). The leader will correct the "
-                              "list; if options.members has the old address, update that option too"});
+  context_->report({errc::bad_address,
+                    "node " + std::to_string(peer_.value()) + " answers at " + to_string(c.address) +
+                        ", not at " + to_string(*addresses_.in_list()) +
+                        worded(" (its address in the cluster's member list). The leader will correct the "
+                               "list; if [[options.members]] has the old address, update that option too")});
 }
 
 CONFMAN_DECL void tcp_link::on_failed(std::vector<failure> why) {

@@ -137,9 +137,8 @@ CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoi
   }
   if (error == asio::error::address_in_use) return {errc::address_in_use, where + port_is_taken()};
   if (foreign_address(error))
-    return {errc::bad_address, where +
-                                   "no interface of this machine has that address; behind NAT or in a "
-                                   "container, set options.listen to 0.0.0.0:PORT"};
+    return {errc::bad_address, where + worded("no interface of this machine has that address; behind NAT or "
+                                              "in a container, set [[options.listen]] to 0.0.0.0:PORT")};
   if (error == asio::error::access_denied)
     return {errc::bad_address, where + "permission denied; choose a port from 1024 up"};
   return {error, where + with_advice(error)};
@@ -214,11 +213,11 @@ CONFMAN_DECL void tcp_listener::look_up() {
 }
 
 CONFMAN_DECL void tcp_listener::look_up_later(const failure& why) {
-  context_->report(
-      {why.code,
-       "node " + std::to_string(context_->options.self.value()) + " can't accept connections at '" +
-           context_->options.listen + "' yet, so no peer can reach it: " + why.what +
-           ". The member keeps retrying; to avoid the name lookup, set options.listen to 0.0.0.0:PORT"});
+  context_->report({why.code, "node " + std::to_string(context_->options.self.value()) +
+                                  " can't accept connections at '" + context_->options.listen +
+                                  "' yet, so no peer can reach it: " + why.what +
+                                  worded(". The member keeps retrying; to avoid the name lookup, set "
+                                         "[[options.listen]] to 0.0.0.0:PORT")});
   follow_name_after(std::chrono::milliseconds(500));
 }
 
@@ -241,7 +240,7 @@ CONFMAN_DECL failure tcp_listener::unreached(const asio::ip::address& local, boo
             here->to_string() + " on this machine, and other machines can't reach that address. " +
             (also ? "This member now also listens at " + endpoint_text({local, wanted_.port}) + ". " : "") +
             "Correct the entry for the host name in " + remedy.hosts_file +
-            ", or set options.listen to 0.0.0.0:" + std::to_string(wanted_.port)};
+            worded(", or set [[options.listen]] to 0.0.0.0:") + std::to_string(wanted_.port)};
   }
   if (!for_long || places_.empty()) return {};
   return {errc::bad_address,

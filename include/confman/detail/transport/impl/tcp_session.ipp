@@ -125,10 +125,10 @@ CONFMAN_DECL bool tcp_session::asks_for_cluster(const hello& theirs) const {
 CONFMAN_DECL void tcp_session::send_cluster(const hello& theirs) {
   const std::string& name = context_->options.cluster_name;
   if (!theirs.cluster && !name.empty())
-    return refuse(
-        {errc::wrong_cluster, "node " + std::to_string(theirs.from.value()) + " at " + where_ +
-                                  " wants to join without a cluster name, but this cluster is named '" +
-                                  name + "': set options.cluster to that name on the joining member"});
+    return refuse({errc::wrong_cluster,
+                   "node " + std::to_string(theirs.from.value()) + " at " + where_ +
+                       " wants to join without a cluster name, but this cluster is named '" + name +
+                       worded("': set [[options.cluster]] to that name on the joining member")});
   refused_ = true;
   hello mine = context_->greeting(theirs.from);
   mine.guest = true;
@@ -169,11 +169,12 @@ CONFMAN_DECL failure tcp_session::taken(const hello& theirs) const {
   if (!context_->stray(theirs) || place == context_->incoming.end()) return {};
   const auto member = place->second.lock();
   if (!member || member->closed() || context_->stray(member->peer_)) return {};
-  return {errc::wrong_node,
-          "node " + std::to_string(theirs.from.value()) + " is already running at " + member->peer_.address +
-              " (connected from " + member->where_ + "), but a second process at " + theirs.address +
-              " (connected from " + where_ +
-              ") uses the same id: give the second process its own id (options.self) and an empty directory"};
+  return {errc::wrong_node, "node " + std::to_string(theirs.from.value()) + " is already running at " +
+                                member->peer_.address + " (connected from " + member->where_ +
+                                "), but a second process at " + theirs.address + " (connected from " +
+                                where_ +
+                                worded(") uses the same id: give the second process its own id "
+                                       "([[options.self]]) and an empty directory")};
 }
 
 // A peer sends on one connection: an older one is left over from before it lost touch, or restarted. True:

@@ -20,19 +20,15 @@ CONFMAN_DECL std::string watch_name(const watch_options& what) {
 
 CONFMAN_DECL failure watch_ended(const std::string& name, const failure& why, std::uint64_t through) {
   const std::string resume = "start a new watch after revision " + std::to_string(through);
-  const std::string prevent =
-      "; a watch resumes by itself if you set watch_options::after and leave watch_options::every_change off";
+  const std::string prevent = worded(
+      "[[for_programs|; a watch resumes by itself if you set watch_options::after and leave "
+      "watch_options::every_change off]]");
   std::string text = why.what + "; correct the cause and start a new watch";
   if (why.code == errc::watch_lagged)
     text = "the program consumed the changes too slowly, and the watch's buffer overflowed; " + resume +
-           ", or raise watch_buffer_changes and watch_buffer_bytes" + prevent;
-  else if (why.code == errc::compacted && why.what.starts_with("this reader gets no more changes"))
-    text = why.what;  // No new watch would help, and the reader has named the remedy.
+           worded("[[for_programs|, or raise watch_buffer_changes and watch_buffer_bytes]]") + prevent;
   else if (why.code == errc::compacted)
-    text =
-        "the watch's next changes are no longer available; read the keys again, and start a new watch after "
-        "the revision of that read" +
-        prevent;
+    text = why.what;  // Each cause has its own remedy.
   else if (why.code == errc::revision_in_future)
     text =
         "the member has not reached the requested revision; wait until it has caught up, read the keys, and "

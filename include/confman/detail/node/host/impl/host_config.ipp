@@ -33,8 +33,9 @@ CONFMAN_DECL failure host_node::check_operation(const cluster_operation& operati
   if (operation.what != cluster_operation::action::change_members) return {};
   return {
       errc::bad_change,
-      "nothing was changed: a partitioned cluster chooses the voters of its directory group itself. To add a "
-      "host, start it with options.join. To remove one, call partitioned_map::remove_host()"};
+      worded(
+          "nothing was changed: a partitioned cluster chooses the voters of its directory group itself. To "
+          "add a host, start it with [[options.join]]. To remove one, call partitioned_map::remove_host()")};
 }
 
 // --- the Raft thread's work

@@ -27,12 +27,12 @@ CONFMAN_DECL void host_monitor::note_round() noexcept {
 
 CONFMAN_DECL void host_monitor::on_shard_map(const shard_map& before, const shard_map& after) {
   if (before.shards.empty() && after.shards.size() != partitions_)
-    warn_({errc::bad_option, "partitioning.partitions is " + std::to_string(partitions_) +
-                                 ", but the cluster was bootstrapped with " +
-                                 std::to_string(after.shards.size()) +
-                                 ", and that number can't be changed: correct the option. Until you do, the "
-                                 "per-partition limits on this host are wrong, because the host divides "
-                                 "options.max_state_bytes and its other limits by the value of this option"});
+    warn_({errc::bad_option,
+           "partitioning.partitions is " + std::to_string(partitions_) +
+               ", but the cluster was bootstrapped with " + std::to_string(after.shards.size()) +
+               worded(", and that number can't be changed: correct the option. Until you do, the "
+                      "per-partition limits on this host are wrong, because the host divides "
+                      "[[options.max_state_bytes]] and its other limits by the value of this option")});
   if (before.shards.empty() && after.replicas != replicas_)
     log_({severity::warning, event_kind::host, errc::bad_option,
           "partitioning.replicas is " + std::to_string(replicas_) +

@@ -376,7 +376,7 @@ CONFMAN_DECL void host_node::on_refused(node_id by) {
            "' is not the data directory with which this host joined the cluster. Put the original "
            "directory back (never an older copy). If the original is lost, call remove_host(" +
            std::to_string(self().value()) +
-           ") on another host, then restart this host with options.join and an empty directory"});
+           worded(") on another host, then restart this host with [[options.join]] and an empty directory")});
 }
 
 CONFMAN_DECL void host_node::on_replica(replica_id, const std::shared_ptr<map_state>& map) {

@@ -109,8 +109,8 @@ CONFMAN_DECL failure validate(const options& o, const partitioning& how) {
   if (failure error = validate(o)) return error;
   if (o.cluster.empty())
     return bad(
-        "options.cluster is empty: the hosts of a partitioned_map identify their cluster by name; set the "
-        "same name on every host");
+        detail::worded("[[options.cluster]] is empty: the hosts of a partitioned_map identify their cluster "
+                       "by name; set the same name on every host"));
   if (failure error = detail::check_shape(o.members.size(), how)) return error;
   if (how.change_timeout < std::chrono::milliseconds(1) || how.change_timeout > std::chrono::hours(24))
     return bad(fmt::format("partitioning.change_timeout is {} ms: choose 1 to 86400000 ms (a day)",

@@ -127,7 +127,8 @@ CONFMAN_DECL failure partitioned_map::wait_until_ready(std::chrono::milliseconds
   std::string why = "it is catching up; wait longer";
   const shard_host* const listed = now.shards.find(now.id);
   if (listed && listed->state == host_state::leaving && detail::replicas_on(now.shards, now.id) == 0)
-    why = "it was removed from the cluster; to rejoin, start it with options.join and an empty directory";
+    why = detail::worded(
+        "it was removed from the cluster; to rejoin, start it with [[options.join]] and an empty directory");
   else if (!listed && now.shards.hosts.size() >= detail::max_hosts)
     why = "the cluster already has " + std::to_string(detail::max_hosts) +
           " hosts, which is the limit; remove another host, and this one takes its place";

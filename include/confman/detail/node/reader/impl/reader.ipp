@@ -25,7 +25,7 @@ namespace detail {
   if (held)
     return {errc::not_allowed, start + "may not read " + detail::quoted(node.prefix()) + ": " + problem.what};
   return {errc::bad_option, start + "holds only the keys with the prefix " + detail::quoted(node.prefix()) +
-                                ": correct the setting's key, or widen reader_options.prefix"};
+                                worded(": correct the setting's key, or widen [[reader_options.prefix]]")};
 }
 
 // Returns the options that the shared map code and a relay's service use.
@@ -51,27 +51,23 @@ namespace detail {
 // Validates the options that a reader shares with a member, using the member's rules.
 [[nodiscard]] inline failure validate_as_member(const reader_options& o) {
   options as_member = as_map_options(o);
-  as_member.self = 1;
-  as_member.members = {{1, "127.0.0.1:1"}};
-  as_member.directory = o.directory.empty() ? "-" : o.directory;
-  as_member.request_timeout = options().request_timeout;
+  as_member.directory = o.directory;
   if (std::exchange(as_member.tls, nullptr) && !as_member.clients.plain) as_member.clients.plain.emplace();
-  failure wrong = validate(as_member);
-  for (std::size_t at = 0; (at = wrong.what.find("options.", at)) != std::string::npos; at += 8)
-    wrong.what.insert(at, "reader_");
-  return wrong;
+  return validate_common(as_member, "reader_options.");
 }
 
 [[nodiscard]] inline failure validate_relay(const reader_options& o) {
   if (o.listen.empty())
-    return o.advertise.empty() ? failure()
-                               : failure(errc::bad_option,
-                                         "reader_options.advertise is set, but reader_options.listen is not: "
-                                         "set both for a relay, or neither");
+    return o.advertise.empty()
+               ? failure()
+               : failure(errc::bad_option,
+                         worded("[[reader_options.advertise]] is set, but [[reader_options.listen]] is not: "
+                                "set both for a relay, or neither"));
   const std::string& told = o.advertise.empty() ? o.listen : o.advertise;
-  const std::string field = o.advertise.empty() ? "reader_options.listen" : "reader_options.advertise";
+  const std::string field =
+      o.advertise.empty() ? worded("[[reader_options.listen]]") : worded("[[reader_options.advertise]]");
   if (const result<host_port> parsed = parse_address(o.listen); !parsed)
-    return {errc::bad_address, "reader_options.listen: " + parsed.error().what};
+    return {errc::bad_address, worded("[[reader_options.listen]]: ") + parsed.error().what};
   const result<host_port> parsed = parse_address(told);
   if (!parsed) return {errc::bad_address, field + ": " + parsed.error().what};
   if (check_member_address(1, to_string(host_port{parsed->host, 65535})))
@@ -80,19 +76,20 @@ namespace detail {
                                    std::to_string(max_address_bytes) + " bytes"};
   if (const auto ip = numeric_address(parsed->host); ip && ip->is_unspecified())
     return {errc::bad_address, field + " is " + shown_address(told) +
-                                   ", a wildcard address that other readers can't connect to: set "
-                                   "reader_options.advertise to this machine's address"};
+                                   worded(", a wildcard address that other readers can't connect to: set "
+                                          "[[reader_options.advertise]] to this machine's address")};
   if (std::all_of(o.addresses.begin(), o.addresses.end(), [&](const std::string& a) { return a == told; }))
-    return {errc::bad_option, field + " is " + shown_address(told) +
-                                  ", which is also the only entry in reader_options.addresses, so this relay "
-                                  "could only connect to itself. Instead, list the members' addresses in "
-                                  "reader_options.addresses, and use a different address for the relay"};
+    return {errc::bad_option,
+            field + " is " + shown_address(told) +
+                worded(", which is also the only entry in [[reader_options.addresses]], so this relay could "
+                       "only connect to itself. Instead, list the members' addresses in "
+                       "[[reader_options.addresses]], and use a different address for the relay")};
   if (!o.clients.enabled || (o.tls && o.tls->stage() == tls_stage::only && o.clients.roles.empty()))
     return {errc::bad_option,
             std::string("this relay can't serve readers, because reader_options.clients ") +
                 (o.clients.enabled ? "has no roles" : "is not enabled") +
-                ": set reader_options.clients to the same value as the members' options.clients. If this "
-                "reader should not be a relay, leave reader_options.listen empty"};
+                worded(": set reader_options.clients to the same value as the members' options.clients. If "
+                       "this reader should not be a relay, leave [[reader_options.listen]] empty")};
   return {};
 }
 
@@ -100,7 +97,9 @@ namespace detail {
 [[nodiscard]] inline std::string what_reader_waits_for(const reader_status& now) {
   if (now.problem) return now.problem.what;
   if (now.source.empty())
-    return "no member or relay has answered yet; check that members are running at reader_options.addresses";
+    return worded(
+        "no member or relay has answered yet; check that members are running at "
+        "[[reader_options.addresses]]");
   return "this reader is waiting for data from " + now.source + ", and is " + std::to_string(now.depth) +
          " hop(s) away from a member. Allow more time: a large map takes time to load, and each hop adds "
          "about 200 ms of delay";
@@ -113,29 +112,25 @@ CONFMAN_DECL void when_fresh(any_node& node, read_operation& who, std::chrono::m
 }  // namespace detail
 
 CONFMAN_DECL failure validate(const reader_options& o) {
-  const auto wrong = [](const std::string& what) {
-    return failure(errc::bad_option, "reader_options." + what);
+  const auto wrong = [](const std::string& field, const std::string& what) {
+    return failure(errc::bad_option, detail::words_for("reader_options." + field) + what);
   };
-  client_options of_client;
-  of_client.addresses = o.addresses;
-  if (failure refused = validate(of_client))
-    return {refused.code, "reader" + refused.what.substr(std::string_view("client").size())};
+  if (failure invalid = detail::validate_addresses(o.addresses, "reader_options.addresses")) return invalid;
   if (const failure no_key = validate_key(o.prefix); no_key || o.prefix.ends_with('*'))
-    return wrong("prefix is " + detail::quoted(o.prefix) + ": " +
-                 (no_key ? no_key.what : "'*' is not a wildcard here") +
-                 "; write a directory such as /billing/, or / for all keys");
+    return wrong("prefix", " is " + detail::quoted(o.prefix) + ": " +
+                               (no_key ? no_key.what : "'*' is not a wildcard here") +
+                               "; write a directory such as /billing/, or / for all keys");
   for (const auto& [name, time] :
        {std::pair("start_timeout", o.start_timeout), std::pair("request_timeout", o.request_timeout),
         std::pair("save_interval", o.save_interval)})
     if (time.count() < 1 || time > std::chrono::hours(24))
-      return wrong(std::string(name) + " is " + std::to_string(time.count()) +
-                   " ms: it must be between 1 ms and one day");
+      return wrong(name, " is " + std::to_string(time.count()) + " ms: it must be between 1 ms and one day");
   if (o.max_state_bytes == 0)
-    return wrong("max_state_bytes is 0, which leaves no room for any key: raise the limit");
+    return wrong("max_state_bytes", " is 0, which leaves no room for any key: raise the limit");
   if (const tls_identity self = o.tls ? o.tls->self() : tls_identity(); self.member)
-    return {errc::bad_certificate, "reader_options.tls has the certificate of " + to_string(self) +
-                                       ": a reader needs a client certificate with a role"};
-  if (const failure refused = detail::validate_process(o.process, o.prefix)) return wrong(refused.what);
+    return {errc::bad_certificate, detail::worded("[[reader_options.tls]] has the certificate of ") +
+                                       to_string(self) + ": a reader needs a client certificate with a role"};
+  if (failure refused = detail::validate_process(o.process, o.prefix, "reader_options.")) return refused;
   if (failure refused = detail::validate_relay(o)) return refused;
   return detail::validate_as_member(o);
 }
@@ -207,7 +202,8 @@ CONFMAN_DECL failure reader::attach(settings& which, std::string_view below) {
     return {errc::bad_option,
             "reader::attach(): this reader holds only " + detail::quoted(prefix) +
                 ", so it has no key below " + detail::quoted(below) +
-                ": correct the prefix that you pass to attach(), or change reader_options.prefix"};
+                detail::worded(
+                    ": correct the prefix that you pass to attach(), or change [[reader_options.prefix]]")};
   return any_config_map::attach(which, below);
 }
 

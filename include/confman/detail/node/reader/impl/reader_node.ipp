@@ -226,7 +226,7 @@ CONFMAN_DECL result<std::optional<readers::saved_state>> reader_node::open_direc
   if (saved && *saved && !(*saved)->matches(options_.cluster))
     saved = failure(errc::wrong_cluster, "'" + options_.directory +
                                              "' holds the state of another cluster, not of '" +
-                                             options_.cluster + "' (reader_options.cluster)");
+                                             options_.cluster + worded("' ([[reader_options.cluster]])"));
   if (saved) return saved;
   report_failure(event_source::disk,
                  {saved.error().code, "this reader starts without its saved state: " + saved.error().what});

@@ -77,7 +77,7 @@ CONFMAN_DECL failure reader_requests::send(write_operation& write, const command
     return {errc::bad_option, "this reader holds only the keys with the prefix " +
                                   detail::quoted(options_.prefix) +
                                   ", so it can't make a conditional write to " + detail::quoted(command.key) +
-                                  ": use reader::client(), or widen reader_options.prefix"};
+                                  worded(": use reader::client(), or widen [[reader_options.prefix]]")};
   const std::int64_t number = ++last_number_;
   if (kind != command_kind::transaction) {
     members_.send_write(command, [this, number](std::error_code code, const apply_result& outcome) {
@@ -170,8 +170,9 @@ CONFMAN_DECL void reader_requests::expire_overdue(instant now) {
         continue;
       }
       late.write->why = "the write was committed as revision " + std::to_string(late.outcome.revision) +
-                        ", but this reader didn't receive that revision within "
-                        "reader_options.request_timeout: see the reader's status()";
+                        worded(
+                            ", but this reader didn't receive that revision within "
+                            "[[reader_options.request_timeout]]: see the reader's status()");
       late.complete(errc::outcome_unknown);
     }
 }

@@ -36,7 +36,7 @@ CONFMAN_DECL relay_port::relay_port(const asio::io_context::executor_type& on, s
       pause_(on) {}
 
 CONFMAN_DECL failure relay_port::listen(const std::string& address) {
-  const std::string where = "reader_options.listen " + shown_address(address) + ": ";
+  const std::string where = worded("[[reader_options.listen]] ") + shown_address(address) + ": ";
   const host_port wanted = *parse_address(address);
   const result<host_addresses> found = look_up_host(wanted.host);
   if (!found) return {errc::bad_address, where + found.error().what};
@@ -53,9 +53,9 @@ CONFMAN_DECL failure relay_port::listen(const std::string& address) {
   if (error == asio::error::access_denied)
     return {errc::bad_address, where + "permission denied; choose a port from 1024 up"};
   if (foreign_address(error))
-    return {errc::bad_address, where +
-                                   "no interface of this machine has that address; listen on 0.0.0.0 with "
-                                   "the same port, and put the original address in reader_options.advertise"};
+    return {errc::bad_address,
+            where + worded("no interface of this machine has that address; listen on 0.0.0.0 with the same "
+                           "port, and put the original address in [[reader_options.advertise]]")};
   return {error,
           where + socket_error_text(error) + "; check the limits of the process (" + remedy.files_tool + ")"};
 }

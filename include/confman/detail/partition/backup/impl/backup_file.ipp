@@ -87,7 +87,7 @@ CONFMAN_DECL result<backup_input> open_backup(const std::string& path) {
 
 CONFMAN_DECL failure backup_decoder::damage(const std::string& why) const {
   return {errc::snapshot_damaged, input_.name + " is damaged before offset " + std::to_string(offset_) +
-                                      ": " + why + "; use another backup"};
+                                      ": " + why + worded("[[damaged_file|; use another backup]]")};
 }
 
 CONFMAN_DECL failure backup_decoder::read(std::span<char> into) {

@@ -168,9 +168,10 @@ CONFMAN_DECL result<restored_founder> restore_states(old_cluster old, const rest
     meta.at = {std::max(meta.at.term, s.at.term), std::max(meta.at.index, s.at.index)};
   const std::optional<std::uint64_t> first = restored_revision(meta, plan.cluster, plan.above);
   if (!first)
-    return failure(errc::bad_option,
-                   "the new cluster would begin at revision 2^52 or later, and JSON numbers lose precision "
-                   "soon after that. Lower restore_options.revisions_above; nothing was changed");
+    return failure(
+        errc::bad_option,
+        worded("the new cluster would begin at revision 2^52 or later, and JSON numbers lose precision soon "
+               "after that. Lower [[restore_options.revisions_above]]; nothing was changed"));
   for (const std::shared_ptr<map_state>& map : old.partitions)
     if (map) map->skip_to(log_index(*first));
   if (failure f = restoring::complete_transactions(old.partitions)) return f;
@@ -213,11 +214,11 @@ CONFMAN_DECL result<restored_founder> restore_partitioned(const backup_input& in
   const result<backup_manifest> manifest = decoder.begin();
   if (!manifest) return manifest.error();
   if (manifest->cluster == plan.cluster)
-    return failure(errc::bad_option,
-                   input.name +
-                       " comes from a cluster with the name in options.cluster. Give the new "
-                       "cluster a different name, so that old hosts can't connect to it; "
-                       "nothing was changed");
+    return failure(
+        errc::bad_option,
+        input.name +
+            worded(" comes from a cluster with the name in [[options.cluster]]. Give the new cluster a "
+                   "different name, so that old hosts can't connect to it; nothing was changed"));
   old_cluster old{nullptr, {}, manifest->sections};
   result<loaded_map> config = decoder.section([](const record& r) { return r.key() != reserved_config_key; });
   if (!config) return config.error();

@@ -159,12 +159,7 @@ CONFMAN_DECL void hosted_replica::on_snapshot(const snapshot_meta& meta) {
 
 CONFMAN_DECL failure hosted_replica::named(const failure& what) const {
   if (is_meta_group()) return {what.code, "the directory group: " + what.what};
-  const std::string name = "partition " + std::to_string(partition_of(id.group));
-  // A group's last advice is recover_lost_majority(), but a partition is recovered with recover().
-  std::string text = what.what;
-  if (const std::size_t advice = text.find("recover_lost_majority"); advice != std::string::npos)
-    text.erase(std::min(text.rfind(". ", advice), text.size()));
-  return {what.code, name + ": " + text};
+  return {what.code, "partition " + std::to_string(partition_of(id.group)) + ": " + what.what};
 }
 
 }  // namespace confman::detail

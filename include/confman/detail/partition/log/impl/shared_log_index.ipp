@@ -93,7 +93,7 @@ CONFMAN_DECL failure shared_log_index::unreadable(log_index block, const failure
                           ", which this build can't read. A newer version of confman wrote this block: run "
                           "that version instead"};
   return {why.code,
-          "log damaged: " + where + ": " + why.what + ". Check the disk and memory; then " + rejoin_advice};
+          "log damaged: " + where + ": " + why.what + ". Check the disk and memory; then " + rejoin_advice()};
 }
 
 CONFMAN_DECL failure shared_log_index::replay(const entry& block) {

@@ -162,9 +162,10 @@ CONFMAN_DECL void shard_controller::place_replicas() {
   const shard_host* const listed = map_.find(self());
   const bool gone = is_me && listed && listed->state == host_state::leaving && replicas_on(map_, self()) == 0;
   if (!std::exchange(removal_told_, gone) && gone)
-    groups_.owner().on_event({errc::not_a_member,
-                              "this host is being removed from the cluster and has no partitions left: stop "
-                              "this host; to rejoin, start it with options.join and an empty directory"});
+    groups_.owner().on_event(
+        {errc::not_a_member,
+         worded("this host is being removed from the cluster and has no partitions left: stop this host; to "
+                "rejoin, start it with [[options.join]] and an empty directory")});
 }
 
 CONFMAN_DECL void shard_controller::refresh() {

@@ -39,7 +39,7 @@ inline void rebalance_shards(shard_map& map, const host_facts& facts) {
   if (!to) return no_such_host(change.to);
   if (!from)
     return {errc::not_a_member, host_name(change.host) + " has no replica of " + what +
-                                    "; the shard map in status() shows which hosts have one"};
+                                    "; the shard map shows which hosts have one"};
   if (s.restarting)
     return {errc::change_in_flight, what + " is being recovered; retry when the recovery has finished"};
   if (from->leaving && shard_planner::stays_on(s, change.to)) return {};

@@ -171,7 +171,7 @@ CONFMAN_DECL failure shard_controller::unfinished(const request& r, errc unsent)
   if (r.sent || r.in_doubt)
     return {errc::outcome_unknown,
             "the change to the shard map was not confirmed, and may or may not be applied; check the shard "
-            "map in status(), or retry"};
+            "map, or retry"};
   r.operation->report = {};
   if (unsent != errc::no_leader) return failure(unsent);
   if (r.ticket <= fresh_ && meta_->core().leader())

@@ -77,7 +77,8 @@ CONFMAN_DECL std::string explain_lost_majority(const shard_map& map,
   if (stuck.empty()) return {};
   return name_partitions(stuck) + (stuck.size() == 1 ? " has" : " have") + " no majority, because " +
          hosts_are_down(facts_about(map, stuck, survey.facts).down) +
-         ". Start the hosts that are down. If they are permanently lost, call recover() with their ids";
+         ". Start the hosts that are down. If they are permanently lost, pass their ids to `confman hosts "
+         "recover` or recover()";
 }
 
 namespace removals {
@@ -175,8 +176,9 @@ CONFMAN_DECL failure check_change(const shard_map& before, const shard_map& afte
   // The directory group's leader removes such a host without consulting the shard map again.
   if (change.what == action::cancel && before.find(id)->state == host_state::leaving &&
       replicas_on(before, id) == 0 && !directory.is_voter(id))
-    return {errc::bad_change, "it is too late to cancel the removal of " + host_name(id) +
-                                  "; let the host rejoin with options.join and an empty directory"};
+    return {errc::bad_change,
+            "it is too late to cancel the removal of " + host_name(id) +
+                worded("; let the host rejoin with [[options.join]] and an empty directory")};
   if (change.force || (change.what != action::drain && change.what != action::remove) || before == after)
     return {};
   const std::string refusal =

@@ -59,8 +59,9 @@ namespace route_texts {
     return what + " would return more than " + std::to_string(max_partitioned_value_bytes) +
            " bytes of values in " + where + ": read fewer keys at once";
   if (code == errc::state_full)
-    return what + " doesn't fit into " + where + ", which has used up its share of options.max_state_bytes" +
-           nothing + "erase keys of that partition, or raise that limit on every host";
+    return what + " doesn't fit into " + where +
+           worded(", which has used up its share of [[options.max_state_bytes]]") + nothing +
+           "erase keys of that partition, or raise that limit on every host";
   return what + ", " + where + ": " + code.message();
 }
 

@@ -27,8 +27,10 @@ class router::parts final : public host_listener, private route_receiver {
 
   void submit(route_operation& operation) {
     if (stopped_)
-      return refuse(operation, {errc::stopped,
-                                "the map is not running: it was stopped, or it failed (see last_failure())"});
+      return refuse(
+          operation,
+          {errc::stopped,
+           worded("the map is not running: it was stopped, or it failed (see [[last_failure()]])")});
     if (failure wrong = check_request(operation.request)) return refuse(operation, std::move(wrong));
     if (std::max(waiters_.size(), writes_.size() + reads_.size()) >= links.options.max_waiting)
       return refuse(operation, failure(errc::busy));

@@ -31,11 +31,12 @@ CONFMAN_DECL void watch_merger::make_streams(std::uint64_t id, watched& w, time 
   const timeline_id timeline = replicas_.timeline();
   // A resync of each partition would leave the keys of partitions that the new cluster lacks.
   if (w.what.after && w.what.timeline && w.what.timeline != timeline)
-    return end(id,
-               {errc::compacted,
-                "the watch can't resume, because its versions belong to another timeline: the cluster was "
-                "restored or bootstrapped again. Discard the watched keys, call list(), and start a new "
-                "watch from the versions in its result, with the map's timeline()"});
+    return end(
+        id,
+        {errc::compacted,
+         worded("the watch can't resume, because its versions belong to another timeline: the cluster was "
+                "restored or bootstrapped again. Discard the watched keys, [[list_and_watch|call list(), and "
+                "start a new watch from the versions in its result, with the map's timeline()]]")});
   w.what.timeline = timeline;
   for (const std::string& key : w.what.keys) w.streams[partition_of(key, count)];
   for (const std::string& prefix : w.what.prefixes) {
@@ -167,10 +168,11 @@ CONFMAN_DECL void watch_merger::resume(stream_name name, time now) {
   if (std::exchange(s.compacted, false) && !s.lenient) {
     if (w.what.every_change)
       return end(name.watch,
-                 {errc::compacted, "watch after revision " + std::to_string(s.after.value_or(0)) +
-                                       " of partition " + std::to_string(name.partition) +
-                                       ": no replica still has the changes since that revision. Call list() "
-                                       "again, and start a new watch from the versions in its result"});
+                 {errc::compacted,
+                  "watch after revision " + std::to_string(s.after.value_or(0)) + " of partition " +
+                      std::to_string(name.partition) +
+                      worded(": no replica still has the changes since that revision; [[list_and_watch|call "
+                             "list() again, and start a new watch from the versions in its result]]")});
     s.lenient = true;
     return ask(name, w, s, now);
   }
