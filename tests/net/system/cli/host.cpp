@@ -81,7 +81,7 @@ confman::process_options process_of(arguments& given, const billing& settings) {
           .name = given["name"].empty() ? "node-" + given["self"] : given["name"],
           .labels = {{"zone", given["zone"].empty() ? "us" : given["zone"]}},
           .closed = {"/billing/"},
-          .health = [&settings] { return *settings.mode == "harmful" ? "over 5% errors" : ""; }};
+          .health = [&settings] { return *settings.mode == "harmful" ? "over 5% errors in status()" : ""; }};
 }
 
 void log_event(const confman::event& e) {

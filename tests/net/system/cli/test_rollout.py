@@ -50,8 +50,9 @@ def test_a_harmful_value_is_rolled_back(c):
     before = c.value("/billing/mode")
     c("put", "/billing/mode", "bad", "--stages", code=1).says("refused in its trial", "that mode is bad")
     c("put", "/billing/timeout", "5oo", "--stages", code=1).says("refused")
+    # The reason is the user's text, although it contains the name of a library function.
     c("put", "/billing/mode", "harmful", "--stages", "--bake", "30s", code=1).says(
-        "rolled back in stage 1: 1 of 1 unhealthy", "over 5% errors", "The key was not changed"
+        "rolled back in stage 1: 1 of 1 unhealthy", "over 5% errors in status()", "The key was not changed"
     )
     equal(c.value("/billing/mode"), before)
     equal(c("rollout").rows()[1][1], "rolled_back")

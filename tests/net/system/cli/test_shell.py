@@ -107,7 +107,3 @@ def test_small_files_cannot_expand_without_limit(c):
         require("the option" not in said.err, said.err)
     # The command line takes more than the library's default of 100,000 values.
     c("import", c.file("aliases.yaml", tenfold("x", 5)), "/x/", "-n").prints("/x/a5")
-
-
-def test_the_words_of_an_option_stay_in_a_users_text(c):
-    c("import", "my request_timeout status().yaml", "/a/", code=2).says("my request_timeout status().yaml")
