@@ -8,15 +8,18 @@
 namespace confman::detail {
 
 // Removes `blanks` from both ends. Even an empty result points into `text`.
-[[nodiscard]] constexpr std::string_view trimmed(std::string_view text,
-                                                 std::string_view blanks = " \t") noexcept {
+[[nodiscard]] constexpr std::string_view stripped(std::string_view text, std::string_view blanks) noexcept {
   const std::size_t first = text.find_first_not_of(blanks);
   if (first == std::string_view::npos) return text.substr(text.size());
   return text.substr(first, text.find_last_not_of(blanks) + 1 - first);
 }
 
+[[nodiscard]] constexpr std::string_view trimmed(std::string_view text) noexcept {
+  return stripped(text, " \t");
+}
+
 [[nodiscard]] constexpr std::string_view strip_spaces(std::string_view text) noexcept {
-  return trimmed(text, " \t\r\n\v\f");
+  return stripped(text, " \t\r\n\v\f");
 }
 
 [[nodiscard]] constexpr char in_lower_case(char c) noexcept {
