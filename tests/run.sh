@@ -122,7 +122,9 @@ wait $! || status=1
 # The total counts each stage, and the test cases that its log reports.
 for name in "${chosen[@]}"; do
   if [ -e "build/logs/$name.passed" ]; then echo 1 passed; else echo 1 failed; fi
-  grep -asE '^([0-9]+: )?(=+ )?[0-9]+ (passed|failed)' "build/logs/$name.log" || true
-done | grep -oE '[0-9]+ (passed|failed)' |
-  awk '{ n[$2] += $1 } END { printf "%d passed, %d failed\n", n["passed"], n["failed"] }'
+  grep -asE '^([0-9]+: )?(=+ )?[0-9]+ (passed|failed|skipped)' "build/logs/$name.log" || true
+done | grep -oE '[0-9]+ (passed|failed|skipped)' |
+  awk '{ n[$2] += $1 } END {
+    skipped = n["skipped"] ? ", " n["skipped"] " skipped" : ""
+    printf "%d passed, %d failed%s\n", n["passed"], n["failed"], skipped }'
 exit "$status"

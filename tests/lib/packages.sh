@@ -18,7 +18,7 @@ probe_found() {
           if [ -e "$directory/$probe" ]; then return 0; fi
         done
         ;;
-      *) if command -v "$probe" >/dev/null 2>&1; then return 0; fi ;;
+      *) if PATH=$PATH:/usr/sbin command -v "$probe" >/dev/null 2>&1; then return 0; fi ;;
     esac
   done
   return 1

@@ -81,17 +81,19 @@ stage_vcpkg() { ./tests/vcpkg.sh; }
 
 # The report is build/coverage/report/index.html. Its columns for lines show what no test has run.
 stage_coverage() {
-  local folder=$PWD/$build/coverage
+  local folder=$PWD/$build/coverage status=0
   local -a inputs
   configure_sanitizer coverage
   build_targets coverage all
   rm -rf "$folder/profiles"
-  LLVM_PROFILE_FILE=$folder/profiles/%m.profraw run_ctest coverage -L '^ci$'
+  LLVM_PROFILE_FILE=$folder/profiles/%m.profraw run_ctest coverage -L '^ci$' || status=1
   llvm-profdata merge -sparse -failure-mode=all "$folder"/profiles/*.profraw -o "$folder/merged"
   mapfile -t inputs < <(find "$folder"/{tests,tools} -type f -executable -printf '-object=%p\n')
+  inputs+=("-object=$folder/libconfman-c.so")
   inputs+=("-instr-profile=$folder/merged" '-ignore-filename-regex=(^|/)(tests|build|usr)/')
   llvm-cov show "${inputs[@]}" -format=html "-output-dir=$folder/report"
   llvm-cov report "${inputs[@]}"
+  return "$status"
 }
 
 stage_deep_tidy() { run_clang_tidy --deep; }

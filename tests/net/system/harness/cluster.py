@@ -146,7 +146,12 @@ class Cluster(Processes):
         return self
 
     def leader(self):
-        return eventually(lambda: self("status", "--json").json()["leader"], "a leader")
+        def known():
+            status = self("status", "--json", code=None)
+            require(status.code in (0, 3, 4), status.err)  # A member may still be starting.
+            return status.code == 0 and status.json()["leader"]
+
+        return eventually(known, "a leader")
 
     def followers(self):
         leader = self.leader()

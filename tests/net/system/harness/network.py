@@ -47,7 +47,7 @@ class Network(Processes):
     """Within the `with` block, the test's thread and its new threads and processes are on this network."""
 
     def __enter__(self):
-        if missing := [tool for tool in ("ip", "nsenter") if not shutil.which(tool)]:
+        if missing := [tool for tool in ("ip", "nsenter", "nft") if not shutil.which(tool)]:
             raise Unavailable(f"machines need {missing} (Debian: iproute2, util-linux)")
         private_mounts()
         self.outside = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
