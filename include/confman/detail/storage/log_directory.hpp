@@ -240,7 +240,7 @@ class log_directory {
 
   [[nodiscard]] failure check_owner(const log_format::identity& found) const {
     const auto differs = [this](errc code, const char* what, std::uint64_t theirs, std::uint64_t ours,
-                                const char* where) {
+                                const std::string& where) {
       return failure(code, path_ + " belongs to " + what + " " + std::to_string(theirs) +
                                ", but this member is configured as " + what + " " + std::to_string(ours) +
                                ". Nothing was changed. " + where + ", or choose another directory");

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <utility>
 
-#include "confman/detail/base/utf8.hpp"
+#include "confman/detail/base/error_text.hpp"
 #include "confman/prometheus.hpp"
 
 namespace confman {
