@@ -115,9 +115,10 @@ build_platform() {  # platform
 
 test_platform() {  # platform
   build_platform "$1"
-  if $runs && [ -n "$(suites_of "$1")" ]; then
-    run_ctest "$1" -R "^($(suites_of "$1" | xargs | tr ' ' '|'))([.][0-9])?\$"
-  fi
+  local suite status=0
+  $runs || return 0
+  for suite in $(suites_of "$1"); do run_ctest "$1" -R "^$suite([.][0-9])?\$" || status=1; done
+  return "$status"
 }
 
 # A process of Windows that ends while a DLL's static map runs.
