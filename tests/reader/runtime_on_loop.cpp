@@ -12,6 +12,7 @@
 
 #include "confman/detail/node/reader/reader_runtime.hpp"
 #include "confman/detail/reader/member_feed.hpp"
+#include "unit/manual_loop.hpp"
 #include "unit/map/entries.hpp"
 
 namespace runtime_test {
@@ -25,22 +26,20 @@ using readers::instant;
 using readers::link_id;
 
 // The loop also plays the only member, which answers at every address.
-class member_loop final : public event_loop, private readers::member_owner {
+class member_loop final : public confman_test::manual_loop, private readers::member_owner {
  public:
-  loop_time now() const noexcept override { return loop_time(time_); }
-  std::chrono::nanoseconds boot_now() const noexcept override { return time_ + 1h; }
+  member_loop() { suspend(1h); }  // The reader must not confuse its two clocks.
+  ~member_loop() override { clear(); }
+
   bool post(std::function<void()> work) noexcept override { return after(0ms, std::move(work)), true; }
-  std::chrono::nanoseconds cpu_time() const noexcept override { return {}; }
   std::uint64_t random() override { return 4; }
-  std::unique_ptr<loop_timer> make_timer(std::function<void()> due) override {
-    return std::make_unique<timer>(*this, std::move(due));
-  }
   std::unique_ptr<byte_stream> make_stream() override { return std::make_unique<stream>(*this); }
 
   void run(instant time) {
     for (const instant end = time_ + time; time_ < end; time_ += 1ms) {
       if (feed_) feed_->on_time(time_);
-      while (!queue_.empty() && queue_.begin()->first <= time_) queue_.extract(queue_.begin()).mapped()();
+      manual_loop::run();
+      advance(1ms);
     }
   }
   // Starts a member whose only key is written at `revision`. The member before it closes its connections.
@@ -69,24 +68,7 @@ class member_loop final : public event_loop, private readers::member_owner {
   bool old_release = false;    // Like release 0.2.0, the member proves no tickets.
 
  private:
-  class timer final : public loop_timer {
-   public:
-    timer(member_loop& on, std::function<void()> due) : loop_(on), due_(std::move(due)) {}
-    void set(loop_time when) override {
-      wait_ = std::make_shared<char>();
-      loop_.after(std::chrono::ceil<instant>(when - loop_.now()), [this, weak = std::weak_ptr(wait_)] {
-        if (!weak.expired()) due_();
-      });
-    }
-    void cancel() noexcept override { wait_.reset(); }
-
-   private:
-    member_loop& loop_;
-    const std::function<void()> due_;
-    std::shared_ptr<char> wait_;
-  };
-
-  class stream final : public byte_stream {
+  class stream final : public confman_test::client_stream {
    public:
     explicit stream(member_loop& on) : loop_(on), id_(++on.last_link_) {}
     void async_connect(const host_port&, std::size_t, std::shared_ptr<security>, open_handler done) override {
@@ -117,7 +99,6 @@ class member_loop final : public event_loop, private readers::member_owner {
       end();
     }
     failure explain(std::error_code) const override { return {errc::unreachable, "reset"}; }
-    const tls_identity* peer() const noexcept override { return nullptr; }
 
     void send(const protocol::answer& what) {
       protocol::append_answer(answers_, what);
@@ -138,16 +119,7 @@ class member_loop final : public event_loop, private readers::member_owner {
         done(size == 0 ? make_error_code(errc::unreachable) : std::error_code(), size);
       });
     }
-    // A reader's links use none of these.
-    void async_accept(std::shared_ptr<security>, open_handler) override {}
     host_port remote() override { return {}; }
-    bool writable() const noexcept override { return true; }
-    bool has_unread_bytes() override { return false; }
-    void async_wait_readable(handler) override {}
-    std::size_t read_now(std::span<char>, std::error_code&) override { return 0; }
-    bool write_now(std::string_view&, std::error_code&) override { return false; }
-    void async_finish(handler) override {}
-    void abort() noexcept override { close(); }
 
     member_loop& loop_;
     const link_id id_;
@@ -158,7 +130,7 @@ class member_loop final : public event_loop, private readers::member_owner {
     bool ended_ = false;
   };
 
-  void after(instant delay, std::function<void()> work) { queue_.emplace(time_ + delay, std::move(work)); }
+  void after(instant delay, std::function<void()> work) { at(now() + delay, std::move(work)); }
   void serve(link_id id, stream& from, const protocol::request& asked) {
     if (const auto* const hello = std::get_if<protocol::hello>(&asked.body)) {
       const bool fits = hello->cluster.empty() || hello->cluster == cluster_.name ||
@@ -186,13 +158,12 @@ class member_loop final : public event_loop, private readers::member_owner {
     after(1ms, [this] { feed_->on_proof(true, time_); });
   }
 
-  instant time_{0};
+  instant time_{0};  // This is the member's clock.
   cluster_identity cluster_;
   std::unique_ptr<map_state> map_;
   std::unique_ptr<readers::member_feed> feed_;
   std::map<link_id, stream*> connections_;
   link_id last_link_ = 0;
-  std::multimap<instant, std::function<void()>> queue_;
 };
 
 struct looped_reader final : reader_runtime::owner {

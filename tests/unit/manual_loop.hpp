@@ -8,7 +8,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <random>
 #include <stdexcept>
 #include <utility>
@@ -34,16 +33,25 @@ class manual_loop : public confman::detail::event_loop {
       if (!posted_.empty()) {
         work = std::move(posted_.front());
         posted_.pop_front();
-      } else if (!timers_.empty() && timers_.begin()->first <= end) {
-        now_ = std::max(now_, timers_.begin()->first);
-        work = timers_.begin()->second->expire();
-        ++timers_fired_;
+      } else if (!scheduled_.empty() && scheduled_.begin()->first <= end) {
+        const auto next = scheduled_.extract(scheduled_.begin());
+        now_ = std::max(now_, next.key());
+        work = std::move(next.mapped());
       } else {
         break;
       }
       work();
     }
-    now_ = end;
+    now_ = std::max(now_, end);
+  }
+  // Advances the clocks without running anything.
+  void advance(std::chrono::nanoseconds time) { now_ += time; }
+  // Schedules work among the timers. In contrast, posted work runs before any timer.
+  void at(time_point when, std::function<void()> work) { scheduled_.emplace(when, std::move(work)); }
+  // Destroys the pending work.
+  void clear() {
+    (void)std::exchange(posted_, {});
+    (void)std::exchange(scheduled_, {});
   }
   // Advances only boot_now(), as a suspension of the machine does.
   void suspend(std::chrono::nanoseconds time) { suspended_ += time; }
@@ -60,47 +68,57 @@ class manual_loop : public confman::detail::event_loop {
   [[nodiscard]] std::chrono::nanoseconds cpu_time() const noexcept override { return {}; }
   [[nodiscard]] std::uint64_t random() override { return random_(); }
   [[nodiscard]] std::unique_ptr<confman::detail::loop_timer> make_timer(std::function<void()> due) override {
-    return std::make_unique<timer>(timers_, std::move(due));
+    return std::make_unique<timer>(*this, std::move(due));
   }
   [[nodiscard]] std::unique_ptr<confman::detail::byte_stream> make_stream() override {
     throw std::logic_error("a manual_loop has no connections");
   }
 
  private:
-  class timer;
-  using schedule = std::multimap<time_point, timer*>;
-
   class timer final : public confman::detail::loop_timer {
    public:
-    timer(schedule& all, std::function<void()> due) : all_(all), due_(std::move(due)) {}
-    ~timer() override { cancel(); }
+    timer(manual_loop& loop, std::function<void()> due) : loop_(loop), due_(std::move(due)) {}
 
     void set(time_point when) override {
-      cancel();
-      entry_ = all_.emplace(when, this);
+      armed_ = std::make_shared<char>();
+      // The work calls a copy of the function, which may therefore destroy the timer.
+      loop_.at(when, [this, armed = std::weak_ptr(armed_)] {
+        if (armed.expired()) return;
+        ++loop_.timers_fired_;
+        const std::function<void()> due = due_;
+        due();
+      });
     }
-    void cancel() noexcept override {
-      if (entry_) all_.erase(*entry_);
-      entry_.reset();
-    }
-    // Returns a copy of the function, which may therefore destroy the timer.
-    [[nodiscard]] std::function<void()> expire() {
-      cancel();
-      return due_;
-    }
+    void cancel() noexcept override { armed_.reset(); }
 
    private:
-    schedule& all_;
+    manual_loop& loop_;
     const std::function<void()> due_;
-    std::optional<schedule::iterator> entry_;
+    std::shared_ptr<char> armed_;
   };
 
   time_point now_{std::chrono::hours(1)};
   std::chrono::nanoseconds suspended_{};
   std::uint64_t timers_fired_ = 0;
   std::mt19937_64 random_;
-  schedule timers_;
-  std::deque<std::function<void()>> posted_;  // It is destroyed first, because work may own timers.
+  std::multimap<time_point, std::function<void()>> scheduled_;
+  std::deque<std::function<void()>> posted_;
+};
+
+// This is the base of a scripted stream at a client's end of a connection without TLS.
+class client_stream : public confman::detail::byte_stream {
+ public:
+  [[nodiscard]] const confman::tls_identity* peer() const noexcept override { return nullptr; }
+  void abort() noexcept override { close(); }
+
+  // A client uses none of these.
+  void async_accept(std::shared_ptr<confman::security>, open_handler) override {}
+  [[nodiscard]] bool writable() const noexcept override { return true; }
+  [[nodiscard]] bool has_unread_bytes() override { return false; }
+  void async_wait_readable(handler) override {}
+  [[nodiscard]] std::size_t read_now(std::span<char>, std::error_code&) override { return 0; }
+  [[nodiscard]] bool write_now(std::string_view&, std::error_code&) override { return false; }
+  void async_finish(handler) override {}
 };
 
 }  // namespace confman_test

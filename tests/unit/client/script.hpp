@@ -102,7 +102,7 @@ class network final : public confman_test::manual_loop {
   }
 
  private:
-  struct stream final : byte_stream {
+  struct stream final : confman_test::client_stream {
     explicit stream(network& of) : net(of) {}
 
     void async_connect(const host_port& to, std::size_t first, std::shared_ptr<security>,
@@ -140,19 +140,8 @@ class network final : public confman_test::manual_loop {
       net.wake(c);
     }
     void close() noexcept override { net.cut(c); }
-    void abort() noexcept override { close(); }
     [[nodiscard]] failure explain(std::error_code error) const override { return {error, "it was reset"}; }
-    [[nodiscard]] const tls_identity* peer() const noexcept override { return nullptr; }
     [[nodiscard]] bool certificate_replaced() const override { return c->old_on_client; }
-
-    // A client uses none of these.
-    void async_accept(std::shared_ptr<security>, open_handler) override {}
-    [[nodiscard]] bool writable() const noexcept override { return true; }
-    [[nodiscard]] bool has_unread_bytes() override { return false; }
-    void async_wait_readable(handler) override {}
-    [[nodiscard]] std::size_t read_now(std::span<char>, std::error_code&) override { return 0; }
-    [[nodiscard]] bool write_now(std::string_view&, std::error_code&) override { return false; }
-    void async_finish(handler) override {}
 
     network& net;
     const std::shared_ptr<connection> c = std::make_shared<connection>();

@@ -185,7 +185,7 @@ TEST_CASE("service: a member that is not ready lets no write pass without valida
   CHECK(peer.ask(workers_of("5oo")).error.code == errc::no_leader);
 
   const std::uint64_t bad = peer.send(workers_of("5oo"));
-  w.loop.run_for(service::control_host::longest_hold - 100ms);
+  w.loop.pass(service::control_host::longest_hold - 100ms);
   w.backend.is_ready = true;
   CHECK_FALSE(peer.await(bad, 500ms));
   CHECK(w.backend.written.empty());
@@ -214,9 +214,9 @@ TEST_CASE("service: a follower reports a catalog that stays unstored") {
   w.backend.shown.leader = node_id(2);
   w.front->control->on_own_row({.id = 1, .sequence = 1, .name = "host-7", .member = 1, .catalog = 5},
                                nullptr);
-  w.loop.run_for(5s);
+  w.loop.pass(5s);
   CHECK(ask_control(w.connect(), control::summarize_fleet{})->problems.empty());
-  w.loop.run_for(control::missing_catalogs::grace_period);
+  w.loop.pass(control::missing_catalogs::grace_period);
   const control::fleet_summary late = *ask_control(w.connect(), control::summarize_fleet{});
   REQUIRE(late.problems.size() == 1);
   CHECK(late.problems[0].find("'host-7' is not stored") != std::string::npos);
@@ -232,9 +232,9 @@ TEST_CASE("service: the control's work continues while clients have used up thei
   w.front->share.charge_always(10s);
   REQUIRE_FALSE(w.front->share.allows(service::work_class::ordinary));
   publish_own_catalog(w);
-  w.loop.run_for(300ms);
+  w.loop.pass(300ms);
   CHECK(system_hash(w.backend.map.read(), key_tag::catalog) != 0);
-  w.loop.run_for(1100ms);
+  w.loop.pass(1100ms);
   CHECK(w.backend.shown_figures.live == 1);
   CHECK(w.backend.shown_figures.catalogs == 1);
 }

@@ -17,9 +17,9 @@ test_peer& flood(served_world& w, const p::request_body& request, int in_flight,
 }
 
 double share_of_core(served_world& w, std::chrono::seconds time) {
-  w.loop.run_for(2s);  // This uses up the buckets.
+  w.loop.pass(2s);  // This uses up the buckets.
   const std::chrono::nanoseconds before = w.loop.used;
-  w.loop.run_for(time);
+  w.loop.pass(time);
   return std::chrono::duration<double>(w.loop.used - before) / time;
 }
 
@@ -35,7 +35,7 @@ void add_slow_writes(served_world& w, test_peer& peer) {
   w.backend.busy = true;
   w.backend.write_cost = 10ms;
   for (int i = 0; i < 200; ++i) peer.send(put_of("/" + std::to_string(i)));
-  w.loop.run_for(1s);
+  w.loop.pass(1s);
 }
 
 bool is_redirected(const p::answer& got) {
@@ -77,9 +77,9 @@ TEST_CASE("service: lasting throttling causes a warning that names the option, o
   const std::vector<event>& events = w.backend.events;
   w.backend.write_cost = 50ms;
   test_peer& peer = flood(w, put_of("/a"), 4);
-  w.loop.run_for(2s);
+  w.loop.pass(2s);
   const auto keep_flooding = std::exchange(peer.on_answer, nullptr);
-  w.loop.run_for(30s);
+  w.loop.pass(30s);
   CHECK(events.empty());
 
   std::string option = "options.clients.time_percent is 50";
@@ -90,18 +90,18 @@ TEST_CASE("service: lasting throttling causes a warning that names the option, o
   }
   peer.on_answer = keep_flooding;
   for (int i = 0; i < 4; ++i) peer.send(put_of("/a"));
-  w.loop.run_for(9min);
+  w.loop.pass(9min);
   REQUIRE(events.size() == 1);
   CHECK((events[0].severity == severity::warning && events[0].kind == event_kind::bound));
   CHECK_MESSAGE(events[0].what.find(option) != std::string::npos, events[0].what);
-  w.loop.run_for(2min);
+  w.loop.pass(2min);
   CHECK(events.size() == 2);
 }
 
 TEST_CASE("service: small writes are not throttled while no host writes, and share their system calls") {
   served_world w;
   const test_peer& peer = flood(w, put_of("/a"), 64);
-  w.loop.run_for(300ms);
+  w.loop.pass(300ms);
   CHECK(peer.received > 64 * 200);  // The fake member answers once a millisecond.
   CHECK(peer.reads + peer.writes < peer.received / 4);
   CHECK(w.loop.cpu_readings < peer.received / 20);
@@ -115,17 +115,17 @@ TEST_CASE("service: renewals and pings overtake the paused requests of their con
   (void)peer.next<p::lock_answer>(lock);
   add_slow_writes(w, peer);
   for (int i = 0; i < 8; ++i) {
-    for (int k = 0; k < 5; ++k, w.loop.run_for(1ms)) peer.send(put_of("/later"));
+    for (int k = 0; k < 5; ++k, w.loop.pass(1ms)) peer.send(put_of("/later"));
     CHECK(time_of(peer, p::renew_leases{{lease}}) < 100ms);
     CHECK(time_of(peer, p::renew_lock{lock}) < 30ms);
     CHECK(time_of(peer, p::ping{}) < 30ms);
-    w.loop.run_for(2500ms);
+    w.loop.pass(2500ms);
   }
   CHECK(w.backend.written.size() < 100);
 
   // The others keep their order, and are served even if the client has left meanwhile.
   peer.hang_up();
-  w.loop.run_for(60s);
+  w.loop.pass(60s);
   REQUIRE(w.backend.written.size() == 240);
   for (std::size_t i = 0; i < 200; ++i) REQUIRE(w.backend.written[i].first == "/" + std::to_string(i));
   CHECK(peer.closed);
@@ -139,13 +139,13 @@ TEST_CASE("service: renewals and pings beyond their rate are ordinary work") {
   const auto answered_of = [&](const p::request_body& request) {
     const std::uint64_t first = peer.last_id + 1;
     for (int i = 0; i < 100; ++i) peer.send(request);
-    w.loop.run_for(2100ms);
+    w.loop.pass(2100ms);
     return std::count_if(peer.answers.begin(), peer.answers.end(), [&](auto& a) { return a.id >= first; });
   };
   CHECK(answered_of(p::ping{}) == 10);
   CHECK(answered_of(p::renew_leases{{lease}}) == 20);  // The lease has ten, and the connection has ten.
   CHECK(answered_of(p::renew_leases{{{lease.id, {5, 5}}}}) == 10);
-  w.loop.run_for(60s);
+  w.loop.pass(60s);
   CHECK(peer.answers.size() == 500);
 }
 
@@ -154,7 +154,7 @@ TEST_CASE("service: the backlog of a paused connection is bounded, and so are it
   test_peer &greedy = w.connect(), &dribbler = w.connect();
   add_slow_writes(w, greedy);
   for (int i = 0; i < 300; ++i) greedy.send(put_of("/a", 1000));
-  for (int i = 0; i < 1000; ++i, w.loop.run_for(1ms)) dribbler.send(p::get{"/a"});
+  for (int i = 0; i < 1000; ++i, w.loop.pass(1ms)) dribbler.send(p::get{"/a"});
   CHECK(greedy.taken < 110'000);
   CHECK(dribbler.reads < 100);
 }
@@ -175,21 +175,21 @@ TEST_CASE("service: the renewals of many holders are batched, and leave ordinary
   holders.reserve(2000);
   for (std::uint64_t i = 0; i < 2000; ++i) holders.emplace_back(&w.dial(), w.add_lease(i));
   test_peer& other = w.connect();
-  w.loop.run_for(1s);
+  w.loop.pass(1s);
   w.backend.busy = true;
   w.loop.cpu_readings = 0;
   const loop_time start = w.loop.now();
   for (std::size_t i = 0; i < 4000; ++i)
     w.loop.at(start + 250us * static_cast<int>(i),
               [holder = holders[i % 2000]] { holder.first->send(p::renew_leases{{holder.second}}); });
-  w.loop.run_for(900ms);
+  w.loop.pass(900ms);
   CHECK(w.loop.cpu_readings < 5);
   CHECK(time_of(other, put_of("/a")) < 5ms);
-  w.loop.run_for(200ms);
+  w.loop.pass(200ms);
   CHECK(w.backend.renewal_batches < 110);
   CHECK(std::all_of(holders.begin(), holders.end(), [](auto& each) { return each.first->received == 3; }));
   CHECK(other.must(p::status{.counts_holders = true}).renewed_here == 2000);
-  w.loop.run_for(10s);
+  w.loop.pass(10s);
   CHECK(other.must(p::status{.counts_holders = true}).renewed_here == 0);
 }
 
@@ -202,7 +202,7 @@ TEST_CASE("service: a 100 MiB upload beside busy hosts meets its deadline, and d
   while (uploader.answers.empty()) {
     CHECK(time_of(peer, put_of("/small", p::bulk_bytes)) < 5ms);
     REQUIRE(w.loop.now() - start < 20s);  // The client allows 110 s.
-    w.loop.run_for(500ms);
+    w.loop.pass(500ms);
   }
   CHECK_FALSE(uploader.await(upload).value().error);
 }
@@ -215,11 +215,11 @@ TEST_CASE("service: large answers to an old client are paced, but do not hold up
   const std::uint64_t lock = old.send(p::lock{"/lock"});
   (void)old.next<p::lock_answer>(lock);
   for (int i = 0; i < 10; ++i) old.send(p::get{"/large"});
-  w.loop.run_for(300ms);
+  w.loop.pass(300ms);
   CHECK(old.answers.size() < (has_coarse_clock ? 8 : 4));
   CHECK(time_of(peer, p::get{"/start"}) < 5ms);
   CHECK(time_of(old, p::renew_lock{lock}) < 30ms);
-  w.loop.run_for(3s);
+  w.loop.pass(3s);
   REQUIRE(old.answers.size() == 10);
   CHECK(std::holds_alternative<p::value_answer>(old.answers.back().body));
 }
@@ -230,7 +230,7 @@ TEST_CASE("service: handshakes get the larger share while holders of leases arri
     w.backend.busy = true;
     if (cluster_has_leases) (void)w.add_lease(1);
     for (int i = 1; i <= 400; ++i) w.dial({2, 1, {}, false, i % one_holder_in == 0}, "writer");
-    w.loop.run_for(2s);
+    w.loop.pass(2s);
     return std::count_if(w.peers.begin(), w.peers.end(), [](auto& each) { return each.received != 0; });
   };
   constexpr int few = has_coarse_clock ? 46 : 35;
@@ -247,7 +247,7 @@ TEST_CASE("service: the newest clients are greeted while more arrive than the sh
   served_world w([](options& o) { o.tls = std::make_shared<unused_security>(); });
   w.backend.busy = true;
   std::size_t arrived = 0, opened = 0, dropped = 0;
-  for (int tick = 0; tick < 1200; ++tick, w.loop.run_for(10ms))
+  for (int tick = 0; tick < 1200; ++tick, w.loop.pass(10ms))
     for (int i = 0; i < 20; ++i, ++arrived)
       w.front->admit([&, since = w.loop.now()](bool wanted) -> std::unique_ptr<byte_stream> {
         ++(wanted ? opened : dropped);
@@ -349,7 +349,7 @@ TEST_CASE("service: a quiet watch's position stays in the history while other ke
     peer.send(got.id, p::more{});
   };
   peer.send(peer.last_id, p::more{});
-  for (int i = 0; i < 4000; ++i, w.loop.run_for(400us)) {  // The history lasts for 400 ms.
+  for (int i = 0; i < 4000; ++i, w.loop.pass(400us)) {  // The history lasts for 400 ms.
     (void)w.backend.put("/other", "");
     REQUIRE(through >= w.backend.map.watches().floor());
   }

@@ -63,7 +63,7 @@ TEST_CASE("service: a status counts the holders that rely on another CA, if it i
   asking.uses_other_authority = true;  // It holds no lease.
   CHECK(asking.must(p::status{.counts_holders = true}).holders_on_other_authority == 2);
   CHECK(asking.must(p::status{}).holders_on_other_authority == 0);
-  w.loop.run_for(11s);
+  w.loop.pass(11s);
   CHECK(asking.must(p::status{.counts_holders = true}).holders_on_other_authority == 0);
 }
 
@@ -100,7 +100,7 @@ TEST_CASE("service: a watch keeps the client's timeline until it has a position 
 
   // The member drops the watch of a slow client, and then continues it in its own timeline.
   const std::uint64_t later = w.backend.put("/a", "later");
-  w.loop.run_for(2s);
+  w.loop.pass(2s);
   peer.send(id, p::more{});
   const watch_batch next = peer.next<p::watch_answer>(id).batch;
   CHECK_FALSE(next.anew);
@@ -131,7 +131,7 @@ TEST_CASE("service: a member without a timeline names none, and checks only the 
   }
   // The member drops the watches of a slow client, and learns its timeline before it continues them.
   (void)w.backend.put("/a", "2");
-  w.loop.run_for(2s);
+  w.loop.pass(2s);
   w.backend.map.set_timeline(timeline_id(7));
   CHECK_FALSE(more(unchecked).anew);
   CHECK(more(checked).anew);
@@ -157,7 +157,7 @@ TEST_CASE("service: a connection of version 1 refuses what version 2 adds") {
       CHECK(peer.must(p::get{"/large"}).entry.value().size() == 70'000);
       peer.send(asked);
       CHECK(peer.await(0).value().error.code == errc::bad_frame);
-      w.loop.run_for(1ms);
+      w.loop.pass(1ms);
       CHECK(peer.closed);
     }
     if (!member_is_old) continue;
@@ -254,7 +254,7 @@ TEST_CASE("service: a lease is opened only within the limits, and if all members
   w.backend.has_leases = true;
   (void)peer.must(asked), (void)peer.must(asked);
   CHECK(peer.ask(asked).error.what.find("max_leases (2)") != std::string::npos);
-  w.loop.run_for(10ms);
+  w.loop.pass(10ms);
   CHECK(w.backend.client_leases() == 2);
 }
 
@@ -266,7 +266,7 @@ TEST_CASE("service: a member that lags waits for the lease and for the place") {
   const std::uint64_t turn = peer.send(p::await_turn{lease, "/lock", place, lease.id + 1, false});
   const std::uint64_t guess = peer.send(owned_put({lease.id, {2, 2}}, "/guess"));
   const std::uint64_t commit = peer.send(owned_put(lease, place));
-  w.loop.run_for(1s);
+  w.loop.pass(1s);
   CHECK(peer.answers.empty());
   REQUIRE(w.add_lease(1).id == lease.id);
   CHECK(peer.await(guess).value().error.code == errc::session_expired);

@@ -123,7 +123,7 @@ TEST_CASE_FIXTURE(host_world,
   CHECK_FALSE(peer.ask(p::write{.key = "/a", .once = token, .partitioned = true}).error);
 
   (void)world.connect({.session = {.time_to_live_ms = 60'000, .config_space = true}});
-  world.loop.run_for(5ms);
+  world.loop.pass(5ms);
   CHECK(world.backend.map.sessions().size() == 1);
 }
 
@@ -188,7 +188,7 @@ TEST_CASE_FIXTURE(host_world, "service: a paged list reads each partitioned key 
   host->keys = 30'000;
   test_peer& peer = world.connect(bulk_hello);
   const std::uint64_t id = peer.send(p::list{.partitioned = version_vector()});
-  world.loop.run_for(1s);
+  world.loop.pass(1s);
   CHECK(host->entries_read <= 1024);
   std::size_t listed = 0;
   for (bool last = false; !last; peer.send(id, p::more{})) {
@@ -217,7 +217,7 @@ TEST_CASE_FIXTURE(host_world,
   host->deliver(batch);
   peer.send(id, p::more{});
   const auto first = peer.next<p::partition_changes>(id);
-  world.loop.run_for(1s);
+  world.loop.pass(1s);
   CHECK((first.continues && first.moved.empty() && host->watched->batches_taken == 0));
   peer.send(id, p::more{});
   CHECK(peer.next<p::partition_changes>(id).moved == batch.through.entries());
@@ -283,7 +283,7 @@ TEST_CASE_FIXTURE(host_world, "service: large reads of partitioned keys share a 
 
   host->hangs_above = std::size_t{1} << 20;
   peer.send(large);
-  world.loop.run_for(100ms);
+  world.loop.pass(100ms);
   for (const p::request_body& asked :
        {p::request_body(large), p::request_body(p::list{.partitioned = version_vector()})}) {
     const failure refused = other.ask(asked).error;
@@ -316,7 +316,7 @@ TEST_CASE_FIXTURE(host_world, "service: a slow list gives up its chunk, and stil
   (void)slow.next<p::list_page>(id);
   const p::get_many both{{"/a", "/b"}};
   CHECK(other.ask(both).error.code == errc::busy);
-  world.loop.run_for(1500ms);
+  world.loop.pass(1500ms);
   CHECK(other.must(both).entries.size() == 2);
   for (int i = 1; i < 12; ++i) {
     slow.send(id, p::more{});

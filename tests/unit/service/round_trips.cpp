@@ -9,7 +9,7 @@ namespace {
 constexpr std::chrono::milliseconds one_way{50}, round_trip = 2 * one_way;
 
 // This is a client's end of a distant connection to the world's member.
-class distant_stream final : public byte_stream {
+class distant_stream final : public confman_test::client_stream {
  public:
   explicit distant_stream(served_world& to) : world_(to), peer_(to.peers.emplace_back(to.loop)) {}
 
@@ -36,9 +36,7 @@ class distant_stream final : public byte_stream {
     alive_.reset();
     reading_ = nullptr;
   }
-  void abort() noexcept override { close(); }
   host_port remote() override { return {"member", 1}; }
-  const tls_identity* peer() const noexcept override { return nullptr; }
   failure explain(std::error_code error) const override { return {error, "lost"}; }
 
  private:
@@ -53,14 +51,6 @@ class distant_stream final : public byte_stream {
     arrived_.erase(0, size);
     std::exchange(reading_, nullptr)({}, size);
   }
-  // A client uses none of these.
-  void async_accept(std::shared_ptr<security>, open_handler) override {}
-  bool writable() const noexcept override { return true; }
-  bool has_unread_bytes() override { return false; }
-  void async_wait_readable(handler) override {}
-  std::size_t read_now(std::span<char>, std::error_code&) override { return 0; }
-  bool write_now(std::string_view&, std::error_code&) override { return false; }
-  void async_finish(handler) override {}
 
   served_world& world_;
   test_peer& peer_;
@@ -85,7 +75,7 @@ struct distant_world : client_owner {
     loop_time ended = began;
     const auto done = [&](p::answer&& answer) { error = answer.error, ended = w.loop.now(); };
     core->submit(core->next_number(), std::make_shared<single_call>(kind, std::move(request), done), {});
-    w.loop.run_for(11s);
+    w.loop.pass(11s);
     return (ended - began) / round_trip;
   }
   std::int64_t round_trips_of_put() { return round_trips_of(call_kind::write, put_of("/a")); }
@@ -156,7 +146,7 @@ TEST_CASE_FIXTURE(distant_world, "early session: a member opens none unless it c
     hello.session.time_to_live_ms = max_session_ttl_ms + 1;
   }
   test_peer& peer = w.connect(hello, role);
-  w.loop.run_for(1s);
+  w.loop.pass(1s);
   CHECK((sessions() == 0 && peer.answers.empty() && !peer.closed));
 }
 
@@ -164,7 +154,7 @@ TEST_CASE_FIXTURE(distant_world, "early session: a hello for a cluster of anothe
   p::hello hello = hello_for_session();
   hello.cluster = "other";
   CHECK(w.dial(hello).await(0).value().error.code == errc::wrong_cluster);
-  w.loop.run_for(1s);
+  w.loop.pass(1s);
   CHECK(sessions() == 0);
 }
 
@@ -180,19 +170,19 @@ TEST_CASE_FIXTURE(distant_world, "early session: it answers one matching request
     CHECK(peer.next<p::session_answer>(first).session.id == early);
   }
   SUBCASE("it is open") {
-    w.loop.run_for(1s);
+    w.loop.pass(1s);
     CHECK((sessions() == 1 && peer.answers.empty()));
     CHECK(open(30'000) != early);
     CHECK(open(60'000) == early);
     CHECK(open(60'000) != early);
   }
   SUBCASE("it is old") {
-    w.loop.run_for(10s);
+    w.loop.pass(10s);
     CHECK(open(60'000) == early + 1);
   }
   SUBCASE("it has failed") {
     w.backend.lacks_majority = true;
-    w.loop.run_for(1s);
+    w.loop.pass(1s);
     CHECK(peer.answers.empty());
     w.backend.lacks_majority = false;
     CHECK(open(60'000) == early);
@@ -214,7 +204,7 @@ TEST_CASE_FIXTURE(distant_world,
   peer.send(id, p::feed{encode(amendment)});
   const p::answer answer = peer.await(id, 5ms).value();
   CHECK(readers::decode_answer(std::get<p::carried_answer>(answer.body).bytes)->page.proved == 3);
-  w.loop.run_for(1s);
+  w.loop.pass(1s);
   CHECK(peer.answers.empty());
 }
 

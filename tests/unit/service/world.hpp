@@ -17,6 +17,7 @@
 #include "confman/detail/map/lock_queue.hpp"
 #include "confman/detail/map/system_state.hpp"
 #include "confman/detail/service/service.hpp"
+#include "unit/manual_loop.hpp"
 #include "unit/map/entries.hpp"
 
 namespace service_test {
@@ -26,58 +27,25 @@ using namespace confman::detail;
 using namespace std::chrono_literals;
 namespace p = confman::detail::protocol;
 
-class manual_loop final : public event_loop {
+// This loop counts processor time. Posted work waits behind the timers that are due, so it cannot starve
+// them.
+class metered_loop final : public confman_test::manual_loop {
  public:
-  loop_time now() const noexcept override { return now_; }
-  std::chrono::nanoseconds boot_now() const noexcept override { return now_.time_since_epoch(); }
-  bool post(std::function<void()> work) noexcept override { return at(now_, std::move(work)), true; }
+  bool post(std::function<void()> work) noexcept override { return at(now(), std::move(work)), true; }
   std::chrono::nanoseconds cpu_time() const noexcept override { return ++cpu_readings, used; }
   std::uint64_t random() override { return 4; }
   std::unique_ptr<byte_stream> make_stream() override { return streams ? streams() : nullptr; }
-  std::unique_ptr<loop_timer> make_timer(std::function<void()> due) override {
-    return std::make_unique<timer>(*this, std::move(due));
-  }
 
-  void at(loop_time when, std::function<void()> work) { queue_.emplace(when, std::move(work)); }
-  void compute(std::chrono::nanoseconds time) { now_ += time, used += time; }
-  void run_for(std::chrono::nanoseconds time) {
-    const loop_time end = now_ + time;
-    while (!queue_.empty() && queue_.begin()->first <= end) {
-      const auto next = queue_.extract(queue_.begin());
-      now_ = std::max(now_, next.key());
-      next.mapped()();
-    }
-    now_ = std::max(now_, end);
-  }
-  void clear() { (void)std::exchange(queue_, {}); }
+  void compute(std::chrono::nanoseconds time) { advance(time), used += time; }
 
   std::function<std::unique_ptr<byte_stream>()> streams;  // A test with a real client sets this.
   std::chrono::nanoseconds used{};
   mutable std::size_t cpu_readings = 0;
-
- private:
-  class timer final : public loop_timer {
-   public:
-    timer(manual_loop& of, std::function<void()> due) : loop_(of), due_(std::move(due)) {}
-    void set(loop_time when) override {
-      armed_ = std::make_shared<int>();
-      loop_.at(when, [this, weak = std::weak_ptr(armed_)] { weak.expired() ? void() : due_(); });
-    }
-    void cancel() noexcept override { armed_.reset(); }
-
-   private:
-    manual_loop& loop_;
-    std::function<void()> due_;
-    std::shared_ptr<int> armed_;
-  };
-
-  loop_time now_{1h};
-  std::multimap<loop_time, std::function<void()>> queue_;
 };
 
 // This is the client's end of a connection.
 struct test_peer {
-  explicit test_peer(manual_loop& on) : loop(on) {}
+  explicit test_peer(metered_loop& on) : loop(on) {}
 
   void send_bytes(std::string_view bytes) {
     if (taken == input.size()) input.clear(), taken = 0;
@@ -93,7 +61,7 @@ struct test_peer {
   void hang_up() { ended = true, send_bytes({}); }
 
   std::optional<p::answer> await(std::uint64_t id, std::chrono::milliseconds limit = 3s) {
-    for (const loop_time end = loop.now() + limit; loop.now() < end; loop.run_for(1ms)) {
+    for (const loop_time end = loop.now() + limit; loop.now() < end; loop.pass(1ms)) {
       const auto found = std::find_if(answers.begin(), answers.end(), [id](auto& a) { return a.id == id; });
       if (found == answers.end()) continue;
       p::answer got = std::move(*found);
@@ -130,7 +98,7 @@ struct test_peer {
     }
   }
 
-  manual_loop& loop;
+  metered_loop& loop;
   std::optional<tls_identity> identity;
   std::string input, output;
   std::size_t taken = 0, received = 0, largest = 0, reads = 0, writes = 0;
@@ -207,7 +175,7 @@ class unused_security final : public security {
 // It answers in batches, at each full millisecond.
 class fake_member final : public service::served_map {
  public:
-  explicit fake_member(manual_loop& on) : loop_(on) {
+  explicit fake_member(metered_loop& on) : loop_(on) {
     map.set_timeline(timeline_id(7));
     (void)put("/start", "");
   }
@@ -377,7 +345,7 @@ class fake_member final : public service::served_map {
     loop_.at(std::chrono::floor<std::chrono::milliseconds>(loop_.now()) + 1ms + raft_round, std::move(work));
   }
 
-  manual_loop& loop_;
+  metered_loop& loop_;
   std::multimap<std::uint64_t, std::function<void(std::error_code)>> barriers_;
   std::uint64_t fence_base_ = 0;
 };
@@ -402,7 +370,7 @@ struct served_world {
     for (test_peer& each : peers) each.on_answer = nullptr;
     front->end();
     front->finish();
-    loop.run_for(1s);
+    loop.pass(1s);
     loop.clear();
   }
 
@@ -426,7 +394,7 @@ struct served_world {
         secret};
   }
 
-  manual_loop loop;
+  metered_loop loop;
   std::list<test_peer> peers;
   fake_member backend{loop};
   options settings;
