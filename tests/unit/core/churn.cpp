@@ -2,11 +2,8 @@
 // and unbound, the leader replaced, leadership transferred; under loss, reordering, duplicates and crashes.
 #include <doctest/doctest.h>
 
-#include <map>
-
-#include "confman/detail/core/random.hpp"
-#include "lib/core_harness.hpp"
 #include "lib/effort.hpp"
+#include "unit/core/random_cluster.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -17,10 +14,11 @@ namespace {
 constexpr std::uint64_t founders = 3;
 constexpr std::uint64_t everybody = 7;
 
-class churning_world {
+class churning_world final : public random_cluster {
  public:
   explicit churning_world(std::uint64_t seed)
-      : random_(seed), loss_(random_.below(20)), crashes_(random_.below(4)) {
+      : random_cluster(
+            seed, {.loss_below = 20, .crashes_below = 4, .messages_per_node = 60, .unknown_peers = true}) {
     const bool by_majority = random_.below(3) == 0;
     for (std::uint64_t i = 1; i <= everybody; ++i) {
       const auto change = [&](raft_options& o) {
@@ -37,52 +35,13 @@ class churning_world {
     }
   }
 
-  void trouble(int steps) {
-    while (steps-- > 0 && broken_.empty()) {
-      test_node& node = any_node();
-      if (!node.running()) {
-        if (random_.below(10) == 0) node.restart();
-        continue;
-      }
-      one_step(node);
-      if (random_.below(2000) == 0) apart_ = node_id(random_.below(2 * everybody));
-      if (random_.below(500) < crashes_)
-        node.crash(random_.below(node.writing.size() + 1), static_cast<int>(random_.below(4)));
-    }
-  }
-
-  // Everybody runs, nothing is lost, nobody asks for changes: until all members of the last configuration
-  // agree on it and on a fresh entry. In ticks; 0: never.
-  std::uint32_t heal() {
-    for (auto& node : nodes_)
-      if (!node->running()) node->restart();
-    apart_ = node_id{};
-    log_index last;
-    for (std::uint32_t ticks = 1; ticks <= 300; ++ticks) {
-      for (auto& node : nodes_) node->tick();
-      for (int i = 0; i < 30; ++i) exchange();
-      for (auto& node : nodes_) {
-        if (last || !(*node)->committed_in_term() || (*node)->change_under_way()) continue;
-        const raft_core::proposed fresh = (*node)->propose(text("last"));
-        if (!fresh.code) last = fresh.at.index;
-      }
-      if (last && agreed(last)) return ticks;
-    }
-    return 0;
-  }
-
-  [[nodiscard]] const std::string& broken() const { return broken_; }
-  [[nodiscard]] std::size_t leaders() const { return leader_of_.size(); }
-  [[nodiscard]] std::size_t committed() const { return committed_.size(); }
   [[nodiscard]] std::size_t changes() const { return changes_; }
   [[nodiscard]] std::size_t transfers() const { return transfers_; }
   // Distinct configurations that were committed.
   [[nodiscard]] std::size_t configurations() const { return configurations_; }
 
  private:
-  test_node& any_node() { return *nodes_[static_cast<std::size_t>(random_.below(everybody))]; }
-
-  void one_step(test_node& node) {
+  void one_step(test_node& node) override {
     switch (random_.below(24)) {
       case 0:
         node.tick();
@@ -143,71 +102,23 @@ class churning_world {
     if (node->members_at() != begun.at.index) fail("effective when appended");
   }
 
-  void deliver_any() {
-    if (wire_.empty()) return;
-    const std::size_t at = random_.below(3) == 0 ? static_cast<std::size_t>(random_.below(wire_.size())) : 0;
-    message m = wire_[at];
-    if (random_.below(20) != 0) wire_.erase(wire_.begin() + static_cast<std::ptrdiff_t>(at));
-    if (random_.below(100) < loss_ || m.from == apart_ || m.to == apart_) return;
-    test_node& to = *nodes_[static_cast<std::size_t>(m.to.value() - 1)];
-    if (to.running()) receive(to, std::move(m));
+  void change_partition() override {
+    if (random_.below(2000) == 0) apart_ = node_id(random_.below(2 * everybody));
   }
 
-  void receive(test_node& node, message m) {
-    const std::error_code error = node->step(std::move(m));
-    // Late words of who is a member no longer, or not yet.
-    if (error && error != errc::unknown_peer) fail("a sound message was refused: " + error.message());
-    look_at(node);
-  }
-
-  void exchange() {
-    for (auto& node : nodes_) {
-      pump(*node, true);
-      node->persist();
-      look_at(*node);
-    }
-    std::deque<message> now = std::exchange(wire_, {});
-    for (message& m : now) receive(*nodes_[static_cast<std::size_t>(m.to.value() - 1)], std::move(m));
-  }
-
-  void pump(test_node& node, bool storage_idle) {
-    const std::size_t applied = node.applied.size();
-    node.pump(storage_idle);
-    for (std::size_t i = applied; i < node.applied.size(); ++i) {
-      const entry& e = node.applied[i];
-      if (e.index.value() != i + 1) fail("entries are applied in order, each once");
-      if (e.index.value() > committed_.size())
-        commit(e);
-      else if (committed_[i] != e)
-        fail("committed prefixes agree");
-    }
-    for (message& m : node.sent) {
-      if (const auto* vote = std::get_if<vote_response>(&m.body); vote && vote->granted)
-        if (votes_.emplace(std::pair(m.from, m.term), m.to).first->second != m.to) fail("one vote per term");
-      wire_.push_back(std::move(m));
-    }
-    while (wire_.size() > 60 * everybody) wire_.pop_front();
-    node.sent.clear();
-  }
-
-  void commit(const entry& e) {
-    committed_.push_back(e);
+  void on_commit(const entry& e) override {
     if (e.type != entry_type::configuration) return;
     ++configurations_;
     const auto members = decode_configuration(e.payload.view());
     if (!members || check_configuration(*members)) fail("committed configurations keep their invariants");
   }
 
-  void look_at(test_node& node) {
-    if (node->role() != role::leader) return;
-    const auto [it, news] = leader_of_.emplace(node->term(), node.id());
-    if (it->second != node.id()) fail("one leader per term");
-    if (!news) return;
-    for (const entry& e : committed_)
-      if (node->log().hash_at(e.index) != e.hash) return fail("leader completeness");
+  [[nodiscard]] bool may_propose(const test_node& node) const override {
+    return node->committed_in_term() && !node->change_under_way();
   }
 
-  [[nodiscard]] bool agreed(log_index last) {
+  // All members of the last configuration must agree on it and on the fresh entry.
+  [[nodiscard]] bool agreed(log_index last) override {
     const test_node* leader = nullptr;
     for (auto& node : nodes_)
       if ((*node)->committed_in_term() && (!leader || (*leader)->term() < (*node)->term()))
@@ -223,22 +134,7 @@ class churning_world {
     return true;
   }
 
-  void fail(const std::string& what) {
-    if (broken_.empty()) broken_ = what;
-  }
-
-  random_source random_;
-  std::uint64_t loss_;     // percent
-  std::uint64_t crashes_;  // per 500 steps
-  std::vector<std::unique_ptr<test_node>> nodes_;
-  std::deque<message> wire_;
-  node_id apart_;
-  std::uint64_t proposals_ = 0;
   std::size_t changes_ = 0, transfers_ = 0, configurations_ = 0;
-  std::vector<entry> committed_;
-  std::map<term_t, node_id> leader_of_;
-  std::map<std::pair<node_id, term_t>, node_id> votes_;
-  std::string broken_;
 };
 
 }  // namespace

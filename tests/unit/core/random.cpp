@@ -4,9 +4,8 @@
 
 #include <map>
 
-#include "confman/detail/core/random.hpp"
-#include "lib/core_harness.hpp"
 #include "lib/effort.hpp"
+#include "unit/core/random_cluster.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -14,14 +13,10 @@ using namespace confman::testing;
 
 namespace {
 
-class random_world {
+class random_world final : public random_cluster {
  public:
   random_world(std::uint64_t seed, std::uint64_t nodes)
-      : random_(seed),
-        size_(nodes),
-        loss_(random_.below(30)),
-        crashes_(random_.below(5)),
-        laziness_(1 + random_.below(5)) {
+      : random_cluster(seed, {.loss_below = 30, .crashes_below = 5}), laziness_(1 + random_.below(5)) {
     for (std::uint64_t i = 1; i <= nodes; ++i) {
       nodes_.push_back(std::make_unique<test_node>(i, voters(nodes), [&](raft_options& o) {
         o.seed = seed * 16 + i;
@@ -32,50 +27,12 @@ class random_world {
         o.max_apply_entries = 1 + random_.below(8);
       }));
     }
-    was_leader_.resize(static_cast<std::size_t>(nodes));
   }
 
-  void trouble(int steps) {
-    while (steps-- > 0) {
-      test_node& node = *nodes_[static_cast<std::size_t>(random_.below(size_))];
-      if (!node.running()) {
-        if (random_.below(10) == 0) node.restart();
-        continue;
-      }
-      one_step(node);
-      if (random_.below(500 * size_) == 0) {
-        apart_ = node_id(random_.below(2 * size_));  // often nobody
-        frozen_ = random_.below(2) == 0 ? apart_ : node_id(random_.below(2 * size_));
-      }
-      if (random_.below(500) < crashes_) crash(node);
-    }
-  }
-
-  // Everybody runs and nothing is lost any more: how many ticks until all agree on a fresh entry? 0: never.
-  std::uint32_t heal() {
-    for (auto& node : nodes_)
-      if (!node->running()) node->restart();
-    apart_ = node_id{};
-    bool proposed = false;
-    for (std::uint32_t ticks = 1; ticks <= 200; ++ticks) {
-      for (auto& node : nodes_) node->tick();
-      for (int i = 0; i < 30; ++i) exchange();
-      for (auto& node : nodes_)
-        if (!proposed && (*node)->committed_in_term()) proposed = !(*node)->propose(text("last")).code;
-      if (proposed && agreed()) return ticks;
-    }
-    return 0;
-  }
-
-  [[nodiscard]] std::size_t leaders() const { return leader_of_.size(); }
-  [[nodiscard]] std::size_t committed() const { return committed_.size(); }
   [[nodiscard]] std::size_t reads_answered() const { return reads_answered_; }
-  // The first rule that was broken; empty if none.
-  [[nodiscard]] const std::string& broken() const { return broken_; }
-  [[nodiscard]] bool all_reads_answered() const { return reads_.empty(); }
 
  private:
-  void one_step(test_node& node) {
+  void one_step(test_node& node) override {
     switch (random_.below(24)) {
       case 0:
         node.tick();
@@ -96,12 +53,19 @@ class random_world {
         pump(node, random_.below(3) != 0);
         break;
       case 7:
-        if (random_.below(10) == 0) node->unreachable(node_id(1 + random_.below(size_)));
+        if (random_.below(10) == 0) node->unreachable(any_id());
         break;
       default:
         deliver_any();
         break;
     }
+  }
+
+  void change_partition() override {
+    if (random_.below(500 * nodes_.size()) != 0) return;
+    apart_ = node_id(random_.below(2 * nodes_.size()));
+    // These draws have no effect, but removing them would change the run of every seed.
+    if (random_.below(2) != 0) (void)random_.below(2 * nodes_.size());
   }
 
   void begin_read(test_node& node) {
@@ -110,63 +74,15 @@ class random_world {
     if (!node->read(id)) reads_[id] = {node.id(), highest_commit_};
   }
 
-  void crash(test_node& node) {
+  void crash(test_node& node) override {
     for (auto it = reads_.begin(); it != reads_.end();)
       it = it->second.at == node.id() ? reads_.erase(it) : std::next(it);
-    node.crash(random_.below(node.writing.size() + 1), static_cast<int>(random_.below(4)));
-    was_leader_[static_cast<std::size_t>(node.id().value() - 1)] = term_t{};
+    random_cluster::crash(node);
   }
 
-  void deliver_any() {
-    if (wire_.empty()) return;
-    // Mostly in order, sometimes not.
-    const std::size_t at = random_.below(3) == 0 ? static_cast<std::size_t>(random_.below(wire_.size())) : 0;
-    message m = wire_[at];
-    if (random_.below(20) != 0)
-      wire_.erase(wire_.begin() + static_cast<std::ptrdiff_t>(at));  // else it comes twice
-    if (random_.below(100) < loss_ || m.from == apart_ || m.to == apart_) return;
-    test_node& to = *nodes_[static_cast<std::size_t>(m.to.value() - 1)];
-    if (to.running()) receive(to, std::move(m));
-  }
-
-  void receive(test_node& node, message m) {
-    const std::error_code error = node->step(std::move(m));
-    if (error) fail("a sound message was refused: " + error.message());
-    look_at(node);
-  }
-
-  void exchange() {
-    for (auto& node : nodes_) {
-      pump(*node, true);
-      node->persist();
-      look_at(*node);
-    }
-    std::deque<message> now = std::exchange(wire_, {});
-    for (message& m : now) receive(*nodes_[static_cast<std::size_t>(m.to.value() - 1)], std::move(m));
-  }
-
-  void pump(test_node& node, bool storage_idle) {
-    const std::size_t writes = node.writing.size(), applied = node.applied.size();
-    node.pump(storage_idle);
-    if (node.writing.size() > writes)
-      for (const entry& e : node.writing.back().entries)
-        if (hashes_.emplace(std::pair(e.index, e.term), e.hash).first->second != e.hash) fail("log matching");
-    for (std::size_t i = applied; i < node.applied.size(); ++i) {
-      const entry& e = node.applied[i];
-      if (e.index.value() != i + 1) fail("entries are applied in order, each once");
-      if (e.index.value() > committed_.size())
-        committed_.push_back(e);
-      else if (committed_[i] != e)
-        fail("state machine safety");
-    }
+  void after_pump(test_node& node) override {
     for (const read_answer& answer : node.answers) check_read(answer);
     node.answers.clear();
-    for (message& m : node.sent) {
-      check_promise(node, m);
-      wire_.push_back(std::move(m));
-    }
-    while (wire_.size() > 50 * size_) wire_.pop_front();  // a bounded network
-    node.sent.clear();
   }
 
   void check_read(const read_answer& answer) {
@@ -177,51 +93,13 @@ class random_world {
     ++reads_answered_;
   }
 
-  // Durable before acknowledged, and one vote per term across restarts.
-  void check_promise(const test_node& node, const message& m) {
-    if (const auto* vote = std::get_if<vote_response>(&m.body); vote && vote->granted) {
-      if (node.disk.state.term < m.term) fail("a vote was given before its term was durable");
-      if (node.disk.state.term == m.term && node.disk.state.vote != m.to)
-        fail("a vote was given before it was durable");
-      if (votes_.emplace(std::pair(m.from, m.term), m.to).first->second != m.to) fail("one vote per term");
-    }
-    if (std::holds_alternative<vote_request>(m.body)) {
-      if (node.disk.state.term < m.term) fail("a candidate asked before its term was durable");
-      if (votes_.emplace(std::pair(m.from, m.term), m.from).first->second != m.from)
-        fail("one vote per term");
-    }
-    if (const auto* ok = std::get_if<append_ok>(&m.body)) {
-      const std::uint64_t match = ok->match.value();
-      if (node.disk.entries.size() < match) return fail("an append was acknowledged before it was durable");
-      // Said in an older term, it may have been overwritten since; the disk still has it then.
-      if (m.term == node->term() && match > 0 &&
-          node.disk.entries[match - 1].hash != node->log().hash_at(ok->match))
-        fail("what was acknowledged is not what is on the disk");
-    }
-  }
-
-  void look_at(test_node& node) {
+  void look_at(test_node& node) override {
     highest_commit_ = std::max(highest_commit_, node->commit());
-    if (node->role() != role::leader) return;
-    term_t& seen = was_leader_[static_cast<std::size_t>(node.id().value() - 1)];
-    if (seen == node->term()) return;
-    seen = node->term();
-    if (leader_of_.emplace(node->term(), node.id()).first->second != node.id()) fail("election safety");
-    for (const entry& e : committed_)
-      if (node->log().hash_at(e.index) != e.hash) return fail("leader completeness");
+    random_cluster::look_at(node);
   }
 
-  [[nodiscard]] bool agreed() {
-    for (auto& node : nodes_) {
-      if ((*node)->commit() != (*nodes_[0])->log().last_index()) return false;
-      if ((*node)->log().last_hash() != (*nodes_[0])->log().last_hash()) return false;
-      if (node->applied.size() != committed_.size()) return false;
-    }
-    return reads_.empty();
-  }
-
-  void fail(const std::string& what) {
-    if (broken_.empty()) broken_ = what;
+  [[nodiscard]] bool agreed(log_index fresh) override {
+    return random_cluster::agreed(fresh) && reads_.empty();
   }
 
   struct pending_read {
@@ -229,26 +107,11 @@ class random_world {
     log_index at_least;
   };
 
-  random_source random_;
-  std::uint64_t size_;
-  std::uint64_t loss_;      // percent
-  std::uint64_t crashes_;   // per 500 steps
   std::uint64_t laziness_;  // of the disks
-  std::vector<std::unique_ptr<test_node>> nodes_;
-  std::deque<message> wire_;
-  node_id apart_;   // cut off from the others
-  node_id frozen_;  // its clock stands still
-  std::uint64_t proposals_ = 0, reads_begun_ = 0;
+  std::uint64_t reads_begun_ = 0;
   std::size_t reads_answered_ = 0;
   std::map<read_id, pending_read> reads_;
-  // The oracle beside the cluster.
-  std::map<std::pair<log_index, term_t>, chain_hash> hashes_;
-  std::vector<entry> committed_;
-  std::map<term_t, node_id> leader_of_;
-  std::map<std::pair<node_id, term_t>, node_id> votes_;
-  std::vector<term_t> was_leader_;
   log_index highest_commit_;
-  std::string broken_;
 };
 
 void run_seeds(std::uint64_t nodes, std::uint64_t first, std::uint64_t last) {

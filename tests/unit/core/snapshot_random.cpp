@@ -3,11 +3,8 @@
 // indices must mean equal states, and what is committed must stay.
 #include <doctest/doctest.h>
 
-#include <map>
-
-#include "confman/detail/core/random.hpp"
-#include "lib/core_harness.hpp"
 #include "lib/effort.hpp"
+#include "unit/core/random_cluster.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -15,12 +12,10 @@ using namespace confman::testing;
 
 namespace {
 
-class snapshot_world {
+class snapshot_world final : public random_cluster {
  public:
   snapshot_world(std::uint64_t seed, std::uint64_t nodes, bool with_learner)
-      : random_(seed),
-        loss_(random_.below(30)),
-        crashes_(random_.below(6)),
+      : random_cluster(seed, {.loss_below = 30, .crashes_below = 6, .unknown_peers = true}),
         eagerness_(1 + random_.below(8)) {
     configuration members = voters(nodes);
     size_ = nodes + (with_learner ? 1 : 0);
@@ -43,41 +38,10 @@ class snapshot_world {
     states_.push_back(0);
   }
 
-  void trouble(int steps) {
-    while (steps-- > 0 && broken_.empty()) {
-      test_node& node = any_node();
-      if (!node.running()) {
-        if (random_.below(10) == 0) restart(node);
-        continue;
-      }
-      one_step(node);
-      if (random_.below(500 * size_) == 0) apart_ = node_id(random_.below(2 * size_));  // often nobody
-      if (random_.below(500) < crashes_ && node.running()) crash(node);
-    }
-  }
-
-  // Everybody runs and nothing is lost any more: how many ticks until all agree on a fresh entry? 0: never.
-  std::uint32_t heal() {
-    for (auto& node : nodes_)
-      if (!node->running()) restart(*node);
-    apart_ = node_id{};
-    bool proposed = false;
-    for (std::uint32_t ticks = 1; ticks <= 300 && broken_.empty(); ++ticks) {
-      for (auto& node : nodes_) node->tick();
-      for (int i = 0; i < 30; ++i) exchange();
-      for (auto& node : nodes_)
-        if (!proposed && (*node)->committed_in_term()) proposed = !(*node)->propose(text("last")).code;
-      if (proposed && agreed()) return ticks;
-    }
-    return 0;
-  }
-
   struct counts {
     std::size_t compactions = 0, installs = 0, fetched = 0, half_installs = 0;
   };
   [[nodiscard]] const counts& counted() const { return counts_; }
-  [[nodiscard]] std::size_t committed() const { return committed_.size(); }
-  [[nodiscard]] const std::string& broken() const { return broken_; }
 
  private:
   struct transfer {
@@ -86,10 +50,7 @@ class snapshot_world {
     std::uint64_t state;
   };
 
-  test_node& any_node() { return *nodes_[static_cast<std::size_t>(random_.below(size_))]; }
-  test_node& node_of(node_id id) { return *nodes_[static_cast<std::size_t>(id.value() - 1)]; }
-
-  void one_step(test_node& node) {
+  void one_step(test_node& node) override {
     switch (random_.below(26)) {
       case 0:
         node.tick();
@@ -116,7 +77,7 @@ class snapshot_world {
         if (!transfers_.empty()) move_snapshot();
         break;
       case 9:
-        if (random_.below(10) == 0) node->unreachable(node_id(1 + random_.below(size_)));
+        if (random_.below(10) == 0) node->unreachable(any_id());
         break;
       default:
         deliver_any();
@@ -164,78 +125,31 @@ class snapshot_world {
     look_at(node);
   }
 
-  void crash(test_node& node) {
-    node.crash(random_.below(node.writing.size() + 1), static_cast<int>(random_.below(4)));
-    leads_[node.id()] = term_t{};
-  }
-
-  void restart(test_node& node) {
+  void restart(test_node& node) override {
     if (const failure f = check_recovered(node.disk)) return fail(f.what);
     node.restart();
     check_state(node);
   }
 
-  void deliver_any() {
-    if (wire_.empty()) return;
-    const std::size_t at = random_.below(3) == 0 ? static_cast<std::size_t>(random_.below(wire_.size())) : 0;
-    message m = wire_[at];
-    if (random_.below(20) != 0)
-      wire_.erase(wire_.begin() + static_cast<std::ptrdiff_t>(at));  // else it comes twice
-    if (random_.below(100) < loss_ || m.from == apart_ || m.to == apart_) return;
-    if (node_of(m.to).running()) receive(node_of(m.to), std::move(m));
-  }
-
-  void receive(test_node& node, message m) {
-    const std::error_code error = node->step(std::move(m));
-    // A joining node that has only seen some of the log may not know the sender yet.
-    if (error && error != errc::unknown_peer) fail("a sound message was refused: " + error.message());
-    look_at(node);
-  }
-
-  void exchange() {
-    for (auto& node : nodes_) {
-      pump(*node, true);
-      node->persist();
-      node->answer_fetches();
-      look_at(*node);
-    }
+  void deliver_snapshots() override {
     for (const transfer& t : std::exchange(transfers_, {})) {
       test_node& to = node_of(t.to);
       counts_.installs += to.install(t.meta, t.state) ? 1 : 0;
       check_state(to);
     }
-    std::deque<message> now = std::exchange(wire_, {});
-    for (message& m : now) receive(node_of(m.to), std::move(m));
   }
 
-  void pump(test_node& node, bool storage_idle) {
-    const std::size_t before = node.applied.size();
-    log_index applied = node->applied();
-    node.pump(storage_idle);
-    for (std::size_t i = before; i < node.applied.size(); ++i) {
-      const entry& e = node.applied[i];
-      applied = applied + 1;
-      if (e.index != applied) return fail("entries are applied in order, each once");
-      if (e.index.value() > committed_.size()) {
-        committed_.push_back(e);
-        states_.push_back(
-            e.type == entry_type::command
-                ? extend_chain(chain_hash(states_.back()), term_t{}, 1, e.payload.view()).value()
-                : states_.back());
-      } else if (committed_[e.index.value() - 1] != e) {
-        return fail("state machine safety");
-      }
-    }
+  void on_commit(const entry& e) override {
+    states_.push_back(e.type == entry_type::command
+                          ? extend_chain(chain_hash(states_.back()), term_t{}, 1, e.payload.view()).value()
+                          : states_.back());
+  }
+
+  void after_pump(test_node& node) override {
     check_state(node);
     for (const node_id peer : std::exchange(node.snapshots_wanted, {}))
       transfers_.push_back({node.id(), peer, *node.disk.snapshot, node.stored_machine});
-    for (message& m : node.sent) {
-      check_promise(node, m);
-      wire_.push_back(std::move(m));
-    }
-    while (wire_.size() > 50 * size_) wire_.pop_front();  // a bounded network
     while (transfers_.size() > 10 * size_) transfers_.erase(transfers_.begin());
-    node.sent.clear();
   }
 
   void check_state(const test_node& node) {
@@ -249,57 +163,11 @@ class snapshot_world {
       fail("the log's base is not what was committed there");
   }
 
-  // Durable before acknowledged: by the log, or by a snapshot at whose end the durable log begins.
-  void check_promise(const test_node& node, const message& m) {
-    const auto* ok = std::get_if<append_ok>(&m.body);
-    if (!ok || ok->match <= node.disk.base.index) return;
-    const std::size_t at = static_cast<std::size_t>(ok->match - node.disk.base.index);
-    if (node.disk.entries.size() < at) return fail("an append was acknowledged before it was durable");
-    const std::optional<chain_hash> hash = node->log().hash_at(ok->match);
-    if (m.term == node->term() && hash && node.disk.entries[at - 1].hash != hash)
-      fail("what was acknowledged is not what is on the disk");
-  }
-
-  void look_at(test_node& node) {
-    if (node->role() != role::leader || leads_[node.id()] == node->term()) return;
-    leads_[node.id()] = node->term();
-    if (leader_of_.emplace(node->term(), node.id()).first->second != node.id()) fail("election safety");
-    if (node->log().last_index().value() < committed_.size()) return fail("leader completeness");
-    for (const entry& e : committed_)
-      if (e.index >= node->log().base().index && node->log().hash_at(e.index) != e.hash)
-        return fail("leader completeness");
-  }
-
-  [[nodiscard]] bool agreed() {
-    for (auto& node : nodes_) {
-      if ((*node)->commit() != (*nodes_[0])->log().last_index()) return false;
-      if ((*node)->log().last_hash() != (*nodes_[0])->log().last_hash()) return false;
-      if ((*node)->applied().value() != committed_.size()) return false;
-    }
-    return true;
-  }
-
-  void fail(const std::string& what) {
-    if (broken_.empty()) broken_ = what;
-  }
-
-  random_source random_;
   std::uint64_t size_ = 0;
-  std::uint64_t loss_;       // percent
-  std::uint64_t crashes_;    // per 500 steps
   std::uint64_t eagerness_;  // the higher, the fewer compactions
-  std::vector<std::unique_ptr<test_node>> nodes_;
-  std::deque<message> wire_;
   std::vector<transfer> transfers_;
-  node_id apart_;  // cut off from the others
-  std::uint64_t proposals_ = 0;
   counts counts_;
-  // The oracle beside the cluster.
-  std::vector<entry> committed_;
   std::vector<std::uint64_t> states_;  // the state at each applied index
-  std::map<term_t, node_id> leader_of_;
-  std::map<node_id, term_t> leads_;
-  std::string broken_;
 };
 
 void run_seeds(std::uint64_t nodes, bool with_learner, std::uint64_t first, std::uint64_t last) {
