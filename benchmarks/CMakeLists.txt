@@ -1,3 +1,6 @@
+# The benchmarks use the temporary directory of the tests.
+include_directories("${PROJECT_SOURCE_DIR}/tests")
+
 add_executable(confman_cluster_bench cluster_bench.cpp against_etcd.cpp against_limits.cpp against_peers.cpp
                                      deployment.cpp footprint.cpp growth.cpp latency.cpp measured.cpp
                                      member.cpp raw_limits.cpp recovery.cpp slow_sync.cpp transfers.cpp)

@@ -13,6 +13,7 @@
 #include <thread>
 
 #include "confman/config_map.hpp"
+#include "lib/temporary_directory.hpp"
 #include "usage.hpp"
 
 namespace {
@@ -65,9 +66,8 @@ bool run_process(const std::string& directory, int writes) {
 
 int main(int argc, char** argv) {
   if (argc < 2) return std::cerr << "usage: confman_aged_bench DIRECTORY [WRITES]\n", 2;
-  const std::string directory = std::string(argv[1]) + "/aged-" + std::to_string(::getpid());
-  const bool ran =
-      run_process(directory, argc > 2 ? std::stoi(argv[2]) : 900'000) && run_process(directory, 0);
-  std::filesystem::remove_all(directory);
+  const confman::testing::temporary_directory directory(argv[1], "aged-");
+  const bool ran = run_process(directory.path(), argc > 2 ? std::stoi(argv[2]) : 900'000) &&
+                   run_process(directory.path(), 0);
   return ran ? 0 : 1;
 }

@@ -21,6 +21,7 @@
 #include "confman/setting.hpp"
 #include "goal.hpp"
 #include "in_flight.hpp"
+#include "lib/temporary_directory.hpp"
 #include "members.hpp"
 #include "puts.hpp"
 #include "usage.hpp"
@@ -293,8 +294,6 @@ void measure(const std::string& directory, const words& given) {
 
 int main(int argc, char** argv) {
   const words given(argv, argv + argc);
-  std::string directory;
-  int status = 0;
   try {
     if (given[0] == "member" || given[0] == "reader" || given[0] == "relay") {
       ::prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -304,12 +303,10 @@ int main(int argc, char** argv) {
       throw std::runtime_error(
           "the arguments are DIRECTORY writes|control [ROUNDS [SECONDS]], or DIRECTORY wait [READERS "
           "[ROUNDS]]");
-    directory = fmt::format("{}/changes-{}", given[1], ::getpid());
-    measure(directory, given);
+    const confman::testing::temporary_directory directory(given[1], "changes-");
+    measure(directory.path(), given);
   } catch (const std::exception& error) {
     std::cerr << "confman_changes_bench: " << error.what() << "\n";
-    status = 1;
+    return 1;
   }
-  if (!directory.empty()) std::filesystem::remove_all(directory);
-  return status;
 }

@@ -1,12 +1,12 @@
 // What clients cost a cluster of three processes: the leader's own writes a second beside each kind of crowd,
 // in turn with none. And what clients get done when the cluster is theirs.
 #include "clients_bench.hpp"
+#include "lib/temporary_directory.hpp"
 
 #include <signal.h>
 #include <sys/resource.h>
 
 #include <cstdio>
-#include <filesystem>
 #include <future>
 #include <iostream>
 #include <memory>
@@ -186,14 +186,11 @@ int run(std::vector<std::string> words) {
   for (const std::string& kind : kinds)
     if (std::find(all.begin(), all.end(), kind) == all.end())
       throw std::runtime_error("there is no crowd " + kind);
-  const std::string directory = words[0] + "/clients-" + std::to_string(::getpid());
-  {
-    stage cluster(directory, std::stod(words[1]), words[3]);
-    cluster.measure_memory(std::stod(words[3]));
-    for (const std::string& kind : kinds) cluster.compare(kind, std::stoi(words[2]));
-    for (const char* const kind : {"reads", "linearizable_reads", "writes"}) cluster.measure_alone(kind);
-  }
-  std::filesystem::remove_all(directory);
+  const confman::testing::temporary_directory directory(words[0], "clients-");
+  stage cluster(directory.path(), std::stod(words[1]), words[3]);
+  cluster.measure_memory(std::stod(words[3]));
+  for (const std::string& kind : kinds) cluster.compare(kind, std::stoi(words[2]));
+  for (const char* const kind : {"reads", "linearizable_reads", "writes"}) cluster.measure_alone(kind);
   return 0;
 }
 

@@ -25,6 +25,7 @@
 #include "confman/tls.hpp"
 #include "goal.hpp"
 #include "holders.hpp"
+#include "lib/temporary_directory.hpp"
 #include "members.hpp"
 #include "samples.hpp"
 #include "usage.hpp"
@@ -127,16 +128,10 @@ std::size_t sum_of(const std::vector<std::unique_ptr<bench::child>>& all, const 
 // The directory holds the members' data, the certificates of two CAs, and the copies that are in use.
 class run_directory {
  public:
-  explicit run_directory(const std::string& parent)
-      : path_(fmt::format("{}/holders-{}", parent, ::getpid())) {
+  explicit run_directory(const std::string& parent) : directory_(parent, "holders-") {
     fs::create_directories(tls());
     for (const char* const authority : {"old", "new"}) bench::make_certificates(path_ / authority);
     for (const char* const who : everyone) install(who, "old", {"old"});
-  }
-  run_directory(run_directory&&) = delete;
-  ~run_directory() {
-    std::error_code ignored;
-    fs::remove_all(path_, ignored);
   }
 
   static constexpr const char* everyone[] = {"member-1", "member-2", "member-3", "client-holder"};
@@ -152,7 +147,8 @@ class run_directory {
   }
 
  private:
-  const fs::path path_;
+  const confman::testing::temporary_directory directory_;
+  const fs::path path_ = directory_.path();
 };
 
 class fleet {

@@ -3,7 +3,6 @@
 
 #include <unistd.h>
 
-#include <filesystem>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -11,6 +10,7 @@
 #include "confman/options.hpp"
 #include "confman/storage/file_storage.hpp"
 #include "job.hpp"
+#include "lib/temporary_directory.hpp"
 #include "puts.hpp"
 #include "samples.hpp"
 
@@ -18,7 +18,7 @@ namespace bench {
 
 class log_alone {
  public:
-  explicit log_alone(const std::string& parent) : directory_(fmt::format("{}/log-{}", parent, ::getpid())) {
+  explicit log_alone(const std::string& parent) : directory_(parent, "log-") {
     confman::options of_member;
     of_member.cluster = "bench";
     confman::log_options o;
@@ -27,17 +27,10 @@ class log_alone {
     o.fresh_incarnation = confman::incarnation_id(1);
     o.segment_bytes = of_member.segment_bytes;
     confman::recovered_log found;
-    auto opened = confman::file_storage::open(directory_, o, found);
+    auto opened = confman::file_storage::open(directory_.path(), o, found);
     if (!opened) check(opened.error());
     log_ = std::move(*opened);
     hash_ = found.before().hash;
-  }
-  log_alone(const log_alone&) = delete;
-  log_alone& operator=(const log_alone&) = delete;
-  ~log_alone() {
-    log_.reset();
-    std::error_code ignored;
-    std::filesystem::remove_all(directory_, ignored);
   }
 
   // With one sync for the writes of all clients. Only append and sync are timed: in a member, other threads
@@ -81,7 +74,7 @@ class log_alone {
     return batch;
   }
 
-  std::string directory_;
+  const confman::testing::temporary_directory directory_;
   std::unique_ptr<confman::file_storage> log_;
   std::uint64_t next_ = 1;
   confman::chain_hash hash_;

@@ -1,7 +1,6 @@
 #include "measured.hpp"
 
 #include <algorithm>
-#include <filesystem>
 #include <limits>
 #include <numeric>
 #include <sstream>
@@ -25,11 +24,6 @@ usage when_calm(usage last, const std::function<usage()>& servers) {
     if ((last - before).processor < pause.count() / 5) break;
   }
   return last;
-}
-
-std::string directory_of(const std::string& parent, const std::string& storage, int size) {
-  static int clusters = 0;
-  return fmt::format("{}/{}-{}-{}-{}", parent, storage, size, ::getpid(), ++clusters);
 }
 
 // A process answers a load with this line: see member.hpp.
@@ -161,15 +155,11 @@ outcome run_divided_load(std::span<const std::unique_ptr<child>> processes, cons
 }
 
 cluster::cluster(const std::string& parent, const std::string& storage, int size, const std::string& program)
-    : cluster(directory_of(parent, storage, size), size, storage, program) {}
-
-cluster::cluster(std::string directory, int size, const std::string& storage, const std::string& program)
-    : members(directory, size, {std::to_string(size), storage}, program), directory_(std::move(directory)) {}
+    : temporary_directory(parent, fmt::format("{}-{}-", storage, size)),
+      members(path(), size, {std::to_string(size), storage}, program) {}
 
 cluster::~cluster() {
   for (auto& m : all()) m->kill_now();
-  std::error_code ignored;
-  std::filesystem::remove_all(directory_, ignored);
 }
 
 outcome cluster::run(const job& j, side on) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "job.hpp"
+#include "lib/temporary_directory.hpp"
 #include "members.hpp"
 #include "usage.hpp"
 
@@ -57,7 +58,7 @@ enum class side { leader, follower };
 
 // A cluster runs members (member.hpp) in a temporary directory, which it removes at the end. If `program` is
 // not empty, the members are processes of that program.
-class cluster : public members {
+class cluster : private confman::testing::temporary_directory, public members {
  public:
   explicit cluster(const std::string& parent, const std::string& storage = "file", int size = 3,
                    const std::string& program = {});
@@ -66,7 +67,7 @@ class cluster : public members {
   ~cluster();
 
   [[nodiscard]] child& follower() { return *all().back(); }
-  [[nodiscard]] const std::string& directory() const { return directory_; }
+  [[nodiscard]] std::string directory() const { return path(); }
   // A build of confman obeys all commands, and another system only those that README.md lists.
   [[nodiscard]] bool is_confman() { return leader().ask("system") == "confman"; }
   outcome run(const job& j, side on = side::leader);
@@ -85,11 +86,6 @@ class cluster : public members {
   void rest();
   // Of the member that has needed most, in MiB.
   [[nodiscard]] double peak_memory();
-
- private:
-  cluster(std::string directory, int size, const std::string& storage, const std::string& program);
-
-  std::string directory_;
 };
 
 }  // namespace bench

@@ -9,7 +9,6 @@
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
-#include <filesystem>
 #include <future>
 #include <iostream>
 #include <memory>
@@ -26,6 +25,7 @@
 #include "confman/config_map.hpp"
 #include "confman/partitioned_map.hpp"
 #include "goal.hpp"
+#include "lib/temporary_directory.hpp"
 #include "usage.hpp"
 
 namespace {
@@ -47,19 +47,6 @@ void check(const confman::failure& failed) {
   if (failed) throw confman::failure_exception(failed);
 }
 
-// This directory is empty at first, and is removed with this object.
-class scratch_directory {
- public:
-  explicit scratch_directory(const std::string& below) : path(below + "/partitions_bench") {
-    std::filesystem::remove_all(path);
-  }
-  ~scratch_directory() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path, ignored);
-  }
-  const std::string path;
-};
-
 confman::options options_of(const std::string& directory, std::uint64_t id, std::uint64_t founders) {
   confman::options o;
   o.self = id;
@@ -80,7 +67,7 @@ class cluster {
   }
 
   void start(std::uint64_t id) {
-    check(maps_.emplace_back(std::make_unique<Map>(options_of(directory_.path, id, founders)))->start());
+    check(maps_.emplace_back(std::make_unique<Map>(options_of(directory_.path(), id, founders)))->start());
   }
   Map& operator[](std::uint64_t id) { return *maps_[id - 1]; }
   [[nodiscard]] std::vector<Map*> all() const {
@@ -99,7 +86,7 @@ class cluster {
  private:
   static constexpr std::uint64_t founders = 3;
 
-  scratch_directory directory_;
+  confman::testing::temporary_directory directory_;
   std::vector<std::unique_ptr<Map>> maps_;
 };
 
@@ -246,11 +233,11 @@ int serve_as_host(const std::string& directory, std::uint64_t id, std::uint64_t 
 // a machine for each host, that host limits the cluster. The time includes all threads of its process, the
 // kernel's work for them, and its share of the callers. In a config_map the busiest host is the leader.
 double time_of_busiest_host(const char* kind, const std::string& below, std::uint64_t count, seconds time) {
-  const scratch_directory directory(below);
+  const confman::testing::temporary_directory directory(below);
   std::vector<std::unique_ptr<bench::child>> hosts;
   for (std::uint64_t id = 1; id <= count; ++id)
     hosts.push_back(std::make_unique<bench::child>(
-        std::vector<std::string>{"confman_partitions_bench", "--host", kind, directory.path,
+        std::vector<std::string>{"confman_partitions_bench", "--host", kind, directory.path(),
                                  std::to_string(id), std::to_string(count)}));
   const auto ask_all = [&hosts](seconds load) {
     for (const auto& host : hosts) host->tell(std::to_string(load.count()));

@@ -24,6 +24,7 @@
 #include "confman/detail/node/batching_queue.hpp"
 #include "confman/storage/file_storage.hpp"
 #include "goal.hpp"
+#include "lib/temporary_directory.hpp"
 #include "puts.hpp"
 #include "raw_limits.hpp"
 #include "samples.hpp"
@@ -278,12 +279,10 @@ int main(int argc, char** argv) try {
     return 2;
   }
   if (quick) rounds = 7;
-  const std::string directory = fmt::format("{}/parts-{}", argv[1], ::getpid());
-  std::filesystem::create_directories(directory);
+  const confman::testing::temporary_directory directory(argv[1], "parts-");
   for (const std::size_t producers : {1u, 2u, 4u}) measure_submission(producers);
   measure_codec();
-  measure_log(directory);
-  std::filesystem::remove_all(directory);
+  measure_log(directory.path());
 } catch (const std::exception& error) {
   std::fprintf(stderr, "confman_parts_bench: %s\n", error.what());
   return 1;

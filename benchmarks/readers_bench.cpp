@@ -6,6 +6,7 @@
 // Each member and each relay is a process, and so is each group of 48 other readers. One reader in 25 is a
 // relay. All know only the members' addresses.
 #include "confman/reader.hpp"
+#include "lib/temporary_directory.hpp"
 
 #include <sys/prctl.h>
 
@@ -239,8 +240,6 @@ void measure(const std::string& directory, std::size_t readers, int rounds) {
 
 int main(int argc, char** argv) {
   const words given(argv, argv + argc);
-  std::string directory;
-  int status = 0;
   try {
     if (argc > 3) {
       ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // a stopped relay wouldn't notice the end of its input
@@ -248,12 +247,11 @@ int main(int argc, char** argv) {
     }
     const int readers = argc > 1 ? std::stoi(given[1]) : 500, rounds = argc > 2 ? std::stoi(given[2]) : 5;
     if (readers < 20 || rounds < 1) throw std::runtime_error("give at least 20 readers, and 1 round");
-    directory = std::filesystem::temp_directory_path() / ("confman-readers-" + std::to_string(::getpid()));
-    measure(directory, static_cast<std::size_t>(readers), rounds);
+    const confman::testing::temporary_directory directory(std::filesystem::temp_directory_path(),
+                                                          "confman-readers-");
+    measure(directory.path(), static_cast<std::size_t>(readers), rounds);
   } catch (const std::exception& error) {
     std::cerr << "confman_readers_bench [READERS [ROUNDS]]: " << error.what() << "\n";
-    status = 1;
+    return 1;
   }
-  if (!directory.empty()) std::filesystem::remove_all(directory);
-  return status;
 }

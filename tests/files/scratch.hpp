@@ -5,34 +5,21 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
-#include <random>
 #include <string>
 #include <string_view>
 
 #include "confman/detail/platform/path.hpp"
-#include "confman/detail/storage/file_paths.hpp"
+#include "lib/temporary_directory.hpp"
 
 namespace files_test {
 
 // Its name isn't ASCII, nor all in one code page of Windows.
-class scratch {
+class scratch : public confman::testing::temporary_directory {
  public:
-  scratch() {
-    const std::string parent = confman::detail::from_path(std::filesystem::temp_directory_path() / "");
-    do name_ = parent + "confman-files-äж-" + std::to_string(std::random_device()());
-    while (!std::filesystem::create_directory(at("")));
-  }
-  scratch(const scratch&) = delete;
-  scratch& operator=(const scratch&) = delete;
-  ~scratch() { confman::detail::remove_tree(name_); }
+  scratch() : temporary_directory(std::filesystem::temp_directory_path(), "confman-files-äж-") {}
 
-  // As the library takes it, and as std::filesystem does.
-  [[nodiscard]] std::string operator/(const std::string& name) const {
-    return confman::detail::from_path(at(name));
-  }
   [[nodiscard]] std::filesystem::path at(const std::string& name) const {
-    std::filesystem::path path = *confman::detail::to_path(name_ + '/' + name);
-    return path.make_preferred();
+    return *confman::detail::to_path(*this / name);
   }
   void put(const std::string& name, std::string_view text) const {
     std::filesystem::create_directories(at(name).parent_path());
@@ -46,9 +33,6 @@ class scratch {
     return static_cast<std::size_t>(
         std::distance(std::filesystem::directory_iterator(at("")), std::filesystem::directory_iterator()));
   }
-
- private:
-  std::string name_;
 };
 
 }  // namespace files_test

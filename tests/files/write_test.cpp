@@ -13,7 +13,7 @@
 #include "files/drawn_trees.hpp"
 #include "files/shown.hpp"
 #include "lib/effort.hpp"
-#include "net/temporary_directory.hpp"
+#include "lib/temporary_directory.hpp"
 
 using namespace files_test;
 

@@ -10,8 +10,8 @@
 #include "confman/transport/loopback_transport.hpp"
 #include "confman/transport/tcp_transport.hpp"
 #include "confman/wire/message_codec.hpp"
+#include "lib/relays.hpp"
 #include "net_harness.hpp"
-#include "relays.hpp"
 
 namespace {
 
@@ -66,7 +66,7 @@ TEST_CASE("a transport that passes no format to the codec passes the checks") {
 
 TEST_CASE("tcp_transport does what a transport must") {
   const std::vector<std::uint16_t> ports = testing::free_ports(4);
-  confman_test::relays relays;
+  confman::testing::relays relays;
   transport_under_test<tcp_transport> subject;
   subject.make = [&](node_id self, asio::any_io_executor executor) {
     tcp_options options;

@@ -12,7 +12,7 @@
 #include <string>
 
 #include "confman/detail/storage/log_traits.hpp"
-#include "temporary_directory.hpp"
+#include "lib/temporary_directory.hpp"
 
 #if defined(__MINGW32__)
 // In this file Asio comes before <pthread.h>, in most others after it. If that decided which threads Asio

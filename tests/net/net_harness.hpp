@@ -35,7 +35,7 @@
 #include "confman/storage/memory_storage.hpp"
 #include "confman/transport/loopback_transport.hpp"
 #include "free_ports.hpp"
-#include "temporary_directory.hpp"
+#include "lib/temporary_directory.hpp"
 
 // What the thread sanitizer can't follow is left out there: exceptions that go from one thread to another
 // (the reference count of exception_ptr is inside libstdc++.so), threads after a fork.

@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <filesystem>
 #include <string>
 
 #include "confman/storage/file_system.hpp"
+#include "lib/temporary_directory.hpp"
 
 namespace {
 bool no_locks = false;
@@ -25,16 +25,14 @@ extern "C" int flock(int file, int operation) noexcept(declared_noexcept) {
 }
 
 TEST_CASE("a file system that can't lock files is named as the cause") {
-  std::string directory = (std::filesystem::temp_directory_path() / "confman-test-XXXXXX").string();
-  REQUIRE(::mkdtemp(directory.data()));
+  const confman::testing::temporary_directory directory;
   confman::posix_file_system files;
   no_locks = true;
-  const auto refused = files.lock(directory + "/LOCK");
+  const auto refused = files.lock(directory / "LOCK");
   no_locks = false;
   REQUIRE_FALSE(refused);
   CHECK(refused.error().what.find("this file system can't lock files") != std::string::npos);
-  CHECK(files.lock(directory + "/LOCK"));
-  std::filesystem::remove_all(directory);
+  CHECK(files.lock(directory / "LOCK"));
 }
 
 #endif

@@ -4,11 +4,10 @@
 #include <doctest/doctest.h>
 
 #include <filesystem>
-#include <random>
 #include <string>
 
-#include "confman/detail/platform/path.hpp"
 #include "confman/storage/file_system.hpp"
+#include "lib/temporary_directory.hpp"
 
 #if defined(_WIN32)
 #include <winioctl.h>
@@ -17,25 +16,12 @@
 namespace confman_test {
 
 // A directory among the system's temporary files, removed at the end. No code page has all of its name.
-class scratch {
+class scratch : public confman::testing::temporary_directory {
  public:
-  scratch() {
-    std::random_device random;
-    const std::string name =
-        "confman-\xc3\xa9\xe6\x97\xa5-" + std::to_string(random()) + std::to_string(random());
-    const auto path = std::filesystem::temp_directory_path() / *confman::detail::to_path(name);
-    REQUIRE(std::filesystem::create_directory(path));
-    path_ = confman::detail::from_path(path);
-  }
-  scratch(const scratch&) = delete;
-  scratch& operator=(const scratch&) = delete;
-  ~scratch() { confman::detail::remove_tree(path_); }
+  scratch() : temporary_directory(std::filesystem::temp_directory_path(), "confman-\xc3\xa9\xe6\x97\xa5-") {}
 
-  [[nodiscard]] const std::string& path() const noexcept { return path_; }
-  [[nodiscard]] std::string operator/(const std::string& name) const { return path_ + "/" + name; }
-
- private:
-  std::string path_;
+  // The name stays as it is, because the tests also pass invalid names and mixed separators.
+  [[nodiscard]] std::string operator/(const std::string& name) const { return path() + "/" + name; }
 };
 
 inline std::string read_all(confman::native_file_system& fs, confman::native_file_system::file& f) {

@@ -6,7 +6,6 @@
 
 #include "confman/lock.hpp"
 #include "confman/transport/host_addresses.hpp"
-#include "net/relays.hpp"
 
 namespace confman::testing {
 namespace {
@@ -313,7 +312,7 @@ TEST_CASE("client: its lock outlasts the leader") {
 }
 
 TEST_CASE("client: a backup isn't taken from a member that is cut off, unless there is no other") {
-  confman_test::relays relays;
+  confman::testing::relays relays;
   served_cluster cluster(3, [&](options& o) {
     o.listen = o.members[o.self];
     for (auto& [id, address] : o.members) address = relays.way(0, id, parse_address(address)->port);

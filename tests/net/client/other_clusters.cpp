@@ -2,7 +2,6 @@
 #include "net/client/harness.hpp"
 
 #include "confman/lock.hpp"
-#include "net/relays.hpp"
 
 namespace confman::testing {
 

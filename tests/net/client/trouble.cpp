@@ -5,7 +5,6 @@
 
 #include "confman/lock.hpp"
 #include "confman/transport/host_addresses.hpp"
-#include "net/relays.hpp"
 
 namespace confman::testing {
 namespace {
@@ -159,7 +158,7 @@ TEST_CASE("client: a silent member is left, by calls and by watches") {
 }
 
 TEST_CASE("client: a member that is cut off from its majority is left, and never takes reads back") {
-  confman_test::relays relays;
+  confman::testing::relays relays;
   served_cluster cluster(3, [&](options& o) {
     o.listen = o.members[o.self];
     for (auto& [id, address] : o.members) address = relays.way(0, id, parse_address(address)->port);

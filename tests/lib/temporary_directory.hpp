@@ -8,6 +8,7 @@
 #include <system_error>
 
 #include "confman/detail/platform/path.hpp"
+#include "confman/detail/storage/file_paths.hpp"
 
 namespace confman::testing {
 
@@ -27,18 +28,17 @@ inline std::filesystem::path place_without_stalls() {
 class temporary_directory {
  public:
   temporary_directory() : temporary_directory(std::filesystem::temp_directory_path()) {}
-  explicit temporary_directory(const std::filesystem::path& parent) {
+  explicit temporary_directory(const std::filesystem::path& parent,
+                               const std::string& prefix = "confman-test-") {
+    if (!std::filesystem::exists(parent)) std::filesystem::create_directories(parent);
     std::random_device random;
-    do path_ = parent / ("confman-test-" + std::to_string(random()));
+    do path_ = parent / *detail::to_path(prefix + std::to_string(random()));
     while (!std::filesystem::create_directory(path_));
     std::filesystem::permissions(path_, std::filesystem::perms::owner_all);
   }
   temporary_directory(const temporary_directory&) = delete;
   temporary_directory& operator=(const temporary_directory&) = delete;
-  ~temporary_directory() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path_, ignored);
-  }
+  ~temporary_directory() { detail::remove_tree(path()); }
   [[nodiscard]] std::string path() const { return detail::from_path(path_); }
   // With the system's separators, as error texts have a data directory.
   [[nodiscard]] std::string operator/(const std::string& name) const {
