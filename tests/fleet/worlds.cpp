@@ -9,6 +9,7 @@
 
 #include "fleet/world.hpp"
 #include "lib/effort.hpp"
+#include "lib/from_environment.hpp"
 
 namespace fleet_sim {
 namespace {
@@ -71,10 +72,7 @@ const char* variable(const char* name) {
   return std::getenv(name);  // NOLINT(concurrency-mt-unsafe): the suite has one thread
 }
 
-std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
-  const char* const text = variable(name);
-  return text ? std::strtoull(text, nullptr, 10) : otherwise;
-}
+using confman_test::from_environment;
 
 std::string replay_of(std::uint64_t seed) {
   return fmt::format(

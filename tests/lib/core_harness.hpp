@@ -337,6 +337,17 @@ inline void lead(test_node& node, std::uint64_t voters_needed = 1) {
   node.work();
 }
 
+// Returns a leader of three that has committed in its own term. Follower 2 is in step with it.
+inline test_node sure_leader(const test_node::tweak& change = {},
+                             const configuration& members = bound_voters(3)) {
+  test_node node(1, members, change);
+  lead(node);
+  (void)node.receive(2, 1, append_ok{log_index(1)});
+  node.work();
+  node.sent.clear();
+  return node;
+}
+
 // Several nodes and what is on its way between them.
 class test_cluster_of {
  public:

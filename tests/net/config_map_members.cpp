@@ -104,19 +104,14 @@ class writer {
 // Collects events of all members.
 struct events {
   std::function<void(const failure&)> sink() {
-    return [this](const failure& f) {
-      const std::lock_guard lock(mutex);
-      seen.push_back(f);
-    };
+    return [this](const failure& f) { seen.add(f); };
   }
-  bool has(errc code) {
-    const std::lock_guard lock(mutex);
-    for (const failure& f : seen)
+  bool has(errc code) const {
+    for (const failure& f : seen.all())
       if (f.code == code) return true;
     return false;
   }
-  std::mutex mutex;
-  std::vector<failure> seen;
+  collected<failure> seen;
 };
 
 }  // namespace

@@ -17,23 +17,20 @@ class warning_log {
  public:
   [[nodiscard]] options logging(options o) {
     o.on_log = [this](const event& e) {
-      const std::lock_guard lock(mutex_);
-      if (e.severity == severity::warning) lines_.push_back(e.what);
+      if (e.severity == severity::warning) lines_.add(e.what);
     };
     return o;
   }
   [[nodiscard]] std::ptrdiff_t count(const std::string& part) {
-    const std::lock_guard lock(mutex_);
-    return std::count_if(lines_.begin(), lines_.end(),
-                         [&](const std::string& line) { return line.find(part) != std::string::npos; });
+    return std::ranges::count_if(
+        lines_.all(), [&](const std::string& line) { return line.find(part) != std::string::npos; });
   }
   [[nodiscard]] bool gets(const std::string& part) {
     return eventually([&] { return count(part) != 0; }, 60s);
   }
 
  private:
-  std::mutex mutex_;
-  std::vector<std::string> lines_;
+  collected<std::string> lines_;
 };
 
 struct custom_storage : memory_storage_for<custom_storage> {};

@@ -129,6 +129,31 @@ inline bool eventually(const std::function<bool()>& done, std::chrono::milliseco
   return true;
 }
 
+// What callbacks on other threads have been given.
+template <class T>
+class collected {
+ public:
+  void add(T one) {
+    const std::lock_guard lock(mutex_);
+    all_.push_back(std::move(one));
+  }
+  [[nodiscard]] std::vector<T> all() const {
+    const std::lock_guard lock(mutex_);
+    return all_;
+  }
+  [[nodiscard]] std::size_t size() const {
+    const std::lock_guard lock(mutex_);
+    return all_.size();
+  }
+  [[nodiscard]] bool reaches(std::size_t count) const {
+    return eventually([&] { return size() >= count; }, 60s);
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  std::vector<T> all_;
+};
+
 // Runs handlers on this thread until `done()`.
 inline bool run_until(asio::io_context& io, const std::function<bool()>& done,
                       std::chrono::milliseconds limit = 15s) {

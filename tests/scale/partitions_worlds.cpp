@@ -9,6 +9,7 @@
 
 #include "confman/check/linearizability.hpp"
 #include "lib/effort.hpp"
+#include "lib/from_environment.hpp"
 #include "sim/partitions/world.hpp"
 
 namespace {
@@ -17,10 +18,7 @@ namespace check = confman::check;
 namespace parts = confman::sim::detail::partitions;
 using confman::detail::route_kind;
 
-std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
-  const char* const text = std::getenv(name);
-  return text ? std::strtoull(text, nullptr, 10) : otherwise;
-}
+using confman_test::from_environment;
 
 // No value is written twice, so a value says as much as its revision, which counts in one partition only.
 check::expectation expectation_of(const parts::seen_key& seen) {

@@ -11,6 +11,7 @@
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/sim/detail/past_readers.hpp"
 #include "confman/sim/violation.hpp"
+#include "sim/refuses.hpp"
 
 namespace {
 
@@ -22,6 +23,7 @@ using confman::detail::item_kind;
 using confman::detail::map_state;
 using namespace confman::sim;
 using namespace confman::sim::detail;
+using confman_test::refuses;
 
 const confman::node_id one{1};
 
@@ -92,26 +94,18 @@ void add(std::string& items, item_kind kind, std::string_view key, std::string_v
   confman::detail::append_item(items, {kind, key, value, 0});
 }
 
-template <class Action>
-bool refuses(const Action& action) {
-  try {
-    action();
-  } catch (const violation& v) {
-    CHECK(v.which() == invariant::notes);
-    return true;
-  }
-  return false;
-}
-
 // Whether a read, an earlier version, the difference to it and the history of the key are refused.
 std::vector<bool> refused(members& m, const map_state& map, std::uint32_t key) {
   const past_account::reach known{0, m.index};
   return {
-      refuses([&] { m.calls.on_read(one, m.calls.begin(one, call_kind::read_local, key), map.read()); }),
-      refuses([&] { m.account.on_answer(one, m.index, map.at(m.index), known); }),
+      refuses(invariant::notes,
+              [&] { m.calls.on_read(one, m.calls.begin(one, call_kind::read_local, key), map.read()); }),
+      refuses(invariant::notes, [&] { m.account.on_answer(one, m.index, map.at(m.index), known); }),
       refuses(
+          invariant::notes,
           [&] { m.account.on_difference(one, m.index - 1, m.index, map.diff(m.index - 1, m.index), known); }),
-      refuses([&] { m.account.on_history(one, key, map.history(history::key_name(key)), known); }),
+      refuses(invariant::notes,
+              [&] { m.account.on_history(one, key, map.history(history::key_name(key)), known); }),
   };
 }
 

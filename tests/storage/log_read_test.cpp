@@ -5,30 +5,14 @@
 #include <string>
 #include <vector>
 
-#include "crash_file_system.hpp"
-#include "log_model.hpp"
+#include "test_log.hpp"
 
 using namespace confman_test;
 using confman::recovered_log;
-using test_log = confman::log<crash_file_system>;
 
 namespace {
 
 constexpr std::size_t no_limit = ~std::size_t{0};
-
-test_log open_log(crash_file_system& fs) {
-  recovered_log found;
-  result<test_log> opened = test_log::open(fs, "data", small_options(), found);
-  REQUIRE_MESSAGE(opened, (opened ? "" : opened.error().what));
-  return std::move(*opened);
-}
-
-void write(test_log& log, const write_batch& batch) {
-  const failure appended = log.append(batch);
-  REQUIRE_MESSAGE(!appended, appended.what);
-  const failure synced = log.sync();
-  REQUIRE_MESSAGE(!synced, synced.what);
-}
 
 std::vector<entry> range(const content& all, std::uint64_t from, std::uint64_t last) {
   const std::uint64_t start = all.start.at.index.value();

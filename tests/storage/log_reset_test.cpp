@@ -4,31 +4,14 @@
 #include <vector>
 
 #include "confman/storage/memory_storage.hpp"
-#include "crash_file_system.hpp"
-#include "log_model.hpp"
+#include "test_log.hpp"
 
 using namespace confman_test;
 using confman::chain_hash;
 using confman::log_place;
 using confman::recovered_log;
-using confman::version;
-using test_log = confman::log<crash_file_system>;
 
 namespace {
-
-test_log open_log(crash_file_system& fs, recovered_log& found,
-                  const confman::log_options& options = small_options()) {
-  result<test_log> opened = test_log::open(fs, "data", options, found);
-  REQUIRE_MESSAGE(opened, (opened ? "" : opened.error().what));
-  return std::move(*opened);
-}
-
-void write(test_log& log, const write_batch& batch) {
-  const failure appended = log.append(batch);
-  REQUIRE_MESSAGE(!appended, appended.what);
-  const failure synced = log.sync();
-  REQUIRE_MESSAGE(!synced, synced.what);
-}
 
 log_place place(std::uint64_t term, std::uint64_t index) {
   return {{term_t(term), log_index(index)}, chain_hash(term * 1000003 + index)};

@@ -4,22 +4,13 @@
 #include <vector>
 
 #include "confman/storage/memory_storage.hpp"
-#include "crash_file_system.hpp"
-#include "log_model.hpp"
+#include "test_log.hpp"
 
 using namespace confman_test;
 using confman::log_options;
 using confman::recovered_log;
-using test_log = confman::log<crash_file_system>;
 
 namespace {
-
-// Opens and expects success.
-test_log open_log(crash_file_system& fs, recovered_log& found, const log_options& options = small_options()) {
-  result<test_log> opened = test_log::open(fs, "data", options, found);
-  REQUIRE_MESSAGE(opened, (opened ? "" : opened.error().what));
-  return std::move(*opened);
-}
 
 // Opens and expects this refusal.
 failure refusal(crash_file_system& fs, errc expected, const log_options& options = small_options()) {
@@ -28,13 +19,6 @@ failure refusal(crash_file_system& fs, errc expected, const log_options& options
   REQUIRE_FALSE(opened);
   CHECK_MESSAGE(opened.error().code == make_error_code(expected), opened.error().what);
   return opened.error();
-}
-
-void write(test_log& log, const write_batch& batch) {
-  const failure appended = log.append(batch);
-  REQUIRE_MESSAGE(!appended, appended.what);
-  const failure synced = log.sync();
-  REQUIRE_MESSAGE(!synced, synced.what);
 }
 
 bool mentions(const failure& f, std::string_view text) {

@@ -4,14 +4,12 @@
 #include <cstdint>
 #include <string>
 
-#include "crash_file_system.hpp"
-#include "log_model.hpp"
+#include "test_log.hpp"
 
 using namespace confman_test;
 using confman::log_options;
 using confman::recovered_log;
 using confman::detail::preparation;
-using test_log = confman::log<crash_file_system>;
 
 namespace {
 
@@ -19,13 +17,6 @@ log_options large_segments() {
   log_options options = small_options();
   options.segment_bytes = 1 << 16;
   return options;
-}
-
-test_log open_log(crash_file_system& fs, const log_options& options) {
-  recovered_log found;
-  result<test_log> opened = test_log::open(fs, "data", options, found);
-  REQUIRE_MESSAGE(opened, (opened ? "" : opened.error().what));
-  return std::move(*opened);
 }
 
 std::uint64_t bytes_of(const crash_file_system& fs, const std::string& path) {

@@ -3,27 +3,11 @@
 #include <string>
 #include <vector>
 
-#include "log_model.hpp"
 #include "snapshot_samples.hpp"
+#include "test_log.hpp"
 
 using namespace confman_test;
 using confman::recovered_log;
-using test_log = confman::log<crash_file_system>;
-
-namespace {
-
-test_log open_log(crash_file_system& fs, recovered_log& found) {
-  result<test_log> opened = test_log::open(fs, "data", small_options(), found);
-  REQUIRE_MESSAGE(opened, (opened ? "" : opened.error().what));
-  return std::move(*opened);
-}
-
-void write(test_log& log, const write_batch& batch) {
-  REQUIRE_FALSE(log.append(batch));
-  REQUIRE_FALSE(log.sync());
-}
-
-}  // namespace
 
 TEST_CASE(
     "missing directory sync: what commit, finish and a change of segment named survives a loss of power at "

@@ -66,31 +66,6 @@ inline edit one_more(std::optional<std::string_view> now) {
   return edit::put(std::to_string(now ? std::stoi(std::string(*now)) + 1 : 1));
 }
 
-// What callbacks on other threads have been given.
-template <class T>
-class collected {
- public:
-  void add(T one) {
-    const std::lock_guard lock(mutex_);
-    all_.push_back(std::move(one));
-  }
-  [[nodiscard]] std::vector<T> all() const {
-    const std::lock_guard lock(mutex_);
-    return all_;
-  }
-  [[nodiscard]] std::size_t size() const {
-    const std::lock_guard lock(mutex_);
-    return all_.size();
-  }
-  [[nodiscard]] bool reaches(std::size_t count) const {
-    return eventually([&] { return size() >= count; }, 60s);
-  }
-
- private:
-  mutable std::mutex mutex_;
-  std::vector<T> all_;
-};
-
 using fault = faulty_relay::mode;
 
 // A client that knows this relay alone.

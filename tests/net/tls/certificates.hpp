@@ -122,15 +122,11 @@ class authority {
 class event_log {
  public:
   [[nodiscard]] std::function<void(const event&)> sink() {
-    return [this](const event& e) {
-      const std::lock_guard lock(mutex_);
-      all_.push_back(e);
-    };
+    return [this](const event& e) { all_.add(e); };
   }
   [[nodiscard]] std::vector<event> with(const std::string& part) const {
-    const std::lock_guard lock(mutex_);
     std::vector<event> found;
-    for (const event& e : all_)
+    for (const event& e : all_.all())
       if (e.what.find(part) != std::string::npos) found.push_back(e);
     return found;
   }
@@ -139,8 +135,7 @@ class event_log {
   }
 
  private:
-  mutable std::mutex mutex_;
-  std::vector<event> all_;
+  collected<event> all_;
 };
 
 }  // namespace confman::testing

@@ -7,19 +7,6 @@ using namespace confman;
 using namespace confman::detail;
 using namespace confman::testing;
 
-namespace {
-
-test_node leader_of_three() {
-  test_node node(1, bound_voters(3));
-  lead(node);
-  (void)node.receive(2, 1, append_ok{log_index(1)});
-  node.work();
-  node.sent.clear();
-  return node;
-}
-
-}  // namespace
-
 TEST_CASE("durable before acknowledged: a vote request leaves after term and vote are durable") {
   test_node node(1, voters(3));
   node.time_out();
@@ -113,7 +100,7 @@ TEST_CASE("what an older term promised is not sent in a newer one") {
 }
 
 TEST_CASE("the leader's entries are sent before its own write is durable") {
-  test_node node = leader_of_three();
+  test_node node = sure_leader();
   CHECK_FALSE(node->propose(text("x")).code);
   node.pump(false);  // storage occupied
   CHECK(node.writing.empty());
@@ -121,7 +108,7 @@ TEST_CASE("the leader's entries are sent before its own write is durable") {
 }
 
 TEST_CASE("the leader counts itself only when its write is durable") {
-  test_node node = leader_of_three();
+  test_node node = sure_leader();
   CHECK_FALSE(node->propose(text("x")).code);
   node.pump();
   CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
@@ -149,7 +136,7 @@ TEST_CASE("trap: the leader's disk stalls while heartbeats go on: its followers 
 }
 
 TEST_CASE("group commit: what comes while storage is occupied joins the next write") {
-  test_node node = leader_of_three();
+  test_node node = sure_leader();
   CHECK_FALSE(node->propose(text("a")).code);
   node.pump();
   REQUIRE(node.writing.size() == 1);

@@ -7,20 +7,6 @@ using namespace confman;
 using namespace confman::detail;
 using namespace confman::testing;
 
-namespace {
-
-// A leader of three that has committed in its own term.
-test_node sure_leader(const test_node::tweak& change = {}, const configuration& members = bound_voters(3)) {
-  test_node node(1, members, change);
-  lead(node);
-  (void)node.receive(2, 1, append_ok{log_index(1)});
-  node.work();
-  node.sent.clear();
-  return node;
-}
-
-}  // namespace
-
 TEST_CASE("trap: a read index is not given before the leader has committed in its own term") {
   // Entry 3 may be committed by the old leader: without own-term commit the new one does not know.
   test_node node(1, bound_voters(3), {}, disk_of(4, {1, 4, 4}, 0, 1));

@@ -9,16 +9,6 @@ using namespace confman::testing;
 
 namespace {
 
-// A leader of three bound voters whose follower 2 is in step with it.
-test_node leader_in_step(const test_node::tweak& change = {}) {
-  test_node node(1, bound_voters(3), change);
-  lead(node);
-  (void)node.receive(2, 1, append_ok{log_index(1)});
-  node.work();
-  node.sent.clear();
-  return node;
-}
-
 void propose(test_node& node, std::string_view bytes = "x") {
   CHECK_FALSE(node->propose(text(bytes)).code);
   node.work();
@@ -27,7 +17,7 @@ void propose(test_node& node, std::string_view bytes = "x") {
 }  // namespace
 
 TEST_CASE("pipelining: appends follow each other without waiting for answers") {
-  test_node node = leader_in_step();
+  test_node node = sure_leader();
   for (int i = 0; i < 5; ++i) propose(node);
   const auto appends = node.take<append_request>(2);
   REQUIRE(appends.size() == 5);
@@ -41,7 +31,7 @@ TEST_CASE("pipelining: appends follow each other without waiting for answers") {
 }
 
 TEST_CASE("pipelining: a peer whose place is not known gets one append at a time") {
-  test_node node = leader_in_step();
+  test_node node = sure_leader();
   CHECK(node.take<append_request>(3).empty());  // its first probe was taken by the setup
   for (int i = 0; i < 5; ++i) propose(node);
   CHECK(node.take<append_request>(3).empty());
@@ -53,7 +43,7 @@ TEST_CASE("pipelining: a peer whose place is not known gets one append at a time
 }
 
 TEST_CASE("the window is bounded in appends, and opens again with an acknowledgement") {
-  test_node node = leader_in_step([](raft_options& o) { o.max_window_appends = 3; });
+  test_node node = sure_leader([](raft_options& o) { o.max_window_appends = 3; });
   for (int i = 0; i < 10; ++i) propose(node);
   CHECK(node.take<append_request>(2).size() == 3);
   CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
@@ -64,7 +54,7 @@ TEST_CASE("the window is bounded in appends, and opens again with an acknowledge
 }
 
 TEST_CASE("the window is bounded in bytes, and opens again with an acknowledgement") {
-  test_node node = leader_in_step([](raft_options& o) { o.max_window_bytes = 1000; });
+  test_node node = sure_leader([](raft_options& o) { o.max_window_bytes = 1000; });
   for (int i = 0; i < 10; ++i) propose(node, std::string(400, 'x'));
   const auto appends = node.take<append_request>(2);
   CHECK(appends.size() < 5);
@@ -75,8 +65,7 @@ TEST_CASE("the window is bounded in bytes, and opens again with an acknowledgeme
 }
 
 TEST_CASE("trap: an oversized batch is split, and a single oversized entry still goes") {
-  test_node node =
-      leader_in_step([](raft_options& o) { o.max_append_bytes = 1000, o.max_append_entries = 3; });
+  test_node node = sure_leader([](raft_options& o) { o.max_append_bytes = 1000, o.max_append_entries = 3; });
   for (int i = 0; i < 4; ++i) CHECK_FALSE(node->propose(text(std::string(400, 'x'))).code);
   CHECK_FALSE(node->propose(text(std::string(5000, 'y'))).code);
   for (int i = 0; i < 7; ++i) CHECK_FALSE(node->propose(text("z")).code);
@@ -94,7 +83,7 @@ TEST_CASE("trap: an oversized batch is split, and a single oversized entry still
 }
 
 TEST_CASE("a lost append is found by the next heartbeat's answer, and sent again") {
-  test_node node = leader_in_step();
+  test_node node = sure_leader();
   test_node follower(2, bound_voters(3));
   CHECK_FALSE(follower.receive(1, 1, append_request{{}, {}, log_index(1), {node->log().at(log_index(1))}}));
   follower.work();
@@ -121,7 +110,7 @@ TEST_CASE("a lost append is found by the next heartbeat's answer, and sent again
 }
 
 TEST_CASE("a lost acknowledgement is found the same way, and nothing is sent twice") {
-  test_node node = leader_in_step();
+  test_node node = sure_leader();
   propose(node);
   node.sent.clear();
   for (int i = 0; i < 2; ++i) CHECK_FALSE(node.receive(2, 1, heartbeat_response{0}));
@@ -134,7 +123,7 @@ TEST_CASE("a lost acknowledgement is found the same way, and nothing is sent twi
 }
 
 TEST_CASE("a full window whose appends were all lost opens again") {
-  test_node node = leader_in_step([](raft_options& o) { o.max_window_appends = 2; });
+  test_node node = sure_leader([](raft_options& o) { o.max_window_appends = 2; });
   for (int i = 0; i < 5; ++i) propose(node);
   node.sent.clear();
   for (int i = 0; i < 2; ++i) CHECK_FALSE(node.receive(2, 1, heartbeat_response{0}));
@@ -157,7 +146,7 @@ TEST_CASE("a probe whose answer was lost is repeated after a heartbeat, not befo
 }
 
 TEST_CASE("trap: a duplicate late rejection never drives next to or below match") {
-  test_node node = leader_in_step();
+  test_node node = sure_leader();
   for (int i = 0; i < 5; ++i) propose(node);
   CHECK_FALSE(node.receive(2, 1, append_ok{log_index(4)}));
   const log_index next = node->progress_of(node_id(2))->next;
@@ -171,7 +160,7 @@ TEST_CASE("trap: a duplicate late rejection never drives next to or below match"
 }
 
 TEST_CASE("a duplicated or late acknowledgement takes nothing back") {
-  test_node node = leader_in_step();
+  test_node node = sure_leader();
   for (int i = 0; i < 3; ++i) propose(node);
   CHECK_FALSE(node.receive(2, 1, append_ok{log_index(4)}));
   CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
@@ -191,7 +180,7 @@ TEST_CASE("an acknowledgement of an older term counts for nothing") {
 }
 
 TEST_CASE("a peer that the transport lost is asked where it stands") {
-  test_node node = leader_in_step();
+  test_node node = sure_leader();
   for (int i = 0; i < 3; ++i) propose(node);
   node.sent.clear();
   node->unreachable(node_id(2));
@@ -207,7 +196,7 @@ TEST_CASE("a peer that the transport lost is asked where it stands") {
 }
 
 TEST_CASE("a follower is told of a commit at once when no append is on its way to it") {
-  test_node node = leader_in_step();
+  test_node node = sure_leader();
   propose(node);
   node.sent.clear();
   CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
@@ -226,7 +215,7 @@ TEST_CASE("a follower is told of a commit at once when no append is on its way t
 }
 
 TEST_CASE("an append that carries the commit index spares the notice") {
-  test_node node = leader_in_step();
+  test_node node = sure_leader();
   propose(node);
   node.sent.clear();
   CHECK_FALSE(node->propose(text("y")).code);
@@ -237,7 +226,7 @@ TEST_CASE("an append that carries the commit index spares the notice") {
 }
 
 TEST_CASE("heartbeats name no more than the follower is known to hold") {
-  test_node node = leader_in_step();
+  test_node node = sure_leader();
   propose(node);
   CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
   node.work();
@@ -250,7 +239,7 @@ TEST_CASE("heartbeats name no more than the follower is known to hold") {
 
 TEST_CASE(
     "busy: proposals beyond the uncommitted bounds are refused without effect, and accepted after a commit") {
-  test_node node = leader_in_step([](raft_options& o) { o.max_uncommitted_entries = 3; });
+  test_node node = sure_leader([](raft_options& o) { o.max_uncommitted_entries = 3; });
   for (int i = 0; i < 3; ++i) propose(node);
   const log_index last = node->log().last_index();
   CHECK(node->propose(text("x")).code == errc::busy);
@@ -258,7 +247,7 @@ TEST_CASE(
   CHECK_FALSE(node.receive(2, 1, append_ok{last}));
   CHECK_FALSE(node->propose(text("x")).code);
 
-  test_node bytes = leader_in_step([](raft_options& o) { o.max_uncommitted_bytes = 1000; });
+  test_node bytes = sure_leader([](raft_options& o) { o.max_uncommitted_bytes = 1000; });
   int accepted = 0;
   while (!bytes->propose(text(std::string(300, 'x'))).code) ++accepted;
   CHECK(accepted > 0);

@@ -454,4 +454,12 @@ class driven_cluster {
   std::vector<std::unique_ptr<driven>> nodes_;
 };
 
+inline bool is_voter(driven& d, std::uint64_t id) {
+  return d->core().members().is_voter(node_id(id));
+}
+
+inline bool is_member(driven& d, std::uint64_t id) {
+  return d->core().members().contains(node_id(id));
+}
+
 }  // namespace confman::testing

@@ -43,13 +43,6 @@ append_request removal(driven& d) {
   const log_index last = log.last_index();
   return {{log.at(last - 1).term, last - 1}, log.at(last - 1).hash, last, {log.at(last)}};
 }
-bool is_voter(driven& d, std::uint64_t id) {
-  return d->core().members().is_voter(node_id(id));
-}
-bool is_member(driven& d, std::uint64_t id) {
-  return d->core().members().contains(node_id(id));
-}
-
 }  // namespace
 
 TEST_CASE("a change of one voter completes when it is committed, with its place in the log") {

@@ -15,12 +15,6 @@ using change_action = member_change::action;
 
 using asked = test_cluster_operation;
 
-bool is_voter(driven& d, std::uint64_t id) {
-  return d->core().members().is_voter(node_id(id));
-}
-bool is_member(driven& d, std::uint64_t id) {
-  return d->core().members().contains(node_id(id));
-}
 bool writes(driven_cluster& c, std::uint64_t id) {
   test_write w("/k", "v");
   w.deadline = c[id]->now() + 50;

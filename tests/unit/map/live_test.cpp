@@ -12,7 +12,7 @@
 
 #include "confman/detail/map/lock_queue.hpp"
 #include "confman/transaction.hpp"
-#include "unit/map/replicas.hpp"
+#include "unit/map/commit.hpp"
 
 using namespace map_test;
 
@@ -33,11 +33,6 @@ apply_result open(map_state& map, std::uint64_t cluster = 7, std::int64_t timest
 }
 apply_result end(map_state& map, const std::vector<std::uint64_t>& ids) {
   return apply_numbers(map, command_kind::live_end, ids);
-}
-apply_result commit(map_state& map, const transaction& t) {
-  REQUIRE_MESSAGE(!t.problem(), t.problem().what);
-  const std::string items = t.encoded();
-  return map_test::apply(map, command(command_kind::transaction, {}, items));
 }
 apply_result put_owned(map_state& map, std::uint64_t owner, std::string_view key) {
   transaction t;

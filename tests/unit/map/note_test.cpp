@@ -8,26 +8,13 @@
 #include <utility>
 
 #include "confman/transaction.hpp"
-#include "unit/map/replicas.hpp"
+#include "unit/map/commit.hpp"
 
 using namespace map_test;
 
 namespace {
 
 constexpr std::size_t plenty = 64 << 20;
-
-command_view committing(std::string_view items, std::int64_t timestamp = 1000) {
-  command_view c;
-  c.kind = command_kind::transaction;
-  c.value = items;
-  c.timestamp = timestamp;
-  c.author = node_id(2);
-  return c;
-}
-apply_result commit(map_state& map, const transaction& t, std::int64_t timestamp = 1000) {
-  REQUIRE_MESSAGE(!t.problem(), t.problem().what);
-  return map_test::apply(map, committing(t.encoded(), timestamp));
-}
 
 template <class Change>
 std::string told(const Change& c) {

@@ -10,24 +10,12 @@
 #include <vector>
 
 #include "confman/transaction.hpp"
-#include "unit/map/replicas.hpp"
+#include "unit/map/commit.hpp"
 
 using namespace map_test;
 
 namespace {
 
-command_view committing(std::string_view items) {
-  command_view c;
-  c.kind = command_kind::transaction;
-  c.value = items;
-  c.timestamp = 1000;
-  c.author = node_id(2);
-  return c;
-}
-apply_result commit(map_state& map, const transaction& t) {
-  REQUIRE_MESSAGE(!t.problem(), t.problem().what);
-  return map_test::apply(map, committing(t.encoded()));
-}
 commit_result explained(const transaction& t, const apply_result& answer) {
   return confman::detail::explain_commit(t.encoded(), answer.code, answer, {});
 }
