@@ -7,8 +7,8 @@
 #include <asio/post.hpp>
 #include <asio/write.hpp>
 #include <atomic>
-#include <chrono>
 #include <cstdint>
+#include <functional>
 #include <future>
 #include <map>
 #include <memory>
@@ -33,7 +33,7 @@ class faulty_relay {
     hang_up,       // as confman 0.1.0 does with a client
     speak_http,
     only_welcome,  // each connection loses all answers but its first
-    answer_late,   // the next answer takes 700 ms; after it: swallow
+    answer_late,   // Only answer_after() sets this mode.
     refuse,        // Each new connection is closed at once.
   };
 
@@ -52,6 +52,11 @@ class faulty_relay {
   [[nodiscard]] std::size_t answered_bytes() const { return answered_; }
   // For the connections that there are, too.
   void set(mode next) { mode_ = next; }
+  // Holds the next answer until `delay` returns, and then swallows everything.
+  void answer_after(std::function<void()> delay) {
+    delay_ = std::move(delay);
+    mode_ = mode::answer_late;
+  }
   // Ends the connection that would carry more than so many further bytes of answers. Once.
   void cut_after(std::size_t bytes) { cut_at_ = answered_ + bytes; }
   // Returns whether cut_after() has ended a connection.
@@ -115,7 +120,7 @@ class faulty_relay {
           if (from == 1 && std::exchange(pair->welcomed, true) && now == mode::only_welcome)
             return pump(pair, from);
           if (now == mode::answer_late && from == 1) {
-            std::this_thread::sleep_for(std::chrono::milliseconds(700));
+            delay_();
             mode_ = mode::swallow;
           }
           if (from == 1 && cut_at_ != 0 && answered_ + size > cut_at_) {
@@ -139,6 +144,7 @@ class faulty_relay {
   std::atomic<std::size_t> answered_{0};
   std::atomic<std::size_t> cut_at_{0};  // 0: never
   std::vector<std::weak_ptr<joined>> pairs_;
+  std::function<void()> delay_;
   std::thread thread_;
 };
 

@@ -160,7 +160,7 @@ TEST_CASE("client: a lock's lease counts from the question, however late the ans
   o.close_timeout = 1ms;
   client c(o);
   const client_lock mine = c.lock("/lock", {.time_to_live = 2s});
-  relay.set(fault::answer_late);
+  relay.answer_after([] { std::this_thread::sleep_for(700ms); });
   const held_lock theirs = cluster[1].lock("/lock");
   CHECK_FALSE(mine.still_held());
 }

@@ -1,4 +1,6 @@
 // Trees of readers, and sources that fail.
+#include <list>
+
 #include "net/reader/harness.hpp"
 
 #include "confman/setting.hpp"

@@ -1,4 +1,6 @@
 // Readers outlive their cluster's members, and the cluster itself.
+#include <list>
+
 #include "net/reader/harness.hpp"
 
 #include "confman/detail/reader/mirror.hpp"
