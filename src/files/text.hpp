@@ -15,7 +15,7 @@
 
 #include "confman/detail/base/text.hpp"
 #include "confman/detail/base/utf8.hpp"
-#include "confman/detail/base/worded_format.hpp"
+#include "confman/detail/wire/worded_format.hpp"
 #include "confman/error.hpp"
 
 namespace confman::files::detail {

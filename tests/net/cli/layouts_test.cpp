@@ -7,7 +7,7 @@
 #include <random>
 #include <string>
 
-#include "confman/detail/base/worded_format.hpp"
+#include "confman/detail/wire/worded_format.hpp"
 #include "confman/files/file_document.hpp"
 #include "exit_code.hpp"
 #include "files/dump.hpp"

@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 
 #include "confman/detail/base/base64.hpp"
-#include "confman/detail/base/worded_format.hpp"
 #include "confman/detail/transport/quiet_thread.hpp"
+#include "confman/detail/wire/worded_format.hpp"
 #include "confman/reader.hpp"
 
 namespace confman::detail {

@@ -6,9 +6,9 @@
 #include <cstdint>
 
 #include "confman/api/map/limits.hpp"
-#include "confman/detail/base/worded_format.hpp"
 #include "confman/detail/locks/lock_errors.hpp"
 #include "confman/detail/map/lock_queue.hpp"
+#include "confman/detail/wire/worded_format.hpp"
 
 namespace confman::detail {
 

@@ -6,11 +6,11 @@
 #include <string_view>
 
 #include "confman/api/map/limits.hpp"
-#include "confman/detail/base/worded_format.hpp"
 #include "confman/detail/group/auto_join.hpp"
 #include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/compression.hpp"
+#include "confman/detail/wire/worded_format.hpp"
 #include "confman/options.hpp"
 #include "confman/transport/address.hpp"
 

@@ -6,7 +6,7 @@
 #include <cstddef>
 
 #include "confman/api/partition/partitioned_results.hpp"
-#include "confman/detail/base/worded_format.hpp"
+#include "confman/detail/wire/worded_format.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail {

@@ -13,7 +13,6 @@
 #include <utility>
 
 #include "confman/config_map.hpp"
-#include "confman/detail/base/worded_format.hpp"
 #include "confman/detail/config_map/config_map_make_node.hpp"
 #include "confman/detail/disk/snapshot_worker.hpp"
 #include "confman/detail/map/revision_skip.hpp"
@@ -22,6 +21,7 @@
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/replace_file.hpp"
 #include "confman/detail/storage/snapshot_backup.hpp"
+#include "confman/detail/wire/worded_format.hpp"
 #include "confman/restore.hpp"
 
 namespace confman {

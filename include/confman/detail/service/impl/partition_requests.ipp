@@ -174,7 +174,7 @@ inline void handle_on_host(const request_context& o, protocol::close_session&& r
   return {errc::bad_value,
           "key " + detail::quoted(key) +
               " is declared as a setting, but settings do not read partitioned keys: write it to the config "
-              "space (client_options.config_space, or --space config on the command line)"};
+              "space (a client's config_space, or --space config on the command line)"};
 }
 
 [[nodiscard]] inline route_request write_request(route_kind kind, std::string_view key,

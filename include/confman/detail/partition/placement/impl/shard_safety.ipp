@@ -115,7 +115,8 @@ namespace removals {
   if (too_few.empty()) return {};
   return name_partitions(too_few) + " would lose a live replica, because no other host can take over from " +
          name_hosts({sources.begin(), sources.end()}) +
-         ". First cancel that drain or removal, or let another host join; or force the change";
+         ". First cancel that drain or removal, or let another host join; or force the change (--force on "
+         "the command line)";
 }
 
 // Returns whether most voters are live once the directory group has followed the map. Its leader demotes the
@@ -163,7 +164,7 @@ namespace removals {
   if (!going.empty())
     text += "; " + name_hosts(going) + (going.size() == 1 ? " is" : " are") + " being drained or removed";
   return text + (facts.all_work() ? ". Let" : ". Start or repair the faulty hosts, let") +
-         " another host join first, or force the change";
+         " another host join first, or force the change (--force on the command line)";
 }
 
 }  // namespace removals

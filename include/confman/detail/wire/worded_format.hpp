@@ -1,4 +1,4 @@
-// This function is apart from wording.hpp, because most headers do not include fmt.
+// This function is apart from base/wording.hpp, because that layer may not include fmt.
 #pragma once
 
 #include <fmt/format.h>
