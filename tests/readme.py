@@ -104,7 +104,7 @@ def errors_of(root):
     with open(os.path.join(root, 'include/confman/error.hpp'), encoding='utf-8') as file:
         enum = re.search(r'enum class errc \{(.*?)^\};', file.read(), re.MULTILINE | re.DOTALL).group(1)
     with open(os.path.join(root, 'include/confman/detail/base/impl/error.ipp'), encoding='utf-8') as file:
-        source = file.read()
+        source = file.read().replace('[[', '').replace(']]', '')  # C++ has the codes as its words.
     text = r'((?:"(?:[^"\\]|\\.)*"\s*)+);'
     # A text that differs between systems is a constant NAME_text. Its last definition is that of Linux.
     cases = re.findall(r'case errc::(\w+):\s*return ' + text, source)

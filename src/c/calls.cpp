@@ -31,11 +31,17 @@ thread_local char last_error[4200];
 
 constexpr std::pair<std::string_view, std::string_view> c_terms[] = {
     {"lock_options.wait", "wait_ms"},
-    {"lock_options.time_to_live", "time_to_live_ms"},
     {"options.process.program", "`program`"},
     {"options.process.version", "the version"},
     {"options.process.closed", "confman_options_close_directory()"},
     {"config_map::attach()", "CONFMAN_SETTINGS_PREFIX"},
+    {"reader_options.process.program", "`program`"},
+    {"reader_options.process.version", "the version"},
+    {"reader_options.process.closed", "confman_options_close_directory()"},
+    {"cpp_only", ""},
+    {"last_failure()", "the log"},
+    {"status()", "`confman status`"},
+    {"members()", "`confman members`"},
     {"empty_transaction", ""},
     {"holder()", "confman_lock_holder()"},
     {"attached_twice",

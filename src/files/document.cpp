@@ -232,7 +232,7 @@ void refuse_too_many(const source& from, std::size_t at, std::size_t limit) {
   from.refuse(
       at,
       worded_format(
-          "more than {} keys and list items: split the file[[for_programs|, or raise the option `max_keys`]]",
+          "more than {} keys and list items: split the file[[cpp_only|, or raise the option `max_keys`]]",
           limit),
       std::errc::value_too_large);
 }

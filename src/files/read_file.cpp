@@ -177,7 +177,7 @@ class directory_reader {
     if (++entries_ > options_.max_keys)
       throw refusal(std::errc::value_too_large,
                     worded_format("{}: there are more than {} files: read each subdirectory "
-                                  "separately[[for_programs|, or raise the option `max_keys`]]",
+                                  "separately[[cpp_only|, or raise the option `max_keys`]]",
                                   from_path(path), options_.max_keys));
     std::error_code failed;
     const fs::file_type type = type_of(path, failed);

@@ -162,7 +162,7 @@ class yaml_recorder {
                                      std::string_view option, std::errc code) const {
     from_.refuse(at,
                  worded_format("with its aliases expanded, the file has more than {} {}: use fewer aliases "
-                               "or split the file[[for_programs|, or raise the option `{}`]]",
+                               "or split the file[[cpp_only|, or raise the option `{}`]]",
                                limit, unit, option),
                  code);
   }

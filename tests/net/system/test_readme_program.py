@@ -2,6 +2,8 @@
 
 import signal
 
+from pathlib import Path
+
 from harness import eventually
 
 
@@ -40,3 +42,11 @@ def test_a_cut_off_machine_catches_up(machine, network, cluster):
     assert "9 workers" not in c.members[1].output()
     network.heal()
     use(c, 9, [1])
+
+
+def test_an_error_of_the_disk_thread_names_the_variable(cluster):
+    c = cluster().start().wait_healthy()
+    c.kill(3)
+    Path(c.data(3), "identity").unlink()
+    c.start(3).members[3].wait(20)
+    assert "start it with CONFMAN_JOIN" in c.members[3].output()

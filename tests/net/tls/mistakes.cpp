@@ -142,7 +142,7 @@ TEST_CASE_FIXTURE(lone_member, "mistake: a transaction expects the map's revisio
   map.put("/other", "1");
   transaction t;
   t.expect("/rate", map.snapshot().revision()).put("/rate", "2");
-  says(commit_of(map, t), errc::compare_failed, {"'/rate'", "modify_revision()"});
+  says(commit_of(map, t), errc::compare_failed, {"'/rate'", "its new revision"});
 }
 
 TEST_CASE_FIXTURE(lone_member, "mistake: a loop of retries adds to one transaction") {

@@ -40,7 +40,7 @@ TEST_CASE("base64: it converts each length, and refuses other characters and mis
     CHECK(to_base64(data) == text);
     CHECK(from_base64(text) == data);
   }
-  for (const char* const text : {"aw", "a===", "a w=", "aw==aw=="}) CHECK_FALSE(from_base64(text));
+  for (const char* const text : {"aw", "ax==", "a===", "a w=", "aw==aw=="}) CHECK_FALSE(from_base64(text));
 }
 
 }  // namespace

@@ -106,7 +106,7 @@ TEST_CASE("without a history only the current version is there") {
   CHECK(map.oldest_revision() == 2);
   CHECK(contents(map.at(2)) == "/a=2 ");
   CHECK(map.at(1).error().code == errc::compacted);
-  CHECK(map.at(1).error().what.find("set options.history_bytes") != std::string::npos);
+  CHECK(map.at(1).error().what.find("set its options.history_bytes") != std::string::npos);
   CHECK(map.at(3).error().code == errc::revision_in_future);
   CHECK(story(map, "/a") == "1:2=2 ");
   CHECK(map.memory().history_bytes == 0);

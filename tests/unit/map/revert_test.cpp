@@ -107,7 +107,7 @@ TEST_CASE("what can't be reverted in one transaction is refused, and the text sa
   CHECK(many.error().what ==
         "revert('/'): 2049 keys differ from revision 0, but one transaction can revert at most 2048 keys and "
         "16 MiB of data; revert smaller subtrees one at a time, or build several transactions from the "
-        "result of diff()");
+        "differences");
 
   map_state large(history_limits{0, 0, plenty});
   for (std::uint64_t i = 1; i <= 3; ++i) {

@@ -51,8 +51,8 @@ TEST_CASE("a transaction changes many keys in one revision, or none") {
   CHECK(why.failed == 0);
   CHECK(why.failed_key == "/billing/rate");
   CHECK(why.what ==
-        "expectation 0 of the transaction doesn't hold: '/billing/rate' isn't at revision 1 any "
-        "more: read it again, and retry with its modify_revision()");
+        "expectation 0 of the transaction doesn't hold: '/billing/rate' isn't at revision 1 any more: read "
+        "it again, and retry with its new revision");
 }
 
 TEST_CASE("expectations are checked before anything is changed, each kind by itself") {

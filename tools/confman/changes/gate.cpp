@@ -114,10 +114,6 @@ std::string without_period(std::string text) {
   throw command_error(exit_code::no, fmt::format("nothing was changed. {}", force_remedy));
 }
 
-std::string start_refusal(const failure& why) {
-  return without_period(why.what) + (why.code == errc::bad_option ? ". --now writes without stages" : "");
-}
-
 // The plan has been checked, so bad_option is about the state of the cluster.
 exit_code start_exit_code(const failure& why) {
   return why.code == errc::bad_option ? exit_code::no : exit_code_of(why.code);
@@ -231,7 +227,7 @@ void gate::check_parts(const std::vector<transaction>& parts) {
     const failure why = to_.ask(control::start_rollout{t.encoded(), *planned_, 0, true}).error();
     // A dry run does not test the expectations.
     if (why && why.code != errc::compare_failed)
-      throw command_error(start_exit_code(why), "the rollout would not start: " + start_refusal(why));
+      throw command_error(start_exit_code(why), "the rollout would not start: " + without_period(why.what));
   }
 }
 
@@ -353,7 +349,7 @@ void gate::roll_out(const transaction& t, const std::function<void()>& promoted)
     const bool unknown = exit_code_of(why.code) == exit_code::unknown;
     throw command_error(start_exit_code(why),
                         unknown ? why.what + ". `confman rollout` shows whether the rollout has started"
-                                : "the rollout was not started: " + start_refusal(why));
+                                : "the rollout was not started: " + without_period(why.what));
   }
   rollout::status one = *std::move(started);
   const auto add_json = [&](json_line& json) { add_rollout(json, one); };

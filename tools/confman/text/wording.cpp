@@ -11,7 +11,6 @@ std::optional<std::string> program_words(std::string_view code) {
       {"client_options.request_timeout", "--timeout"},
       {"options.request_timeout", "--timeout"},
       {"lock_options.wait", "--wait"},
-      {"lock_options.time_to_live", "--ttl"},
       {"client_options.max_result_bytes", "the command line's size limit"},
       {"client_options.config_space", "--space config"},
       {"file.prefix", "DIRECTORY"},
@@ -23,7 +22,7 @@ std::optional<std::string> program_words(std::string_view code) {
       {"holder()", "`confman lock KEY`"},
       {"diff()", "`confman diff`"},
       {"last_failure()", "the member's log"},
-      {"for_programs", ""},
+      {"cpp_only", ""},
       {"call", ""},  // The user knows the command, but not the calls that it makes.
   };
   for (const auto& [known, words] : terms)

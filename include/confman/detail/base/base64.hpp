@@ -37,6 +37,7 @@ inline constexpr std::string_view base64_digits =
     count -= 8;
     decoded += static_cast<char>(bits >> count & 0xff);
   }
+  if ((bits & ((1U << count) - 1)) != 0) return std::nullopt;  // No encoder sets the unused bits.
   return decoded;
 }
 

@@ -28,11 +28,11 @@ struct rights {
                                     const std::string& field) {
   if (role.empty())
     return {errc::not_allowed, "a client without a certificate may not " + what +
-                                   "; use a certificate, or grant the permission in " +
+                                   "; use a certificate, or grant the permission in the members' " +
                                    words_for("options.clients.plain", "options.clients.plain->" + field)};
   return {errc::not_allowed,
           "role " + detail::quoted(role) + " may not " + what +
-              "; use another certificate, or grant the permission in " +
+              "; use another certificate, or grant the permission in the members' " +
               words_for("options.clients.roles", "options.clients.roles[\"" + role + "\"]." + field)};
 }
 

@@ -49,7 +49,10 @@ class segment_preallocator {
       : storage_(storage),
         notify_(std::move(notify)),
         upkeep_(std::move(upkeep)),
-        thread_([this] { run(); }) {}
+        thread_([this, words = detail::current_vocabulary()] {
+          detail::exchange_vocabulary(words);
+          run();
+        }) {}
   segment_preallocator(const segment_preallocator&) = delete;
   segment_preallocator& operator=(const segment_preallocator&) = delete;
   ~segment_preallocator() {
@@ -156,9 +159,10 @@ class disk_queue {
     const std::lock_guard lock(mutex_);
     if (closed_) return;
     thread_ = std::make_unique<asio::thread_pool>(1);
-    asio::post(*thread_, [this, executor, open_storage = std::move(open_storage),
-                          opened = std::move(opened)]() mutable {
+    asio::post(*thread_, [this, executor, open_storage = std::move(open_storage), opened = std::move(opened),
+                          words = detail::current_vocabulary()]() mutable {
       detail::name_this_thread("confman disk");
+      detail::exchange_vocabulary(words);
       failure error = caught("to open the data directory", [&]() -> failure {
         auto result = open_storage();
         if (!result) return result.error();

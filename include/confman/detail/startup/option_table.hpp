@@ -151,7 +151,7 @@ inline constexpr known_option known_options[] = {
     {"tls-ca", is_path | is_secure, "", "FILE", "the trusted CAs. SIGHUP reloads all three files"},
     {"tls-stage", is_secure, "", "STAGE",
      "accept, dial or only: the steps from plain text to TLS without downtime (only)"},
-    {"role", restricts, "options.clients.roles reader_options.clients.roles", "NAME=RIGHTS",
+    {"role", restricts, "options.clients options.clients.roles reader_options.clients.roles", "NAME=RIGHTS",
      "rights of clients on the member port whose certificate names this role; repeat for each role. RIGHTS "
      "is a list of read:/PATH, write:/PATH, administer, relay and declare (publish settings), or none"},
     {"plain-clients", restricts, "options.clients.plain reader_options.clients.plain", "RIGHTS",

@@ -30,7 +30,8 @@ CONFMAN_DECL failure client_core::reserve(client_call& call, failure wrong) {
   const bool fits = bytes == 0 || call.bytes == 0 || bytes + call.bytes <= options_.max_pending_bytes;
   if (calls < options_.max_pending_requests && fits) return {};
   release(call);
-  return {errc::busy, call.name() + ": not sent, because " + std::to_string(calls) + " calls totalling " +
+  return {errc::busy, call.name() + (call.name().empty() ? "" : ": ") + "not sent, because " +
+                          std::to_string(calls) + " calls totalling " +
                           std::to_string(pending_bytes_[0] + pending_bytes_[1]) +
                           " bytes are pending; wait for some to complete, or raise "
                           "client_options.max_pending_requests or max_pending_bytes"};

@@ -384,7 +384,8 @@ CONFMAN_DECL void client_core::accept(client_call& call, protocol::answer&& answ
 CONFMAN_DECL void client_core::deliver(client_call& call, protocol::answer&& answer, client_time now) {
   if (answer.error && call.counted) {
     const bool names_it = call.record.kind == call_kind::change || call.name().empty() ||
-                          answer.error.code == errc::bad_value || answer.error.what.starts_with("key ");
+                          (answer.error.code == errc::bad_value && words_for("call").empty()) ||
+                          answer.error.what.starts_with("key ");
     answer.error = {answer.error.code, (names_it ? "" : call.name() + ": ") + answer.error.what};
     owner_.on_failure(answer.error);
   }

@@ -42,7 +42,7 @@ class collecting_call final : public client_call {
       return core.fail(*this,
                        {errc::value_too_large,
                         worded("the result is larger than [[client_options.max_result_bytes]]: request less "
-                               "data[[for_programs|, raise that limit, or use list_pages()]]")});
+                               "data[[cpp_only|, raise that limit, or use list_pages()]]")});
     if (answer.last || answer.error) {
       core.finish(*this);
       return reply_(answer.error, answer.error ? Result() : std::move(result_));

@@ -172,7 +172,7 @@ class leases_call final : public client_call {
     if (size_ > core.options().max_result_bytes)
       return core.fail(*this, {errc::value_too_large,
                                worded("the result is larger than [[client_options.max_result_bytes]]: pass a "
-                                      "longer prefix[[for_programs|, or raise that limit]]")});
+                                      "longer prefix[[cpp_only|, or raise that limit]]")});
     if (!page.truncated) {
       core.finish(*this);
       return reply_({}, std::move(found_));

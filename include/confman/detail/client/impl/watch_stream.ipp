@@ -151,7 +151,7 @@ class watch_call final : public client_call {
     return {
         errc::value_too_large,
         worded("the watched keys and values together are larger than [[client_options.max_result_bytes]]: "
-               "watch fewer keys[[for_programs|, or raise that limit]]")};
+               "watch fewer keys[[cpp_only|, or raise that limit]]")};
   }
 
   // The host compares the timelines, and ends the watch if they differ.

@@ -90,8 +90,8 @@ class past_version {
 
 CONFMAN_DECL failure no_history(const std::string& what) {
   return {errc::compacted,
-          what + worded(" is not available: this member keeps no history; set [[options.history_bytes]] (for "
-                        "example, to 16 << 20) and restart the member")};
+          what + worded(" is not available: this member keeps no history; set its [[options.history_bytes]] "
+                        "(for example, to 16777216) and restart the member")};
 }
 
 CONFMAN_DECL void map_history::stage(version at, const record* before, const record& after) {
@@ -189,12 +189,12 @@ CONFMAN_DECL result<map_snapshot> map_history::at(map_snapshot now, std::uint64_
   if (max_bytes_ == 0) return no_history("revision " + std::to_string(revision));
   part changes = after(revision);
   if (revision < changes.floor.index.value())
-    return failure(
-        errc::compacted,
-        "revision " + std::to_string(revision) +
-            " is no longer available: the history of this member only reaches back to revision " +
-            std::to_string(oldest(now.revision())) +
-            worded("; ask another member, or raise [[options.history_bytes]] to keep more history"));
+    return failure(errc::compacted,
+                   "revision " + std::to_string(revision) +
+                       " is no longer available: the history of this member only reaches back to revision " +
+                       std::to_string(oldest(now.revision())) +
+                       worded("; ask another member, or raise this member's [[options.history_bytes]] to "
+                              "keep more history"));
   const map_core* const core = now.core_.get();
   const auto past = std::make_shared<past_version>(std::move(now), std::move(changes), revision);
   return map_snapshot(std::shared_ptr<const map_core>(past, core), past->state());

@@ -154,7 +154,7 @@ inline failure validate_role(const std::string& option, const std::string& name,
             fmt::format("{} contains the invalid path {}: {}; write a path such as "
                         "/billing, which covers all keys below it, "
                         "or / for all keys",
-                        words_for(option, option + name + field), detail::quoted(path),
+                        words_for(option) + name + field, detail::quoted(path),
                         pattern && !wrong ? "'*' is not a wildcard here" : wrong.what));
     }
   return {};

@@ -7,6 +7,7 @@
 #include <system_error>
 #include <utility>
 
+#include <new>
 #include "confman/detail/protocol/errno_numbers.hpp"
 #include "confman/detail/protocol/partition_fields.hpp"
 #include "confman/detail/protocol/protocol.hpp"
@@ -22,15 +23,19 @@ namespace confman::detail::protocol {
 
 // Many errors end with the standard message of their code, whose remedy is for the caller. Released clients
 // need that text, so it is sent in the C++ API's words, and the receiver words it again from the code.
-[[nodiscard]] inline std::string with_code_message(const failure& error, vocabulary from, vocabulary to) {
-  if (from == nullptr || to == nullptr) return error.what;
+// Returns nothing if the text stays as it is.
+[[nodiscard]] inline std::optional<std::string> with_code_message(const failure& error, vocabulary from,
+                                                                  vocabulary to) try {
+  if (from == nullptr || to == nullptr) return std::nullopt;
   const auto message = [&error](vocabulary words) {
     const vocabulary_scope scope(words);
     return error.code.message();
   };
   const std::string old = message(from);
-  return error.what.ends_with(old) ? error.what.substr(0, error.what.size() - old.size()) + message(to)
-                                   : error.what;
+  if (!error.what.ends_with(old)) return std::nullopt;
+  return error.what.substr(0, error.what.size() - old.size()) + message(to);
+} catch (const std::bad_alloc&) {
+  return std::nullopt;
 }
 
 namespace codec {
@@ -95,10 +100,10 @@ class writer {
   void put(const failure& error) {
     if (!error) return (void)plain_(code_family::none);
     const bool own = error.code.category() == confman_category();
+    const auto text = with_code_message(error, current_vocabulary(), cpp_words);
     plain_(own ? code_family::library : code_family::posix,
            own ? std::int32_t{error.code.value()} : detail::to_wire_errno(error.code),
-           std::string_view(with_code_message(error, current_vocabulary(), cpp_words))
-               .substr(0, max_sentence_bytes));
+           std::string_view(text ? *text : error.what).substr(0, max_sentence_bytes));
   }
 
   basic_writer<Sink> plain_;
@@ -226,7 +231,7 @@ class reader {
     error.code = family == code_family::library ? std::error_code(number, confman_category())
                                                 : detail::from_wire_errno(number);
     error.what = detail::one_line(std::string(sentence), max_sentence_bytes);
-    error.what = with_code_message(error, cpp_words, current_vocabulary());
+    if (auto text = with_code_message(error, cpp_words, current_vocabulary())) error.what = *std::move(text);
   }
 
   bounded_reader plain_;

@@ -293,7 +293,7 @@ class controller::turn {
       if (!planned.forced || !in_trial())
         return hold(
             "no canary is safe, because the majority needs every running voter: start the other voters, or "
-            "abort the rollout and write the change without stages");
+            "abort the rollout and write the change without stages (--now, or now=1 over HTTP)");
     }
     return end(planned.trial_only ? phase::accepted : phase::promoted, "");
   }

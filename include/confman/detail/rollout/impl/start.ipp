@@ -227,7 +227,7 @@ class starter {
     if (const fleet::subtree_summary rows = at_.rows.summary(); rows.exceeded && rows.partial)
       return refusal(
           "the fleet has more processes than a member can track, so a rollout cannot watch them. Write the "
-          "change without stages");
+          "change without stages (--now, or now=1 over HTTP)");
     if (!at_.cluster.complete) return {};
     const std::vector<stage>& stages = shown_.planned.stages;
     const choice first = choose_cohort(at_, made_, 1, {});
@@ -240,7 +240,7 @@ class starter {
     if (!first.chosen.groups.empty() || first.returning != 0 || awaits_a_voter()) return {};
     return refusal(
         "no canary is safe, because only the leader or voters that the majority needs have these settings. "
-        "Add a reader or more members, or write the change without stages");
+        "Add a reader or more members, or write the change without stages (--now, or now=1 over HTTP)");
   }
 
   template <class Test>

@@ -183,9 +183,10 @@ CONFMAN_DECL result<caller> identify(const client_access& access, const tls_iden
             ", but clients need a role, and a member's certificate has no role: use a client certificate");
   const auto found = access.roles.find(certificate->role);
   if (found == access.roles.end())
-    return failure(errc::not_allowed,
-                   "this member has no role named " + detail::quoted(certificate->role) +
-                       worded(": use another certificate, or add the role to [[options.clients.roles]]"));
+    return failure(
+        errc::not_allowed,
+        "this member has no role named " + detail::quoted(certificate->role) +
+            worded(": use another certificate, or add the role to the members' [[options.clients.roles]]"));
   caller who{certificate->role, certificate->role, &found->second};
   if (!certificate->name.empty()) who.actor += "/" + certificate->name;
   if (const char* const wrong = detail::wrong_note(who.actor, {}))

@@ -88,7 +88,7 @@ CONFMAN_DECL failure check_size(const options& o, const caller& who, std::size_t
     return authorize_any_write(who, "send a write or transaction of " + std::to_string(bytes) + " bytes");
   return {errc::value_too_large, "the request has " + std::to_string(bytes) + " bytes, but " +
                                      (writes ? "a value may have at most " + std::to_string(payload) +
-                                                   worded(" ([[options.max_value_bytes]])")
+                                                   worded(" (the member's [[options.max_value_bytes]])")
                                       : commits ? "a transaction may have at most " + std::to_string(payload)
                                                 : "a request of this type may have at most " +
                                                       std::to_string(protocol::request_overhead_bytes)) +

@@ -160,7 +160,7 @@ CONFMAN_DECL void tcp_acceptor::sort(const arrival_ptr& a) {
                       worded("the member serves no clients: to open the port of a partitioned_map's host, "
                              "set [[options.clients.plain]] or, with TLS, [[options.clients.roles]]. A "
                              "config_map's port is closed only if options.clients.enabled is false, or if "
-                             "its custom transport lacks tcp_options.on_client")});
+                             "its custom transport accepts no clients")});
   if (begins_tls(a->first())) return options.tls ? wait_for_turn(a) : open(a);
   if (options.tls && options.tls->stage() == tls_stage::only) return open(a);  // which refuses it
   if (load_integer<std::uint32_t>(a->bytes.data()) <= max_greeting_bytes) return wait_for_turn(a);

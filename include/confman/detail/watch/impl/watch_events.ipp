@@ -21,12 +21,12 @@ CONFMAN_DECL std::string watch_name(const watch_options& what) {
 CONFMAN_DECL failure watch_ended(const std::string& name, const failure& why, std::uint64_t through) {
   const std::string resume = "start a new watch after revision " + std::to_string(through);
   const std::string prevent = worded(
-      "[[for_programs|; a watch resumes by itself if you set watch_options::after and leave "
+      "[[cpp_only|; a watch resumes by itself if you set watch_options::after and leave "
       "watch_options::every_change off]]");
   std::string text = why.what + "; correct the cause and start a new watch";
   if (why.code == errc::watch_lagged)
     text = "the program consumed the changes too slowly, and the watch's buffer overflowed; " + resume +
-           worded("[[for_programs|, or raise watch_buffer_changes and watch_buffer_bytes]]") + prevent;
+           worded("[[cpp_only|, or raise watch_buffer_changes and watch_buffer_bytes]]") + prevent;
   else if (why.code == errc::compacted)
     text = why.what;  // Each cause has its own remedy.
   else if (why.code == errc::revision_in_future)
