@@ -1,7 +1,6 @@
 """The README's program keeps its setting up to date. The packages run their own build as TEST_BILLING."""
 
 import signal
-
 from pathlib import Path
 
 from harness import eventually
