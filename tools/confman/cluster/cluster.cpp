@@ -488,7 +488,7 @@ failure cluster::revoke(const std::string& lock, std::uint64_t fence) {
 }
 
 node_status cluster::overview() {
-  const node_status any = value_of(state_->through.status()).node;
+  node_status any = value_of(state_->through.status()).node;
   // This member may be cut off, or removed, while the others have a leader.
   if (!any.leader) return ask_members().best().node;
   if (any.leader == any.id) return any;

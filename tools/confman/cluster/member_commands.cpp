@@ -205,7 +205,7 @@ std::optional<node_status> hand_over(cluster& in, const node_status& before, nod
   const auto deadline = std::chrono::steady_clock::now() + 2s;
   for (; std::chrono::steady_clock::now() < deadline; std::this_thread::sleep_for(20ms)) {
     try {
-      const node_status now = in.overview();
+      node_status now = in.overview();
       const bool as_asked = to ? now.leader == to : now.leader != before.leader;
       if (now.leader && now.term > before.term && (as_asked || !failed)) return now;
     } catch (const command_error&) {  // its exit code would say that nothing was done
