@@ -38,7 +38,7 @@ bool rewrite_keys(confman::config_map& map, int writes) {
 }
 
 // The process ends as in a crash, so the next start gains nothing from an orderly stop.
-[[noreturn]] void run_member(const std::string& directory, int writes) {
+[[noreturn]] void run_member(const std::string& directory, int writes, std::chrono::seconds pause) {
   const steady::time_point begin = steady::now();
   confman::config_map map({.self = 1, .members = {{1, "127.0.0.1:7491"}}, .directory = directory});
   confman::failure failed = map.start();
@@ -47,17 +47,17 @@ bool rewrite_keys(confman::config_map& map, int writes) {
   if (failed || !rewrite_keys(map, writes)) std::_Exit(1);
   std::cout << std::unitbuf << (writes == 0 ? "restart " : "writing ") << (steady::now() - begin) / 1ms
             << " ms\n";
-  if (writes != 0) {
-    std::this_thread::sleep_for(15s);  // The member frees the segments of the burst meanwhile.
+  if (pause != 0s) {
+    std::this_thread::sleep_for(pause);  // The member frees the segments of the burst meanwhile.
     std::cout << "memory  " << bench::mebibytes_of("self", "RssAnon:") << " MiB\n"
               << "disk    " << bench::mebibytes_on_disk(directory) << " MiB\n";
   }
   std::_Exit(0);
 }
 
-bool run_process(const std::string& directory, int writes) {
+bool run_process(const std::string& directory, int writes, std::chrono::seconds pause) {
   const pid_t child = ::fork();
-  if (child == 0) run_member(directory, writes);
+  if (child == 0) run_member(directory, writes, pause);
   int status = 0;
   return ::waitpid(child, &status, 0) == child && child > 0 && status == 0;
 }
@@ -67,7 +67,9 @@ bool run_process(const std::string& directory, int writes) {
 int main(int argc, char** argv) {
   if (argc < 2) return std::cerr << "usage: confman_aged_bench DIRECTORY [WRITES]\n", 2;
   const confman::testing::temporary_directory directory(argv[1], "aged-");
-  const bool ran = run_process(directory.path(), argc > 2 ? std::stoi(argv[2]) : 900'000) &&
-                   run_process(directory.path(), 0);
-  return ran ? 0 : 1;
+  const int writes = argc > 2 ? std::stoi(argv[2]) : 900'000;
+  if (!run_process(directory.path(), writes, 15s) || !run_process(directory.path(), 0, 0s)) return 1;
+  std::cout << "a crash directly after the writes:\n" << std::flush;
+  const confman::testing::temporary_directory second(argv[1], "aged-");
+  return run_process(second.path(), writes, 0s) && run_process(second.path(), 0, 15s) ? 0 : 1;
 }

@@ -13,6 +13,7 @@
 #include "confman/detail/monitor/event_dispatcher.hpp"
 #include "confman/detail/node/node_base.hpp"
 #include "confman/detail/platform/fork_mark.hpp"
+#include "confman/detail/platform/heap.hpp"
 
 namespace confman::detail {
 
@@ -119,6 +120,7 @@ CONFMAN_DECL bool node_base::still_opening() {
 }
 
 CONFMAN_DECL void node_base::complete_start() {
+  release_temporary_heap();
   if (const auto started = std::exchange(started_, nullptr)) started->complete({});
 }
 

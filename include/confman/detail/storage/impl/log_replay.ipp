@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "confman/detail/base/rejoin_advice.hpp"
+#include "confman/detail/platform/heap.hpp"
 #include "confman/detail/storage/file_paths.hpp"
 #include "confman/detail/storage/log_replay.hpp"
 
@@ -54,6 +55,7 @@ CONFMAN_DECL failure log_replay::begin(const std::string& path, std::string_view
 CONFMAN_DECL failure log_replay::segment(const std::string& path, std::string_view bytes,
                                          const log_format::segment_header& header,
                                          const log_format::segment_header* next) {
+  temporary_heap_bytes += bytes.size();
   if (failure f = begin(path, bytes, header)) return f;
   const log_format::place where(header.incarnation, header.sequence);
   std::string why;
