@@ -226,8 +226,9 @@ class store_reader {
   [[nodiscard]] std::optional<std::string> bytes_of(const node& item, std::string_view name) const {
     const node* const field = field_of(item, name);
     if (field == nullptr || field->is == node::kind::nothing) return std::string();
-    std::optional<std::string> bytes =
-        field->is == node::kind::text ? confman::detail::from_base64(field->text) : std::nullopt;
+    std::optional<std::string> bytes = field->is == node::kind::text
+                                           ? confman::detail::from_base64(field->text, /*lenient=*/true)
+                                           : std::nullopt;
     if (!bytes)
       from_.problem(
           field->at,

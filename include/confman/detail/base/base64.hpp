@@ -22,8 +22,8 @@ inline constexpr std::string_view base64_digits =
   return text;
 }
 
-// Returns nothing if the text is invalid.
-[[nodiscard]] inline std::optional<std::string> from_base64(std::string_view text) {
+// Returns nothing if the text is invalid. Unless `lenient` is set, the unused last bits must be 0.
+[[nodiscard]] inline std::optional<std::string> from_base64(std::string_view text, bool lenient = false) {
   if (text.size() % 4 != 0) return std::nullopt;
   text.remove_suffix(text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0);
   std::string decoded;
@@ -37,7 +37,7 @@ inline constexpr std::string_view base64_digits =
     count -= 8;
     decoded += static_cast<char>(bits >> count & 0xff);
   }
-  if ((bits & ((1U << count) - 1)) != 0) return std::nullopt;  // No encoder sets the unused bits.
+  if (!lenient && (bits & ((1U << count) - 1)) != 0) return std::nullopt;
   return decoded;
 }
 

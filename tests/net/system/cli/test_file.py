@@ -222,3 +222,9 @@ def test_files_of_the_wrong_kind_or_size(c):
     os.truncate(c.path(c.file("huge.json", "{")), 3 << 30)
     c("import", "huge.json", "/kind/", code=2).says("is larger than 2")
     os.remove(c.path("huge.json"))
+
+
+def test_a_store_export_may_have_unused_base64_bits(c):
+    c.file("unused-bits.json", '[{"key": "k", "flags": 0, "value": "QR=="}]')
+    c("import", "unused-bits.json", "/unused-bits/", "--format", "consul", "--yes")
+    equal(c.value("/unused-bits/k"), "A")
