@@ -105,7 +105,9 @@ def test_features_of_the_config_space(c):
 def test_a_setting_is_not_written_to_the_partitions(c):
     c("upgrade", "--yes")
     eventually(lambda: "/billing/timeout" in c("settings").out, "the catalog")
-    c("put", "/billing/timeout", "5s", code=1).says("declared as a setting", "--space config")
+    c("put", "/billing/timeout", "5s", code=1).says(
+        "declared as a setting", "(a client's config_space, or --space config on the command line)"
+    )
     c("put", "/billing/timeout", "5s", "-n", code=1).says("declared as a setting")
     for flags in ((), ("-n",)):
         c("txn", *flags, stdin="put /billing/quota/rate 5\n", code=1).says("declared as a setting")

@@ -48,7 +48,7 @@ class Network(Processes):
 
     def __enter__(self):
         if missing := [tool for tool in ("ip", "nsenter", "nft") if not shutil.which(tool)]:
-            raise Unavailable(f"machines need {missing} (Debian: iproute2, util-linux)")
+            raise Unavailable(f"machines need {missing} (Debian: iproute2, util-linux, nftables)")
         private_mounts()
         self.outside = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
         self.machines, self.names = [], {"localhost": "127.0.0.1"}
