@@ -345,7 +345,7 @@ void gate::roll_out(const transaction& t, const std::function<void()>& promoted)
   const std::uint32_t silent = value_of(when_complete(fleet_wait_of(asked_), count)).unreported;
   result<rollout::status> started = start_rollout(to_, t, planned_.value_or(rollout::plan()));
   if (const failure& why = started.error()) {
-    if (why.code == errc::bad_value) refuse_value(why.what);
+    throw_if_refused(why);
     const bool unknown = exit_code_of(why.code) == exit_code::unknown;
     throw command_error(start_exit_code(why),
                         unknown ? why.what + ". `confman rollout` shows whether the rollout has started"
