@@ -452,11 +452,12 @@ class log {
     who.known_frame = synced_;
     if (failure f = directory_.save(who)) return f;
     vouched_ = std::max(vouched_, synced_);
-    for (std::size_t i = 0; i < keep; ++i)
-      if (segments_[i].sequence <= damaged_segment_)
-        (void)fs_->remove(directory_.segment_path(segments_[i].sequence));  // It may be missing.
-      else if (failure f = directory_.recycle(segments_[i].sequence, segments_[i].capacity))
-        return f;
+    for (std::size_t i = 0; i < keep; ++i) {
+      const std::uint64_t sequence = segments_[i].sequence;
+      const failure f = sequence <= damaged_segment_ ? fs_->remove(directory_.segment_path(sequence))
+                                                     : directory_.recycle(sequence, segments_[i].capacity);
+      if (f && sequence > damaged_segment_ && !directory_.lacks_segment(sequence, sequence)) return f;
+    }
     segments_.erase(segments_.begin(), segments_.begin() + static_cast<std::ptrdiff_t>(keep));
     places_.release_before(segments_.front().sequence);
     reader_.forget();
@@ -505,6 +506,7 @@ class log {
   log_index released_before_;          // The caller needs no entry before this one.
   std::uint64_t recent_bytes_ = 0;     // This much was appended since the last step of log_upkeep.
   std::uint64_t damaged_segment_ = 0;  // This is the newest segment in which log_upkeep has found damage.
+  bool read_damage_ = false;           // A read has found damage that log_upkeep has not reported yet.
   bool unsynced_ = false;
   bool prepared_beside_ = false;
   failure failed_;

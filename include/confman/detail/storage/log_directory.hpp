@@ -97,6 +97,13 @@ class log_directory {
   // Sequence numbers of all segment files, ascending.
   [[nodiscard]] result<std::vector<std::uint64_t>> segments() { return numbered(segment_prefix); }
 
+  // Returns whether a segment from `first` to `last` is certainly missing.
+  [[nodiscard]] bool lacks_segment(std::uint64_t first, std::uint64_t last) {
+    const auto present = segments();
+    const auto is_wanted = [=](std::uint64_t sequence) { return sequence >= first && sequence <= last; };
+    return present && std::cmp_less_equal(std::ranges::count_if(*present, is_wanted), last - first);
+  }
+
   // Removes what earlier runs left behind: segments up to `last`, and spares, which may exist in the page
   // cache only, if a sync failed.
   [[nodiscard]] failure remove_leftovers(std::uint64_t last) {

@@ -55,6 +55,17 @@ class log_upkeep {
     return of.directory_.spares().next_bytes();
   }
 
+  // Returns whether a read of the log has failed because of damage. The next step then reports that damage,
+  // and has every segment replaced. Only the log's thread may call it.
+  [[nodiscard]] static bool note_failed_read(log<FileSystem>& of, const failure& why) {
+    const std::uint64_t first = of.segments_.front().sequence, last = of.active().sequence;
+    if (why.code != errc::log_damaged && !of.directory_.lacks_segment(first, last)) return false;
+    if (of.damaged_segment_ >= first) return true;
+    of.damaged_segment_ = last;
+    of.read_damage_ = true;
+    return true;
+  }
+
  private:
   static constexpr std::int64_t verified_bytes = 128 << 10;
   // At this many frames in a step, writers would notice the two syncs of the identity file.
@@ -65,6 +76,8 @@ class log_upkeep {
   }
 
   void take_finding(disk_report& report) {
+    if (std::exchange(log_.read_damage_, false))
+      report.found = describe_damage(errc::log_damaged, "a log segment in " + log_.directory_.path());
     const auto found = std::exchange(finding_, std::nullopt);
     if (!found) return;
     if (found->segment == 0) {
@@ -103,7 +116,8 @@ class log_upkeep {
     // The log must not continue if an exception interrupts the change.
     log_.failed_ = {errc::storage_failed, "a new log segment could not be started: out of memory"};
     log_.failed_ = log_.roll(0);
-    if (!log_.failed_) (void)log_.release_before(log_.released_before_);
+    // An empty log needs no earlier segment, although its owner has nothing to release.
+    if (!log_.failed_) (void)log_.release_before(std::max(log_.released_before_, log_.first_index()));
   }
 
   [[nodiscard]] bool end_is_recorded() const noexcept {

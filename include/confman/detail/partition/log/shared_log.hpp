@@ -221,6 +221,7 @@ class shared_log {
     if (next) {
       stored_blocks blocks;
       failure f = read_blocks(*next, index_.last_to_copy(*next + step_bytes_), read_bytes, blocks);
+      if (f && !damaged_) damaged_ = log_upkeep<FileSystem>::note_failed_read(log_, f);
       if (f && damaged_) return false;  // The groups are about to release those entries.
       if (!f) f = index_.copy_from(blocks);
       if (f)
