@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "confman/config.hpp"
+#include "confman/detail/base/containers_check.hpp"
 #include "confman/detail/base/error_text.hpp"
 #include "confman/detail/base/wording.hpp"
 

@@ -13,6 +13,7 @@
 
 #include "confman/api/core/ids.hpp"
 #include "confman/api/monitor/cluster_summary.hpp"
+#include "confman/detail/base/containers_check.hpp"
 #include "confman/event.hpp"
 
 namespace confman {

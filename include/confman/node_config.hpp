@@ -12,7 +12,7 @@
 
 #include "confman/api/client/options.hpp"
 #include "confman/api/reader/options.hpp"
-#include "confman/detail/base/link_check.hpp"
+#include "confman/detail/base/asio_check.hpp"
 #include "confman/error.hpp"
 #include "confman/event.hpp"
 #include "confman/options.hpp"

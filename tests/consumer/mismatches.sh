@@ -41,5 +41,8 @@ for version in 1.28 1.36; do
 done
 check "CMake finds confman::isolated" runs_with_cmake "$own"
 check "debug containers are refused" is_refused with_GLIBCXX_DEBUG confman-node g++ -D_GLIBCXX_DEBUG "$server"
+echo 'int main() { return !confman::files::read_file("a.json"); }' >"$work/files.cpp"
+check "debug containers are refused by confman-files" is_refused with_GLIBCXX_DEBUG confman-files \
+  g++ -D_GLIBCXX_DEBUG -include confman/files/read_file.hpp "$work/files.cpp"
 check "clang shares executors with g++" runs confman clang++ -DASIO_HAS_CO_AWAIT tests/promises/api/tokens.cpp
 finish

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "confman/config.hpp"
+#include "confman/detail/base/containers_check.hpp"
 
 namespace confman::check {
 

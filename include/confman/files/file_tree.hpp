@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "confman/detail/base/containers_check.hpp"
+
 namespace confman::files {
 
 // A file_entry holds one key and its value as text. A list is one value, in JSON without spaces: ["a","b"].

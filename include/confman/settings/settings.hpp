@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/base/link_check.hpp"
+#include "confman/detail/base/asio_check.hpp"
 #include "confman/detail/settings/shared.hpp"
 #include "confman/error.hpp"
 #include "confman/settings/process_options.hpp"

@@ -5,7 +5,7 @@
 
 // Asio 1.22 allocates differently if no standard header precedes it; see config_map.hpp.
 #include "confman/config.hpp"
-#include "confman/detail/base/link_check.hpp"
+#include "confman/detail/base/asio_check.hpp"
 
 #if defined(CONFMAN_ISOLATED)
 #error "this header uses Asio, which confman::isolated hides: link a confman::node with your Asio instead"

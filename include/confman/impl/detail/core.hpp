@@ -1,6 +1,7 @@
 // This unit defines the Raft core, and the errors that all layers share.
 #pragma once
 
+#include "confman/detail/base/impl/containers_check.ipp"
 #include "confman/detail/base/impl/error.ipp"
 #include "confman/detail/base/impl/error_text.ipp"
 #include "confman/detail/base/impl/wording.ipp"

@@ -1,7 +1,7 @@
 // This unit defines the map and the layers below it: platform, clocks, encodings and storage.
 #pragma once
 
-#include "confman/detail/base/impl/link_check.ipp"
+#include "confman/detail/base/impl/asio_check.ipp"
 #include "confman/detail/clock/impl/hybrid_clock.ipp"
 #include "confman/detail/clock/impl/version_vector.ipp"
 #include "confman/detail/map/impl/command.ipp"

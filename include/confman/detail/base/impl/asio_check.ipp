@@ -1,12 +1,8 @@
 #pragma once
 
-#include "confman/detail/base/link_check.hpp"
+#include "confman/detail/base/asio_check.hpp"
 
 namespace confman::detail {
-
-CONFMAN_DECL bool CONFMAN_CONTAINERS_CHECK::check() noexcept {
-  return true;
-}
 
 #if defined(CONFMAN_ASIO_CHECK)
 CONFMAN_DECL bool CONFMAN_ASIO_CHECK::check() noexcept {
