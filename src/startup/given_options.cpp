@@ -305,9 +305,25 @@ void given_options::add_if_it_protects(const given_option& one) {
     if (own->layer == option_layer::file && !known.has(is_path))
       refuse(one.source + " differs from " + own->source + ": remove one of them");
   }
+  if (one.name == "config") refuse_unread_protection(one);
   warnings_.push_back("the variable " + one.source +
                       " is ignored, because the flags and their file have all of --id, --members, "
                       "--directory and --http: add the option there instead");
+}
+
+// The file is not used, so it must not ask for a protection that the configuration lacks.
+void given_options::refuse_unread_protection(const given_option& config) const {
+  std::vector<given_option> options;
+  try {
+    options = read_config_file(config);
+  } catch (const failure_exception&) {
+    return;  // A script may use this variable for a file of its own.
+  }
+  for (const given_option& one : options)
+    if (const known_option* const known = find_known(one.name);
+        known && known->protects() && !means_off(one.value) && !find(one.name))
+      refuse(one.source + one.name + " would be ignored, because complete flags take the place of " +
+             config.source + ": pass the file with --config, or unset the variable");
 }
 
 // Scripts and settings may have variables with the same prefix. An unknown one is therefore an error only if

@@ -89,6 +89,7 @@ class given_options {
       const std::map<std::string, std::string>& variables);
   void add_variable(const given_option& one);
   void add_if_it_protects(const given_option& one);
+  void refuse_unread_protection(const given_option& config) const;
   void report_unknown(const given_option& variable);
   void add_file(const given_option& config);
   [[noreturn]] void refuse_name(const std::string& where, std::string_view prefix,
