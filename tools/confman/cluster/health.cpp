@@ -259,8 +259,8 @@ class examination {
         problem(own_problem(*r));
       else if (r->node.refused_by)
         problem(
-            fmt::format("{1} rejects {0}, because the data directory of {0} was replaced: restore the "
-                        "original directory{2}",
+            fmt::format("{1} rejects {0}, because the data directory of {0} was replaced: put the "
+                        "original directory back (never an older copy){2}",
                         node(id), node(r->node.refused_by),
                         all_.leader_id() ? ", or remove " + node(id) + " and let it join again" : ""));
       else if (seen && !seen->healthy && (!seen->lagging || !seen->connected))

@@ -1,5 +1,5 @@
 // A message names an option or a remedy by a code, and each program supplies its own words for that code.
-// The words are chosen before any user's text is added, so a finished message is never edited.
+// The words are chosen before any user's text is added, so that text stays as it is.
 #pragma once
 
 #include <optional>

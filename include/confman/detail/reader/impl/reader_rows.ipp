@@ -48,8 +48,9 @@ CONFMAN_DECL void reader_core::take_receipt(const feed_answer& answer, instant n
 CONFMAN_DECL void reader_core::warn_if_not_upgraded(const std::string& address, instant now) {
   if (rows_.own_id() == 0) return;
   const auto warn = [this](const std::string& why) {
-    owner_.report(reader_event::not_upgraded, severity::warning,
-                  {errc::format_unsupported, "reader_options.process.program is set, but " + why});
+    owner_.report(
+        reader_event::not_upgraded, severity::warning,
+        {errc::format_unsupported, worded("[[reader_options.process.program]] is set, but ") + why});
   };
   if (news_.awaits_upgrade && !std::exchange(told_old_format_, true))
     warn(
