@@ -1,7 +1,5 @@
 #include "log.hpp"
 
-#include <rapidjson/encodings.h>
-#include <rapidjson/memorystream.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -9,6 +7,7 @@
 #include <ctime>
 #include <utility>
 
+#include "confman/detail/base/utf8.hpp"
 #include "confman/detail/platform/log_line.hpp"
 
 namespace confmand {
@@ -33,22 +32,14 @@ std::string time_now() {
   return std::string(seconds, size) + "." + std::to_string(1000 + now.tv_nsec / 1'000'000).substr(1) + "Z";
 }
 
-bool acts_on_terminals(unsigned code) {
-  return code < 0x20 || (code >= 0x7f && code < 0xa0) || code == 0x61c || code == 0x200e || code == 0x200f ||
-         (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069);
-}
-
 }  // namespace
 
 std::string printable(std::string_view text) {
   std::string shown;
   while (!text.empty()) {
-    rapidjson::MemoryStream in(text.data(), text.size());
-    unsigned code = 0;
-    const bool is_character = rapidjson::UTF8<>::Decode(in, &code);
-    const std::size_t bytes = is_character ? in.Tell() : 1;
-    shown += is_character && !acts_on_terminals(code) ? text.substr(0, bytes) : "?";
-    text.remove_prefix(bytes);
+    const auto [code, bytes] = confman::detail::decode_utf8(text);
+    shown += bytes != 0 && !confman::detail::acts_on_terminals(code) ? text.substr(0, bytes) : "?";
+    text.remove_prefix(bytes != 0 ? bytes : 1);
   }
   return shown;
 }

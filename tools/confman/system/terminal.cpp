@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <atomic>
-#include <cctype>
 #include <filesystem>
 
+#include "confman/detail/base/text.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/platform/regular_file.hpp"
 #include "exit_code.hpp"
@@ -88,7 +88,7 @@ void confirm(const invocation& asked, const std::string& question) {
   write_all(standard::error, printable(question) + " [y/N] ");
   std::string answer;
   for (const char c : read_line())
-    if (c != ' ') answer += static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    if (c != ' ') answer += detail::in_lower_case(c);
   if (answer != "y" && answer != "yes") throw command_error(exit_code::no, "nothing was changed");
 }
 

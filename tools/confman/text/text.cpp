@@ -83,11 +83,6 @@ std::size_t columns_of(std::string_view text) {
 
 }  // namespace
 
-bool acts_on_terminals(char32_t code) noexcept {
-  return code < 0x20 || (code >= 0x7f && code < 0xa0) || (code >= 0x2028 && code <= 0x202e) ||
-         (code >= 0x2066 && code <= 0x2069);
-}
-
 std::string printable(std::string_view text) {
   std::string out;
   for_each_character(text, [&](std::string_view c, bool harmless) {

@@ -10,14 +10,12 @@
 
 namespace confman::cli {
 
+using detail::acts_on_terminals;
 using detail::decode_utf8;
 using detail::is_utf8;
 using detail::utf8_character;
 
-// Control characters, and those that change the direction of writing or end a line.
-[[nodiscard]] bool acts_on_terminals(char32_t code) noexcept;
-
-// Such characters, and bytes that aren't UTF-8, become \xNN. Line ends and tabs stay.
+// Characters that act on terminals, and bytes that aren't UTF-8, become \xNN. Line ends and tabs stay.
 [[nodiscard]] std::string printable(std::string_view text);
 // One word of a line: as it is, or in double quotes with \n, \r, \t, \", \\ and \xNN, which `txn` reads back.
 [[nodiscard]] std::string word(std::string_view bytes);

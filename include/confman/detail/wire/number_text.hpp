@@ -14,12 +14,13 @@
 #include <type_traits>
 #include <version>
 
+#include "confman/detail/base/text.hpp"
+
 namespace confman::detail {
 
 // Removes `word`, which is in lower case, from the beginning of `text`, where it may be in any case.
 [[nodiscard]] inline bool skip_word(std::string_view& text, std::string_view word) noexcept {
-  const auto same = [](char lower, char any) { return any == lower || any == lower - 'a' + 'A'; };
-  if (text.size() < word.size() || !std::equal(word.begin(), word.end(), text.begin(), same)) return false;
+  if (!equal_in_any_case(text.substr(0, word.size()), word)) return false;
   text.remove_prefix(word.size());
   return true;
 }

@@ -16,10 +16,8 @@ inline void append_escaped_byte(std::string& out, char c) {
 
 // Returns the size of the first character of `text`, or 0 if a log line must not contain that character.
 [[nodiscard]] inline std::size_t loggable_bytes(std::string_view text) noexcept {
-  const char32_t code = decode_utf8(text).code;
-  const bool breaks_or_reorders = code == 0x061c || code == 0x200e || code == 0x200f ||
-                                  (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069);
-  return breaks_or_reorders ? 0 : printable_bytes(text);
+  const utf8_character c = decode_utf8(text);
+  return acts_on_terminals(c.code) ? 0 : c.bytes;
 }
 
 // Escapes the start of `text` into at most `limit` bytes, and removes that part from `text`.
