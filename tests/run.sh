@@ -63,6 +63,7 @@ case "$tiers" in
     install_build_packages libspdlog-dev=spdlog/spdlog.h prometheus-cpp-dev=prometheus/exposer.h curl=curl \
       xz-utils=xz shellcheck=shellcheck clang-format=clang-format-14,clang-format zsh=zsh fish=fish \
       prometheus=promtool iproute2=ip nftables=nft e2fsprogs=mkfs.ext4
+    install_sanitizer_packages
     ;;
   *quick*) install_missing nlohmann-json3-dev=nlohmann/json.hpp ;;
 esac

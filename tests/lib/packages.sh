@@ -45,7 +45,22 @@ install_missing() {
   fi
   # Tests run side by side, and a second apt-get would fail on the lock of the first.
   local apt=("${as_root[@]}" env DEBIAN_FRONTEND=noninteractive flock -o /var/lib/apt apt-get -qq)
-  "${apt[@]}" update && "${apt[@]}" install -y --no-install-recommends "${missing[@]}" >/dev/null
+  local before
+  before=$(list_header_packages)
+  "${apt[@]}" update && "${apt[@]}" install -y --no-install-recommends "${missing[@]}" >/dev/null || return
+  # Upgraded headers keep their package's old timestamps, so Ninja would not precompile them again.
+  if [ -d build ] && grep -qvxFf <(list_header_packages) <<<"$before"; then
+    find build -name '*.pch' -delete
+  fi
+}
+
+list_header_packages() { dpkg-query -W | grep -E '^[^[:space:]]*-dev\b' || true; }
+
+# The runtime can upgrade libc6-dev, so install it before a build starts. Without llvm-symbolizer the reports
+# name no functions, and the suppressions match nothing.
+install_sanitizer_packages() {
+  install_missing clang=clang++ llvm=llvm-symbolizer
+  install_missing "libclang-rt-dev=$(clang++ -print-runtime-dir)"
 }
 
 # The libraries, the command line and their feature tests need these packages.

@@ -83,7 +83,7 @@ stage_vcpkg() { ./tests/vcpkg.sh; }
 stage_coverage() {
   local folder=$PWD/$build/coverage status=0
   local -a inputs
-  configure_sanitizer coverage
+  configure coverage
   build_targets coverage all
   rm -rf "$folder/profiles"
   LLVM_PROFILE_FILE=$folder/profiles/%m.profraw run_ctest coverage -L '^ci$' || status=1

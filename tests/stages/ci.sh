@@ -6,16 +6,9 @@
 export ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1 UBSAN_OPTIONS=print_stacktrace=1
 export TSAN_OPTIONS="second_deadlock_stack=1 suppressions=$PWD/tests/lib/tsan.supp"
 
-# Without llvm-symbolizer the reports name no functions, and the suppressions match nothing.
-configure_sanitizer() {  # preset [cmake options]
-  install_missing llvm=llvm-symbolizer
-  install_missing "libclang-rt-dev=$(clang++ -print-runtime-dir)"
-  configure "$@"
-}
-
 # The feature set has no long loops, so optimising the library would take longer than it saves.
 build_sanitized_features() {  # preset
-  configure_sanitizer "$1" -DCONFMAN_OPTIMISE_LOOPS=OFF
+  configure "$1" -DCONFMAN_OPTIMISE_LOOPS=OFF
   build_targets "$1" confman_features
 }
 

@@ -4,7 +4,7 @@
 # --- all suites under the sanitizers ---
 
 stage_build_asan() {
-  configure_sanitizer asan
+  configure asan
   build_targets asan confman_suites
 }
 
@@ -19,7 +19,7 @@ stage_asan_network() { run_ctest asan -L network; }
 
 # confman_threads has the other tests that start threads.
 stage_build_tsan() {
-  configure_sanitizer tsan
+  configure tsan
   build_targets tsan confman_{network_suites,portable,threads,platform}
 }
 
