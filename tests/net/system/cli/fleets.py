@@ -49,8 +49,7 @@ def reader(c, name, environment=None, **options):
     try:
         yield process
     finally:
-        process.terminate()
-        process.wait(PATIENCE)
+        process.stop()
 
 
 def catalog_file(c, name, **options):

@@ -3,15 +3,15 @@ import glob
 import gzip
 import json
 import os
-import shutil
 import signal
 import socket
 import subprocess
 import time
 
 import pytest
-from harness import PATIENCE, equal, eventually, free_port, next_line, require
+from harness import PATIENCE, equal, eventually, free_address, next_line, require
 
+from .roles import variables_of
 from .waits import until_it_prints, until_it_says
 
 
@@ -52,11 +52,8 @@ def test_leader(c):
     c("leader", 9, code=1).says("the members are 1, 2 and 3")
     # The leader's word waits in the socket of a member that stands still, so "not done" would be a guess.
     to = c.followers()[0]
-    c.members[to].send_signal(signal.SIGSTOP)
-    try:
+    with c.members[to].paused():
         ended = c("leader", to, "-a", c.addresses[c.leader()], code=4)
-    finally:
-        c.members[to].send_signal(signal.SIGCONT)
     ended.says("may still do so")
     c.wait_healthy()
 
@@ -67,7 +64,7 @@ def test_members(c):
         ended = eventually(lambda: (o := c("members", *words, "--json", code=None)).code != 3 and o, words)
         require(ended.code == 0, ended.err)
         return next((m for m in ended.json()["members"] if m["id"] == 4), None)
-    c.addresses[4], moved = f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
+    c.addresses[4], moved = free_address(), free_address()
     equal(change("add", 4, moved, "--learner", "--priority", 0),
           {"id": 4, "address": moved, "voter": False, "priority": 0})
     require("it is a learner" in problems(c, "answers"))
@@ -160,11 +157,8 @@ def test_descriptors_and_owners(c):
 
 def test_a_member_hangs(c):
     hangs = c.wait_healthy().followers()[0]
-    c.members[hangs].send_signal(signal.SIGSTOP)
-    try:
+    with c.members[hangs].paused():
         c("status").prints(f"node {hangs} does not answer at {c.addresses[hangs]}; one more failure")
-    finally:
-        c.members[hangs].send_signal(signal.SIGCONT)
 
 
 def test_members_fail(c):
@@ -224,8 +218,7 @@ def test_a_watch_resumes_only_in_its_timeline(c):
         equal((point.split("@")[1], one("status", "--json").json()["timeline"]), (timeline, timeline))
         one("watch", "/t/", "--after", point, "--count", 1).prints("/t/b")
         one("watch", "/t/", "--after", "1@xyz", code=2).says("timeline")
-        one.kill(1)
-        shutil.rmtree(one.path("data1"))
+        one.wipe(1)
         one.start()
         while one.put("/t/other", "3") <= int(point.split("@")[0]):
             pass
@@ -273,20 +266,15 @@ def test_tls(c):
     if "without TLS" in c("--version").out:
         c("status", "--ca", "a", "--cert", "b", code=2).says("built without TLS")
         return
-    for days, folder, who in ((5, "certs", ["1", "2", "3"]),
-                              (90, "certs", ["admin/ann", "billing", "reader", "service"]),
-                              (90, "foreign", ["admin"])):
-        subprocess.run(["tools/make-certificates.sh", "--days", str(days), c.path(folder), "shop", *who],
-                       check=True, capture_output=True, timeout=PATIENCE)
-
-    def flags(name, folder="certs"):
-        own = c.path(f"{folder}/client-{name}")
-        return "--ca", c.path(f"{folder}/ca.crt"), "--cert", own + ".crt", "--key", own + ".key"
+    c.make_certificates("certs", 1, 2, 3, flags=["--days=5"])
+    c.make_certificates("certs", "admin/ann", "billing", "reader", "service", flags=["--days=90"])
+    c.make_certificates("foreign", "admin", flags=["--days=90"])
+    flags = c.credentials
     c("status", *flags("admin-ann"), code=5).says("plain text")
     with c.another("secure", [1, 2, 3], certificates=c.path("certs"), history=1 << 20).start() as s:
         eventually(lambda: s("status", code=None).code == 5, "the members refuse plain text")
         s("get", "/a", code=5).says("--cert")
-        s.environment.update(zip(("CONFMAN_CA", "CONFMAN_CERT", "CONFMAN_KEY"), flags("admin-ann")[1::2]))
+        s.environment |= variables_of(flags("admin-ann"))
         # The certificates are short-lived, but new. In their first second, five whole days remain.
         s.wait_healthy()
         until_it_prints(s, ("check", "--skip", "disk"), "the earliest certificate expiry is in 4 days")

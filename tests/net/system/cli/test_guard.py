@@ -6,17 +6,16 @@ import os
 from harness import equal, require
 
 from .fleets import BILLING, wait_for_fleet
+from .roles import require_tls, variables_of
 from .test_sync import Sync
 
 OPTIONS = BILLING
 
 
 def test_a_key_in_place_of_a_path_is_not_printed(c):
-    if "without TLS" in c("--version").out:
-        return
+    require_tls(c)
     c.make_certificates("pasted", "admin")
-    paths = {"CA": "ca.crt", "CERT": "client-admin.crt", "KEY": "client-admin.key"}
-    paths = {f"CONFMAN_{name}": c.path(f"pasted/{file}") for name, file in paths.items()}
+    paths = variables_of(c.credentials("admin", "pasted"))
     pem = c.read("pasted/client-admin.key").decode()
     body = "".join(pem.splitlines()[1:-1])
     for text in (pem, pem.replace("\n", "\\n"), body, base64.b64encode(pem.encode()).decode()):

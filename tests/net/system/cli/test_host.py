@@ -1,12 +1,11 @@
 """The hosts of a partitioned cluster: health, changes, failures, backups and roles."""
 
-import shutil
 import signal
-import subprocess
 
-from harness import PATIENCE, equal, eventually, free_port, next_line, require
+from harness import PATIENCE, equal, eventually, free_address, next_line, require
 
 from .fleets import BILLING, wait_for_fleet
+from .roles import secure_member
 from .waits import until_it_prints, until_it_says
 
 OPTIONS = {"partitions": 8}
@@ -42,17 +41,11 @@ def fill(c):
 
 
 def join(c, host):
-    c.addresses[host] = f"127.0.0.1:{free_port()}"
+    c.addresses[host] = free_address()
     c.start(host, join=1)
     eventually(lambda: hosts(c).get(host, {}).get("replicas"), "the host gets replicas")
     c("hosts", "wait").prints("no replica is moving")
     c.wait_healthy()
-
-
-def wipe(c):
-    c.kill(*c.addresses)
-    for host in c.addresses:
-        shutil.rmtree(c.path(f"data{host}"))
 
 
 def read_until(stream, text):
@@ -201,7 +194,7 @@ def test_a_drain_outlasts_an_outage_but_not_a_wipe(c):
         eventually(lambda: "--wait has expired" in w(*drain, "--wait", "1ms", code=None).err, "the drain")
         waiting = w.spawn(*drain, "--timeout", "5s")
         read_until(waiting.stderr, "moves: ")
-        wipe(w)
+        w.wipe(*w.nodes)
         read_until(waiting.stderr, "waiting for the cluster")
         w.start()
         read_until(waiting.stderr, "restored or bootstrapped again")
@@ -221,7 +214,7 @@ def test_a_rollout_is_not_followed_into_a_new_cluster(c):
         for command in (watching, suspended):
             read_until(command.stderr, "stage 1")
         suspended.send_signal(signal.SIGSTOP)
-        wipe(w)
+        w.wipe(*w.nodes)
         w.start()
         read_until(watching.stderr, f"no longer knows rollout {old}")
         equal(start_rollout(), old)
@@ -277,23 +270,8 @@ def test_recovery_from_lost_hosts(c):
 
 
 def test_roles_in_a_partitioned_cluster(c):
-    if "without TLS" in c("--version").out:
-        return
-    subprocess.run(
-        ["tools/make-certificates.sh", c.path("certs"), "shop", "1", "admin/ann", "billing", "reader"],
-        check=True,
-        capture_output=True,
-        timeout=PATIENCE,
-    )
-
-    def flags(name):
-        own = c.path(f"certs/client-{name}")
-        return "--ca", c.path("certs/ca.crt"), "--cert", own + ".crt", "--key", own + ".key"
-
-    with c.another("secure", [1], partitions=4, certificates=c.path("certs")).start() as s:
-        s.environment.update(
-            zip(("CONFMAN_CA", "CONFMAN_CERT", "CONFMAN_KEY"), flags("admin-ann")[1::2], strict=True)
-        )
+    flags = c.credentials
+    with secure_member(c, "admin/ann", "billing", "reader", partitions=4) as s:
         s.wait_healthy("disk,spare").put("/other", "1", "--actor", "somebody else")
         require("ann" in s("get", "/other", "--json", *flags("reader")).json()["actor"])
         billing = flags("billing")

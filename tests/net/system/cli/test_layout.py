@@ -1,10 +1,10 @@
 """The types and names of imported files, which the command line stores in the cluster."""
 
 import json
-import subprocess
 
 from harness import PATIENCE, equal, eventually, next_line, require
 
+from .roles import secure_member
 from .test_file import load, same, typed, values
 from .waits import until_it_prints
 
@@ -231,29 +231,8 @@ def test_layouts_without_transactions(c):
 
 
 def test_roles_and_layouts(c):
-    if "without TLS" in c("--version").out:
-        return
-    make = [
-        "tools/make-certificates.sh",
-        c.path("certs"),
-        "shop",
-        "1",
-        "admin",
-        "billing",
-        "narrow",
-        "editor",
-        "reader",
-    ]
-    subprocess.run(make, check=True, capture_output=True, timeout=PATIENCE)
-
-    def role(name):
-        own = c.path(f"certs/client-{name}")
-        return "--ca", c.path("certs/ca.crt"), "--cert", own + ".crt", "--key", own + ".key"
-
-    with c.another("secure", [1], certificates=c.path("certs"), history=1 << 20).start() as s:
-        s.environment.update(
-            zip(("CONFMAN_CA", "CONFMAN_CERT", "CONFMAN_KEY"), role("admin")[1::2], strict=True)
-        )
+    role = c.credentials
+    with secure_member(c, "admin", "billing", "narrow", "editor", "reader", history=1 << 20) as s:
         eventually(lambda: s("leader", code=None).code == 0, "a leader")
         # The permission for a directory includes its layout, and these commands ask for nothing else.
         equal(load(s, "/billing/", {"v": "1.10"}, *role("billing")).err, "")

@@ -6,6 +6,7 @@ import signal
 
 from harness import PATIENCE, equal, eventually, next_line, require
 
+from .roles import require_tls
 from .test_lock import hold
 
 
@@ -25,8 +26,7 @@ def test_announce_lasts_until_a_signal(c):
     c("announce", "/up/a", "10.0.0.7:80", "--wait", "0", "--", "touch", "ran", code=1).says("another process")
     second = c.spawn("announce", "/up/a", "next")
     require("waiting until the key is free" in next_line(second.stderr))
-    first.terminate()
-    equal(first.wait(PATIENCE), 0)
+    equal(first.stop(), 0)
     require("announced /up/a" in next_line(second.stderr))
     equal(c.value("/up/a"), "next")
     second.send_signal(signal.SIGHUP)
@@ -84,8 +84,7 @@ def test_unlock_revokes_only_the_holder_that_it_names(c):
     late.type("y\n").expect("Nothing was revoked").end(1)
     equal([k["revoked"] for k in listed(c, "/u/")], [False] * 2)
     for process in reversed(waiters):
-        process.terminate()
-        process.wait(PATIENCE)
+        process.stop()
     c("unlock", "/u/it's", "--fence", fence, code=1).says("nobody")
 
 
@@ -101,22 +100,17 @@ def test_leases_survive_a_rolling_restart(c):
     eventually(lambda: "renew each through two members" in c(*check).out, "the standbys")
     equal((listed(c, "/r/"), before[0]["fence"], job.poll()), (before, int(fence), None))
     for process, code in (job, 128 + signal.SIGTERM), (service, 0):
-        process.terminate()
-        equal(process.wait(PATIENCE), code)
+        equal(process.stop(), code)
 
 
 def test_check_follows_a_ca_rotation(c):
-    if "without TLS" in c("--version").out:
-        return
+    require_tls(c)
     for folder in ("old", "new"):
         c.make_certificates(folder, "1", "admin")
     both = c.read("old/ca.crt") + c.read("new/ca.crt")
-
-    def flags(folder):
-        own = c.path(f"{folder}/client-admin")
-        return "--ca", c.path(c.file(f"{folder}/ca.crt", both)), "--cert", own + ".crt", "--key", own + ".key"
-
-    old, new = flags("old"), flags("new")
+    for folder in ("old", "new"):
+        c.file(f"{folder}/ca.crt", both)
+    old, new = c.credentials("admin", "old"), c.credentials("admin", "new")
     with c.another("rotating", [1], certificates=c.path("old")).start() as s:
 
         def check_says(text, code):

@@ -1,24 +1,17 @@
 """confman lock, and what else waits for a time to run out."""
+
 import os
 import signal
 import sys
 
 import pytest
-from harness import PATIENCE, equal, eventually, next_line, require
+from harness import PATIENCE, equal, eventually, is_running, next_line, require
 
 
 def hold(c, key, script, *flags):
     """The process, and the words of the first line that its command prints."""
     process = c.spawn("lock", key, *flags, "--", "sh", "-c", script)
     return process, next_line(process.stdout).split()
-
-
-def runs(process_id):
-    try:
-        with open(f"/proc/{process_id}/stat", encoding="utf-8") as stat:
-            return stat.read().split()[2] != "Z"
-    except OSError:
-        return False
 
 
 def test_lock_runs_the_command(c):
@@ -36,16 +29,16 @@ def test_lock_runs_the_command(c):
 
 @pytest.mark.usual
 def test_lock_has_one_holder(c):
-    first, _ = hold(c, "/one/l", "trap 'exit 9' TERM; echo held; while :; do sleep 0.1; done", "--actor",
-                    "ann")
+    first, _ = hold(
+        c, "/one/l", "trap 'exit 9' TERM; echo held; while :; do sleep 0.1; done", "--actor", "ann"
+    )
     c("lock", "/one/l").prints("ann")
     c("lock", "/one/l", "--wait", "0", "--", "touch", "ran", code=1).says("held by ann")
     c("erase", "/one/", "--yes").says("locks", "nothing to change")
     impatient, second = (c.spawn("lock", "/one/l", "--", "touch", name) for name in ("ran", "second"))
     for waiting in impatient, second:
         require("waiting for the lock" in next_line(waiting.stderr))
-    impatient.terminate()
-    equal(impatient.wait(PATIENCE), 128 + signal.SIGTERM)
+    equal(impatient.stop(), 128 + signal.SIGTERM)
     require(not os.path.exists(c.path("second")))
     first.terminate()
     equal((first.wait(PATIENCE), second.wait(PATIENCE)), (9, 0))
@@ -95,7 +88,7 @@ def test_the_command_gets_a_hangup_once(c):
 def test_the_command_ends_with_confman(c):
     process, (command,) = hold(c, "/k", "echo $$; exec sleep 60")
     process.kill()
-    eventually(lambda: not runs(command), "the command's end")
+    eventually(lambda: not is_running(command), "the command's end")
 
 
 def test_the_descendants_end_with_confman(c):
@@ -103,7 +96,7 @@ def test_the_descendants_end_with_confman(c):
     for key, kills_parent in ("/k1", False), ("/k2", True):
         process, (parent, step) = hold(c, key, "sleep 60 & echo $PPID $!; wait")
         os.kill(int(parent) if kills_parent else process.pid, signal.SIGKILL)
-        eventually(lambda step=step: not runs(step), "the end of the command's child")
+        eventually(lambda step=step: not is_running(step), "the end of the command's child")
         process.wait(PATIENCE)
 
 
@@ -116,10 +109,9 @@ def test_the_lock_stays_until_the_descendants_end(c):
             process.terminate()
         require("keeping the lock" in next_line(process.stderr))
         c("lock", key, "--wait", "0", "--", "true", code=1)
-        require(runs(descendant))
-        process.terminate()
-        equal(process.wait(PATIENCE), 128 + signal.SIGTERM if interrupted else 0)
-        require(not runs(descendant))
+        require(is_running(descendant))
+        equal(process.stop(), 128 + signal.SIGTERM if interrupted else 0)
+        require(not is_running(descendant))
         c("lock", key, code=1).says("nobody")
 
 
@@ -132,22 +124,26 @@ def test_the_terminal_can_end_a_background_job(c):
 def test_a_daemon_does_not_keep_the_lock(c):
     process, (daemon,) = hold(c, "/daemon", "setsid sh -c 'echo $$; exec sleep 60' &")
     equal(process.wait(PATIENCE), 0)
-    require(runs(daemon))
+    require(is_running(daemon))
     os.kill(int(daemon), signal.SIGKILL)
     c("lock", "/daemon", code=1).says("nobody")
 
 
 def test_a_lost_lock_ends_the_command(c):
     polite, _ = hold(c, "/lost1", "trap 'echo told; exit 0' TERM; echo held; sleep 60 & wait", "--ttl", "5s")
-    stubborn, ids = hold(c, "/lost2",
-                         "trap '' TERM; orphan=$(sleep 60 >&2 & echo $!); echo $$ $orphan; sleep 60",
-                         "--ttl", "5s")
+    stubborn, ids = hold(
+        c,
+        "/lost2",
+        "trap '' TERM; orphan=$(sleep 60 >&2 & echo $!); echo $$ $orphan; sleep 60",
+        "--ttl",
+        "5s",
+    )
     c.kill(1, 2, 3)
     equal(next_line(polite.stdout), "told\n")
     for process in polite, stubborn:
         require(b"was lost" in process.communicate(timeout=PATIENCE)[1])
         equal(process.returncode, 4)
-    equal([i for i in ids if runs(i)], [])
+    equal([i for i in ids if is_running(i)], [])
     c.start().wait_healthy()
 
 

@@ -1,12 +1,10 @@
 """The shipped alert rules judge the real metrics of each kind of process, also after damage to its files."""
 
 import glob
-import json
 import os
 import signal
-import subprocess
 
-from harness import PATIENCE, eventually, require
+from harness import PATIENCE, alerts, eventually, require
 
 from .fleets import reader
 
@@ -28,30 +26,17 @@ def expect_alerts(c, processes, *wanted):
     """Prometheus evaluates the rules as if the metrics stayed the same for an hour."""
 
     def as_wanted():
-        series = []
-        for process in processes:
-            for line in c.read(f"{process}.metrics").decode().splitlines():
-                if not line.startswith("#"):
-                    key, value = line.rsplit(" ", 1)
-                    name, _, labels = key.rstrip("}").partition("{")
-                    series.append(
-                        {
-                            "series": f'{name}{{job="a",instance="{process}",{labels}}}',
-                            "values": f"{float(value):f}+0x60",
-                        }
-                    )
+        samples = [
+            (process, key, f"{value:f}+0x60")
+            for process in processes
+            for key, value in alerts.metrics_in(c.read(f"{process}.metrics").decode()).items()
+        ]
         firing = {
             "expr": 'group by (alertname) (ALERTS{alertstate="firing"})',
             "eval_time": "1h",
             "exp_samples": [{"labels": f'{{alertname="{name}"}}', "value": 1} for name in wanted],
         }
-        test = {"interval": "1m", "input_series": series, "promql_expr_test": [firing]}
-        c.file(
-            "rules.yml",
-            json.dumps({"rule_files": [os.path.abspath("examples/metrics/alerts.yml")], "tests": [test]}),
-        )
-        command = ["promtool", "test", "rules", c.path("rules.yml")]
-        return subprocess.run(command, capture_output=True, timeout=PATIENCE, check=False).returncode == 0
+        return alerts.evaluate(c, "a", samples, firing, PATIENCE).returncode == 0
 
     for process in processes:
         shows(c, process, "confman_running 1")

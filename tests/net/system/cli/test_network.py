@@ -1,9 +1,8 @@
 """The command line behind a name with several addresses, and behind a port-forward."""
 
 import signal
-import subprocess
 
-from harness import PATIENCE, Unavailable, equal, eventually, free_port, require, until
+from harness import equal, eventually, free_port, require, unshared, until
 
 IPS = {1: "127.0.0.2", 2: "127.0.0.3", 3: "127.0.0.4"}
 NAMES = "".join(f"{ip} node{i}.test all.test\n" for i, ip in IPS.items())
@@ -12,18 +11,8 @@ NAMES = "".join(f"{ip} node{i}.test all.test\n" for i, ip in IPS.items())
 def with_hosts(c, name, hosts):
     """The words that run a program with an /etc/hosts of its own."""
     files = c.path(c.file(name, hosts)), c.path(c.file("nsswitch.conf", "hosts: files\n"))
-    words = [
-        "unshare",
-        "--map-root-user",
-        "--mount",
-        "sh",
-        "-c",
-        'mount --bind "$0" /etc/hosts && mount --bind "$1" /etc/nsswitch.conf && shift && exec "$@"',
-        *files,
-    ]
-    if subprocess.run([*words, "true"], capture_output=True, timeout=PATIENCE, check=False).returncode == 0:
-        return words
-    raise Unavailable("there are no mount namespaces here: names are not checked")
+    script = 'mount --bind "$0" /etc/hosts && mount --bind "$1" /etc/nsswitch.conf && shift && exec "$@"'
+    return unshared("--mount", "sh", "-c", script, *files)
 
 
 def start_named(c):

@@ -4,7 +4,7 @@ import json
 import signal
 import threading
 
-from harness import PATIENCE, equal, eventually, next_line, require
+from harness import equal, eventually, next_line, require
 
 from .fleets import BILLING
 
@@ -128,8 +128,7 @@ def test_a_watch_of_partitions_resumes(c):
     equal([words[0], *words[3:]], [f"{partition_of(c, '/w/first')}:{revision}", "put", "/w/first", "1"])
     c.put("/single", "2")
     require("/single" in next_line(watch.stdout))
-    watch.terminate()
-    equal(watch.wait(PATIENCE), -signal.SIGTERM)
+    equal(watch.stop(), -signal.SIGTERM)
     interrupted = position_in(watch.stderr.read().decode())
     require(interrupted != start)
     keys = [f"/w/k{i}" for i in range(10)]

@@ -4,9 +4,8 @@ import contextlib
 import json
 import os
 import signal
-import subprocess
 
-from harness import PATIENCE, Unavailable, equal, eventually, require
+from harness import PATIENCE, equal, eventually, require, unshared
 
 from .test_sync import Sync
 
@@ -39,8 +38,7 @@ def test_services_outlive_their_logger(c):
     eventually(lambda: b'"2"' in c.read("loaded"), "the reload")
     eventually(lambda: c.value("/up/log") == "here", "the announcement")
     for process in sync, announce:
-        process.terminate()
-        equal(process.wait(PATIENCE), 0)
+        equal(process.stop(), 0)
 
 
 def test_sync_outlives_a_logger_that_hangs(c):
@@ -54,8 +52,7 @@ def test_sync_outlives_a_logger_that_hangs(c):
         reload = "sh", "-c", "echo reloading; cp stuck.json stuck.copy"
         sync = c.spawn("sync", "/stuck/", "stuck.json", "--", *reload, stdout=log, stderr=log)
         eventually(lambda: c.read("stuck.copy"), "the reload")
-        sync.terminate()
-        equal(sync.wait(PATIENCE), 0)
+        equal(sync.stop(), 0)
 
 
 def test_sync_ignores_requests_to_reload(c):
@@ -78,9 +75,7 @@ def test_sync_ignores_requests_to_reload(c):
 
 
 def test_sync_collects_orphans_in_a_container(c):
-    prefix = ["unshare", "--map-root-user", "--pid", "--kill-child"]
-    if subprocess.run([*prefix, "true"], capture_output=True, timeout=PATIENCE, check=False).returncode != 0:
-        raise Unavailable("there are no PID namespaces here: orphans are not checked")
+    prefix = unshared("--pid", "--kill-child")
     c.put("/init/a", "1")
     # /proc is still that of the test, so the server finds the id that the test sees.
     server = "read id rest < /proc/self/stat; echo $id > server; until [ -e quit ]; do sleep 0.02; done"

@@ -2,14 +2,13 @@
 
 import json
 import os
-import signal
-import subprocess
 
 import pytest
-from harness import PATIENCE, equal, eventually, require
+from harness import equal, eventually, require
 
 from .fleets import BILLING, catalog_file, reader, wait_for_anonymous_reader, wait_for_fleet, wait_for_users
 from .proxies import behind_proxy
+from .roles import secure_member
 
 OPTIONS = BILLING
 
@@ -115,11 +114,8 @@ def test_wait_says_who_uses_the_value(c):
         branches = "expect /x present\nput /billing/mode b\notherwise\nerase /billing/quota\nput /x2 1\n"
         c("txn", "--wait", stdin=branches).says("nothing to wait for")
         c("put", "/elsewhere/a", "1", "--wait").says("nothing to wait for")
-        plain.send_signal(signal.SIGSTOP)
-        try:
+        with plain.paused():
             c("put", "/billing/timeout", "7s", "--wait", "1s", code=4).prints("plain").says("was written")
-        finally:
-            plain.send_signal(signal.SIGCONT)
     wait_for_fleet(c, 3)
 
 
@@ -304,11 +300,8 @@ def test_a_stale_answer_does_not_refuse_a_command(c):
         nonlocal skipped, late
         if late and has_control_request(data) and (skipped := skipped - 1) < 0:
             words, late, waiting = late, (), one.started[-1]
-            waiting.send_signal(signal.SIGSTOP)  # It would otherwise reconnect and overtake the change.
-            try:
+            with waiting.paused():  # It would otherwise reconnect and overtake the change.
                 one(*words, "--address", direct)
-            finally:
-                waiting.send_signal(signal.SIGCONT)
 
     with behind_proxy(c, "stale", catch_up, partitions=2) as (one, direct):
         one.start().put("/a", "1")
@@ -340,20 +333,8 @@ def test_a_pipeline_needs_no_cluster(c):
 
 
 def test_roles_see_only_their_settings(c):
-    if "without TLS" in c("--version").out:
-        return
-    who = ("1", "admin", "billing", "reader", "service")
-    make = ["tools/make-certificates.sh", c.path("certs"), "shop", *who]
-    subprocess.run(make, check=True, capture_output=True, timeout=PATIENCE)
-
-    def role(name):
-        own = c.path(f"certs/client-{name}")
-        return "--ca", c.path("certs/ca.crt"), "--cert", own + ".crt", "--key", own + ".key"
-
-    with c.another("secure", (1,), certificates=c.path("certs"), **BILLING).start() as s:
-        s.environment.update(
-            zip(("CONFMAN_CA", "CONFMAN_CERT", "CONFMAN_KEY"), role("admin")[1::2], strict=True)
-        )
+    role = c.credentials
+    with secure_member(c, "admin", "billing", "reader", "service", **BILLING) as s:
         wait_for_fleet(s, 1)
         s("put", "/billing/mode", "bad", *role("billing"), code=1).says("that mode is bad")
         s("put", "/billing/mode", "good", "--wait", *role("billing")).prints("1 process uses it")

@@ -6,10 +6,11 @@ import os
 import shutil
 import signal
 import stat
-import subprocess
 
 import pytest
-from harness import PATIENCE, Unavailable, equal, eventually, require
+from harness import PATIENCE, equal, eventually, is_running, require, unshared
+
+from .roles import secure_member
 
 RELOAD = "--", "sh", "-c", 'cat "$0" | tr -d " \\n" >> "$0.log"; echo >> "$0.log"'
 BRIEF = "--timeout", "1s"  # An outage is reported after this time.
@@ -59,14 +60,6 @@ class Sync:
 
 def hidden_files(c, folder="."):
     return sorted(name for name in os.listdir(c.path(folder)) if ".confman-" in name)
-
-
-def is_running(c, pid_file):
-    try:
-        with open(f"/proc/{int(c.read(pid_file))}/stat", encoding="utf-8") as status:
-            return status.read().rsplit(") ", 1)[1][0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
-        return False
 
 
 @pytest.mark.usual
@@ -172,9 +165,7 @@ def test_sync_looks_after_its_file(c):
 def test_sync_survives_a_full_disk(c):
     os.mkdir(c.path("small"))
     mount = 'mount -t tmpfs -o size=64k none "$0" && exec "$@"'
-    prefix = ["unshare", "--map-root-user", "--mount", "sh", "-c", mount, c.path("small")]
-    if subprocess.run([*prefix, "true"], capture_output=True, timeout=PATIENCE, check=False).returncode != 0:
-        raise Unavailable("there are no mount namespaces here: a full disk is not checked")
+    prefix = unshared("--mount", "sh", "-c", mount, c.path("small"))
     c.put("/full/a", "1")
     c.prefix = prefix
     sync = Sync(c, "/full/", "small/a.json", "--", "true")
@@ -211,7 +202,7 @@ def test_sync_never_loses_a_reload(c):
         sync = Sync(c, "/owed/", "owed.json", *hangs).until(lambda: c.read("pid"), "the command")
         sync.process.send_signal(by)
         equal(sync.process.wait(PATIENCE), 0 if by == signal.SIGTERM else -by)
-        eventually(lambda: not is_running(c, "pid"), "the end of the command")
+        eventually(lambda: not is_running(int(c.read("pid"))), "the end of the command")
         equal(os.path.exists(c.path("told")), by == signal.SIGTERM)
         os.remove(c.path("pid"))
     equal(hidden_files(c), [".owed.json.confman-reload"])
@@ -246,7 +237,7 @@ def test_sync_leaves_a_started_server_running(c):
         "sleep 60 > /dev/null 2>&1 & echo $! > server",
     )
     try:
-        require(is_running(c, "server"))
+        require(is_running(int(c.read("server"))))
         c("sync", "/server/", "s.json", "--once")  # The server has not inherited the lock.
     finally:
         os.kill(int(c.read("server")), signal.SIGKILL)
@@ -279,8 +270,7 @@ def test_sync_shows_whole_transactions(c):
         config.shows({"a": "2"}).stop()
         sync = Sync(p, "/whole/", "whole.json").has_done("unchanged")
         require(sync.events()[0]["position"])
-        p.kill(1)
-        shutil.rmtree(p.path("data1"))
+        p.wipe(1)
         p.start(partitions=2).wait_healthy("disk,spare")
         p.put("/whole/new", "1")
         sync.shows({"new": "1"}).stop()
@@ -308,8 +298,7 @@ def test_sync_outlasts_outages_wipes_and_restores(c):
         sync.until(lambda: "no keys below /o/" in sync.errors()[before:], "the empty cluster")
         equal(sync.content(), {"a": "2"})
 
-        one.kill(1)
-        shutil.rmtree(one.path("data1"))
+        one.wipe(1)
         one.start(restore=one.path("o.backup"), cluster="shop2", replaces="shop")
         sync.shows({"a": "1"})
         one.put("/o/a", "3")
@@ -366,24 +355,15 @@ def test_sync_ignores_a_member_that_lags(c):
 
 
 def test_sync_with_roles_and_renewed_certificates(c):
-    if "without TLS" in c("--version").out:
-        return
-    for folder in ("old", "new"):
-        c.make_certificates(folder, "1", "billing")
-    files = {
-        "CONFMAN_CA": "ca.crt",
-        "CONFMAN_CERT": "client-billing.crt",
-        "CONFMAN_KEY": "client-billing.key",
-    }
-    with c.another("secure", [1], certificates=c.path("old")).start() as s:
-        s.environment.update({variable: c.path("old/" + name) for variable, name in files.items()})
+    with secure_member(c, "billing", folder="old") as s:
+        c.make_certificates("new", 1, "billing")
         s.put("/billing/rate", "1")
         s("sync", "/other/", "other.json", code=5)
         sync = Sync(s, "/billing/", "b.json", "--typed").shows({"rate": 1})
         s("import", s.file("in.json", '{"rate": "1"}'), "/billing/", "-y")
         sync.shows({"rate": "1"})
         # The client looks for new files every ten seconds.
-        for name in files.values():
+        for name in ("ca.crt", "client-billing.crt", "client-billing.key"):
             os.replace(c.path("new/" + name), c.path("old/" + name))
         shutil.copy(c.path("old/ca.crt"), c.path("new"))
         s.options["certificates"] = c.path("new")

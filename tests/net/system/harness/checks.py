@@ -1,5 +1,6 @@
 """Assertions that explain themselves, and waits for conditions."""
 
+import concurrent.futures
 import time
 
 PATIENCE = 40  # A busy machine may need this many seconds for one step.
@@ -16,6 +17,13 @@ def require(condition, *what):
 
 def equal(got, wanted, what="got"):
     assert got == wanted, f"{what}: {got!r:.600} instead of {wanted!r:.600}"
+
+
+def in_parallel(functions):
+    """Calls all at once; raises what one of them raised."""
+    with concurrent.futures.ThreadPoolExecutor(len(functions)) as pool:
+        for done in [pool.submit(f) for f in functions]:
+            done.result()
 
 
 def until(observe, judge, seconds=PATIENCE, pause=0.03):

@@ -1,6 +1,7 @@
 """A cluster of real processes. Calling it runs the command line against its members."""
 
 import os
+import shutil
 import signal
 import subprocess
 
@@ -40,9 +41,14 @@ class Cluster(Processes):
     def another(self, name, nodes, **options):
         return type(self)(self.build, self.path(name), nodes, **options)
 
-    def make_certificates(self, folder, *who, cluster="shop"):
+    def make_certificates(self, folder, *who, cluster="shop", flags=()):
         """Makes a CA in the folder, and certificates for these members and roles."""
-        run(ROOT / "tools/make-certificates.sh", self.path(folder), cluster, *map(str, who))
+        run(ROOT / "tools/make-certificates.sh", *flags, self.path(folder), cluster, *map(str, who))
+
+    def credentials(self, role, folder="certs"):
+        """Returns the flags with which the command line acts in this role."""
+        own = self.path(f"{folder}/client-{role}")
+        return "--ca", self.path(f"{folder}/ca.crt"), "--cert", own + ".crt", "--key", own + ".key"
 
     # --- the members
 
@@ -76,6 +82,12 @@ class Cluster(Processes):
         self.signal(signal.SIGKILL, *nodes)
         for i in nodes:
             self.members[i].wait()
+
+    def wipe(self, *nodes):
+        """Kills these members and removes their data."""
+        self.kill(*nodes)
+        for i in nodes:
+            shutil.rmtree(self.data(i))
 
     def stop(self, i):
         return self.members[i].stop()

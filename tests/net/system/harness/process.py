@@ -10,19 +10,42 @@ import subprocess
 import threading
 from pathlib import Path
 
-from .checks import PATIENCE, eventually, require
+from .checks import PATIENCE, Unavailable, eventually, require
 
 # The variables of a developer's shell could name a real cluster.
 FOREIGN = re.compile(r"CONFMAN_|SUDO_|XDG_|NOTIFY_SOCKET|JOURNAL_STREAM|(?i:.*_proxy)")
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not FOREIGN.match(name)}
 
 
-def run(*command, text=""):
+def attempt(*command, text="", seconds=PATIENCE):
+    """Runs a program with `text` as its input, and returns the CompletedProcess even if it fails."""
+    return subprocess.run(
+        command, input=text, env=ENVIRONMENT, capture_output=True, text=True, timeout=seconds, check=False
+    )
+
+
+def run(*command, text="", seconds=300):
     """Runs a system tool with `text` as its input, and returns its output. A failure raises OSError."""
-    done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=300, check=False)
+    done = attempt(*command, text=text, seconds=seconds)
     if done.returncode != 0:
         raise OSError(f"{command} ended with {done.returncode}: {done.stderr or done.stdout}")
     return done.stdout
+
+
+def unshared(*words, probe=("true",)):
+    """Returns the prefix that runs a command under unshare(1). Skips the test if the probe fails there."""
+    prefix = ["unshare", "--map-root-user", *words]
+    if (done := attempt(*prefix, *probe)).returncode != 0:
+        raise Unavailable(f"the test needs namespaces: {done.stderr.strip()}")
+    return prefix
+
+
+def is_running(process_id):
+    """The process need not be a child. A zombie does not count as running."""
+    try:
+        return Path(f"/proc/{process_id}/stat").read_text().rsplit(") ", 1)[1][0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
 
 
 def next_line(stream):
@@ -58,6 +81,14 @@ class Process(subprocess.Popen):
     def wait_for(self, pattern):
         """Returns the first match in the output. The process must not end before it."""
         return eventually(lambda: re.search(pattern, self.output()) or self.require_running(), pattern)
+
+    @contextlib.contextmanager
+    def paused(self):
+        self.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.send_signal(signal.SIGCONT)
 
     def stop(self, seconds=PATIENCE):
         """Sends SIGTERM, and returns the exit status."""
