@@ -1,19 +1,21 @@
 """The C API from outside: its header, its symbols, its examples, and the ways in which a process ends."""
 
+import functools
 import os
 import re
 import socket
-import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
+import harness
 import pytest
 from harness import ENVIRONMENT, ROOT, built, until
 
 HEADER = (ROOT / 'include/confman/confman.h').read_text()
 DEVELOPMENT = ['--confman-dev', '--confman-listen=127.0.0.1:0']
 LIMIT_S = 120
+run = functools.partial(harness.attempt, seconds=LIMIT_S)
+passes = functools.partial(harness.run, seconds=LIMIT_S)
 
 
 @pytest.fixture(autouse=True)
@@ -21,18 +23,6 @@ def build(options, monkeypatch):
     monkeypatch.setitem(ENVIRONMENT, 'LD_LIBRARY_PATH', options.build)
     monkeypatch.setitem(ENVIRONMENT, 'PYTHONPATH', 'examples/c')
     return options.build
-
-
-def run(*command, text=None):
-    return subprocess.run(
-        command, input=text, env=ENVIRONMENT, capture_output=True, text=True, timeout=LIMIT_S, check=False
-    )
-
-
-def passes(*command, text=None):
-    done = run(*command, text=text)
-    assert done.returncode == 0, f'{command} ended with {done.returncode}: {done.stderr[-2000:]}'
-    return done.stdout
 
 
 @pytest.fixture
@@ -196,12 +186,11 @@ def test_boost_included_later():
     assert not errors('clang++', 'boost/asio/buffer.hpp', 'confman/confman.hpp', 'asio.hpp')
 
 
-def test_exit_and_dlclose():
-    with tempfile.TemporaryDirectory() as work:
-        program = f'{work}/endings'
-        passes('gcc', '-std=c99', '-Iinclude', 'tests/net/c/endings.c', '-o', program, '-ldl', '-pthread')
-        for how in ('exit', 'exit-in-callback', 'free-at-exit', 'dlclose', 'follow-first'):
-            assert passes(program, how, *DEVELOPMENT) == 'ended\n', how
+def test_exit_and_dlclose(directory):
+    program = directory / 'endings'
+    passes('gcc', '-std=c99', '-Iinclude', 'tests/net/c/endings.c', '-o', program, '-ldl', '-pthread')
+    for how in ('exit', 'exit-in-callback', 'free-at-exit', 'dlclose', 'follow-first'):
+        assert passes(program, how, *DEVELOPMENT) == 'ended\n', how
 
 
 def test_interpreter_shutdown():

@@ -1,5 +1,4 @@
 """Three confmand processes, requests to them, and what must hold for every answer."""
-import concurrent.futures
 import contextlib
 import http.client
 import json
@@ -21,13 +20,6 @@ VERSION = re.compile(r"\d+:\d+")
 
 def eventually(done, what, seconds=20):
     return harness.eventually(done, what, seconds)
-
-
-def in_parallel(functions):
-    """Calls all at once; raises what one of them raised."""
-    with concurrent.futures.ThreadPoolExecutor(len(functions)) as pool:
-        for done in [pool.submit(f) for f in functions]:
-            done.result()
 
 
 def answer_on(connection, target=None):
@@ -262,7 +254,3 @@ class ApiCluster(DaemonCluster):
             seen = {self.ask(i, "GET", "/v1/status").json()["leader"] for i in running}
             return len(seen) == 1 and seen.pop()
         return eventually(agreed, "all nodes know the same leader")
-
-    def follower(self):
-        lead = self.leader()
-        return next(i for i in NODES if i != lead)

@@ -191,16 +191,16 @@ def test_a_lost_majority_is_recovered_only_if_that_is_meant(c):
 
 
 def test_changes_of_members_that_make_no_sense_are_refused(c):
-    lead, follower = c.leader(), c.follower()
+    lead, follower = c.leader(), c.followers()[0]
     before = c.ask(lead, "GET", "/v1/members").json()
     for query in ("", "?add=4", "?add=x,127.0.0.1:1", "?add=4,nowhere", "?add=0,127.0.0.1:1", "?remove=x",
                   "?priority=1,256", "?priority=1,x", "?address=1,", "?ad=4,127.0.0.1:1",
                   "?address=1,127.0.0.1"):
         c.ask(lead, "POST", "/v1/members" + query).expect_problem(400, "bad_request")
-    taken = f"?add={lead},127.0.0.1:{c.peers[lead]}"
+    taken = f"?add={lead},{c.addresses[lead]}"
     c.ask(lead, "POST", "/v1/members" + taken).expect_problem(409, "already_a_member")
     c.ask(lead, "POST", f"/v1/members/{follower}/promote").expect_problem(409, "already_a_member")
-    there = f"?add=9,127.0.0.1:{c.peers[follower]}"
+    there = f"?add=9,{c.addresses[follower]}"
     c.ask(lead, "POST", "/v1/members" + there).expect_problem(400, "bad_address")
     for method, target in (("POST", "?remove=9"), ("POST", "?promote=9"), ("POST", "?priority=9,2"),
                            ("DELETE", "/9"), ("POST", "/9/demote")):
@@ -231,7 +231,7 @@ def change(c, method, target):
 
 
 def test_a_node_joins_through_a_follower(c):
-    follower = c.follower()
+    follower = c.followers()[0]
     c.start_with(4, "--join", members=(follower, 4))
     c.wait_ready(4)
     eventually(lambda: kind(c, 4) == "voter", "node 4 is a voter")
@@ -272,10 +272,10 @@ def test_learners_are_promoted_and_demoted_and_several_change_at_once(c):
     equal(kind(c, 4), "voter", "node 4 when promoted")
     change(c, "POST", "/v1/members/4/demote")
     equal(kind(c, 4), "learner", "node 4 when demoted")
-    change(c, "POST", f"/v1/members?learner=5,127.0.0.1:{c.peers[5]}&promote=4&priority=1,3")
+    change(c, "POST", f"/v1/members?learner=5,{c.addresses[5]}&promote=4&priority=1,3")
     now = c.ask(c.leader(), "GET", "/v1/members").json()["members"]
     equal((now["4"]["kind"], now["5"]["kind"], now["1"]["priority"], now["5"]["address"]),
-          ("voter", "learner", 3, f"127.0.0.1:{c.peers[5]}"), "three changes at once")
+          ("voter", "learner", 3, c.addresses[5]), "three changes at once")
     change(c, "POST", "/v1/members?remove=4&remove=5&priority=1,1")
     equal(sorted(c.ask(c.leader(), "GET", "/v1/members").json()["members"]), ["1", "2", "3"], "the members")
     c.kill(4)

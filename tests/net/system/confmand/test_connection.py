@@ -4,8 +4,8 @@ import resource
 import select
 import time
 
-from harness import equal, require
-from .api import MAX_VALUE_BYTES, answer_on, eventually, in_parallel
+from harness import equal, in_parallel, require
+from .api import MAX_VALUE_BYTES, answer_on, eventually
 
 
 def get(target):

@@ -147,5 +147,5 @@ def test_conditions_count_where_there_is_no_entity_tag(c):
     c.ask(lead, "DELETE", "/v1/members/1", If_Match='"1"').expect(412)
     # An error or a redirect takes precedence, and OPTIONS ignores conditions.
     c.ask(1, "GET", "/v1/kv?limit=0", If_Match='"1"').expect(400)
-    c.ask(c.follower(), "POST", "/v1/leader", If_Match='"1"').expect(307)
+    c.ask(c.followers()[0], "POST", "/v1/leader", If_Match='"1"').expect(307)
     c.ask(1, "OPTIONS", "/v1/kv/a", If_Match='"1"').expect(204)

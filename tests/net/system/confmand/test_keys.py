@@ -2,8 +2,8 @@
 import base64
 import time
 
-from harness import equal, require
-from .api import MAX_VALUE_BYTES, MAX_WATCHES, NODES, eventually, in_parallel
+from harness import equal, in_parallel, require
+from .api import MAX_VALUE_BYTES, MAX_WATCHES, NODES, eventually
 
 
 def test_put_creates_then_replaces(c):
@@ -168,7 +168,7 @@ def test_followers_forward_or_redirect(c):
 
 
 def test_watch_follows_a_prefix(c):
-    lead, follower = c.leader(), c.follower()
+    lead, follower = c.leader(), c.followers()[0]
     c.ask(lead, "PUT", "/v1/kv/watch/before", b"x").expect(201)
     at = c.ask(lead, "PUT", "/v1/kv/watch/before", b"y").expect(200).version
     c.ask(follower, "GET", f"/v1/kv/watch/before?at_least={at}").expect(200)
@@ -242,7 +242,7 @@ def test_status_tells_about_the_node(c):
         equal(said["change_under_way"], False, "change_under_way")
         require(said["first"] <= said["last"] and said["snapshot"] <= said["applied"], "indexes", said)
         require(said["keys"] > 0 and said["bytes"] > 0, "an empty map", said)
-        where = {str(n): {"address": f"127.0.0.1:{c.peers[n]}", "http": f"127.0.0.1:{c.http[n]}",
+        where = {str(n): {"address": c.addresses[n], "http": f"127.0.0.1:{c.http[n]}",
                           "kind": "voter", "priority": 1} for n in NODES}
         equal(said["members"], where, "members")
         hashes.add((said["applied"], said["state_hash"]))
@@ -298,7 +298,7 @@ def test_unknown_paths_and_methods_are_refused(c):
 def test_a_node_without_http_peers_forwards_instead_of_redirecting(c):
     """Also: what SIGTERM does to a watch and a process."""
     while True:
-        node = c.follower()
+        node = c.followers()[0]
         at = c.ask(node, "PUT", "/v1/kv/orderly", b"x").version
         c.ask(node, "GET", f"/v1/kv/orderly?at_least={at}").expect(200)  # the watch begins behind it
         with c.watch(node, "/v1/watch?prefix=/orderly") as events:

@@ -2,7 +2,6 @@
 
 import json
 import os
-import signal
 
 from harness import equal, require
 from .api import GUESTS, answer_on, eventually
@@ -164,18 +163,15 @@ def test_a_member_that_lags_validates_against_the_current_state(c):
 
     def put_rate_after(method, body=None):
         """A paused follower finds the request waiting, and has not applied the leader's last write."""
-        leader, follower = c.leader(), c.follower()
+        leader, follower = c.leader(), c.followers()[0]
         stored_here = f"{quota}?consistency=linearizable"
         c.ask(follower, "GET", stored_here)
-        c.members[follower].send_signal(signal.SIGSTOP)
-        try:
+        with c.members[follower].paused():
             os.waitid(os.P_PID, c.members[follower].pid, os.WSTOPPED)
             changed = c.ask(leader, method, quota + "?force=1&actor=ann", body)
             require(changed.status in (200, 201), changed.body)
             request = f"PUT {quota}/rate?now=1 HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1\r\n\r\n7"
             connection = c.connect(follower, request.encode())
-        finally:
-            c.members[follower].send_signal(signal.SIGCONT)
         with connection:
             return answer_on(connection, quota + "/rate?now=1")
 

@@ -6,23 +6,18 @@ import shutil
 import signal
 import socket
 import ssl
-import subprocess
 import tempfile
 
-from harness import ROOT, Unavailable, equal, require
+from harness import ROOT, Unavailable, attempt, equal, require, unshared
 from .api import eventually
 
 
 def run(*command):
-    return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60,
-                          check=False)
+    return attempt(*command, seconds=60)
 
 
 def saved(c, name, text, encoding="utf-8"):
-    path = os.path.join(c.directory, name)
-    with open(path, "wb") as file:
-        file.write(text.encode(encoding))
-    return path
+    return c.path(c.file(name, text.encode(encoding)))
 
 
 def settings(c, name):
@@ -181,9 +176,7 @@ def test_log_lines_have_time_severity_and_kind(c):
 
 def test_a_port_beyond_loopback_is_warned_of(c):
     """In a network of its own, which nobody can reach."""
-    isolated = ["unshare", "--map-root-user", "--net"]
-    if run(*isolated, "true").returncode != 0:
-        raise Unavailable("no network namespaces here: the warning is not checked")
+    isolated = unshared("--net")
     command = [c.confmand, "--config", saved(c, "open.toml", settings(c, "open")), "--log-level", "warning",
                "--http", "0.0.0.0:8401", "--listen", "0.0.0.0:7401"]
     c.members[5] = c.launch(*isolated, *command)

@@ -2,11 +2,11 @@
 import json
 import os
 import re
-import subprocess
 import time
+from pathlib import Path
 
 from .clients import PREFIX, Cut, NotSent, Wire, list_answer
-from harness import Wrong
+from harness import Wrong, attempt
 
 FIRST_READER = 1000  # number of the client that reads node 1 in the end
 VIOLATION = 1  # exit status of confman_check
@@ -60,11 +60,8 @@ class Judge:
 
     def verdict(self, files, final, *flags):
         """(exit code, output) of confman_check."""
-        command = [self.program, *files, "--final", final, *flags]
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, text=True, capture_output=True, check=False,
-                              timeout=600)
-        with open(os.path.join(self.directory, "verdict.txt"), "w", encoding="utf-8") as file:
-            file.write(done.stdout + done.stderr)
+        done = attempt(self.program, *files, "--final", final, *flags, seconds=600)
+        Path(self.directory, "verdict.txt").write_text(done.stdout + done.stderr)
         return done.returncode, done.stdout + done.stderr
 
     def gather(self, cluster, load):

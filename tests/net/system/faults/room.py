@@ -70,6 +70,17 @@ class Room:
         self.cleanup.callback(load.end)
         return load
 
+    def start(self, cluster, **how):
+        """Starts the members, waits for a leader, and returns the running load."""
+        cluster.start().leader()
+        return self.load(cluster, **how).start()
+
+    def finish(self, cluster, load, *flags):
+        """Judges the history and stops the members. Returns the judge's figures."""
+        figures = self.judge.check(cluster, load, *flags)
+        cluster.finish()
+        return figures
+
     def keep(self, disk):
         self.disks.callback(disk.close)
         return disk

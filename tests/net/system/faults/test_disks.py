@@ -1,11 +1,11 @@
 """Faults of disks: what each does to the nodes, and what must hold."""
+import functools
 import os
 import signal
-import subprocess
 import threading
 import time
 
-from harness import Wrong, eventually
+from harness import Wrong, eventually, in_parallel, run
 from harness.disks import Image, Tmpfs, fill
 
 from .judge import read_all
@@ -25,22 +25,12 @@ def with_images(room, cluster, nodes=None, mib=512):
 def lose_power(cluster, images, nodes):
     """Of all these at the same time, as nearly as threads can."""
     gate = threading.Barrier(len(nodes))
-    problems = []
 
     def off(node):
         gate.wait()
-        try:
-            images[node].power_off()
-        except OSError as error:
-            problems.append(error)
+        images[node].power_off()
 
-    threads = [threading.Thread(target=off, args=(node,)) for node in nodes]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    if problems:
-        raise problems[0]
+    in_parallel([functools.partial(off, node) for node in nodes])
     # A node may have noticed its dead disk and ended before this.
     for node in nodes:
         cluster.members[node].end()
@@ -54,8 +44,7 @@ def test_power(room):
     ext4 is shut down without flushing its journal, the process is killed, the file system is mounted anew."""
     cluster, dice = room.cluster(**BUSY_LOG), room.dice
     images = with_images(room, cluster)
-    cluster.start().leader()
-    load = room.load(cluster).start()
+    load = room.start(cluster)
     slowest, losses, everywhere, recovering = load.wait_progress(), 0, 0, 0
     while losses < room.rounds:
         time.sleep(dice.uniform(0.1, 0.8))
@@ -71,8 +60,7 @@ def test_power(room):
             recovering += again
         slowest = max(slowest, load.wait_progress())
         cluster.require_running()
-    figures = room.judge.check(cluster, load)
-    cluster.finish()
+    figures = room.finish(cluster, load)
     print(f"{losses} losses of power, {everywhere} of all nodes at once, {recovering} during recovery, "
           f"slowest recovery {slowest:.1f} s; {figures}")
 
@@ -119,8 +107,7 @@ def test_full_disk(room):
     with a clear error, the others elect and go on; when there is space again it starts and catches up."""
     cluster, dice = room.cluster(), room.dice
     images = with_images(room, cluster, mib=700)
-    cluster.start().leader()
-    load = room.load(cluster, pause=0.02).start()
+    load = room.start(cluster, pause=0.02)
     load.wait_progress()
     filler = Filler(cluster)
     everywhere = 0
@@ -147,8 +134,7 @@ def test_full_disk(room):
         load.wait_progress()
         time.sleep(dice.uniform(0.2, 0.5))
         cluster.require_running()
-    figures = room.judge.check(cluster, load)
-    cluster.finish()
+    figures = room.finish(cluster, load)
     print(f"{room.rounds} full disks ({everywhere} times on all nodes): each node ended with status 1 and "
           f"said why, and started again; {figures}")
 
@@ -183,8 +169,7 @@ def test_full_snapshot(room):
     says so and goes on; when there is space again it takes one."""
     cluster, dice = room.cluster(**BUSY_LOG), room.dice
     images = with_images(room, cluster)
-    cluster.start().leader()
-    load = room.load(cluster).start()
+    load = room.start(cluster)
     load.wait_progress()
     for n in range(room.rounds):
         node = cluster.leader() if n % 2 == 0 else dice.choice(cluster.nodes)
@@ -199,8 +184,7 @@ def test_full_snapshot(room):
         eventually(lambda node=node, before=before: snapshot_of(cluster, node) > before + 600,
                    f"node {node} takes a snapshot again")
         cluster.require_running()
-    figures = room.judge.check(cluster, load)
-    cluster.finish()
+    figures = room.finish(cluster, load)
     print(f"{room.rounds} times no space for a snapshot: the node went on; {figures}")
 
 
@@ -226,8 +210,7 @@ def test_failing_sync(room):
         cluster.start(victim)
         load.wait_progress()
         cluster.require_running()
-    figures = room.judge.check(cluster, load)
-    cluster.finish()
+    figures = room.finish(cluster, load)
     print(f"{room.rounds} failed syncs: the node ended with status 1 each time, and started again; {figures}")
 
 
@@ -298,16 +281,14 @@ def test_storm(room, machine):
     """All of it at once: kill -9, loss of power, pauses and partitions that overlap."""
     cluster = room.cluster(machine, **BUSY_LOG)
     weather = Storm(cluster, with_images(room, cluster), room.dice)
-    cluster.start().leader()
-    load = room.load(cluster).start()
+    load = room.start(cluster)
     slowest = load.wait_progress()
     for n in range(room.rounds):
         weather.round()
         if room.dice.random() < 0.6 or n + 1 == room.rounds:
             slowest = max(slowest, load.wait_progress())
         cluster.require_running()
-    figures = room.judge.check(cluster, load)
-    cluster.finish()
+    figures = room.finish(cluster, load)
     faults = ", ".join(f"{count} times {name}" for name, count in weather.count.items())
     print(f"{faults}, slowest recovery {slowest:.1f} s; {figures}")
 
@@ -343,12 +324,11 @@ def test_no_sync(room):
     must say what its disks have lost, or the judge must miss in the others what was acknowledged."""
     library = os.path.join(room.directory, "no_sync.so")
     source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "no_sync.cpp")
-    subprocess.run(["g++", "-shared", "-fPIC", "-o", library, source], check=True)
+    run("g++", "-shared", "-fPIC", "-o", library, source)
     cluster = room.cluster()
     images = with_images(room, cluster)
     cluster.member_prefix = ["env", f"LD_PRELOAD={library}"]
-    cluster.start().leader()
-    load = room.load(cluster).start()
+    load = room.start(cluster)
     load.wait_progress(200, 60)
     files = load.stop()
     lose_power(cluster, images, cluster.nodes)

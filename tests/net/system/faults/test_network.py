@@ -1,6 +1,5 @@
 """Faults of processes and of the network: what each does to the nodes, and what must hold."""
 import itertools
-import signal
 import socket
 import time
 
@@ -23,8 +22,7 @@ def some_victims(cluster, dice):
 def test_kill(room):
     """kill -9 of one node, most or all, again and again under load, also while they recover."""
     cluster, dice = room.cluster(**BUSY_LOG), room.dice
-    cluster.start().leader()
-    load = room.load(cluster).start()
+    load = room.start(cluster)
     kills = at_once = recovering = 0
     slowest = load.wait_progress()
     while kills < room.rounds:
@@ -47,8 +45,7 @@ def test_kill(room):
         if kills % 50 < len(victims):
             print(f"   {kills} kills, {load.counts()['write answered']} writes answered", flush=True)
     slowest = max(slowest, load.wait_progress())
-    figures = room.judge.check(cluster, load)
-    cluster.finish()
+    figures = room.finish(cluster, load)
     if load.counts()["write answered"] < 10 * kills:
         raise Wrong(f"only {load.counts()['write answered']} writes were answered: that is no load")
     print(f"{kills} kills ({at_once} times several at once, {recovering} times again at once), "
@@ -85,15 +82,12 @@ def stop_leader(cluster, load, dice, mode):
     """One round of stop(). Returns how many early reads were answered."""
     stopped = cluster.leader()
     reads = EarlyReads(cluster, load, stopped)
-    cluster.signal(signal.SIGSTOP, stopped)
-    try:
+    with cluster.members[stopped].paused():
         began = time.monotonic()
         cluster.leader([i for i in cluster.nodes if i != stopped])
         load.wait_progress()
         time.sleep(max(0.0, began + 3 * ELECTION_MS / 1000 - time.monotonic()))
         reads.send(dice, mode)
-    finally:
-        cluster.signal(signal.SIGCONT, stopped)
     return reads.collect()
 
 
@@ -102,16 +96,14 @@ def test_stop(room):
     """SIGSTOP of the leader for three election timeouts, meanwhile others are elected and written to; then it
     goes on and answers reads that were sent to it before: none may be stale."""
     cluster, dice = room.cluster(**BUSY_LOG), room.dice
-    cluster.start().leader()
-    load = room.load(cluster).start()
+    load = room.start(cluster)
     load.wait_progress()
     answered = 0
     for _ in range(room.rounds):
         answered += stop_leader(cluster, load, dice, "linearizable")
         load.wait_progress()
         time.sleep(dice.uniform(0.1, 0.5))
-    figures = room.judge.check(cluster, load)
-    cluster.finish()
+    figures = room.finish(cluster, load)
     if not answered:
         raise Wrong("no early read was answered: nothing was shown")
     print(f"{room.rounds} stops of a leader, {answered} early reads answered; {figures}")
@@ -122,8 +114,7 @@ def test_stale_reads(room):
     """Proof that a stale read would be noticed: the early reads of `stop` are local ones, written down as
     linearizable, and the judge must refuse them."""
     cluster = room.cluster()
-    cluster.start().leader()
-    load = room.load(cluster).start()
+    load = room.start(cluster)
     load.wait_progress()
     answered = 0
     for _ in range(6):  # one may catch up before it answers
@@ -188,8 +179,7 @@ def test_partition(room, machine):
     """nftables drops what some nodes send to others: halves, one node alone, one way, a bridge, all apart;
     the side with a majority goes on, and when all is healed all go on; no client's reads go back."""
     cluster, dice = room.cluster(machine, **BUSY_LOG), room.dice
-    cluster.start().leader()
-    load = room.load(cluster, monotonic=True).start()
+    load = room.start(cluster, monotonic=True)
     load.wait_progress()
     slowest_inside = slowest_after = 0.0
     for n in range(room.rounds):
@@ -204,8 +194,7 @@ def test_partition(room, machine):
         cluster.heal()
         slowest_after = max(slowest_after, load.wait_progress())
         cluster.require_running()
-    figures = room.judge.check(cluster, load, "--monotonic")
-    cluster.finish()
+    figures = room.finish(cluster, load, "--monotonic")
     print(f"{room.rounds} partitions, slowest progress within {slowest_inside:.1f} s, after healing "
           f"{slowest_after:.1f} s; {figures}")
 
@@ -260,6 +249,5 @@ def test_slow(room, proxy):
     for node in cluster.nodes:
         links[node].slow_down()
     load.wait_progress()
-    figures = room.judge.check(cluster, load)
-    cluster.finish()
+    figures = room.finish(cluster, load)
     print(f"{room.rounds} settings of the links, slowest progress {slowest:.1f} s; {figures}")

@@ -304,7 +304,7 @@ def test_a_large_directory_and_a_flood_stay_bounded(c, b):
 
 @pytest.mark.logs("Failed to load resource")
 def test_changes_that_a_restart_has_lost_are_a_gap(c, b):
-    here = c.follower()
+    here = c.followers()[0]
     b.open(c.http[here], "#/gap")
     put(c, "/gap", "seen")
     b.lists("#value", ["seen"])
@@ -550,12 +550,9 @@ def test_a_value_can_be_forced_when_no_process_answers_the_trial(c, b):
         b.tab_to("#edit-staged")
         b.press(UP)
         b.tab_to("#edit-value", backwards=True)
-        shop.send_signal(signal.SIGSTOP)
-        try:
+        with shop.paused():
             save(b, "")
             b.sees("#edit-problem", "Try again, or skip the checks")
-        finally:
-            shop.send_signal(signal.SIGCONT)
         b.tab_to("#edit-force", backwards=True)
         b.press(" ")
         save(b, "")

@@ -90,7 +90,7 @@ class Disk:
         mark = b"the reader has saved this"
         self.map.put(process.member, {b"/mark": mark})
         self.saved = self.map.log[-1].revision
-        wait_for("the reader saves", lambda: mark in content(self.at("a reader/reader.state")))
+        wait_for("the reader saves", lambda: mark in self.run.read(self.at("a reader/reader.state")))
         load = Load([(self.map, process.member), (self.partitions, process.host)])
         try:
             load.goes_on([process.member, process.host])
@@ -123,14 +123,6 @@ class Disk:
             model.write_some(process.member)
             model.compare_keys(process.member)
             process.member("stop")
-
-
-def content(name):
-    try:
-        with open(name, "rb") as file:
-            return file.read()
-    except FileNotFoundError:
-        return b""
 
 
 def directories(run, writer, platforms, killed):
@@ -186,7 +178,7 @@ def released(run, platform):
                 status = child.wait(2 * PATIENCE)
             except subprocess.TimeoutExpired:
                 raise Wrong(f"it doesn't end: {last_line(log)}") from None
-            good = status == 1 and b"this build has no zstd" in content(log) if refused else status == 0
+            good = status == 1 and b"this build has no zstd" in run.read(log) if refused else status == 0
             expect(good, f"status {status}: {last_line(log)}")
     if not sets:
         with run.check("there are sets"):

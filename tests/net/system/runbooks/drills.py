@@ -29,7 +29,10 @@ class Drill(Operator):
         with self.site:
             runbook(self, *steps)
             equal([step.text for step in steps if not step.used], [], "the steps that were not followed")
-            print(self.end())
+            kept = self.end()
+            for node in self.site.running():
+                node.stop()
+            print("; ".join([kept, *sorted(self.remarks)]))
 
     def begin(self, leader=None, tls=False, speaks_to_clients=True):
         """A healthy cluster that has taken some writes."""
@@ -38,10 +41,7 @@ class Drill(Operator):
             self.follow(make, clients)
             for n in FIRST:
                 self.follow(copy, accept, dial, only, node=n)
-        for n in FIRST:
-            self.nodes[n].launch()
-        for n in FIRST:
-            self.nodes[n].start()
+        self.start_together(FIRST)
         eventually(
             lambda: self.nodes[1].ask("PUT", "/v1/kv/billing/rate", "5")[0] in (200, 201),
             "the first write",
@@ -57,6 +57,12 @@ class Drill(Operator):
             self.site.let_lead(leader)
         self.all_is_well(with_metrics=speaks_to_clients)
 
+    def start_together(self, numbers):
+        for n in numbers:
+            self.nodes[n].launch()
+        for n in numbers:
+            self.nodes[n].start()
+
     def restart(self, number):
         self.nodes[number].stop()
         self.nodes[number].start()
@@ -65,9 +71,7 @@ class Drill(Operator):
         equal(tuple(node.number for node in self.site.running()), self.voters, "the members that run")
         kept = self.writer.nothing_is_lost()
         equal(self.site.leader().metrics()['confman_members{kind="voter"}'], len(self.voters), "voters")
-        for node in self.site.running():
-            node.stop()
-        return "; ".join([kept, *sorted(self.remarks)])
+        return kept
 
 
 class HostDrill(Drill):
@@ -78,10 +82,7 @@ class HostDrill(Drill):
 
     def begin(self, founders=FOUNDERS):
         self.hosts = self.site.founders = founders
-        for n in founders:
-            self.nodes[n].launch()
-        for n in founders:
-            self.nodes[n].start()
+        self.start_together(founders)
         self.follow(*self.sections[guide.HOSTS_BEGINNING])
         self.writer.start()
         self.writer.goes_on()
@@ -102,6 +103,4 @@ class HostDrill(Drill):
                 f"{node.name} sees only healthy partitions",
                 PATIENCE,
             )
-        for node in self.site.running():
-            node.stop()
-        return "; ".join([kept, *sorted(self.remarks)])
+        return kept

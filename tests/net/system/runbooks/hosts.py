@@ -3,20 +3,19 @@
 The tests' own host program stands in for the server `billing`. It writes its metrics to a file.
 """
 
-import itertools
 import os
-import shutil
 import signal
 import threading
 
-from harness import built, eventually, require
-from .machines import PATIENCE, PEER_PORT, Node, Site
+from harness import built, require
+from .machines import PEER_PORT, Node, Site
+from .writer import Writer
 
 DATA = "/var/lib/billing/data"
 
 
 class Host(Node):
-    unit = "billing"
+    unit, data = "billing", DATA
 
     def __init__(self, site, number, id_in_file):
         super().__init__(site, number, id_in_file)
@@ -62,10 +61,6 @@ class Host(Node):
         self.frozen = False
         super().stop()
 
-    def wipe(self):
-        self.kill()
-        shutil.rmtree(self.path(DATA))
-
 
 class HostSite(Site):
     """The founders, spare machines up to node6, and the workstation."""
@@ -80,33 +75,21 @@ class HostSite(Site):
         return [node for node in super().running() if not node.frozen]
 
 
-class HostWriter:
+class HostWriter(Writer):
     """Writes partitioned keys with the command line, each key once, and notes the acknowledged ones."""
 
     def __init__(self, site):
-        self.site, self.acknowledged = site, []
-        self.ended, self.writing = threading.Event(), threading.Lock()
-        self.thread = threading.Thread(target=self.write, daemon=True)
-
-    def start(self):
-        self.thread.start()
+        super().__init__(site)
+        self.writing = threading.Lock()
+        self.threads = [threading.Thread(target=self.write, daemon=True)]
 
     def write(self):
-        for number in itertools.count():
+        for number in self.numbers:
             if self.ended.wait(0.2):
                 return
             with self.writing:
                 if self.site.workstation.run(f"confman put '/written/{number}' x --timeout 2s")[0] == 0:
                     self.acknowledged.append(f"/written/{number}")
-
-    def goes_on(self, writes=6):
-        goal = len(self.acknowledged) + writes
-        eventually(lambda: len(self.acknowledged) >= goal, "writes are acknowledged", PATIENCE)
-
-    def close(self):
-        self.ended.set()
-        if self.thread.is_alive():
-            self.thread.join()
 
     def missing_on(self, node, flags=""):
         address = f"10.0.0.{node.number}:{PEER_PORT}"

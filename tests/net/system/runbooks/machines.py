@@ -13,7 +13,7 @@ import signal
 import subprocess
 import tomllib
 
-from harness import ENVIRONMENT, ROOT, Processes, built, equal, eventually, request, require
+from harness import ENVIRONMENT, ROOT, Processes, alerts, built, equal, eventually, request, require
 
 from . import guide
 
@@ -58,7 +58,7 @@ class Machine:
 
 
 class Node(Machine):
-    unit = "confmand"
+    unit, data = "confmand", HOME + "/data"
 
     def __init__(self, site, number, id_in_file):
         super().__init__(site, f"node{number}")
@@ -69,21 +69,19 @@ class Node(Machine):
         os.makedirs(self.path("/etc/confmand"))
         os.makedirs(self.path(HOME))
         os.symlink(site.confmand, self.path(PROGRAM))
-        with open(os.path.join(ROOT, "tools/confmand/confmand.toml"), encoding="utf-8") as example:
-            # The runbooks set the id and `join` themselves, and older releases must read the file.
-            text = re.sub(r"(?m)^auto-join = .*", f"id = {id_in_file}", example.read())
+        example = (ROOT / "tools/confmand/confmand.toml").read_text()
+        # The runbooks set the id and `join` themselves, and older releases must read the file.
+        text = re.sub(r"(?m)^auto-join = .*", f"id = {id_in_file}", example)
         self.write_config(self.translate(text))
 
     def translate(self, text):
         return re.sub(r"(localhost|127\.0\.0\.1):", self.host + ":", super().translate(text))
 
     def config(self):
-        with open(self.path(CONFIG), encoding="utf-8") as file:
-            return file.read()
+        return self.site.read(self.path(CONFIG)).decode()
 
     def write_config(self, text):
-        with open(self.path(CONFIG), "w", encoding="utf-8") as file:
-            file.write(text)
+        self.site.file(self.path(CONFIG), text)
 
     def edit(self, diff):
         self.write_config(guide.edited(self.config(), [self.translate(line) for line in diff]))
@@ -137,10 +135,10 @@ class Node(Machine):
 
     def wipe(self):
         self.kill()
-        shutil.rmtree(self.path(HOME + "/data"))
+        shutil.rmtree(self.path(self.data))
 
     def runs(self):
-        return self.process is not None and self.process.poll() is None
+        return self.process is not None and self.process.runs()
 
     def log(self):
         return self.site.as_in_guide(self.site.read(f"{self.name}.log").decode(errors="replace"))
@@ -159,8 +157,7 @@ class Node(Machine):
 
     def metrics(self):
         """{series: value}"""
-        rows = (line.rpartition(" ") for line in self.get("/metrics").splitlines() if line[:1] != "#")
-        return {series: float(value) for series, _, value in rows}
+        return alerts.metrics_in(self.get("/metrics"))
 
 
 class Site(Processes):

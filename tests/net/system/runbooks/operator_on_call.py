@@ -1,11 +1,8 @@
 """Follows the guide: looks for its signs, types its commands, and edits its files."""
-import json
-import os
 import shutil
-import subprocess
 import time
 
-from harness import ROOT, require, until
+from harness import alerts, require, until
 
 from . import guide
 from .machines import CONFIG, PATIENCE
@@ -86,27 +83,18 @@ class Operator:
         if not shutil.which("promtool"):
             self.remarks.add("alerts skipped: promtool is missing (Debian: prometheus)")
             return True, ""
-        with open(os.path.join(ROOT, "examples/metrics/alerts.yml"), encoding="utf-8") as file:
-            rules = file.read()
-        series = []
+        rules, samples = alerts.RULES.read_text(), []
         for node in self.site.running():
             for key, value in node.metrics().items():
-                metric, _, labels = key.rstrip("}").partition("{")
+                metric = key.partition("{")[0]
                 if metric not in rules:
                     continue
                 counts = metric.endswith(("_total", "_bucket"))
                 rise = value - self.metrics_before[node].get(key, 0) if counts else 0
                 if metric.endswith("_timestamp_seconds"):
                     value -= time.time()  # promtool's clock begins at 0
-                series.append({"series": f'{metric}{{job="billing",instance="{node.name}",{labels}}}',
-                               "values": f"{value:f}+{rise:f}x20"})
+                samples.append((node.name, key, f"{value:f}+{rise:f}x20"))
         firing = {"expr": f'group(ALERTS{{alertname="{name}",alertstate="firing"}})', "eval_time": "20m",
                   "exp_samples": [{"labels": "{}", "value": 1}]}
-        path = os.path.join(self.site.directory, "alert.yml")
-        with open(path, "w", encoding="utf-8") as file:
-            json.dump({"rule_files": [os.path.join(ROOT, "examples/metrics/alerts.yml")],
-                       "tests": [{"interval": "1m", "input_series": series, "promql_expr_test": [firing]}]},
-                      file)
-        done = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True,
-                              timeout=PATIENCE, check=False)
+        done = alerts.evaluate(self.site, "billing", samples, firing, PATIENCE)
         return done.returncode == 0, (done.stdout + done.stderr if done.returncode else "fires")
