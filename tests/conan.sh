@@ -71,9 +71,7 @@ use_with_cmake() { # feature...
   local IFS=';'
   cmake -S tests/consumer/packaged -B "$folder/cmake" -G Ninja -DCMAKE_BUILD_TYPE=Release \
     --toolchain "$folder/generated/conan_toolchain.cmake" -DFEATURES="$*"
-  cmake --build "$folder/cmake" --parallel "$jobs"
-  ctest --test-dir "$folder/cmake" --no-tests=error --output-on-failure
-  files_used_by "$folder/cmake" | refuse_debian_dependencies
+  build_and_test "$folder/cmake"
 }
 
 # This build knows only the recipe's cpp_info, and none of confman's CMake files.
@@ -98,15 +96,7 @@ test_package() { # name "FEATURE..." OPTION=VALUE...
   require "$name: conan create" create
   check "$name: CMake" use_with_cmake node "${features[@]}"
   check "$name: pkg-config" use_with_pkg_config confman tests/consumer/main.cpp
-  check "$name: pkg-config, node" use_with_pkg_config confman-node packaging/conan/test_package/node.cpp
-  for feature in "${features[@]}"; do
-    case $feature in
-      tls | files) check "$name: pkg-config, $feature" use_with_pkg_config "confman-$feature" \
-        "packaging/conan/test_package/$feature.cpp" ;;
-      c) check "$name: pkg-config, c" use_with_pkg_config confman-c packaging/conan/test_package/c_api.c ;;
-      zstd) check "$name: pkg-config, zstd" use_with_pkg_config confman tests/consumer/packaged/zstd.cpp ;;
-    esac
-  done
+  for feature in node "${features[@]}"; do check_pkg_config "$name: pkg-config, $feature" "$feature"; done
   if [[ " ${features[*]} " =~ \ (cli|daemon|tls)\  ]]; then
     check "$name: programs" use_programs "${features[@]}"
   fi

@@ -16,18 +16,13 @@
 # another executable to run instead, for example one that was built with sanitizers.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source tests/lib/one_binary.sh
 
-case " $* " in
-  *" --help "* | *" -h "*)
-    sed -n '2,16s/^# \{0,1\}//p' "$0"
-    exit 0
-    ;;
-esac
+help_if_asked tests/exhaustive.sh "$@"
 
 binary=${CONFMAN_EXHAUSTIVE:-}
 if [ -z "$binary" ]; then
   binary=build/release/tests/confman_exhaustive
-  source tests/lib/one_binary.sh
   build_one confman_exhaustive build/exhaustive-build.log 'the exhaustive search'
 fi
 if [ $# -eq 0 ]; then set -- --smoke; fi

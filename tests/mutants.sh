@@ -22,13 +22,9 @@
 # CONFMAN_SIM_MUTANTS names another executable.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source tests/lib/one_binary.sh
 
-case " $* " in
-  *" --help "* | *" -h "*)
-    sed -n '2,22s/^# \{0,1\}//p' "$0"
-    exit 0
-    ;;
-esac
+help_if_asked tests/mutants.sh "$@"
 
 folder=build/mutants program=confman_sim tables=()
 if [ "${1:-}" = --fleet ]; then
@@ -45,7 +41,6 @@ fi
 binary=${CONFMAN_SIM_MUTANTS:-}
 if [ -z "$binary" ]; then
   binary=$folder/$program
-  source tests/lib/packages.sh
   # shellcheck disable=SC2119
   install_build_packages
   mkdir -p "$folder"

@@ -19,19 +19,14 @@
 # executable to run instead, for example one that was built with sanitizers.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source tests/lib/one_binary.sh
 
 if [ $# -eq 0 ]; then set -- --seeds 2000; fi
-case " $* " in
-  *" --help "* | *" -h "*)
-    sed -n '2,19s/^# \{0,1\}//p' "$0"
-    exit 0
-    ;;
-esac
+help_if_asked tests/sim.sh "$@"
 
 binary=${CONFMAN_SIM:-}
 if [ -z "$binary" ]; then
   binary=build/release/tests/confman_sim
-  source tests/lib/one_binary.sh
   build_one confman_sim build/sim-build.log 'the simulation'
 fi
 exec "$binary" "$@"

@@ -6,11 +6,10 @@
 #   ASIO=DIR FMT=DIR tests/surroundings.sh   ... also with newer versions; each DIR holds asio.hpp or fmt/
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
+source tests/lib/counted.sh
 work=$PWD/build/surroundings
 mkdir -p "$work"
 clang=$(command -v clang++-14 || command -v clang++)
-passed=0
-failed=0
 
 report() {  # good what log
   if [ "$1" = yes ]; then
@@ -55,5 +54,4 @@ if [ -n "${ASIO:-}" ]; then try "g++, the Asio of $ASIO, headers alone" g++ -std
 if [ -n "${FMT:-}" ]; then
   try "g++, the fmt of $FMT, headers alone" g++ -std=c++20 -DFMT_HEADER_ONLY -isystem "$FMT"
 fi
-echo "$passed passed, $failed failed"
-[ "$failed" -eq 0 ]
+finish

@@ -88,9 +88,7 @@ use_with_cmake() { # build_type "FEATURE;..."
     -DCMAKE_BUILD_TYPE="$1" -DCMAKE_CXX_FLAGS_{DEBUG,RELEASE}="$flags" -DFEATURES="$2" \
     --toolchain "$VCPKG_ROOT/scripts/buildsystems/vcpkg.cmake" -DVCPKG_TARGET_TRIPLET="$platform" \
     -DVCPKG_INSTALLED_DIR="$work/installed" -DVCPKG_APPLOCAL_DEPS=OFF
-  cmake --build "$work/$1" --parallel "$jobs"
-  ctest --test-dir "$work/$1" --no-tests=error --output-on-failure
-  files_used_by "$work/$1" | refuse_debian_dependencies
+  build_and_test "$work/$1"
 }
 
 # A program that CMake has not linked needs to be told where the shared libraries are.
@@ -109,14 +107,7 @@ require "vcpkg install confman[$features]" install_port
 check "CMake, release" use_with_cmake Release "$uses"
 if [ "$platform" = linux ]; then
   check "CMake, debug" use_with_cmake Debug "${uses/header_only;sim;check;/}"
-  programs=packaging/conan/test_package
-  for use in ${uses//;/ }; do
-    case $use in
-      node | tls | files) check "pkg-config, $use" use_with_pkg_config "confman-$use" "$programs/$use.cpp" ;;
-      c) check "pkg-config, c" use_with_pkg_config confman-c "$programs/c_api.c" ;;
-      zstd) check "pkg-config, zstd" use_with_pkg_config confman tests/consumer/packaged/zstd.cpp ;;
-    esac
-  done
+  for use in ${uses//;/ }; do check_pkg_config "pkg-config, $use" "$use"; done
   check programs use_programs
 fi
 finish

@@ -1,27 +1,23 @@
 #!/usr/bin/env bash
 # The exit codes of confman_check, and that it says why. Usage: confman_check_test.sh PROGRAM
 set -euo pipefail
+# shellcheck source=tests/lib/counted.sh
+source "$(dirname "$0")/../lib/counted.sh"
 
 program=$(realpath "${1:?usage: confman_check_test.sh PROGRAM}")
 directory=$(mktemp -d)
 trap 'rm -rf "$directory"' EXIT
 cd "$directory"
 
-passed=0
-failed=0
+ended_as() { [ "$status" -eq "$1" ] && grep -qF -- "$2" <<<"$output"; }  # code text
 
 # expect CODE TEXT ARGUMENT...: the program ends with CODE and prints TEXT.
 expect() {
   local code=$1 text=$2 status=0 output
   shift 2
   output=$("$program" "$@" 2>&1) || status=$?
-  if [ "$status" -eq "$code" ] && grep -qF -- "$text" <<<"$output"; then
-    passed=$((passed + 1))
-  else
-    failed=$((failed + 1))
-    echo "wrong: confman_check $* ended with $status, not $code, or didn't print '$text':"
-    echo "$output"
-  fi
+  verify "confman_check $* ended with $status, not $code, or didn't print '$text':"$'\n'"$output" \
+    ended_as "$code" "$text"
 }
 
 write() {  # op revision previous value call return: of /a
@@ -78,5 +74,4 @@ expect 2 'usage: confman_check' writes --max-steps few
 expect 3 'reached its limit' writes fresh --max-steps 1
 expect 3 'search by revision: undecided' writes fresh --wgl --max-steps 1
 
-echo "$passed passed, $failed failed"
-[ "$failed" -eq 0 ]
+finish

@@ -2,6 +2,8 @@
 # What clients of a simulated cluster were answered is judged by confman_check, right as it is and wrong as it
 # isn't. Usage: simulated_test.sh CONFMAN_CHECK CONFMAN_SIM
 set -euo pipefail
+# shellcheck source=tests/lib/counted.sh
+source "$(dirname "$0")/../lib/counted.sh"
 
 usage='usage: simulated_test.sh CONFMAN_CHECK CONFMAN_SIM'
 check=$(realpath "${1:?$usage}")
@@ -10,20 +12,11 @@ directory=$(mktemp -d)
 trap 'rm -rf "$directory"' EXIT
 cd "$directory"
 
-passed=0
-failed=0
-
 # judge CODES FILE [OPTION]: confman_check ends with one of these. `status` tells with which.
 judge() {
   status=0
   "$check" "${@:2}" --max-steps 1000000 >output || status=$?
-  if [[ " $1 " == *" $status "* ]]; then
-    passed=$((passed + 1))
-  else
-    failed=$((failed + 1))
-    echo "wrong: confman_check of $2 ended with $status, not $1:"
-    cat output
-  fi
+  verify "confman_check of $2 ended with $status, not $1:"$'\n'"$(<output)" grep -qw "$status" <<<"$1"
 }
 
 searches=0
@@ -54,5 +47,4 @@ if [ $((gave_up * 4)) -gt "$searches" ] || [ $((spoiled * 2)) -lt "$searches" ];
   failed=$((failed + 1))
   echo "wrong: of $searches histories the search gave up with $gave_up, and $spoiled had a put to forget"
 fi
-echo "$passed passed, $failed failed"
-[ "$failed" -eq 0 ]
+finish

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Runs and counts the checks of a script. Each check writes to a log of its own in the folder $logs.
+# Runs and counts the checks of a script. `check` writes a log for each in the folder $logs.
 
 passed=0
 failed=0
@@ -30,6 +30,16 @@ check() {
 require() {
   check "$@"
   if [ "$check_status" -ne 0 ]; then finish || exit; fi
+}
+
+# verify WHAT CONDITION...: counts a quick check that needs no log, and prints WHAT if it fails.
+verify() {
+  if "${@:2}"; then
+    passed=$((passed + 1))
+  else
+    failed=$((failed + 1))
+    echo "wrong: $1"
+  fi
 }
 
 finish() {

@@ -3,6 +3,14 @@
 
 source tests/lib/packages.sh
 
+# help_if_asked SCRIPT ARGUMENT...: for --help or -h, prints the script's first comment and exits.
+help_if_asked() {
+  if [[ " ${*:2} " == *" "@(--help|-h)" "* ]]; then
+    sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$1"
+    exit 0
+  fi
+}
+
 # build_one TARGET LOG WHAT [PRESET]: build/PRESET/tests/TARGET, quietly (PRESET: release). LOG gets what the
 # build says; WHAT names the program in the error. Runs in the root of the repository.
 build_one() {

@@ -74,5 +74,22 @@ build_with_pkg_config() {
   { cat "$program.d" && ldd "$program.out"; } | refuse_debian_dependencies
 }
 
+# build_and_test FOLDER: builds and runs the programs of a configured CMake project.
+build_and_test() {
+  cmake --build "$1" --parallel "${jobs:?}"
+  ctest --test-dir "$1" --no-tests=error --output-on-failure
+  files_used_by "$1" | refuse_debian_dependencies
+}
+
+# check_pkg_config NAME FEATURE: checks the feature's program, if any, with the caller's use_with_pkg_config.
+check_pkg_config() {
+  local programs=packaging/conan/test_package
+  case $2 in
+    node | tls | files) check "$1" use_with_pkg_config "confman-$2" "$programs/$2.cpp" ;;
+    c) check "$1" use_with_pkg_config confman-c "$programs/c_api.c" ;;
+    zstd) check "$1" use_with_pkg_config confman tests/consumer/packaged/zstd.cpp ;;
+  esac
+}
+
 # With relative paths, builds in different folders share the cache.
 export CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
