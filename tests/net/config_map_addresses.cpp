@@ -14,14 +14,6 @@ using namespace confman::testing;
 
 namespace {
 
-std::map<std::uint64_t, std::string> places(std::uint64_t count) {
-  const std::vector<std::uint16_t> ports = free_ports(static_cast<std::size_t>(count));
-  std::map<std::uint64_t, std::string> members;
-  for (std::uint64_t id = 1; id <= count; ++id)
-    members[id] = "127.0.0.1:" + std::to_string(ports[static_cast<std::size_t>(id - 1)]);
-  return members;
-}
-
 std::unique_ptr<config_map> run(const options& o) {
   auto map = std::make_unique<config_map>(o);
   const failure error = map->start();
@@ -30,19 +22,11 @@ std::unique_ptr<config_map> run(const options& o) {
   return map;
 }
 
-bool writes(config_map& map, const std::string& key) {
-  return eventually([&] {
-    std::error_code error;
-    map.put(key, "x", error);
-    return !error;
-  });
-}
-
 }  // namespace
 
 TEST_CASE("members that all come back at other addresses find each other, and the list is corrected") {
   temporary_directory directory(place_without_stalls());
-  const auto all = places(6);
+  const auto all = free_members(6);
   std::map<std::uint64_t, std::string> before, after;
   for (std::uint64_t id = 1; id <= 3; ++id) {
     before[id] = all.at(id);
@@ -55,7 +39,7 @@ TEST_CASE("members that all come back at other addresses find each other, and th
     maps.clear();
     for (std::uint64_t id = 1; id <= 3; ++id)
       maps.push_back(run(quick_options(id, members, directory / std::to_string(id))));
-    CHECK(writes(*maps[0], "/a"));
+    CHECK(put_eventually(*maps[0], "/a", "x"));
   }
   // Whoever leads corrects the others, and itself when they tell it.
   CHECK(eventually([&] {
@@ -68,7 +52,7 @@ TEST_CASE("members that all come back at other addresses find each other, and th
 
 TEST_CASE("a cluster without a name takes in newcomers, and is named later, one member after the other") {
   temporary_directory directory(place_without_stalls());
-  const auto members = places(3);
+  const auto members = free_members(3);
   const auto member = [&](std::uint64_t id, std::uint64_t count) {
     options o = quick_options(id, {}, directory / std::to_string(id));
     for (std::uint64_t other = 1; other <= count; ++other) o.members[other] = members.at(other);
@@ -76,18 +60,18 @@ TEST_CASE("a cluster without a name takes in newcomers, and is named later, one 
     return o;
   };
   auto one = run(member(1, 1));
-  REQUIRE(writes(*one, "/a"));
+  REQUIRE(put_eventually(*one, "/a", "x"));
   options joins = member(2, 2);
   joins.join = true;
   auto two = run(joins);
   REQUIRE(eventually([&] { return one->members().is_voter(node_id(2)); }));
-  CHECK(writes(*two, "/b"));
+  CHECK(put_eventually(*two, "/b", "x"));
   const auto again = [&](std::unique_ptr<config_map>& map, const options& o) {
     map->stop();
     (void)map->wait();
     map.reset();
     map = run(o);
-    CHECK(writes(*map, "/c"));
+    CHECK(put_eventually(*map, "/c", "x"));
   };
   options named = member(1, 2);
   named.cluster = "billing";

@@ -1,9 +1,6 @@
 // Members with options.auto_join keep one configuration through all the events of a cluster's life.
 #include <doctest/doctest.h>
 
-#include <atomic>
-#include <mutex>
-
 #include "confman/restore.hpp"
 #include "net/net_harness.hpp"
 
@@ -22,10 +19,6 @@ struct auto_join_maps : tcp_cluster {
   void restart(std::uint64_t id, std::uint64_t listed) {
     destroy(id);
     REQUIRE_FALSE(start(listing(id, listed)));
-  }
-  void wipe(std::uint64_t id) {
-    destroy(id);
-    std::filesystem::remove_all(directory(id));
   }
   void bootstrap(std::uint64_t count) {
     for (std::uint64_t id = count; id != 0; --id) restart(id, count);
@@ -82,33 +75,25 @@ TEST_CASE("a member that joins, or replaces its disk, makes nobody ask the opera
   SUBCASE("with options.join and one contact") {
     automatic = false;
   }
-  std::mutex mutex;
-  std::string complaints;
-  tcp_cluster c(
+  collected<failure> events;
+  started_cluster c(
       3,
       [&](options& o) {
         o.auto_join = automatic;
-        o.on_event = [&](const failure& what) {
-          const std::lock_guard lock(mutex);
-          if (what.code == errc::unknown_peer || what.code == errc::not_a_member)
-            complaints += what.what + '\n';
-        };
+        o.on_event = events.sink();
       },
       1);
-  REQUIRE_FALSE(c.start_all());
   for (const std::uint64_t id : {1U, 2U, 3U}) REQUIRE_FALSE(c[id].wait_until_ready(60s));
   options o = automatic ? c.options_of(4) : c.joining_options(4, c.follower());
   o.members[4] = c.address(4);
-  REQUIRE_FALSE(c.start(o));
-  REQUIRE_FALSE(c[4].wait_until_ready(60s));
+  REQUIRE_FALSE(c.start_ready(o, 60s));
   if (automatic) {
     c.destroy(4);
     std::filesystem::remove_all(o.directory);
-    REQUIRE_FALSE(c.start(o));
-    REQUIRE_FALSE(c[4].wait_until_ready(90s));
+    REQUIRE_FALSE(c.start_ready(o, 90s));
   }
-  const std::lock_guard lock(mutex);
-  CHECK_MESSAGE(complaints.empty(), complaints);
+  for (const failure& what : events.all())
+    CHECK_MESSAGE((what.code != errc::unknown_peer && what.code != errc::not_a_member), what.what);
 }
 
 TEST_CASE("auto_join: after the loss of a majority the members say why, and regrow from the survivor") {
@@ -167,20 +152,17 @@ TEST_CASE("auto_join: members that were restored from one backup bootstrap, and 
 }
 
 TEST_CASE("auto_join: a cluster that began without a name says that it also needs options.join") {
+  collected<failure> events;
   auto_join_maps c;
   options o = c.listing(1, 1);
   o.auto_join = false;
   o.cluster.clear();
-  REQUIRE_FALSE(c.start(o));
-  REQUIRE_FALSE(c[1].wait_until_ready(60s));
+  REQUIRE_FALSE(c.start_ready(o, 60s));
   c.destroy(1);
-  const auto warned = std::make_shared<std::atomic<bool>>(false);
   o = c.listing(1, 2);
-  o.on_event = [warned](const failure& what) {
-    if (what.what.find("also set options.join") != std::string::npos) *warned = true;
-  };
+  o.on_event = events.sink();
   REQUIRE_FALSE(c.start(o));
-  CHECK(eventually([&] { return warned->load(); }, 60s));
+  CHECK(events.gets(mentioning("also set options.join"), 60s));
 }
 
 }  // namespace confman::testing

@@ -13,8 +13,7 @@ using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("writers that leave one after the other, beside reads, all get their answers") {
-  tcp_cluster cluster;
-  REQUIRE_FALSE(cluster.start_all());
+  started_cluster cluster;
   for (const std::uint64_t id : {cluster.leader(), cluster.follower()}) {
     config_map& map = cluster[id];
     std::atomic<int> wrong{0};
@@ -37,8 +36,7 @@ TEST_CASE("writers that leave one after the other, beside reads, all get their a
 
 TEST_CASE("a write after stop() is refused, although the queue has not seen the stop yet") {
   for (int round = 0; round < 5; ++round) {
-    tcp_cluster cluster(1);
-    REQUIRE_FALSE(cluster.start_all());
+    started_cluster cluster(1);
     cluster[1].put("/before", "1");
     std::error_code error;
     cluster[1].stop();

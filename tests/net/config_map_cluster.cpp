@@ -44,26 +44,9 @@ struct collector {
   std::uint64_t restart_at = 0;
 };
 
-std::string value_of(const config_map& map, std::string_view key) {
-  const auto found = map.get(key);
-  return found ? std::string(found->value()) : "<none>";
-}
-
-// Three that run, one of them leads.
-struct three_members {
-  three_members() {
-    REQUIRE_FALSE(c.start_all());
-    leader = c.leader();
-    follower = c.follower();
-    REQUIRE(leader != 0);
-  }
-  tcp_cluster c{3};
-  std::uint64_t leader = 0, follower = 0;
-};
-
 }  // namespace
 
-TEST_CASE_FIXTURE(three_members, "a write on a follower is forwarded, and is there when it completes") {
+TEST_CASE_FIXTURE(led_cluster, "a write on a follower is forwarded, and is there when it completes") {
   const write_result put = c[follower].put("/f", "1");
   CHECK(put.at.index.value() == put.revision);
   std::error_code error;
@@ -77,7 +60,7 @@ TEST_CASE_FIXTURE(three_members, "a write on a follower is forwarded, and is the
   }
 }
 
-TEST_CASE_FIXTURE(three_members,
+TEST_CASE_FIXTURE(led_cluster,
                   "a linearizable read on any member sees the latest completed write, wherever it was made") {
   std::error_code error;
   for (int i = 0; i < 60; ++i) {
@@ -90,11 +73,9 @@ TEST_CASE_FIXTURE(three_members,
   }
 }
 
-TEST_CASE_FIXTURE(three_members, "list gives the keys of a prefix in order") {
+TEST_CASE_FIXTURE(led_cluster, "list gives the keys of a prefix in order") {
   for (const char* key : {"/l/b", "/l/a/x", "/l/c", "/l", "/l/a", "/m", "/l/B"}) c[follower].put(key, key);
-  std::error_code error;
-  c[leader].read_barrier(linearizable, error);
-  CHECK_FALSE(error);
+  CHECK_FALSE(barrier_error(c[leader]));
   std::vector<std::string> keys;
   for (const map_entry& e : c[leader].list("/l/")) keys.emplace_back(e.key());
   CHECK(keys == std::vector<std::string>{"/l/B", "/l/a", "/l/a/x", "/l/b", "/l/c"});
@@ -103,7 +84,7 @@ TEST_CASE_FIXTURE(three_members, "list gives the keys of a prefix in order") {
   CHECK(c[leader].list("").size() == 7);
 }
 
-TEST_CASE_FIXTURE(three_members, "erase, compare-exchange and compare-erase tell what they found") {
+TEST_CASE_FIXTURE(led_cluster, "erase, compare-exchange and compare-erase tell what they found") {
   const write_result made = c[follower].put("/c", "1");
   CHECK_FALSE(made.existed);
   std::error_code error;
@@ -122,7 +103,7 @@ TEST_CASE_FIXTURE(three_members, "erase, compare-exchange and compare-erase tell
   CHECK_FALSE(error);
 }
 
-TEST_CASE_FIXTURE(three_members,
+TEST_CASE_FIXTURE(led_cluster,
                   "of concurrent compare-exchanges for one revision exactly one wins, each time") {
   constexpr int rounds = 40;
   std::uint64_t revision = c[leader].put("/cas", "start").revision;
@@ -150,7 +131,7 @@ TEST_CASE_FIXTURE(three_members,
 }
 
 TEST_CASE_FIXTURE(
-    three_members,
+    led_cluster,
     "a watch on a follower gets every change of its prefix, in order, without gap or repetition") {
   collector seen;
   const watch_handle watch = c[follower].watch("/w/", [&](const change_batch& b) { seen(b); });
@@ -176,8 +157,7 @@ TEST_CASE_FIXTURE(
 }
 
 TEST_CASE("a watch may begin at a revision of the past, and is told when the history no longer reaches") {
-  tcp_cluster c(3, [](options& o) { o.watch_history_changes = 20; });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, [](options& o) { o.watch_history_changes = 20; });
   const std::uint64_t follower = c.follower();
   const std::uint64_t first = c[follower].put("/w/first", "0").revision;
   std::uint64_t after = 0;
@@ -209,8 +189,7 @@ TEST_CASE("a watch may begin at a revision of the past, and is told when the his
 }
 
 TEST_CASE("watches end with an error when the map stops, and may destroy their handle in the callback") {
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1);
   collector ended, once;
   const watch_handle watch = c[1].watch("/", [&](const change_batch& b) { ended(b); });
   std::optional<watch_handle> self;
@@ -239,8 +218,7 @@ TEST_CASE("watches end with an error when the map stops, and may destroy their h
 
 TEST_CASE("watches come and go from many threads while changes arrive") {
   std::atomic<int> delivered{0};  // a callback can outlast its handle, but not the map
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1);
   c[1].put("/w/a", "0");
   std::atomic<bool> done{false};
   std::vector<std::thread> watchers;
@@ -291,8 +269,7 @@ TEST_CASE("a slow watch is told that it lagged instead of holding memory without
 }
 
 TEST_CASE("a member that was stopped finds its data again, and what it missed") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   const std::uint64_t victim = c.leader();
   c[victim].put("/before", "1");
   CHECK_FALSE(c.stop(victim));
@@ -309,13 +286,12 @@ TEST_CASE("a member that was stopped finds its data again, and what it missed") 
   CHECK_FALSE(error);
   REQUIRE(found);
   CHECK(found->value() == "2");
-  CHECK(value_of(c[victim], "/before") == "1");
+  CHECK(value_of(c[victim].get("/before")) == "1");
   CHECK(c[victim].put("/after", "3").revision > missed.revision);
 }
 
 TEST_CASE("a cluster that was stopped as a whole has every acknowledged write when it starts again") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   for (int i = 0; i < 100; ++i)
     c[static_cast<std::uint64_t>(i % 3 + 1)].put("/k/" + std::to_string(i), std::to_string(i));
   c[1].erase("/k/50");
@@ -324,14 +300,12 @@ TEST_CASE("a cluster that was stopped as a whole has every acknowledged write wh
   for (int restart = 0; restart < 2; ++restart) {
     c.stop_all();
     REQUIRE_FALSE(c.start_all());
-    std::error_code error;
     for (std::uint64_t id = 1; id <= 3; ++id) {
-      c[id].read_barrier(linearizable, error);
-      REQUIRE_FALSE(error);
+      REQUIRE_FALSE(barrier_error(c[id]));
       CHECK(c[id].list("/k/").size() == 99);
       for (int i = 0; i < 100; ++i)
-        CHECK(value_of(c[id], "/k/" + std::to_string(i)) == (i == 50 ? "<none>" : std::to_string(i)));
-      CHECK(value_of(c[id], "/large") == large);
+        CHECK(value_of(c[id].get("/k/" + std::to_string(i))) == (i == 50 ? "(none)" : std::to_string(i)));
+      CHECK(value_of(c[id].get("/large")) == large);
     }
     CHECK(c[1].read().state_hash() == c[2].read().state_hash());
     CHECK(c[1].read().state_hash() == c[3].read().state_hash());
@@ -340,8 +314,7 @@ TEST_CASE("a cluster that was stopped as a whole has every acknowledged write wh
 
 TEST_CASE(
     "without a majority writes end with an error that tells applied from unknown, and local reads go on") {
-  tcp_cluster c(3, [](options& o) { o.request_timeout = 700ms; });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, [](options& o) { o.request_timeout = 700ms; });
   const std::uint64_t survivor = c.leader();
   REQUIRE_FALSE(c[survivor].wait_until_ready(15s));  // The first commit must not use up the write's time.
   c[survivor].put("/a", "1");
@@ -357,12 +330,11 @@ TEST_CASE(
   CHECK(error == errc::timed_out);
   (void)c[survivor].get("/a", at_least({term_t(99), log_index(99999)}), error);
   CHECK(error == errc::timed_out);
-  CHECK(value_of(c[survivor], "/a") == "1");
+  CHECK(value_of(c[survivor].get("/a")) == "1");
 }
 
 TEST_CASE("more requests at once than allowed are busy, certainly not applied, and the rest completes") {
-  tcp_cluster c(3, [](options& o) { o.max_pending_requests = 100; });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, [](options& o) { o.max_pending_requests = 100; });
   const std::uint64_t leader = c.leader(), follower = c.follower();
   c[leader].put("/warm", "1");
   for (const std::uint64_t id : {leader, follower}) {
@@ -378,21 +350,12 @@ TEST_CASE("more requests at once than allowed are busy, certainly not applied, a
     CHECK(good > 0);
     CHECK(busy > 0);
     CHECK(other == 0);
-    std::error_code error;
-    c[leader].read_barrier(linearizable, error);
-    CHECK_FALSE(error);
+    CHECK_FALSE(barrier_error(c[leader]));
     CHECK(c[leader].list(prefix).size() == static_cast<std::size_t>(good));
   }
 }
 
-TEST_CASE("members on loopback_transport with memory_storage make a cluster too") {
-  loopback_network network;
-  running_context context(2);
-  std::vector<std::unique_ptr<memory_map>> maps;
-  for (std::uint64_t id = 1; id <= 3; ++id) {
-    maps.push_back(std::make_unique<memory_map>(context.io().get_executor(), memory_options(id, 3), network));
-    maps.back()->async_run([](std::error_code) {});
-  }
+TEST_CASE_FIXTURE(memory_cluster, "members on loopback_transport with memory_storage make a cluster too") {
   for (int i = 0; i < 30; ++i) maps[static_cast<std::size_t>(i % 3)]->put("/k", std::to_string(i));
   std::error_code error;
   for (auto& m : maps) {

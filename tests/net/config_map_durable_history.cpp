@@ -28,8 +28,7 @@ std::string durable_history_text(const config_map& map, const std::string& key) 
 }  // namespace
 
 TEST_CASE("the durable history is the same on all members, after a restart and after a restore") {
-  tcp_cluster c(3, [](options& o) { o.snapshot_on_stop = true; });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, [](options& o) { o.snapshot_on_stop = true; });
   transaction good, bad, gone, catalog;
   const std::uint64_t first = c[1].commit(good.put("/app/rate", "3").note("alice", "the contract")).revision;
   CHECK(written_format(c[1].read()) == 2);
@@ -45,12 +44,10 @@ TEST_CASE("the durable history is the same on all members, after a restart and a
   temporary_directory directory;
   REQUIRE_FALSE(c[1].backup(directory / "backup"));
 
-  std::error_code error;
   c.stop_all();
   REQUIRE_FALSE(c.start_all());
   for (std::uint64_t id = 1; id <= 3; ++id) {
-    c[id].read_barrier(linearizable, error);
-    REQUIRE_FALSE(error);
+    REQUIRE_FALSE(barrier_error(c[id]));
     CHECK(durable_history_text(c[id], "/app/rate") == expected);
   }
   c.stop_all();
@@ -60,8 +57,7 @@ TEST_CASE("the durable history is the same on all members, after a restart and a
   REQUIRE_FALSE(restore(directory / "backup", o));
   config_map restored(o);
   REQUIRE_FALSE(restored.start());
-  restored.read_barrier(linearizable, error);
-  REQUIRE_FALSE(error);
+  REQUIRE_FALSE(barrier_error(restored));
   CHECK(durable_history_text(restored, "/app/rate") == expected);
   const result<transaction> back = restored.revert("/app/rate", first);
   REQUIRE_MESSAGE(back, back.error().what);
@@ -70,8 +66,7 @@ TEST_CASE("the durable history is the same on all members, after a restart and a
 }
 
 TEST_CASE("a full map refuses a rollout's start, but accepts its promotion and keeps history") {
-  tcp_cluster c(1, [](options& o) { o.max_state_bytes = 1 << 20; });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1, [](options& o) { o.max_state_bytes = 1 << 20; });
   const std::string value(10'000, 'v');
   transaction start, second, promotion;
   c[1].put("/a", "old");

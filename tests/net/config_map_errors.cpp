@@ -7,7 +7,6 @@
 #include <filesystem>
 #include <fstream>
 #include <future>
-#include <mutex>
 #include <string>
 #include <vector>
 
@@ -31,11 +30,9 @@ struct prepared {
     o.heartbeat_interval = 5ms;
     o.election_timeout = 15ms;
     spare_port = ports[1];
-    config_map map(o);
-    REQUIRE_FALSE(map.start());
-    for (int i = 0; i < 50; ++i) map.put("/k/" + std::to_string(i), "value " + std::to_string(i));
-    map.stop();
-    REQUIRE_FALSE(map.wait());
+    run_once(o, [](config_map& map) {
+      for (int i = 0; i < 50; ++i) map.put("/k/" + std::to_string(i), "value " + std::to_string(i));
+    });
   }
 
   // Starts a map with these options: it must fail, touch nothing, and the good options must work afterwards.
@@ -58,15 +55,11 @@ struct prepared {
     return f;
   }
   // The process lives on and can run a map.
-  void still_works() {
-    config_map map(o);
-    const failure f = map.start();
-    INFO(f.what);
-    REQUIRE_FALSE(f);
-    CHECK(map.put("/again", "1").revision > 0);
-    CHECK(map.get("/k/7")->value() == "value 7");
-    map.stop();
-    CHECK_FALSE(map.wait());
+  void still_works() const {
+    run_once(o, [](config_map& map) {
+      CHECK(map.put("/again", "1").revision > 0);
+      CHECK(map.get("/k/7")->value() == "value 7");
+    });
   }
 
   temporary_directory directory;
@@ -339,38 +332,28 @@ TEST_CASE("a directory that can't be read or made is named with the system's rea
 TEST_CASE(
     "a peer that is not in the options, or of another cluster, is refused and reported, and nothing is "
     "lost") {
-  const auto ports = free_ports(3);
+  const auto addresses = free_members(3);
   temporary_directory directory;
-  const auto address = [&](std::size_t i) { return "127.0.0.1:" + std::to_string(ports[i]); };
-  std::mutex mutex;
-  std::vector<failure> events;
-  options mine = quick_options(1, {{1, address(0)}}, directory / "1");
-  mine.on_event = [&](const failure& f) {
-    const std::lock_guard lock(mutex);
-    events.push_back(f);
-  };
+  collected<failure> events;
+  options mine = quick_options(1, {{1, addresses.at(1)}}, directory / "1");
+  mine.on_event = events.sink();
   config_map map(mine);
   REQUIRE_FALSE(map.start());
   const auto reported = [&](errc code) {
-    return eventually([&] {
-      const std::lock_guard lock(mutex);
-      return std::any_of(events.begin(), events.end(),
-                         [&](const failure& f) { return f.code == code && !f.what.empty(); });
-    });
+    return events.gets([&](const failure& f) { return f.code == code && !f.what.empty(); });
   };
   {
-    config_map stranger(quick_options(2, {{1, address(0)}, {2, address(1)}}, directory / "2"));
+    config_map stranger(quick_options(2, {{1, addresses.at(1)}, {2, addresses.at(2)}}, directory / "2"));
     REQUIRE_FALSE(stranger.start());
     CHECK(reported(errc::unknown_peer));
   }
   {
-    options o = quick_options(3, {{1, address(0)}, {3, address(2)}}, directory / "3");
+    options o = quick_options(3, {{1, addresses.at(1)}, {3, addresses.at(3)}}, directory / "3");
     o.cluster = "another";
     config_map foreign(o);
     REQUIRE_FALSE(foreign.start());
     CHECK(reported(errc::wrong_cluster));
-    const std::lock_guard lock(mutex);
-    CHECK(std::all_of(events.begin(), events.end(), [](const failure& f) {
+    CHECK(std::ranges::all_of(events.all(), [](const failure& f) {
       return f.code != errc::wrong_cluster || contains(f.what, "options.cluster");
     }));
   }
@@ -383,30 +366,22 @@ TEST_CASE("a process that was started with the id of a member doesn't disturb th
     o.election_timeout = 2s;
     o.request_timeout = 30s;
   };
-  tcp_cluster c(3, patient, 1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, patient, 1);
   c[1].put("/a", "1");
   for (const std::uint64_t victim : {c.follower(), c.leader()}) {
     const auto term = c[1].status().term;
     for (const bool joins : {false, true}) {
       CAPTURE(joins);
-      std::mutex mutex;
-      std::string told;
+      collected<failure> told;
       options o = c.options_of(victim);  // a start line was copied, and the id forgotten
       o.members[victim] = c.address(4);
       o.directory = c.directory(4) + std::to_string(victim) + (joins ? "joins" : "");
       o.join = joins;
-      o.on_event = [&](const failure& f) {
-        const std::lock_guard lock(mutex);
-        told += f.what + "\n";
-      };
+      o.on_event = told.sink();
       config_map stray(o);
       const failure started = stray.start();
       REQUIRE_MESSAGE(!started, started.what);
-      CHECK(eventually([&] {
-        const std::lock_guard lock(mutex);
-        return contains(told, "is already running at " + c.address(victim));
-      }));
+      CHECK(told.gets(mentioning("is already running at " + c.address(victim))));
       for (int i = 0; i < 50; ++i) {
         std::error_code error;
         (void)c[victim].put("/a", "2", error);
@@ -421,38 +396,23 @@ TEST_CASE("a process that was started with the id of a member doesn't disturb th
 
 // Whichever comes first: a member that refuses it, or a leader that knows what it had acknowledged.
 TEST_CASE("a wiped data directory under an old id is not trusted, and says so") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   const std::uint64_t victim = c.follower();
   c[victim].put("/a", "1");
-  for (std::uint64_t id = 1; id <= 3; ++id) {
-    std::error_code error;
-    c[id].read_barrier(linearizable, error);
-    REQUIRE_FALSE(error);
-  }
+  for (std::uint64_t id = 1; id <= 3; ++id) REQUIRE_FALSE(barrier_error(c[id]));
   REQUIRE_FALSE(c.stop(victim));
   std::filesystem::remove_all(c.directory(victim));
-  std::mutex mutex;
-  std::vector<failure> events;
+  collected<failure> events;
   options o = c.options_of(victim);
-  o.on_event = [&](const failure& f) {
-    const std::lock_guard lock(mutex);
-    events.push_back(f);
-  };
+  o.on_event = events.sink();
   config_map wiped(o);
   REQUIRE_FALSE(wiped.start());
-  const bool told = eventually([&] {
-    const std::lock_guard lock(mutex);
-    return std::any_of(events.begin(), events.end(), [&](const failure& f) {
-      return (f.code == errc::wrong_incarnation || f.code == errc::log_damaged) &&
-             contains(f.what, c.directory(victim));
-    });
+  const bool told = events.gets([&](const failure& f) {
+    return (f.code == errc::wrong_incarnation || f.code == errc::log_damaged) &&
+           contains(f.what, c.directory(victim));
   });
   std::string all;
-  {
-    const std::lock_guard lock(mutex);
-    for (const failure& f : events) all += f.code.message() + ": " + f.what + "\n";
-  }
+  for (const failure& f : events.all()) all += f.code.message() + ": " + f.what + "\n";
   INFO(all);
   CHECK(told);
   CHECK(eventually([&] { return wiped.status().refused_by != node_id(0) || wiped.last_failure(); }));

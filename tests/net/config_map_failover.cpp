@@ -70,14 +70,9 @@ class steady_writes {
 
 }  // namespace
 
-TEST_CASE("leaders are cut off under load: no write ends before its deadline, and each has one effect") {
-  loopback_network network;
-  running_context context(2);
-  std::vector<std::unique_ptr<memory_map>> maps;
-  for (std::uint64_t id = 1; id <= 3; ++id) {
-    maps.push_back(std::make_unique<memory_map>(context.io().get_executor(), memory_options(id, 3), network));
-    maps.back()->async_run([](std::error_code) {});
-  }
+TEST_CASE_FIXTURE(
+    memory_cluster,
+    "leaders are cut off under load: no write ends before its deadline, and each has one effect") {
   const auto leader_but = [&](const memory_map* other) {
     memory_map* found = nullptr;
     REQUIRE(eventually([&] {
@@ -108,9 +103,7 @@ TEST_CASE("leaders are cut off under load: no write ends before its deadline, an
   }
   all_go_on();
   for (const auto& c : clients) c->stop();
-  std::error_code error;
-  maps[0]->read_barrier(linearizable, error);
-  REQUIRE_FALSE(error);
+  REQUIRE_FALSE(barrier_error(*maps[0]));
   for (const auto& c : clients) c->check(maps[0]->snapshot());
   maps.clear();
 }

@@ -27,8 +27,7 @@ TEST_CASE("new members that outnumber a running cluster do not found a second on
   });
   options alone = cluster.options_of(1);
   alone.members = {{1, cluster.address(1)}};
-  REQUIRE_FALSE(cluster.start(alone));
-  REQUIRE_FALSE(cluster[1].wait_until_ready(60s));
+  REQUIRE_FALSE(cluster.start_ready(alone, 60s));
   cluster[1].put("/rate", "5");
   if (first_has_new_list) {
     cluster.destroy(1);
@@ -40,10 +39,8 @@ TEST_CASE("new members that outnumber a running cluster do not found a second on
   CHECK(eventually([&] { return founded() || (advised[2] && advised[3]); }, 60s));
   REQUIRE_FALSE(founded());
 
-  cluster.destroy(2);
-  std::filesystem::remove_all(cluster.directory(2));
-  REQUIRE_FALSE(cluster.start(cluster.joining_options(2, 1)));
-  REQUIRE_FALSE(cluster[2].wait_until_ready(60s));
+  cluster.wipe(2);
+  REQUIRE_FALSE(cluster.start_ready(cluster.joining_options(2, 1), 60s));
   CHECK(cluster[2].get("/rate"));
 }
 
@@ -52,8 +49,7 @@ TEST_CASE("two of three members found a cluster by majority while the third is d
   for (const std::uint64_t id : {2u, 3u}) REQUIRE_FALSE(cluster.start(id));
   REQUIRE_FALSE(cluster[2].wait_until_ready(60s));
   cluster[2].put("/rate", "5");
-  REQUIRE_FALSE(cluster.start(1));
-  REQUIRE_FALSE(cluster[1].wait_until_ready(60s));
+  REQUIRE_FALSE(cluster.start_ready(1, 60s));
   CHECK(cluster[1].get("/rate"));
 }
 

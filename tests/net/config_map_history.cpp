@@ -13,12 +13,17 @@ using namespace confman;
 using namespace confman::detail;
 using namespace confman::testing;
 
+namespace {
+
+void keep_history(options& o) {
+  o.snapshot_on_stop = true;
+  o.history_bytes = 16 << 20;
+}
+
+}  // namespace
+
 TEST_CASE("a member reads its map as it was, until it restarts from a snapshot") {
-  tcp_cluster c(1, [](options& o) {
-    o.snapshot_on_stop = true;
-    o.history_bytes = 16 << 20;
-  });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1, keep_history);
   const std::uint64_t first = c[1].put("/billing/timeout", "1").revision;
   const std::uint64_t second = c[1].put("/billing/timeout", "2").revision;
   c[1].put("/other", "x");
@@ -51,8 +56,7 @@ TEST_CASE("a member reads its map as it was, until it restarts from a snapshot")
     CHECK(map.diff(first, last, "billing/").error().code == errc::key_not_a_path);
   }
   REQUIRE_FALSE(c.stop(1));
-  REQUIRE_FALSE(c.start(1));
-  REQUIRE_FALSE(c[1].wait_until_ready(15s));
+  REQUIRE_FALSE(c.start_ready(1, 15s));
   CHECK(c[1].oldest_revision() >= last);
   CHECK(c[1].at(second).error().code == errc::compacted);
   CHECK(c[1].diff(second, last).error().code == errc::compacted);
@@ -60,11 +64,7 @@ TEST_CASE("a member reads its map as it was, until it restarts from a snapshot")
 }
 
 TEST_CASE("every member tells who changed a key and why, also after a restart, and goes back if asked") {
-  tcp_cluster c(3, [](options& o) {
-    o.snapshot_on_stop = true;
-    o.history_bytes = 16 << 20;
-  });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, keep_history);
   const std::uint64_t asked = c.follower();
   std::mutex mutex;
   std::string told;
@@ -120,19 +120,14 @@ TEST_CASE("every member tells who changed a key and why, also after a restart, a
   CHECK(c[asked].revert("/billing/", newer + 1000).error().code == errc::revision_in_future);
 
   REQUIRE_FALSE(c.stop(asked));
-  REQUIRE_FALSE(c.start(asked));
-  REQUIRE_FALSE(c[asked].wait_until_ready(15s));
+  REQUIRE_FALSE(c.start_ready(asked, 15s));
   CHECK(c[asked].get("/billing/rate")->actor() == "bob");
   CHECK(c[asked].history("/billing/rate")->back().comment() == "that was wrong");
   CHECK(c[asked].revert("/billing/", good).error().code == errc::compacted);
 }
 
 TEST_CASE("a watch that goes on across snapshots gets the keys of the one that the map starts from") {
-  tcp_cluster c(1, [](options& o) {
-    o.snapshot_on_stop = true;
-    o.history_bytes = 16 << 20;
-  });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1, keep_history);
   c[1].put("/w/a", "1");
   c[1].put("/w/b", "2");
   c[1].put("/x", "3");
@@ -161,8 +156,7 @@ TEST_CASE("a watch that goes on across snapshots gets the keys of the one that t
 }
 
 TEST_CASE("without a history a member gives its current version only") {
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1);
   const std::uint64_t first = c[1].put("/a", "1").revision;
   const std::uint64_t second = c[1].put("/a", "2").revision;
   CHECK(c[1].at(first).error().code == errc::compacted);
@@ -176,18 +170,14 @@ TEST_CASE("without a history a member gives its current version only") {
 
 #if CONFMAN_THREADS_AFTER_FORK
 TEST_CASE("a child after a fork is refused the past at once, since a thread may have held a lock") {
-  tcp_cluster c(1, [](options& o) { o.history_bytes = 16 << 20; });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1, [](options& o) { o.history_bytes = 16 << 20; });
   const std::uint64_t first = c[1].put("/a", "1").revision;
   c[1].put("/a", "2");
-  const pid_t child = fork_when_quiet();
-  if (child == 0) {
+  const int status = in_child([&] {
     const bool refused = c[1].at(first).error().code == errc::process_forked &&
                          c[1].history("/a").error().code == errc::process_forked;
-    ::_exit(refused && c[1].oldest_revision() == 0 ? 3 : 4);
-  }
-  int status = 0;
-  REQUIRE(::waitpid(child, &status, 0) == child);
-  CHECK((WIFEXITED(status) && WEXITSTATUS(status) == 3));
+    return refused && c[1].oldest_revision() == 0 ? 3 : 4;
+  });
+  CHECK(status == 3);
 }
 #endif

@@ -33,10 +33,7 @@ options options_alone(const temporary_directory& directory) {
 }
 // The other one never runs: an event, again and again.
 options options_of_two(const temporary_directory& directory) {
-  const auto ports = free_ports(2);
-  return quick_options(
-      1, {{1, "127.0.0.1:" + std::to_string(ports[0])}, {2, "127.0.0.1:" + std::to_string(ports[1])}},
-      directory / "data");
+  return quick_options(1, free_members(2), directory / "data");
 }
 
 #if defined(__linux__)
@@ -181,8 +178,7 @@ TEST_CASE("a callback that blocks the host's only thread may write, and costs th
 }
 
 TEST_CASE("a leader whose callbacks take long goes on leading") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   const std::uint64_t leader = c.leader(), other = c.follower();
   c[other].put("/first", "1");
   const term_t term = c[other].status().term;
@@ -219,8 +215,7 @@ TEST_CASE(
 
 TEST_CASE("a leader that is destroyed without a stop hands over first") {
   // Without the hand-over nobody would stand for election for 3 seconds.
-  tcp_cluster c(3, [](options& o) { o.election_timeout = 3s; });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, [](options& o) { o.election_timeout = 3s; });
   const std::uint64_t leader = c.leader();
   c[leader].put("/a", "1");
   REQUIRE(c.converge(leader));

@@ -56,8 +56,7 @@ struct upload_disk : memory_storage_for<upload_disk> {
 }  // namespace
 
 TEST_CASE("values from 255 KiB to 5 MB are put and read through the leader and a follower") {
-  tcp_cluster c(3, slow_elections);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, slow_elections);
   const std::uint64_t leader = c.leader(), follower = c.follower();
   std::error_code error;
   std::uint64_t seed = 0;
@@ -85,8 +84,7 @@ TEST_CASE("values from 255 KiB to 5 MB are put and read through the leader and a
 }
 
 TEST_CASE("a value of 100 MB beside small writes: no election, no error") {
-  tcp_cluster c(3, slow_elections);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, slow_elections);
   const std::uint64_t leader = c.leader(), follower = c.follower();
   c[leader].put("/warm", "1");
   const term_t term = c[leader].status().term;
@@ -121,9 +119,7 @@ TEST_CASE("a value of 100 MB beside small writes: no election, no error") {
 
 TEST_CASE("a large value replaces another while it is read, and is in snapshot and restart") {
   temporary_directory directory;
-  options o = quick_options(1, {{1, free_address()}}, directory / "1");
-  o.heartbeat_interval = 10ms;
-  o.election_timeout = 30ms;
+  const options o = lone_options(directory / "1", 10ms);
   const std::string first = large_value(3'000'000, 1), second = large_value(2'000'000, 2);
   {
     config_map map(o);
@@ -143,8 +139,7 @@ TEST_CASE("a large value replaces another while it is read, and is in snapshot a
 }
 
 TEST_CASE("a large write in a session that is repeated has one effect") {
-  tcp_cluster c(3, slow_elections);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, slow_elections);
   const std::uint64_t follower = c.follower();
   std::error_code error;
   const std::uint64_t id = c[follower].open_session(60s, error);
@@ -160,8 +155,7 @@ TEST_CASE("a large write in a session that is repeated has one effect") {
 }
 
 TEST_CASE("a large put across a change of leader happens, or is certainly not applied") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   const std::uint64_t leader = c.leader(), follower = c.follower();
   const std::string value = large_value(8'000'000, 4);
   std::promise<std::pair<std::error_code, write_result>> put;
@@ -201,8 +195,7 @@ TEST_CASE("a blocking large put waits for the uploads before it") {
 }
 
 TEST_CASE("values above the limit are refused, by this node's options and by the hard limit") {
-  tcp_cluster c(1, [](options& o) { o.max_value_bytes = 400'000; });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1, [](options& o) { o.max_value_bytes = 400'000; });
   std::error_code error;
   (void)c[1].put("/a", std::string(400'000, 'x'), error);
   CHECK_FALSE(error);
@@ -216,8 +209,7 @@ TEST_CASE("values above the limit are refused, by this node's options and by the
 TEST_CASE("a large put can be cancelled, and the node goes on") {
   asio::cancellation_signal signal;
   std::promise<std::error_code> ended;
-  tcp_cluster c(2, slow_elections);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(2, slow_elections);
   c[1].put("/a", "1");
   const std::string value = large_value((max_upload_window + 1) * max_piece_bytes, 5);
   const std::uint64_t absent = c.leader() == 1 ? 2 : 1;
@@ -243,8 +235,7 @@ TEST_CASE(
     "a map destroyed or stopped in the middle of large puts and a join completes all and leaks nothing") {
   const auto token = std::make_shared<int>();
   for (int i = 0; i < 6; ++i) {
-    tcp_cluster c(1, {}, 1);
-    REQUIRE_FALSE(c.start_all());
+    started_cluster c(1, {}, 1);
     c[1].put("/a", "1");
     const std::string value = large_value(4'000'000, 6);
     std::atomic<int> done{0};

@@ -78,8 +78,7 @@ TEST_CASE("a context destroyed with operations pending frees them without callin
       map.async_run([token](std::error_code) { FAIL("nobody runs the context any more"); });
       REQUIRE(run_until(io, [&] { return map.status().running; }));
       leave_pending(map, token);
-      (void)run_until(
-          io, [] { return false; }, 10ms);
+      run_a_while(io, 10ms);
       leave_pending(map, token);  // these stay in the mailbox
     }
   }
@@ -90,18 +89,12 @@ TEST_CASE("the same with sockets and a log") {
   const auto token = std::make_shared<int>();
   temporary_directory directory;
   for (int i = 0; i < 10; ++i) {
-    const auto ports = free_ports(2);
     asio::io_context io;
     {
-      config_map map(io, quick_options(1,
-                                       {{1, "127.0.0.1:" + std::to_string(ports[0])},
-                                        {2, "127.0.0.1:" + std::to_string(ports[1])}},
-                                       directory / std::to_string(i)));
+      config_map map(io, quick_options(1, free_members(2), directory / std::to_string(i)));
       map.async_run([token](std::error_code) {});
       if (i % 2 == 0) REQUIRE(run_until(io, [&] { return map.status().running; }));
-      if (i % 3 == 0)
-        (void)run_until(
-            io, [] { return false; }, 5ms);
+      if (i % 3 == 0) run_a_while(io, 5ms);
       leave_pending(map, token);
       if (i % 5 == 0) (void)io.poll();
     }
@@ -153,16 +146,11 @@ TEST_CASE("the same with a log: the destructor waits for the write under way, dr
   const auto token = std::make_shared<int>();
   temporary_directory directory;
   for (int i = 0; i < 10; ++i) {
-    const auto ports = free_ports(1);
     running_context context;
     std::atomic<int> done{0};
     constexpr int writes = 300;
     {
-      options o =
-          quick_options(1, {{1, "127.0.0.1:" + std::to_string(ports[0])}}, directory / std::to_string(i));
-      o.heartbeat_interval = 2ms;
-      o.election_timeout = 6ms;
-      config_map map(context.io(), o);
+      config_map map(context.io(), lone_options(directory / std::to_string(i), 2ms));
       map.async_run(asio::detached);
       if (i % 3 != 0) (void)map.async_put("/x", "1", asio::use_future).get();
       for (int k = 0; k < writes; ++k)
@@ -180,8 +168,7 @@ TEST_CASE("entries, snapshots and watch handles may outlive a map with a thread 
   std::optional<map_snapshot> snapshot;
   watch_handle watch;
   {
-    tcp_cluster c(1);
-    REQUIRE_FALSE(c.start_all());
+    started_cluster c(1);
     c[1].put("/a", "1");
     entry = c[1].get("/a");
     snapshot = c[1].snapshot();
@@ -216,8 +203,7 @@ TEST_CASE("a map with a thread of its own starts, stops and says why it ended") 
 }
 
 TEST_CASE("several threads may wait for the end") {
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1);
   std::vector<std::future<failure>> waiting;
   for (int i = 0; i < 3; ++i) waiting.push_back(std::async(std::launch::async, [&] { return c[1].wait(); }));
   std::this_thread::sleep_for(20ms);
@@ -229,8 +215,7 @@ TEST_CASE("several threads may wait for the end") {
 }
 
 TEST_CASE("a blocking call on the map's own thread fails with would_deadlock instead of waiting for ever") {
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1);
   std::promise<std::error_code> put, get;
   c[1].async_put("/a", "1", [&](std::error_code, write_result) {
     std::error_code error;

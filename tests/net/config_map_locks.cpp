@@ -6,7 +6,6 @@
 #include <asio/use_future.hpp>
 #include <atomic>
 #include <future>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <system_error>
@@ -34,10 +33,9 @@ lock_options quickly(std::optional<std::chrono::milliseconds> wait = {}) {
 
 struct locking_members {
   locking_members() {
-    REQUIRE_FALSE(cluster.start_all());
     for (std::uint64_t id = 1; id <= 3; ++id) REQUIRE_FALSE(cluster[id].wait_until_ready(15s));
   }
-  tcp_cluster cluster;
+  started_cluster cluster;
   std::error_code error;
 };
 
@@ -50,8 +48,7 @@ std::size_t places(config_map& map, const std::string& lock) {
 TEST_CASE_FIXTURE(locking_members,
                   "a lock has one holder at a time, whoever asks, and each has a higher fence") {
   std::atomic<int> holders{0}, mistakes{0};
-  std::mutex mutex;
-  std::vector<std::uint64_t> fences;
+  collected<std::uint64_t> taken;
   std::vector<std::thread> threads;
   for (int i = 0; i < 6; ++i)
     threads.emplace_back([&, i] {
@@ -59,15 +56,13 @@ TEST_CASE_FIXTURE(locking_members,
         const held_lock lock =
             cluster[static_cast<std::uint64_t>(i % 3 + 1)].lock("/locks/import", quickly());
         if (++holders != 1 || !lock.still_held()) ++mistakes;
-        {
-          const std::lock_guard guard(mutex);
-          fences.push_back(lock.fence());
-        }
+        taken.add(lock.fence());
         --holders;
       }
     });
   for (std::thread& t : threads) t.join();
   CHECK(mistakes == 0);
+  const std::vector<std::uint64_t> fences = taken.all();
   REQUIRE(fences.size() == 30);
   for (std::size_t i = 1; i < fences.size(); ++i) CHECK(fences[i - 1] < fences[i]);
   CHECK(eventually([&] { return places(cluster[1], "/locks/import") == 0; }));
@@ -112,11 +107,9 @@ TEST_CASE_FIXTURE(locking_members,
 }
 
 TEST_CASE_FIXTURE(locking_members, "everybody sees who has a lock, and that nobody has it") {
-  std::mutex mutex;
-  std::vector<std::string> seen;
+  collected<std::string> seen;
   const watch_handle watch = cluster[3].watch_holder("/l", [&](const std::optional<map_entry>& who) {
-    const std::lock_guard guard(mutex);
-    seen.push_back(who ? std::string(who->value()) : "nobody");
+    seen.add(who ? std::string(who->value()) : "nobody");
   });
   lock_options how = quickly();
   how.who = "one";
@@ -124,17 +117,11 @@ TEST_CASE_FIXTURE(locking_members, "everybody sees who has a lock, and that nobo
   REQUIRE(eventually([&] { return cluster[2].holder("/l").has_value(); }));
   CHECK(cluster[2].holder("/l")->value() == "one");
   CHECK(cluster[2].holder("/l")->author() == node_id(1));
-  const auto has_seen = [&](std::size_t count) {
-    return eventually([&] {
-      const std::lock_guard guard(mutex);
-      return seen.size() == count;
-    });
-  };
+  const auto has_seen = [&](std::size_t count) { return eventually([&] { return seen.size() == count; }); };
   CHECK(has_seen(2));  // an observer that is behind may skip a holder
   one.release();
   CHECK(has_seen(3));
-  const std::lock_guard guard(mutex);
-  CHECK(seen == std::vector<std::string>{"nobody", "one", "nobody"});
+  CHECK(seen.all() == std::vector<std::string>{"nobody", "one", "nobody"});
 }
 
 TEST_CASE_FIXTURE(locking_members,
@@ -244,8 +231,7 @@ TEST_CASE("locks of a map that ends or never ran end with it") {
   held_lock kept;
   std::future<held_lock> waits;
   {
-    tcp_cluster cluster(1);
-    REQUIRE_FALSE(cluster.start_all());
+    started_cluster cluster(1);
     std::error_code error;
     CHECK_FALSE(cluster[1].lock("/l/", quickly(), error));
     CHECK(error == errc::bad_option);
@@ -280,10 +266,7 @@ TEST_CASE_FIXTURE(locking_members,
   CHECK(cluster[1].get("/services/a")->value() == "by hand");
   CHECK(cluster[1].get("/services/b")->value() == "3");
   cluster[1].erase("/services/a", error);
-  CHECK(eventually([&] {
-    const auto now = cluster[1].get("/services/a");
-    return now && now->value() == "2";
-  }));
+  CHECK(eventually([&] { return value_of(cluster[1].get("/services/a")) == "2"; }));
   CHECK(cluster[1].get("/services/b")->value() == "3");
 }
 

@@ -28,11 +28,6 @@ lock_options lock_for(std::chrono::milliseconds life) {
   return how;
 }
 
-std::string announced(const any_config_map& map, std::string_view key) {
-  const std::optional<map_entry> there = map.get(key);
-  return there ? std::string(there->value()) : "nothing";
-}
-
 // Must outlive the map.
 struct awaited_lock {
   void ask(any_config_map& map, std::string_view key, const lock_options& how = lock_for(longest_life)) {
@@ -109,7 +104,7 @@ TEST_CASE("an announcement comes back if its session was lost before its put was
   CHECK_FALSE(c.victim().announce("/here", "1", shortest_life));
   REQUIRE(eventually([&] { return !c.other().get("/same-session") && !c.other().get("/here"); }, 60s));
   c.heal();
-  CHECK(eventually([&] { return announced(c.other(), "/here") == "1"; }, 30s));
+  CHECK(eventually([&] { return value_of(c.other().get("/here")) == "1"; }, 30s));
 }
 
 TEST_CASE("an announcement is withdrawn although its put was never answered") {
@@ -118,7 +113,7 @@ TEST_CASE("an announcement is withdrawn although its put was never answered") {
   c.deafen();
   CHECK_FALSE(c.victim().announce("/here", "1", longest_life));
   // On a busy machine the victim may have forgotten its leader first; then there is less to take back.
-  WARN(eventually([&] { return announced(c.other(), "/here") == "1"; }, 3s));
+  WARN(eventually([&] { return value_of(c.other().get("/here")) == "1"; }, 3s));
   c.victim().withdraw("/here");
   std::error_code error;
   c.victim().put("/later", "1", error);  // when this has run out of time, so has the announcement's put
@@ -135,7 +130,7 @@ TEST_CASE("an announcement gets another time to live before its first answer") {
   CHECK_FALSE(c.victim().announce("/here", "1", longest_life));
   CHECK_FALSE(c.victim().announce("/here", "2", longest_life / 2));
   c.heal();
-  CHECK(eventually([&] { return announced(c.other(), "/here") == "2"; }, 30s));
+  CHECK(eventually([&] { return value_of(c.other().get("/here")) == "2"; }, 30s));
 }
 
 // In the next three tests another lock keeps the session alive: its end would take a forgotten place away.
@@ -266,8 +261,7 @@ TEST_CASE("a waiter gets the lock that was released within a snapshot") {
 
 TEST_CASE("who waits for a lock is told when the map fails") {
   awaited_lock waiter;
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1);
   const held_lock first = c[1].lock("/l", lock_for(longest_life));
   waiter.ask(c[1], "/l");
   REQUIRE(eventually([&] { return c[1].list("/l/").size() == 2; }));
@@ -283,8 +277,7 @@ TEST_CASE("who waits for a lock is told when the map fails") {
 }
 
 TEST_CASE("fences after recover_lost_majority() are above those that the survivor has missed") {
-  tcp_cluster c;
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c;
   (void)c[3].lock("/early", lock_for(longest_life));
   REQUIRE_FALSE(c.stop(3));
   std::uint64_t highest = 0, revision = 0;
@@ -330,18 +323,15 @@ TEST_CASE("a daemon has the announcement, the lock and the office that it asked 
   waiter.ask(*map, "/l");
   std::optional<elected> candidate(std::in_place, *map, "/job", longest_life,
                                    [](const term_of_office& office) { office.wait_for(1h); });
-  const pid_t child = fork_when_quiet();
-  if (child == 0) {
+  const int status = in_child([&] {
     ::alarm(30);  // ends a child that hangs
     io.notify_fork(asio::execution_context::fork_child);
     const bool has_all =
         run_until(io, [&] { return map->get("/here") && waiter.lock && candidate->in_office(); });
     candidate.reset();
     map.reset();
-    ::_exit(has_all ? 0 : 1);
-  }
-  int status = -1;
-  CHECK(::waitpid(child, &status, 0) == child);
+    return has_all ? 0 : 1;
+  });
   CHECK(status == 0);
 }
 #endif

@@ -101,24 +101,10 @@ class writer {
   std::thread thread_;
 };
 
-// Collects events of all members.
-struct events {
-  std::function<void(const failure&)> sink() {
-    return [this](const failure& f) { seen.add(f); };
-  }
-  bool has(errc code) const {
-    for (const failure& f : seen.all())
-      if (f.code == code) return true;
-    return false;
-  }
-  collected<failure> seen;
-};
-
 }  // namespace
 
 TEST_CASE("nodes join a running cluster through any member, and become voters") {
-  tcp_cluster c(3, {}, 2);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, {}, 2);
   c[1].put("/before", "1");
   const std::uint64_t leader = c.leader(), follower = c.follower();
   writer w(c[leader]);
@@ -140,8 +126,7 @@ TEST_CASE("nodes join a running cluster through any member, and become voters") 
 }
 
 TEST_CASE("whoever has joined is a member like any other: it leads, and finds itself again at a restart") {
-  tcp_cluster c(1, {}, 2);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1, {}, 2);
   c[1].put("/a", "1");
   for (const std::uint64_t id : {2u, 3u}) {
     REQUIRE_FALSE(c.start(c.joining_options(id, 1)));
@@ -151,11 +136,7 @@ TEST_CASE("whoever has joined is a member like any other: it leads, and finds it
   CHECK(eventually([&] { return c[3].status().role == role::leader; }));
   CHECK_FALSE(c.stop(3));
   // The first may have gone to the leader that left, if its successor was not heard of yet.
-  CHECK(eventually([&] {
-    std::error_code error;
-    (void)c[2].put("/b", "2", error);
-    return !error;
-  }));
+  CHECK(put_eventually(c[2], "/b", "2"));
   REQUIRE_FALSE(c.start(c.joining_options(3, 1)));  // the same options as before: without effect
   REQUIRE(c.converge(2));
   CHECK(voters(c[3]) == std::vector<std::uint64_t>{1, 2, 3});
@@ -163,8 +144,7 @@ TEST_CASE("whoever has joined is a member like any other: it leads, and finds it
 }
 
 TEST_CASE("a learner stays one, reads and writes through the leader, and is promoted on request") {
-  tcp_cluster c(1, {}, 1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1, {}, 1);
   c[1].put("/a", "1");
   options o = c.joining_options(2, 1);
   o.join_as_learner = true;
@@ -184,8 +164,7 @@ TEST_CASE("a learner stays one, reads and writes through the leader, and is prom
 }
 
 TEST_CASE("several members are replaced in one change, while a client writes") {
-  tcp_cluster c(3, {}, 2);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, {}, 2);
   const std::uint64_t leader = c.leader();
   c[leader].put("/before", "1");
   std::vector<member_change> changes;
@@ -214,8 +193,7 @@ TEST_CASE("several members are replaced in one change, while a client writes") {
 }
 
 TEST_CASE("a leader that is removed lets another lead, and knows that it is no member any more") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   const std::uint64_t leader = c.leader(), other = c.follower();
   c[leader].put("/a", "1");
   writer w(c[other]);
@@ -239,8 +217,7 @@ TEST_CASE("a leader that is removed lets another lead, and knows that it is no m
 }
 
 TEST_CASE("a member that was removed comes back under its id, with a new directory") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   const std::uint64_t leader = c.leader(), victim = c.follower();
   c[leader].put("/a", "1");
   REQUIRE_FALSE(change_as_leader(c, {removal(victim)}));
@@ -254,9 +231,8 @@ TEST_CASE("a member that was removed comes back under its id, with a new directo
 }
 
 TEST_CASE("a wiped directory under an old id is refused, whether it asks to join or not") {
-  events seen;
-  tcp_cluster c(3, [&](options& o) { o.on_event = seen.sink(); });
-  REQUIRE_FALSE(c.start_all());
+  collected<failure> seen;
+  started_cluster c(3, [&](options& o) { o.on_event = seen.sink(); });
   const std::uint64_t leader = c.leader(), victim = c.follower();
   for (int i = 0; i < 10; ++i) c[leader].put("/k" + std::to_string(i), "1");
   REQUIRE(eventually([&] {
@@ -268,12 +244,12 @@ TEST_CASE("a wiped directory under an old id is refused, whether it asks to join
   CHECK_FALSE(c.stop(victim));
   std::filesystem::remove_all(c.directory(victim));
   REQUIRE_FALSE(c.start(victim));
-  CHECK(eventually([&] { return seen.has(errc::wrong_incarnation); }));
+  CHECK(seen.gets(having_code(errc::wrong_incarnation)));
   CHECK_FALSE(c[victim].get("/k1"));
   (void)c.stop(victim);
   std::filesystem::remove_all(c.directory(victim));
   REQUIRE_FALSE(c.start(c.joining_options(victim, leader)));
-  CHECK(eventually([&] { return seen.has(errc::already_a_member); }));
+  CHECK(seen.gets(having_code(errc::already_a_member)));
   CHECK_FALSE(c[victim].get("/k1"));
   CHECK(c[leader].put("/still", "1").revision > 0);
   // The way out: remove it, and it is taken in by itself.
@@ -283,8 +259,7 @@ TEST_CASE("a wiped directory under an old id is refused, whether it asks to join
 }
 
 TEST_CASE("changes that make no sense are refused with a reason, and nothing changes") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   const std::uint64_t leader = c.leader(), follower = c.follower();
   c[leader].put("/a", "1");
   REQUIRE(eventually([&] { return !c[leader].status().change_under_way; }));
@@ -324,25 +299,23 @@ TEST_CASE("a member may listen elsewhere than where its peers reach it") {
 }
 
 TEST_CASE("two clusters can't share a node") {
-  events seen;
-  tcp_cluster c(2, {}, 1);
-  REQUIRE_FALSE(c.start_all());
+  collected<failure> seen;
+  started_cluster c(2, {}, 1);
   c[1].put("/a", "1");
   options o = c.joining_options(3, 1);
   o.cluster = "another";
   o.on_event = seen.sink();
   REQUIRE_FALSE(c.start(o));
-  CHECK(eventually([&] { return seen.has(errc::wrong_cluster); }));
+  CHECK(seen.gets(having_code(errc::wrong_cluster)));
   CHECK(voters(c[1]) == std::vector<std::uint64_t>{1, 2});
   CHECK_FALSE(c[3].get("/a"));
 }
 
 TEST_CASE("leadership is handed over on request, to whom was asked for, without an election timeout") {
-  tcp_cluster c(3, [](options& o) {
+  started_cluster c(3, [](options& o) {
     o.heartbeat_interval = 200ms;
     o.election_timeout = 2000ms;  // a busy machine must not cause an election, or look like one
   });
-  REQUIRE_FALSE(c.start_all());
   const std::uint64_t leader = c.leader(), target = c.follower();
   c[leader].put("/a", "1");
   REQUIRE(c.converge(leader));
@@ -359,8 +332,7 @@ TEST_CASE("leadership is handed over on request, to whom was asked for, without 
 }
 
 TEST_CASE("a transfer to a member that is down fails in time, and the leader leads on") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   const std::uint64_t leader = c.leader(), target = c.follower();
   c[leader].put("/a", "1");
   CHECK_FALSE(c.stop(target));
@@ -372,11 +344,10 @@ TEST_CASE("a transfer to a member that is down fails in time, and the leader lea
 }
 
 TEST_CASE("a leader that is stopped hands over first: no write fails, and the pause is short") {
-  tcp_cluster c(3, [](options& o) {
+  started_cluster c(3, [](options& o) {
     o.heartbeat_interval = 200ms;  // what happens in time is no election
     o.election_timeout = 2000ms;
   });
-  REQUIRE_FALSE(c.start_all());
   const std::uint64_t leader = c.leader(), other = c.follower();
   c[other].put("/a", "1");
   REQUIRE(c.converge(other));
@@ -397,12 +368,11 @@ TEST_CASE("a leader that is stopped hands over first: no write fails, and the pa
 }
 
 TEST_CASE("a follower stops at once") {
-  tcp_cluster c(3, [](options& o) {
+  started_cluster c(3, [](options& o) {
     o.heartbeat_interval = 200ms;
     o.election_timeout = 2000ms;
     o.request_timeout = 30s;
   });
-  REQUIRE_FALSE(c.start_all());
   c[1].put("/a", "1");
   const auto before = std::chrono::steady_clock::now();
   CHECK_FALSE(c.stop(c.follower()));
@@ -410,8 +380,7 @@ TEST_CASE("a follower stops at once") {
 }
 
 TEST_CASE("the voter of the highest priority leads in the end, and one of priority 0 gives way to others") {
-  tcp_cluster c(3, [](options& o) { o.priorities = {{1, 0}, {2, 1}, {3, 7}}; });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, [](options& o) { o.priorities = {{1, 0}, {2, 1}, {3, 7}}; });
   c[1].put("/a", "1");
   CHECK(eventually([&] { return c.leader() == 3; }, 30s));
   CHECK_FALSE(c.stop(3));
@@ -438,9 +407,8 @@ TEST_CASE("a node in memory joins over loopback_transport") {
 }
 
 TEST_CASE("a voter with a mistyped address costs no majority: it stays a learner, and can be removed") {
-  tcp_cluster c(
+  started_cluster c(
       3, [](options& o) { o.request_timeout = 1500ms; }, 1);
-  REQUIRE_FALSE(c.start_all());
   const std::uint64_t leader = c.leader(), victim = c.follower();
   c[leader].put("/a", "1");
   member_change mistyped = promotion(4);
@@ -452,11 +420,7 @@ TEST_CASE("a voter with a mistyped address costs no majority: it stays a learner
   mistyped.who = {node_id(5), {}, c.address(victim), 1};
   CHECK(c[leader].change_members({mistyped}).code == errc::bad_address);
   CHECK_FALSE(c.stop(victim));
-  CHECK(eventually([&] {
-    std::error_code error;
-    (void)c[leader].put("/b", "2", error);
-    return !error;
-  }));
+  CHECK(put_eventually(c[leader], "/b", "2"));
   CHECK_FALSE(change_as_leader(c, {removal(4)}));
   CHECK_FALSE(c[leader].members().contains(node_id(4)));
 }

@@ -40,8 +40,7 @@ struct reporting_member {
     o.process = {.program = "billing", .health = std::move(health)};
     map = std::make_unique<config_map>(o);
     REQUIRE_FALSE(map->attach(all));
-    REQUIRE_FALSE(map->start());
-    REQUIRE_FALSE(map->wait_until_ready(15s));
+    REQUIRE_FALSE(start_until_ready(*map, 15s));
     // Only clients' writes wait for the catalog, and a write before it leaves no last known good value.
     const map_reader& state = control_access::state(*map);
     REQUIRE(eventually([&] { return find_system(state.read(), "Dapp/workers") != nullptr; }));
@@ -222,8 +221,7 @@ TEST_CASE_FIXTURE(reporting_member, "a new reader and a restarted member take th
     const setting<int> copy{own, "/app/workers", 4};
     reader fresh({.addresses = {cluster.address(1)}, .process = {.program = "billing"}});
     REQUIRE_FALSE(fresh.attach(own));
-    REQUIRE_FALSE(fresh.start());
-    REQUIRE_FALSE(fresh.wait_until_ready(15s));
+    REQUIRE_FALSE(start_until_ready(fresh, 15s));
     return *copy;
   };
   CHECK(of_new_reader() == 8);
@@ -282,8 +280,7 @@ TEST_CASE_FIXTURE(reporting_member, "only a map that names its program has a thr
   map.reset();
   map = std::make_unique<config_map>(cluster.options_of(1));
   REQUIRE_FALSE(map->attach(all));
-  REQUIRE_FALSE(map->start());
-  REQUIRE_FALSE(map->wait_until_ready(15s));
+  REQUIRE_FALSE(start_until_ready(*map, 15s));
   CHECK_FALSE(has_thread());
 }
 #endif

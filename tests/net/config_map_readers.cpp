@@ -142,16 +142,13 @@ TEST_CASE("a reader starts no thread before somebody waits: its map may run in a
   temporary_directory directory;
   config_map map(quick_options(1, {{1, free_address()}}, directory / "data"));
   watch_reader reader = map.watch({.keys = {"/k"}});
-  const pid_t child = fork_when_quiet();
-  if (child == 0) {
-    if (map.start() || map.put("/k", "1").revision == 0) ::_exit(1);
-    std::promise<std::size_t> told;  // not asio::use_future: its threads may have stayed in the parent
+  std::promise<std::size_t> told;  // not asio::use_future: its threads may have stayed in the parent
+  const int status = in_child([&] {
+    if (map.start() || map.put("/k", "1").revision == 0) return 1;
     reader.next([&](std::error_code, const watch_batch& batch) { told.set_value(batch.changes.size()); });
     std::future<std::size_t> changes = told.get_future();
-    ::_exit(changes.wait_for(15s) == std::future_status::ready && changes.get() == 1 ? 0 : 2);
-  }
-  int status = 0;
-  REQUIRE(::waitpid(child, &status, 0) == child);
+    return changes.wait_for(15s) == std::future_status::ready && changes.get() == 1 ? 0 : 2;
+  });
   CHECK(status == 0);
 }
 
@@ -160,16 +157,13 @@ TEST_CASE("a reader says in a child process that its map isn't there") {
   config_map map(quick_options(1, {{1, free_address()}}, directory / "data"));
   REQUIRE_FALSE(map.start());
   watch_reader reader = map.watch({.keys = {"/k"}});
-  const pid_t child = fork_when_quiet();
-  if (child == 0) {
-    std::promise<std::error_code> told;
+  std::promise<std::error_code> told;
+  const int status = in_child([&] {
     reader.next([&](std::error_code code, const watch_batch&) { told.set_value(code); });
     std::future<std::error_code> answer = told.get_future();
     const bool answered = answer.wait_for(5s) == std::future_status::ready;
-    ::_exit(answered && answer.get() == errc::process_forked ? 0 : 1);
-  }
-  int status = 0;
-  REQUIRE(::waitpid(child, &status, 0) == child);
+    return answered && answer.get() == errc::process_forked ? 0 : 1;
+  });
   CHECK(status == 0);
 }
 #endif

@@ -16,8 +16,7 @@ using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a restarted member is ready once it has what was committed while it was away") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   for (std::uint64_t id = 1; id <= 3; ++id) {
     CHECK_FALSE(c[id].wait_until_ready(15s));
     CHECK(c[id].ready());

@@ -27,7 +27,6 @@ constexpr auto confirmed = lost_writes::i_know_that_acknowledged_writes_may_be_l
 // A stopped cluster of three, a backup of it, and the options of new members.
 struct with_backup {
   with_backup() {
-    REQUIRE_FALSE(c.start_all());
     for (int i = 0; i < 50; ++i) c[1].put("/k/" + std::to_string(i), std::to_string(i));
     std::error_code error;
     session = c[1].open_session(std::chrono::hours(1), error);
@@ -40,9 +39,7 @@ struct with_backup {
     REQUIRE(c.converge(2));
     hash = c[1].read().state_hash();
     c.stop_all();
-    const std::vector<std::uint16_t> ports = free_ports(3);
-    for (std::uint64_t id = 1; id <= 3; ++id)
-      members[id] = "127.0.0.1:" + std::to_string(ports[static_cast<std::size_t>(id - 1)]);
+    members = free_members(3);
   }
   [[nodiscard]] options of(std::uint64_t id) const {
     options o = quick_options(id, members, directory / ("new" + std::to_string(id)));
@@ -55,7 +52,7 @@ struct with_backup {
     o.members = {{1, members.at(1)}};
     return o;
   }
-  tcp_cluster c{3};
+  started_cluster c{3};
   temporary_directory directory;
   std::string file = directory / "backup";
   std::map<std::uint64_t, std::string> members;
@@ -87,8 +84,7 @@ TEST_CASE_FIXTURE(with_backup,
   CHECK(maps[0]->put("/new", "1").revision > first.revision);
   std::error_code error;
   for (auto& m : maps) {
-    m->read_barrier(linearizable, error);
-    CHECK_FALSE(error);
+    CHECK_FALSE(barrier_error(*m));
     CHECK(m->list("/k/").size() == 50);
     CHECK_FALSE(m->get("/after"));
     CHECK(m->get("/k/7")->value() == "7");
@@ -315,13 +311,9 @@ TEST_CASE_FIXTURE(with_backup, "a recovery that fails removes only what it has c
 TEST_CASE("a survivor whose log is damaged is refused") {
   temporary_directory directory;
   options o = quick_options(1, {{1, free_address()}}, directory / "1");
-  {
-    config_map map(o);
-    REQUIRE_FALSE(map.start());
+  run_once(o, [](config_map& map) {
     for (int i = 0; i < 100; ++i) map.put("/k" + std::to_string(i), std::string(100, 'v'));
-    map.stop();
-    CHECK_FALSE(map.wait());
-  }
+  });
   for (const auto& entry : std::filesystem::directory_iterator(directory / "1"))
     if (entry.path().filename().string().rfind("log-", 0) == 0) spoil(entry.path().string(), 3000);
   const auto old = image_of(directory / "1");
@@ -340,13 +332,7 @@ TEST_CASE("a survivor whose log is damaged is refused") {
 TEST_CASE("a survivor that holds a command of a later format is refused, and says what to recover it with") {
   temporary_directory directory;
   options o = quick_options(1, {{1, free_address()}}, directory / "1");
-  {
-    config_map map(o);
-    REQUIRE_FALSE(map.start());
-    map.put("/a", "1");
-    map.stop();
-    CHECK_FALSE(map.wait());
-  }
+  run_once(o, [](config_map& map) { map.put("/a", "1"); });
   {
     log_options identity;
     identity.cluster = identify_cluster(o);
@@ -383,11 +369,7 @@ TEST_CASE("the name that a cluster got later is refused for the one that is made
   options o = quick_options(1, {{1, free_address()}}, directory / "1");
   for (const char* name : {"", "billing"}) {
     o.cluster = name;
-    config_map map(o);
-    REQUIRE_FALSE(map.start());
-    map.put("/a", "1");
-    map.stop();
-    CHECK_FALSE(map.wait());
+    run_once(o, [](config_map& map) { map.put("/a", "1"); });
   }
   options into = o;
   into.directory = directory / "2";
@@ -404,7 +386,6 @@ namespace {
 // A cluster of one that has taken a lock, made a backup, and then changed "/w/a" and added "/w/junk".
 struct with_lost_writes {
   with_lost_writes() {
-    REQUIRE_FALSE(c.start_all());
     REQUIRE_FALSE(c[1].wait_until_ready(30s));
     fence = c[1].lock("/early").fence();
     kept = c[1].put("/w/a", "good").revision;
@@ -424,12 +405,11 @@ struct with_lost_writes {
     map.reset();
     REQUIRE(restore(file, named(name), how).what == "");
     map = std::make_unique<config_map>(named(name));
-    REQUIRE_FALSE(map->start());
-    REQUIRE_FALSE(map->wait_until_ready(30s));
+    REQUIRE_FALSE(start_until_ready(*map, 30s));
     return *map;
   }
 
-  tcp_cluster c{1};
+  started_cluster c{1};
   temporary_directory directory;
   std::string file = directory / "backup";
   std::uint64_t fence = 0, kept = 0, stored = 0;

@@ -17,13 +17,7 @@ using namespace confman::testing;
 namespace {
 
 // Three that run, and a session.
-struct with_session {
-  with_session() {
-    REQUIRE_FALSE(c.start_all());
-    leader = c.leader();
-    follower = c.follower();
-    id = open(60s);
-  }
+struct with_session : led_cluster {
   std::uint64_t open(std::chrono::milliseconds time_to_live) {
     std::error_code error;
     const std::uint64_t opened = c[follower].open_session(time_to_live, error);
@@ -31,8 +25,7 @@ struct with_session {
     REQUIRE(opened != 0);
     return opened;
   }
-  tcp_cluster c{3};
-  std::uint64_t leader = 0, follower = 0, id = 0;
+  std::uint64_t id = open(60s);
 };
 
 bool same(const write_result& a, const write_result& b) {

@@ -6,7 +6,6 @@
 #include <cereal/cereal.hpp>
 #include <future>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
@@ -28,27 +27,14 @@ struct job_limits {
   }
 };
 
-std::string text_of(const config_map& map, std::string_view key) {
-  const std::optional<map_entry> entry = map.get(key);
-  return entry ? std::string(entry->value()) : "(none)";
-}
-
 }  // namespace
 
 TEST_CASE("settings get their values at once when the member has caught up, and then each change") {
   settings s;
   const setting<int> workers{s, "/app/workers", 4};
   const setting<std::string> region{s, "/app/region", "none"};
-  std::mutex mutex;
-  std::vector<int> seen;
-  const subscription follows = workers.follow([&](int n) {
-    const std::lock_guard lock(mutex);
-    seen.push_back(n);
-  });
-  const auto calls = [&] {
-    const std::lock_guard lock(mutex);
-    return seen;
-  };
+  collected<int> seen;
+  const subscription follows = workers.follow([&](int n) { seen.add(n); });
   tcp_cluster c(1);
   std::atomic<int> told{0};
   options o = c.options_of(1);
@@ -62,8 +48,7 @@ TEST_CASE("settings get their values at once when the member has caught up, and 
   REQUIRE_FALSE(early.attach(s, "/prod/"));
   CHECK(early.attach(s, "/").code == errc::bad_option);  // they follow it already
   CHECK(*workers == 4);
-  REQUIRE_FALSE(early.start());
-  REQUIRE_FALSE(early.wait_until_ready(15s));
+  REQUIRE_FALSE(start_until_ready(early, 15s));
   for (int n = 1; n <= 20; ++n) early.put("/prod/app/workers", std::to_string(n));
   early.put("/prod/app/region", "eu-1");
   early.put("/app/workers", "99");  // another directory
@@ -77,13 +62,12 @@ TEST_CASE("settings get their values at once when the member has caught up, and 
   CHECK(eventually([&] { return *region == "none"; }));
   early.stop();
   CHECK_FALSE(early.wait());
-  CHECK(calls().front() == 4);
-  CHECK(calls().back() == 20);
+  CHECK(seen.all().front() == 4);
+  CHECK(seen.all().back() == 20);
 }
 
 TEST_CASE("after a restart settings jump once, and keep their values when the map is gone") {
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start(1));
+  started_cluster c(1);
   for (int n = 1; n <= 20; ++n) c[1].put("/app/workers", std::to_string(n));
   CHECK_FALSE(c.stop(1));
   settings s;
@@ -107,8 +91,7 @@ TEST_CASE("after a restart settings jump once, and keep their values when the ma
 }
 
 TEST_CASE("async_ready() completes when settings have the cluster's values") {
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start(1));
+  started_cluster c(1);
   c[1].put("/n", "5");
   CHECK_FALSE(c.stop(1));
   settings s;
@@ -137,8 +120,7 @@ TEST_CASE("a further wait_until_ready() gives settings what this member has writ
   asio::io_context io;  // doesn't run yet, so the watch tells nothing
   config_map map(io, c.options_of(1));
   REQUIRE_FALSE(map.attach(s));
-  REQUIRE_FALSE(map.start());
-  REQUIRE_FALSE(map.wait_until_ready(std::chrono::seconds(30)));
+  REQUIRE_FALSE(start_until_ready(map, std::chrono::seconds(30)));
   map.put("/n", "5");
   REQUIRE_FALSE(map.wait_until_ready(std::chrono::seconds(30)));
   CHECK(*n == 5);
@@ -156,18 +138,15 @@ TEST_CASE("in a child process settings may follow a map of its own") {
   settings s;
   const setting<int> n{s, "/n", 3};
   REQUIRE_FALSE(map->attach(s));
-  REQUIRE_FALSE(map->start());
-  REQUIRE_FALSE(map->wait_until_ready(15s));
+  REQUIRE_FALSE(start_until_ready(*map, 15s));
   map->put("/n", "4");
   CHECK(eventually([&] { return *n == 4; }));
-  const pid_t child = fork_when_quiet();
-  if (child == 0) {
+  std::optional<config_map> own;
+  const int status = in_child([&] {
     map.reset();
-    config_map own(c.options_of(1));
-    ::_exit(*n == 4 && !own.attach(s) ? 0 : 1);
-  }
-  int status = -1;
-  REQUIRE(::waitpid(child, &status, 0) == child);
+    own.emplace(c.options_of(1));
+    return *n == 4 && !own->attach(s) ? 0 : 1;
+  });
   CHECK(status == 0);
   map->put("/n", "5");
   CHECK(eventually([&] { return *n == 5; }));
@@ -175,8 +154,7 @@ TEST_CASE("in a child process settings may follow a map of its own") {
 #endif
 
 TEST_CASE("a watch that fell behind is begun anew, and the settings have the newest values") {
-  tcp_cluster c(1, [](options& o) { o.watch_buffer_changes = 2; });
-  REQUIRE_FALSE(c.start(1));
+  started_cluster c(1, [](options& o) { o.watch_buffer_changes = 2; });
   settings s;
   const setting<int> n{s, "/n", 0}, other{s, "/other", 0};
   REQUIRE_FALSE(c[1].attach(s));
@@ -191,11 +169,10 @@ TEST_CASE("a watch that fell behind is begun anew, and the settings have the new
 }
 
 TEST_CASE("a member that reaches nobody gives settings what it knew before") {
-  tcp_cluster c(3, [](options& o) {
+  started_cluster c(3, [](options& o) {
     o.snapshot_on_stop = true;
     o.request_timeout = 2s;
   });
-  REQUIRE_FALSE(c.start_all());
   c[c.leader()].put("/limit", "17");
   CHECK(c.converge(c.leader()));
   c.stop_all();
@@ -213,8 +190,7 @@ TEST_CASE("a member that reaches nobody gives settings what it knew before") {
 }
 
 TEST_CASE("a program writes settings on any member, and all of them have the new values") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   settings here, there;
   const setting<std::chrono::milliseconds> timeout{here, "/timeout", 250ms, {.min = 1ms}};
   const setting<job_limits> limits{here, "/limits", {}};
@@ -229,7 +205,7 @@ TEST_CASE("a program writes settings on any member, and all of them have the new
   REQUIRE_FALSE(follower.attach(here, "/prod/"));
 
   CHECK(follower.put(timeout, 5s).at.index.value() != 0);
-  CHECK(text_of(leader, "/prod/timeout") == "5s");
+  CHECK(value_of(leader.get("/prod/timeout")) == "5s");
   CHECK(eventually([&] { return *timeout == 5s && *other_timeout == 5s; }));
   follower.put(timeout, 0ms, error);
   CHECK(error == errc::bad_value);
@@ -238,17 +214,16 @@ TEST_CASE("a program writes settings on any member, and all of them have the new
 
   leader.put("/prod/limits", R"({"rate": 1, "newer": [2]})");
   follower.update(limits, [](job_limits& l) { ++l.rate; });
-  CHECK(text_of(leader, "/prod/limits") == R"({"rate": 2, "newer": [2]})");
+  CHECK(value_of(leader.get("/prod/limits")) == R"({"rate": 2, "newer": [2]})");
   const auto faster = [](job_limits& l) { l.burst += l.rate; };
   CHECK_NOTHROW(follower.async_update(limits, faster, asio::use_future).get());
-  CHECK(text_of(leader, "/prod/limits") == R"({"rate": 2, "newer": [2], "burst": 11})");
+  CHECK(value_of(leader.get("/prod/limits")) == R"({"rate": 2, "newer": [2], "burst": 11})");
   CHECK_NOTHROW(leader.async_put(other_limits, {7, 8}, asio::use_future).get());
   CHECK(eventually([&] { return limits->rate == 7 && other_limits->burst == 8; }));
 }
 
 TEST_CASE("an update of a setting whose key holds a bad value says so, and leaves it") {
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start(1));
+  started_cluster c(1);
   settings s;
   const setting<job_limits> limits{s, "/limits", {}};
   REQUIRE_FALSE(c[1].attach(s));
@@ -267,12 +242,11 @@ TEST_CASE("an update of a setting whose key holds a bad value says so, and leave
   done.get_future().wait();
   CHECK(later == errc::bad_value);
   CHECK(called == 0);
-  CHECK(text_of(c[1], "/limits") == R"({"rate": "fast"})");
+  CHECK(value_of(c[1].get("/limits")) == R"({"rate": "fast"})");
 }
 
 TEST_CASE("a member that starts while a key holds a bad value has the last good one, if it remembers it") {
-  tcp_cluster c(1, [](options& o) { o.history_bytes = 1 << 20; });
-  REQUIRE_FALSE(c.start(1));
+  started_cluster c(1, [](options& o) { o.history_bytes = 1 << 20; });
   c[1].put("/n", "5");
   c[1].put("/n", "many");
   CHECK_FALSE(c.stop(1));
@@ -290,13 +264,12 @@ TEST_CASE("a member that starts while a key holds a bad value has the last good 
 TEST_CASE("on_event is told of settings that nobody has attached") {
   const setting<int> forgotten{"/nobody/attached/me", 4};
   tcp_cluster c(1);
-  std::atomic<int> told{0};
+  collected<failure> events;
   options o = c.options_of(1);
-  o.on_event = [&](const failure& event) {
-    if (event.what.find("'/nobody/attached/me' is not attached to a map") != std::string::npos) ++told;
-  };
+  o.on_event = events.sink();
   config_map map(o);
   REQUIRE_FALSE(map.start());
-  CHECK(eventually([&] { return told == 1; }));
+  CHECK(eventually(
+      [&] { return events.count(mentioning("'/nobody/attached/me' is not attached to a map")) == 1; }));
   CHECK(*forgotten == 4);
 }

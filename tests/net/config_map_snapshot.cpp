@@ -47,18 +47,11 @@ void put_many(config_map& map, int count, const std::string& prefix, std::size_t
   for (auto& w : under_way) (void)w.get();
 }
 
-options single(const std::string& directory) {
-  options o = quick_options(1, {{1, free_address()}}, directory);
-  o.heartbeat_interval = 2ms;
-  o.election_timeout = 6ms;
-  return o;
-}
-
 }  // namespace
 
 TEST_CASE("a snapshot is taken by hand while writes go on, and is what the next start begins with") {
   temporary_directory directory;
-  const options o = single(directory / "1");
+  const options o = lone_options(directory / "1", 2ms);
   std::uint64_t hash = 0;
   {
     config_map map(o);
@@ -84,9 +77,7 @@ TEST_CASE("a snapshot is taken by hand while writes go on, and is what the next 
   config_map map(o);
   REQUIRE_FALSE(map.start());
   CHECK(map.status().snapshot.value() > 500);
-  std::error_code error;
-  map.read_barrier(linearizable, error);
-  CHECK_FALSE(error);
+  CHECK_FALSE(barrier_error(map));
   CHECK(map.list("/k/").size() == 500);
   CHECK(map.get("/last")->value() == "1");
   CHECK(map.read().state_hash() != 0);
@@ -94,8 +85,7 @@ TEST_CASE("a snapshot is taken by hand while writes go on, and is what the next 
 }
 
 TEST_CASE("snapshots come by themselves, and the log's files before them are freed") {
-  tcp_cluster c(3, compact_eagerly);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, compact_eagerly);
   const std::uint64_t leader = c.leader();
   put_many(c[leader], 3000, "/k/");
   REQUIRE(c.converge(leader));
@@ -109,10 +99,8 @@ TEST_CASE("snapshots come by themselves, and the log's files before them are fre
   const std::uint64_t hash = c[leader].read().state_hash();
   c.stop_all();
   REQUIRE_FALSE(c.start_all());
-  std::error_code error;
   for (std::uint64_t id = 1; id <= 3; ++id) {
-    c[id].read_barrier(linearizable, error);
-    CHECK_FALSE(error);
+    CHECK_FALSE(barrier_error(c[id]));
     CHECK(c[id].list("/k/").size() == 3000);
   }
   CHECK(c[1].read().state_hash() == c[2].read().state_hash());
@@ -120,11 +108,10 @@ TEST_CASE("snapshots come by themselves, and the log's files before them are fre
 }
 
 TEST_CASE("a member that was down for long gets the snapshot, while the leader is written to") {
-  tcp_cluster c(3, [](options& o) {
+  started_cluster c(3, [](options& o) {
     compact_eagerly(o);
     o.election_timeout = 1s;  // a busy machine must not cause the election that this test looks for
   });
-  REQUIRE_FALSE(c.start_all());
   const std::uint64_t leader = c.leader(), victim = c.follower();
   put_many(c[leader], 100, "/before/");
   CHECK_FALSE(c.stop(victim));
@@ -142,9 +129,7 @@ TEST_CASE("a member that was down for long gets the snapshot, while the leader i
     }
   });
   REQUIRE_FALSE(c.start(victim));
-  std::error_code error;
-  c[victim].read_barrier(linearizable, error);
-  CHECK_FALSE(error);
+  CHECK_FALSE(barrier_error(c[victim]));
   CHECK(c[victim].list("/k/").size() == 5000);
   CHECK_FALSE(c[victim].get("/before/7"));
   CHECK(eventually([&] { return c[victim].status().snapshot.value() > 1000; }));
@@ -158,8 +143,7 @@ TEST_CASE("a member that was down for long gets the snapshot, while the leader i
 }
 
 TEST_CASE("a watch on a member that gets a snapshot is told") {
-  tcp_cluster c(3, compact_eagerly);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, compact_eagerly);
   const std::uint64_t leader = c.leader(), victim = c.follower();
   c[leader].put("/a", "1");
   CHECK_FALSE(c.stop(victim));
@@ -176,8 +160,7 @@ TEST_CASE("a watch on a member that gets a snapshot is told") {
 }
 
 TEST_CASE("a new member joins by snapshot where the log was cut") {
-  tcp_cluster c(3, compact_eagerly, 1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3, compact_eagerly, 1);
   const std::uint64_t leader = c.leader();
   put_many(c[leader], 3000, "/k/");
   REQUIRE(eventually([&] { return c[leader].status().first.value() > 1000; }));
@@ -188,15 +171,13 @@ TEST_CASE("a new member joins by snapshot where the log was cut") {
   CHECK_FALSE(c.stop(4));
   REQUIRE_FALSE(c.start(c.joining_options(4, c.follower())));
   CHECK(c[4].put("/after", "1").revision > 0);
-  std::error_code error;
-  c[4].read_barrier(linearizable, error);
-  CHECK_FALSE(error);
+  CHECK_FALSE(barrier_error(c[4]));
   CHECK(c[4].list("/k/").size() == 3000);
 }
 
 TEST_CASE("with snapshot_on_stop the next start has nothing to replay") {
   temporary_directory directory;
-  options o = single(directory / "1");
+  options o = lone_options(directory / "1", 2ms);
   o.snapshot_on_stop = true;
   log_index last;
   {
@@ -218,7 +199,7 @@ TEST_CASE("with snapshot_on_stop the next start has nothing to replay") {
 
 TEST_CASE("a map that is stopped or destroyed in the middle of a snapshot starts again") {
   temporary_directory directory;
-  const options o = single(directory / "1");
+  const options o = lone_options(directory / "1", 2ms);
   for (int i = 0; i < 8; ++i) {
     config_map map(o);
     REQUIRE_FALSE(map.start());
@@ -243,7 +224,7 @@ TEST_CASE("a map that is stopped or destroyed in the middle of a snapshot starts
 
 TEST_CASE("a snapshot may be cancelled: the wait ends, the snapshot is made") {
   temporary_directory directory;
-  config_map map(single(directory / "1"));
+  config_map map(lone_options(directory / "1", 2ms));
   REQUIRE_FALSE(map.start());
   put_many(map, 500, "/k/", 10'000);
   asio::cancellation_signal signal;
@@ -274,24 +255,17 @@ TEST_CASE("a snapshot of nothing, and a backup over a file, are refused") {
 }
 
 TEST_CASE("snapshots of maps in memory are taken, and sent to a member that lags") {
-  loopback_network network;
-  running_context context(2);
-  std::vector<std::unique_ptr<memory_map>> maps;
-  for (std::uint64_t id = 1; id <= 3; ++id) {
-    options o = memory_options(id, 3);
-    compact_eagerly(o);
-    maps.push_back(std::make_unique<memory_map>(context.io().get_executor(), o, network));
-    maps.back()->async_run([](std::error_code) {});
-  }
+  memory_cluster cluster(compact_eagerly);
+  const auto& maps = cluster.maps;
   maps[0]->put("/a", "1");
   const auto leads = [](const auto& m) { return m->status().role == role::leader; };
   const auto lagging = std::find_if_not(maps.begin(), maps.end(), leads);
   REQUIRE(eventually([&] { return (*lagging)->get("/a").has_value(); }));
   memory_map& leader = **std::find_if(maps.begin(), maps.end(), leads);
-  network.isolate((*lagging)->status().id);
+  cluster.network.isolate((*lagging)->status().id);
   for (int i = 0; i < 3000; ++i) leader.put("/k/" + std::to_string(i), std::string(500, 'v'));
   REQUIRE(eventually([&] { return leader.status().first.value() > 100; }));
-  network.heal();
+  cluster.network.heal();
   CHECK(eventually([&] { return (*lagging)->read().revision() == leader.read().revision(); }));
   CHECK((*lagging)->list("/k/").size() == 3000);
   CHECK((*lagging)->read().state_hash() == leader.read().state_hash());

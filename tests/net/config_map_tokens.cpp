@@ -23,23 +23,6 @@ using namespace confman::testing;
 
 namespace {
 
-// A member in memory, run on the test's own thread.
-struct fixture {
-  explicit fixture(std::uint64_t members = 1) : map(io.get_executor(), memory_options(1, members), network) {
-    map.async_run([this](std::error_code code) { ended = code; });
-    (void)run_until(io, [this] { return map.status().running; });
-  }
-  ~fixture() {
-    map.stop();
-    (void)run_until(io, [this] { return ended.has_value(); });
-  }
-
-  loopback_network network;
-  asio::io_context io;
-  std::optional<std::error_code> ended;
-  memory_map map;
-};
-
 struct allocations {
   std::size_t count = 0;
   std::size_t live = 0;
@@ -85,7 +68,7 @@ const std::error_code aborted = asio::error::operation_aborted;
 }  // namespace
 
 TEST_CASE("a callback gets the outcome, and is never called inline") {
-  fixture f;
+  polled_member f;
   bool inside = true, done = false;
   f.map.async_put("/a", "1", [&](std::error_code code, write_result outcome) {
     CHECK_FALSE(inside);
@@ -100,7 +83,7 @@ TEST_CASE("a callback gets the outcome, and is never called inline") {
 }
 
 TEST_CASE("what is refused at once is not completed inline either") {
-  fixture f;
+  polled_member f;
   int completed = 0;
   bool inside = true;
   const auto expect = [&](std::error_code wanted) {
@@ -124,7 +107,7 @@ TEST_CASE("what is refused at once is not completed inline either") {
 }
 
 TEST_CASE("a handler that runs on the map's executor may call the map") {
-  fixture f;
+  polled_member f;
   std::string value;
   f.map.async_put("/a", "1", [&](std::error_code, write_result first) {
     f.map.async_compare_exchange("/a", first.revision, "2", [&](std::error_code code, write_result) {
@@ -163,7 +146,7 @@ TEST_CASE("use_future gives the outcome, or throws the error") {
 
 #if defined(ASIO_HAS_CO_AWAIT)
 TEST_CASE("use_awaitable works in a coroutine, errors are exceptions") {
-  fixture f;
+  polled_member f;
   bool done = false;
   asio::co_spawn(
       f.io,
@@ -187,7 +170,7 @@ TEST_CASE("use_awaitable works in a coroutine, errors are exceptions") {
 }
 
 TEST_CASE("cancelling a coroutine ends the operation that it waits for") {
-  fixture f(3);
+  polled_member f(3);
   asio::cancellation_signal signal;
   std::optional<std::error_code> result;
   asio::co_spawn(
@@ -199,8 +182,7 @@ TEST_CASE("cancelling a coroutine ends the operation that it waits for") {
           result = error.code();
         }
       }));
-  (void)run_until(
-      f.io, [] { return false; }, 20ms);
+  run_a_while(f.io, 20ms);
   CHECK_FALSE(result);
   signal.emit(asio::cancellation_type::terminal);
   REQUIRE(run_until(f.io, [&] { return result.has_value(); }));
@@ -209,7 +191,7 @@ TEST_CASE("cancelling a coroutine ends the operation that it waits for") {
 #endif
 
 TEST_CASE("a handler bound to an executor runs there and nowhere else") {
-  fixture f;
+  polled_member f;
   asio::io_context other;
   const auto work = asio::make_work_guard(other);
   int called = 0;
@@ -223,14 +205,13 @@ TEST_CASE("a handler bound to an executor runs there and nowhere else") {
   f.map.async_get("/a", local, asio::bind_executor(other, check));
   f.map.async_read_barrier(linearizable, asio::bind_executor(other, check));
   (void)run_until(f.io, [&] { return f.map.get("/a").has_value(); });
-  (void)run_until(
-      f.io, [] { return false; }, 50ms);
+  run_a_while(f.io, 50ms);
   CHECK(called == 0);
   REQUIRE(run_until(other, [&] { return called == 5; }));
 }
 
 TEST_CASE("an operation under way is work for its handler's executor and for the map's") {
-  fixture f(3);
+  polled_member f(3);
   asio::io_context other;
   bool called = false;
   f.map.async_put("/a", "1",
@@ -244,7 +225,7 @@ TEST_CASE("an operation under way is work for its handler's executor and for the
 }
 
 TEST_CASE("a handler may be moved only") {
-  fixture f;
+  polled_member f;
   bool done = false;
   auto owned = std::make_unique<int>(5);
   f.map.async_put("/a", "1", [&done, owned = std::move(owned)](std::error_code code, write_result) {
@@ -263,7 +244,7 @@ TEST_CASE("a handler may be moved only") {
 }
 
 TEST_CASE("an operation uses its handler's allocator, and has given all of it back before the call") {
-  fixture f;
+  polled_member f;
   allocations stats;
   const auto check = [&](auto initiate) {
     stats = {};
@@ -285,7 +266,7 @@ TEST_CASE("an operation uses its handler's allocator, and has given all of it ba
 TEST_CASE("a cancelled write or read ends with operation_aborted, and the others go on") {
   asio::cancellation_signal write_signal, read_signal, version_signal;
   std::optional<std::error_code> write, read, version_read, other;  // outlive the map, which completes all
-  fixture f(3);
+  polled_member f(3);
   f.map.async_put(
       "/a", "1",
       asio::bind_cancellation_slot(write_signal.slot(), [&](std::error_code c, write_result) { write = c; }));
@@ -296,8 +277,7 @@ TEST_CASE("a cancelled write or read ends with operation_aborted, and the others
       at_least({term_t(9), log_index(999)}),
       asio::bind_cancellation_slot(version_signal.slot(), [&](std::error_code c) { version_read = c; }));
   f.map.async_put("/b", "1", [&](std::error_code c, write_result) { other = c; });
-  (void)run_until(
-      f.io, [] { return false; }, 20ms);
+  run_a_while(f.io, 20ms);
   write_signal.emit(asio::cancellation_type::total);  // "as if it had never been": can't be promised
   (void)run_until(
       f.io, [&] { return write.has_value(); }, 20ms);
@@ -314,7 +294,7 @@ TEST_CASE("a cancelled write or read ends with operation_aborted, and the others
 }
 
 TEST_CASE("a watch calls back on the callback's own executor, one call at a time") {
-  fixture f;
+  polled_member f;
   asio::thread_pool pool(2);
   std::atomic<int> seen = 0, elsewhere = 0;
   watch_handle watch =
@@ -331,7 +311,7 @@ TEST_CASE("a watch calls back on the callback's own executor, one call at a time
 }
 
 TEST_CASE("cancelling what has completed does nothing") {
-  fixture f;
+  polled_member f;
   asio::cancellation_signal signal;
   int called = 0;
   f.map.async_put("/a", "1",
@@ -342,8 +322,7 @@ TEST_CASE("cancelling what has completed does nothing") {
   REQUIRE(run_until(f.io, [&] { return called == 1; }));
   CHECK_FALSE(signal.slot().has_handler());
   signal.emit(asio::cancellation_type::all);
-  (void)run_until(
-      f.io, [] { return false; }, 20ms);
+  run_a_while(f.io, 20ms);
   CHECK(called == 1);
 }
 

@@ -32,27 +32,7 @@ struct asio::async_result<lazily, Signature> {
   }
 };
 
-namespace {
-
-// Three that run.
-struct three_members {
-  three_members() {
-    REQUIRE_FALSE(c.start_all());
-    leader = c.leader();
-    follower = c.follower();
-  }
-  tcp_cluster c{3};
-  std::uint64_t leader = 0, follower = 0;
-};
-
-// Adds one to a number.
-edit more(std::optional<std::string_view> now) {
-  return edit::put(std::to_string(now ? std::stoi(std::string(*now)) + 1 : 1));
-}
-
-}  // namespace
-
-TEST_CASE_FIXTURE(three_members, "a transaction through any member: all of it in one revision, or why not") {
+TEST_CASE_FIXTURE(led_cluster, "a transaction through any member: all of it in one revision, or why not") {
   const std::uint64_t rate = c[follower].put("/billing/rate", "1").revision;
   c[leader].put("/billing/old", "x");
   transaction t;
@@ -85,7 +65,7 @@ TEST_CASE_FIXTURE(three_members, "a transaction through any member: all of it in
   CHECK(error == errc::bad_option);
 }
 
-TEST_CASE_FIXTURE(three_members, "a large transaction, and one in a session that is sent twice") {
+TEST_CASE_FIXTURE(led_cluster, "a large transaction, and one in a session that is sent twice") {
   const std::string value(1 << 20, 'v');
   transaction large;
   for (int i = 0; i < 3; ++i) large.put("/large/" + std::to_string(i), value);
@@ -111,7 +91,7 @@ TEST_CASE_FIXTURE(three_members, "a large transaction, and one in a session that
   CHECK(second.revision == first.revision);
 }
 
-TEST_CASE_FIXTURE(three_members, "updates from all sides lose nothing") {
+TEST_CASE_FIXTURE(led_cluster, "updates from all sides lose nothing") {
   constexpr int clients = 6, rounds = 25;
   std::vector<std::thread> threads;
   std::atomic<int> failed{0};
@@ -121,10 +101,11 @@ TEST_CASE_FIXTURE(three_members, "updates from all sides lose nothing") {
       for (int n = 0; n < rounds; ++n) {
         std::error_code error;
         if (i % 2 == 0) {
-          map.update("/n", more, error);
+          map.update("/n", one_more, error);
         } else {
           std::promise<std::error_code> ended;
-          map.async_update("/n", more, [&](std::error_code code, write_result) { ended.set_value(code); });
+          map.async_update("/n", one_more,
+                           [&](std::error_code code, write_result) { ended.set_value(code); });
           error = ended.get_future().get();
         }
         if (error) ++failed;
@@ -136,7 +117,7 @@ TEST_CASE_FIXTURE(three_members, "updates from all sides lose nothing") {
   CHECK(c[follower].get("/n", linearizable, error)->value() == std::to_string(clients * rounds));
 }
 
-TEST_CASE_FIXTURE(three_members, "an update may erase the key or keep it, and keeps no old value") {
+TEST_CASE_FIXTURE(led_cluster, "an update may erase the key or keep it, and keeps no old value") {
   config_map& map = c[follower];
   const auto keep_one = [](std::optional<std::string_view> now) {
     return now == "1" ? edit::keep() : edit::put("1");
@@ -176,14 +157,14 @@ TEST_CASE("an update that fails says in one sentence what it wanted, why not, an
     return "done";
   };
   const auto put_long = [](auto) { return edit::put("eleven bytes"); };
-  CHECK(text_of("/a", more).find("update of key '/a': the map is not running") == 0);
+  CHECK(text_of("/a", one_more).find("update of key '/a': the map is not running") == 0);
   map.async_run([](std::error_code) {});
   REQUIRE_FALSE(map.wait_until_ready(15s));
   CHECK(text_of("a", put_long).find("the key 'a' does not start with '/'") == 0);
   CHECK(text_of("/a", put_long).find("update of key '/a': the value is larger than") == 0);
   const auto be_late = [&map](auto now) {
     map.put("/a", "1");
-    return more(now);
+    return one_more(now);
   };
   CHECK(
       text_of("/a", be_late).find("update of key '/a': other writers changed the key during every attempt") ==
@@ -203,7 +184,7 @@ TEST_CASE("commits and updates of a map that doesn't run, ends, or is cancelled 
     loopback_network network;
     memory_map idle(host.io().get_executor(), memory_options(), network);
     CHECK(ended_with([&](auto done) { idle.async_commit(t, done); }) == errc::stopped);
-    CHECK(ended_with([&](auto done) { idle.async_update("/a", more, done); }) == errc::stopped);
+    CHECK(ended_with([&](auto done) { idle.async_update("/a", one_more, done); }) == errc::stopped);
   }
   std::promise<std::error_code> update, commit, cancelled;
   asio::cancellation_signal signal;
@@ -218,12 +199,12 @@ TEST_CASE("commits and updates of a map that doesn't run, ends, or is cancelled 
     signal.emit(asio::cancellation_type::partial);
     CHECK(cancelled.get_future().get() == asio::error::operation_aborted);
     std::promise<std::error_code> given_up;
-    lonely.async_update("/a", more,
+    lonely.async_update("/a", one_more,
                         asio::bind_cancellation_slot(
                             signal.slot(), [&](std::error_code code, auto&&) { given_up.set_value(code); }));
     asio::post(host.io(), [&] { signal.emit(asio::cancellation_type::terminal); });
     CHECK(given_up.get_future().get() == asio::error::operation_aborted);
-    lonely.async_update("/a", more, [&](std::error_code code, auto&&) { update.set_value(code); });
+    lonely.async_update("/a", one_more, [&](std::error_code code, auto&&) { update.set_value(code); });
     lonely.async_commit(t, [&](std::error_code code, auto&&) { commit.set_value(code); });
   }
   CHECK(update.get_future().get());

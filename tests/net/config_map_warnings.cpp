@@ -17,27 +17,22 @@ class warning_log {
  public:
   [[nodiscard]] options logging(options o) {
     o.on_log = [this](const event& e) {
-      if (e.severity == severity::warning) lines_.add(e.what);
+      if (e.severity == severity::warning) warnings_.add(e);
     };
     return o;
   }
-  [[nodiscard]] std::ptrdiff_t count(const std::string& part) {
-    return std::ranges::count_if(
-        lines_.all(), [&](const std::string& line) { return line.find(part) != std::string::npos; });
-  }
-  [[nodiscard]] bool gets(const std::string& part) {
-    return eventually([&] { return count(part) != 0; }, 60s);
-  }
+  [[nodiscard]] std::size_t count(const std::string& part) const { return warnings_.count(mentioning(part)); }
+  [[nodiscard]] bool gets(const std::string& part) const { return warnings_.gets(mentioning(part), 60s); }
 
  private:
-  collected<std::string> lines_;
+  collected<event> warnings_;
 };
 
 struct custom_storage : memory_storage_for<custom_storage> {};
 
 // Runs a member of the cluster `name`, which must log `expected` warnings about its storage.
 template <class Storage>
-void check_storage_warnings(const std::string& name, std::ptrdiff_t expected) {
+void check_storage_warnings(const std::string& name, std::size_t expected) {
   CAPTURE(name);
   const std::string warning = "custom storage will refuse its directory";
   warning_log log;
@@ -46,8 +41,7 @@ void check_storage_warnings(const std::string& name, std::ptrdiff_t expected) {
   o.cluster = name;
   {
     basic_config_map<tcp_transport, Storage> map(o);
-    REQUIRE_FALSE(map.start());
-    REQUIRE_FALSE(map.wait_until_ready(60s));
+    REQUIRE_FALSE(start_until_ready(map, 60s));
     CHECK(eventually([&] { return log.count(warning) == expected; }, 60s));
   }
   CHECK(log.count(warning) == expected);
@@ -61,8 +55,7 @@ TEST_CASE("a member with auto_join warns until its list has all voters") {
   tcp_cluster c(2, automatic);
   options alone = outdated.logging(c.options_of(1));
   alone.members.erase(2);
-  REQUIRE_FALSE(c.start(alone));
-  REQUIRE_FALSE(c[1].wait_until_ready(60s));
+  REQUIRE_FALSE(c.start_ready(alone, 60s));
   REQUIRE_FALSE(c.start(current.logging(c.options_of(2))));
   const std::string warning = "options.members lacks node 2 (" + c.address(2) + ")";
   REQUIRE(outdated.gets(warning));
@@ -81,8 +74,7 @@ TEST_CASE("a member warns that a priority in its options has no effect after the
   tcp_cluster c(1);
   options o = log.logging(c.options_of(1));
   o.priorities[1] = 5;
-  REQUIRE_FALSE(c.start(o));
-  REQUIRE_FALSE(c[1].wait_until_ready(60s));
+  REQUIRE_FALSE(c.start_ready(o, 60s));
   c.destroy(1);
   o.priorities[1] = 9;
   REQUIRE_FALSE(c.start(o));
@@ -98,8 +90,7 @@ TEST_CASE("a member with a custom storage warns if its cluster has no name") {
 
 TEST_CASE("a member without a leader warns that its backup may be stale") {
   warning_log log;
-  tcp_cluster c(2);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(2);
   c[1].put("/rate", "5");
   REQUIRE(c[1].take_snapshot());
   c.stop_all();
@@ -119,7 +110,7 @@ TEST_CASE("members and hosts warn of a data directory in memory, unless their ad
     warning_log log;
     options o = log.logging(quick_options(1, {{1, host + port}}, memory / host));
     o.listen = "127.0.0.1" + port;
-    const std::ptrdiff_t each = host == "192.0.2.1" ? 1 : 0;
+    const std::size_t each = host == "192.0.2.1" ? 1 : 0;
     const std::string warning = "is on a file system in memory";
     {
       config_map member(o);
@@ -145,8 +136,7 @@ TEST_CASE("settings that a forked child has inherited report that they no longer
   config_map map(c.options_of(1));
   REQUIRE_FALSE(map.attach(all));
   CHECK(in_child([&] { return all.problems().empty() ? 0 : 1; }) == 0);  // The child could still start it.
-  REQUIRE_FALSE(map.start());
-  REQUIRE_FALSE(map.wait_until_ready(60s));
+  REQUIRE_FALSE(start_until_ready(map, 60s));
   const auto is_reported = [&] {
     const std::vector<std::string> problems = all.problems();
     return problems.size() == 1 && problems[0].find("before a fork()") != std::string::npos ? 0 : 1;

@@ -72,8 +72,7 @@ class known_keys {
 }  // namespace
 
 TEST_CASE("a program that has stored its revision goes on after a restart, also if it was forgotten") {
-  tcp_cluster c(1, [](options& o) { o.snapshot_on_stop = true; });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1, [](options& o) { o.snapshot_on_stop = true; });
   known_keys program;
   const auto begin = [&] {
     return c[1].watch({.keys = {"/limit"}, .prefixes = {"/w/"}, .after = program.through()},
@@ -104,8 +103,7 @@ TEST_CASE("a program that has stored its revision goes on after a restart, also 
 }
 
 TEST_CASE("a watch after a revision that a member hasn't reached yet waits until it has") {
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1);
   known_keys program;
   c[1].put("/w/a", "1");
   const std::uint64_t stored = c[1].put("/w/b", "2").revision;
@@ -126,8 +124,7 @@ TEST_CASE("a watch after a revision that a member hasn't reached yet waits until
 }
 
 TEST_CASE("a program that begins its watches before the map runs goes on where it was") {
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1);
   c[1].put("/w/a", "1");
   const std::uint64_t stored = c[1].put("/w/b", "2").revision;
   c[1].put("/w/c", "3");
@@ -149,14 +146,12 @@ TEST_CASE("a program that begins its watches before the map runs goes on where i
 }
 
 TEST_CASE("a watch that has missed nothing resumes after its member has restarted from a snapshot") {
-  tcp_cluster c(1, [](options& o) { o.snapshot_on_stop = true; });
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1, [](options& o) { o.snapshot_on_stop = true; });
   c[1].put("/busy/a", "1");
   const std::uint64_t stored = c[1].put("/quiet/a", "1").revision;
   c[1].erase("/busy/a");
   REQUIRE_FALSE(c.stop(1));
-  REQUIRE_FALSE(c.start(1));
-  REQUIRE_FALSE(c[1].wait_until_ready(30s));
+  REQUIRE_FALSE(c.start_ready(1, 30s));
   REQUIRE(c[1].status().snapshot.value() > stored);
   known_keys quiet, busy;
   const watch_handle first = c[1].watch("/quiet/", stored, [&](const change_batch&b) { quiet(b); }),
@@ -168,8 +163,7 @@ TEST_CASE("a watch that has missed nothing resumes after its member has restarte
 }
 
 TEST_CASE("a watch with a timeline that begins before the map runs waits for the member's state") {
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1);
   c[1].put("/w/a", "1");
   REQUIRE_FALSE(c.stop(1));
   config_map map(c.options_of(1));
@@ -182,8 +176,7 @@ TEST_CASE("a watch with a timeline that begins before the map runs waits for the
 }
 
 TEST_CASE("cancel_and_wait() returns after the callback, and cancel() does not wait for it") {
-  tcp_cluster c(1);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(1);
   std::mutex mutex;
   std::atomic<int> entered{0}, left{0};
   const auto slow = [&](const change_batch&) {
@@ -236,26 +229,15 @@ TEST_CASE("a watch that waits for a map that never runs ends with the map") {
 
 namespace {
 
-// A member in memory, run on the test's own thread.
-struct running_member {
-  running_member() : map(io.get_executor(), memory_options(1, 1), network) {
-    map.async_run([this](std::error_code code) { ended = code; });
+struct running_member : polled_member {
+  running_member() {
     (void)run_until(io, [this] { return map.ready(); });
-  }
-  ~running_member() {
-    map.stop();
-    (void)run_until(io, [this] { return ended.has_value(); });
   }
   void put(const std::string& key, const std::string& value = "v") {
     bool done = false;
     map.async_put(key, value, [&](std::error_code, write_result) { done = true; });
     REQUIRE(run_until(io, [&] { return done; }));
   }
-
-  loopback_network network;
-  asio::io_context io;
-  std::optional<std::error_code> ended;
-  memory_map map;
 };
 
 struct next_result {
@@ -384,11 +366,10 @@ TEST_CASE("a coroutine follows a key with co_await") {
 
 TEST_CASE("a function that throws on the map's own thread is an event, and the watch goes on") {
   tcp_cluster c(1);
-  std::atomic<int> told{0}, last{0};
+  collected<failure> events;
+  std::atomic<int> last{0};
   options o = c.options_of(1);
-  o.on_event = [&](const failure& event) {
-    if (event.what.find("threw an exception: no number: abc") != std::string::npos) ++told;
-  };
+  o.on_event = events.sink();
   config_map map(o);
   REQUIRE_FALSE(map.start());
   const watch_handle watch = map.watch("/rate", [&](const change_batch& batch) {
@@ -398,7 +379,7 @@ TEST_CASE("a function that throws on the map's own thread is an event, and the w
     }
   });
   map.put("/rate", "abc");
-  CHECK(eventually([&] { return told == 1; }));
+  CHECK(eventually([&] { return events.count(mentioning("threw an exception: no number: abc")) == 1; }));
   map.put("/rate", "7");
   CHECK(eventually([&] { return last == 7; }));
 }

@@ -33,12 +33,6 @@ struct place {
   }
 };
 
-template <class Map>
-void get_ready(Map& map) {
-  REQUIRE(map.start().what == "");
-  REQUIRE(map.wait_until_ready(60s).what == "");
-}
-
 // Counts the warnings in the life of a map. They arrive on its callback thread, so it waits for `expected`.
 template <class Map, class Options, class... More>
 int warnings_of(int expected, Options o, const More&... more) {
@@ -50,7 +44,7 @@ int warnings_of(int expected, Options o, const More&... more) {
   };
   {
     Map map(std::move(o), more...);
-    get_ready(map);
+    REQUIRE(start_until_ready(map, 60s).what == "");
     (void)eventually([&] { return count >= expected; });
     map.stop();
     (void)map.wait();
@@ -79,7 +73,7 @@ TEST_CASE("members, relays and partition hosts warn once of a port without TLS b
     CHECK(warnings_of<config_map>(0, o) == 0);
 
     config_map source(p.member("member"));
-    get_ready(source);
+    REQUIRE(start_until_ready(source, 60s).what == "");
     reader_options relay;
     relay.addresses = {p.address};
     relay.listen = host + ":0";
@@ -112,7 +106,7 @@ TEST_CASE("files with values are their owner's alone, and those of older version
   const auto run_all = [&](const std::string& round) {
     {
       config_map map(p.member("member"));
-      get_ready(map);
+      REQUIRE(start_until_ready(map, 60s).what == "");
       map.put("/password", "hunter2");
       REQUIRE(map.backup(p.directory / "backups/member" + round).what == "");
       client_options asking;
@@ -122,11 +116,11 @@ TEST_CASE("files with values are their owner's alone, and those of older version
       reading.addresses = {p.address};
       reading.directory = p.directory / "reader";
       reader copy(reading);
-      get_ready(copy);
+      REQUIRE(start_until_ready(copy, 60s).what == "");
       REQUIRE(eventually([&] { return copy.get("/password").has_value(); }));
     }
     partitioned_map host(p.member("host"), two_partitions());
-    get_ready(host);
+    REQUIRE(start_until_ready(host, 60s).what == "");
     host.put("/password", "hunter2");
   };
   run_all("1");

@@ -4,6 +4,8 @@
 // Before Asio: see config_map.hpp.
 #include "confman/config.hpp"
 
+#include <doctest/doctest.h>
+
 #if !defined(_WIN32)
 #include <sys/wait.h>
 #include <unistd.h>
@@ -24,6 +26,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
@@ -70,6 +73,13 @@
 #define CONFMAN_HAS_FORK 1
 #endif
 #define CONFMAN_THREADS_AFTER_FORK (CONFMAN_HAS_FORK && !CONFMAN_THREAD_SANITIZER)
+
+// `text` is evaluated once, and outside of doctest's reporter, where a failing assertion would deadlock.
+#define CHECK_HAS(text, part)                                              \
+  do {                                                                     \
+    const std::string whole_text = std::string(text);                      \
+    CHECK_MESSAGE(whole_text.find(part) != std::string::npos, whole_text); \
+  } while (false)
 
 namespace confman::testing {
 
@@ -119,6 +129,24 @@ inline std::map<std::string, std::string> image_of(const std::string& directory)
   return image;
 }
 
+inline std::string value_of(const std::optional<map_entry>& entry) {
+  return entry ? std::string(entry->value()) : "(none)";
+}
+
+inline edit one_more(std::optional<std::string_view> now) {
+  return edit::put(std::to_string(now ? std::stoi(std::string(*now)) + 1 : 1));
+}
+
+// What `call` throws; nothing if it doesn't.
+inline failure thrown_by(const std::function<void()>& call) {
+  try {
+    call();
+  } catch (const failure_exception& thrown) {
+    return {thrown.code(), thrown.what()};
+  }
+  return {};
+}
+
 // Waits for what another thread does.
 inline bool eventually(const std::function<bool()>& done, std::chrono::milliseconds limit = 15s) {
   const auto deadline = std::chrono::steady_clock::now() + limit;
@@ -127,6 +155,29 @@ inline bool eventually(const std::function<bool()>& done, std::chrono::milliseco
     std::this_thread::sleep_for(2ms);
   }
   return true;
+}
+
+// Repeats a put until it succeeds.
+inline bool put_eventually(any_config_map& map, std::string_view key, std::string_view value) {
+  return eventually([&] {
+    std::error_code error;
+    (void)map.put(key, value, error);
+    return !error;
+  });
+}
+
+// Runs a linearizable read barrier, and returns its error.
+inline std::error_code barrier_error(any_config_map& map) {
+  std::error_code error;
+  map.read_barrier(linearizable, error);
+  return error;
+}
+
+// Starts a member, a reader or a host, and waits until it is ready. Returns the first failure.
+template <class Map>
+failure start_until_ready(Map& map, std::chrono::milliseconds limit) {
+  if (failure refused = map.start()) return refused;
+  return map.wait_until_ready(limit);
 }
 
 // What callbacks on other threads have been given.
@@ -148,11 +199,32 @@ class collected {
   [[nodiscard]] bool reaches(std::size_t count) const {
     return eventually([&] { return size() >= count; }, 60s);
   }
+  // Returns a callback that adds its argument.
+  [[nodiscard]] std::function<void(const T&)> sink() {
+    return [this](const T& one) { add(one); };
+  }
+  [[nodiscard]] std::size_t count(const std::function<bool(const T&)>& matches) const {
+    const std::lock_guard lock(mutex_);
+    return static_cast<std::size_t>(std::count_if(all_.begin(), all_.end(), matches));
+  }
+  // Waits for an element that matches.
+  [[nodiscard]] bool gets(const std::function<bool(const T&)>& matches,
+                          std::chrono::milliseconds limit = 15s) const {
+    return eventually([&] { return count(matches) != 0; }, limit);
+  }
 
  private:
   mutable std::mutex mutex_;
   std::vector<T> all_;
 };
+
+// These return predicates for events and failures.
+inline auto mentioning(std::string part) {
+  return [part = std::move(part)](const auto& one) { return one.what.find(part) != std::string::npos; };
+}
+inline auto having_code(errc code) {
+  return [code](const auto& one) { return one.code == code; };
+}
 
 // Runs handlers on this thread until `done()`.
 inline bool run_until(asio::io_context& io, const std::function<bool()>& done,
@@ -164,6 +236,11 @@ inline bool run_until(asio::io_context& io, const std::function<bool()>& done,
     io.run_one_for(20ms);
   }
   return true;
+}
+
+inline void run_a_while(asio::io_context& io, std::chrono::milliseconds time) {
+  const auto never = [] { return false; };
+  (void)run_until(io, never, time);
 }
 
 // An event loop with threads of its own.
@@ -202,6 +279,22 @@ inline options quick_options(std::uint64_t self, std::map<std::uint64_t, std::st
   return o;
 }
 
+// Returns free addresses for the members 1 to `count`.
+inline std::map<std::uint64_t, std::string> free_members(std::uint64_t count) {
+  std::map<std::uint64_t, std::string> members;
+  for (const std::uint16_t port : free_ports(static_cast<std::size_t>(count)))
+    members.emplace(members.size() + 1, "127.0.0.1:" + std::to_string(port));
+  return members;
+}
+
+// Returns the options of a cluster's only member, whose election timeout is three heartbeats.
+inline options lone_options(std::string directory, std::chrono::milliseconds heartbeat) {
+  options o = quick_options(1, free_members(1), std::move(directory));
+  o.heartbeat_interval = heartbeat;
+  o.election_timeout = 3 * heartbeat;
+  return o;
+}
+
 inline std::map<std::uint64_t, std::string> loopback_members(std::uint64_t count) {
   std::map<std::uint64_t, std::string> members;
   for (std::uint64_t i = 1; i <= count; ++i) members[i] = "127.0.0.1:" + std::to_string(i);
@@ -218,18 +311,48 @@ inline options memory_options(std::uint64_t self = 1, std::uint64_t count = 1) {
   return o;
 }
 
+// A member in memory, run on the test's own thread.
+struct polled_member {
+  explicit polled_member(std::uint64_t members = 1)
+      : map(io.get_executor(), memory_options(1, members), network) {
+    map.async_run([this](std::error_code code) { ended = code; });
+    (void)run_until(io, [this] { return map.status().running; });
+  }
+  ~polled_member() {
+    map.stop();
+    (void)run_until(io, [this] { return ended.has_value(); });
+  }
+
+  loopback_network network;
+  asio::io_context io;
+  std::optional<std::error_code> ended;
+  memory_map map;
+};
+
+// Three members in memory that share two threads.
+struct memory_cluster {
+  explicit memory_cluster(const std::function<void(options&)>& change = {}) {
+    for (std::uint64_t id = 1; id <= 3; ++id) {
+      options o = memory_options(id, 3);
+      if (change) change(o);
+      maps.push_back(std::make_unique<memory_map>(context.io().get_executor(), o, network));
+      maps.back()->async_run([](std::error_code) {});
+    }
+  }
+
+  loopback_network network;
+  running_context context{2};
+  std::vector<std::unique_ptr<memory_map>> maps;
+};
+
 // Maps with sockets, log files and a thread of their own each.
 class tcp_cluster {
  public:
   // `count` members found the cluster; `spare` more have addresses, and may join it.
   explicit tcp_cluster(std::uint64_t count = 3, std::function<void(options&)> change = {},
                        std::uint64_t spare = 0)
-      : count_(count), change_(std::move(change)) {
-    const std::vector<std::uint16_t> ports = free_ports(static_cast<std::size_t>(count + spare));
-    for (std::uint64_t i = 1; i <= count + spare; ++i) {
-      addresses_[i] = "127.0.0.1:" + std::to_string(ports[static_cast<std::size_t>(i - 1)]);
-      if (i <= count) members_[i] = addresses_[i];
-    }
+      : count_(count), change_(std::move(change)), addresses_(free_members(count + spare)) {
+    members_.insert(addresses_.begin(), addresses_.upper_bound(count));
     maps_.resize(static_cast<std::size_t>(count + spare));
   }
   // Of a node that is to join, and knows `contact` only.
@@ -249,9 +372,14 @@ class tcp_cluster {
     if (change_) change_(o);
     return o;
   }
-  failure start(std::uint64_t id) {
-    slot(id) = std::make_unique<config_map>(options_of(id));
-    return slot(id)->start();
+  failure start(std::uint64_t id) { return start(options_of(id)); }
+  // Starts a member, and waits until it is ready. Returns the first failure.
+  failure start_ready(const options& o, std::chrono::milliseconds limit) {
+    slot(o.self) = std::make_unique<config_map>(o);
+    return start_until_ready(*slot(o.self), limit);
+  }
+  failure start_ready(std::uint64_t id, std::chrono::milliseconds limit) {
+    return start_ready(options_of(id), limit);
   }
   // The first failure, if any.
   failure start_all() {
@@ -295,6 +423,10 @@ class tcp_cluster {
   }
   [[nodiscard]] bool running(std::uint64_t id) { return slot(id) != nullptr; }
   void destroy(std::uint64_t id) { slot(id).reset(); }
+  void wipe(std::uint64_t id) {
+    destroy(id);
+    std::filesystem::remove_all(directory(id));
+  }
   // Every running member has applied what this one has.
   bool converge(std::uint64_t id) {
     const std::uint64_t revision = slot(id)->read().revision();
@@ -313,6 +445,34 @@ class tcp_cluster {
   std::function<void(options&)> change_;
   std::map<std::uint64_t, std::string> members_, addresses_;
   std::vector<std::unique_ptr<config_map>> maps_;
+};
+
+// Starts a member, passes it to `use`, and then stops it in order.
+inline void run_once(const options& o, const std::function<void(config_map&)>& use) {
+  config_map map(o);
+  const failure refused = map.start();
+  REQUIRE_MESSAGE(!refused, refused.what);
+  use(map);
+  map.stop();
+  REQUIRE_FALSE(map.wait());
+}
+
+// A cluster whose founders have started. They may have no leader yet.
+class started_cluster : public tcp_cluster {
+ public:
+  explicit started_cluster(std::uint64_t count = 3, std::function<void(options&)> change = {},
+                           std::uint64_t spare = 0)
+      : tcp_cluster(count, std::move(change), spare) {
+    const failure refused = start_all();
+    REQUIRE_MESSAGE(!refused, refused.what);
+  }
+};
+
+// Three that run, one of them leads.
+struct led_cluster {
+  led_cluster() { REQUIRE(leader != 0); }
+  started_cluster c{3};
+  std::uint64_t leader = c.leader(), follower = c.follower();
 };
 
 #if CONFMAN_HAS_FORK

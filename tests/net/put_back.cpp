@@ -12,8 +12,7 @@ using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a blocking write on a follower can be read there at once") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   c[1].put("/first", "1");
   const std::uint64_t follower = c.follower();
   int older = 0;
@@ -30,8 +29,7 @@ TEST_CASE("a blocking write on a follower can be read there at once") {
 
 // Member 2 missed the last writes, 3 was put back to before them: they are a majority. 1 knows better.
 TEST_CASE("a member that knows more than the leader stops and says so, and its data can be gone on with") {
-  tcp_cluster c(3);
-  REQUIRE_FALSE(c.start_all());
+  started_cluster c(3);
   c[1].put("/first", "1");
   REQUIRE(c.converge(1));
   REQUIRE(c.converge(2));
@@ -54,11 +52,7 @@ TEST_CASE("a member that knows more than the leader stops and says so, and its d
   std::filesystem::rename(backup, c.directory(3));
   REQUIRE_FALSE(c.start(std::uint64_t{2}));
   REQUIRE_FALSE(c.start(std::uint64_t{3}));
-  CHECK(eventually([&] {
-    std::error_code error;
-    (void)c[2].put("/second-history", "1", error);
-    return !error;
-  }));
+  CHECK(put_eventually(c[2], "/second-history", "1"));
   REQUIRE_FALSE(c.start(std::uint64_t{1}));
   CHECK(eventually([&] { return c[1].last_failure().code == errc::history_lost; }));
   CHECK(c[1].last_failure().what.find(c.directory(1)) != std::string::npos);
@@ -71,11 +65,7 @@ TEST_CASE("a member that knows more than the leader stops and says so, and its d
   REQUIRE(
       recover_lost_majority(c.directory(1), alone, lost_writes::i_know_that_acknowledged_writes_may_be_lost));
   REQUIRE_FALSE(c.start(alone));
-  CHECK(eventually([&] {
-    std::error_code error;
-    (void)c[1].put("/after", "1", error);
-    return !error;
-  }));
+  CHECK(put_eventually(c[1], "/after", "1"));
   for (int i = 0; i < acknowledged; ++i) CHECK(c[1].get("/k" + std::to_string(i)));
   CHECK_FALSE(c[1].get("/second-history"));
 }

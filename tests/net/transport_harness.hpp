@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "confman/transport/tcp_transport.hpp"
-#include "free_ports.hpp"
+#include "net_harness.hpp"
 
 namespace confman_test {
 
@@ -20,6 +20,7 @@ using namespace confman;
 using namespace confman::detail;
 using confman::testing::free_address;
 using confman::testing::free_ports;
+using confman::testing::run_a_while;
 
 inline const cluster_id the_cluster{7};
 
@@ -69,6 +70,11 @@ struct tcp_node {
     transport.send(std::move(m));
   }
 
+  void send_body(std::uint64_t to, message_body body) {
+    transport.send(
+        {cluster_of, group_id(1), node_id(self), node_id(to), incarnation_of, term_t(1), std::move(body)});
+  }
+
   [[nodiscard]] std::string address() const { return "127.0.0.1:" + std::to_string(transport.port()); }
   [[nodiscard]] std::uint64_t request(std::size_t i) const {
     return std::get<forward_request>(received[i].body).request;
@@ -96,21 +102,45 @@ struct tcp_node {
   tcp_transport transport;
 };
 
-// Runs handlers until `done()`, at most ten seconds. Returns done().
-template <class F>
-bool run_until(asio::io_context& io, F done, std::chrono::milliseconds limit = std::chrono::seconds(10)) {
-  const auto deadline = std::chrono::steady_clock::now() + limit;
-  while (!done()) {
-    if (std::chrono::steady_clock::now() >= deadline) return false;
-    io.restart();
-    io.run_one_for(std::chrono::milliseconds(20));
+struct listening : tcp_node {
+  listening(asio::io_context& io, std::uint64_t id, tcp_options options = {})
+      : tcp_node(io, id, std::move(options)) {
+    REQUIRE_FALSE(transport.listen());
   }
-  return true;
+};
+
+// Runs handlers until `done()`, at most ten seconds. Returns done().
+inline bool run_until(asio::io_context& io, const std::function<bool()>& done,
+                      std::chrono::milliseconds limit = std::chrono::seconds(10)) {
+  return confman::testing::run_until(io, done, limit);
 }
 
 inline void connect(tcp_node& a, tcp_node& b) {
   (void)a.transport.add_peer(node_id(b.self), b.address());
   (void)b.transport.add_peer(node_id(a.self), a.address());
+}
+
+inline void connect_and_start(tcp_node& a, tcp_node& b) {
+  connect(a, b);
+  a.start();
+  b.start();
+}
+
+// Runs handlers until each node is connected to the other.
+inline bool connected_both_ways(asio::io_context& io, tcp_node& a, tcp_node& b) {
+  return run_until(
+      io, [&] { return a.transport.connected(node_id(b.self)) && b.transport.connected(node_id(a.self)); });
+}
+
+// Connects `a` to `b`, whose context `frozen` runs only until then.
+inline void connect_and_freeze(asio::io_context& io, tcp_node& a, asio::io_context& frozen, tcp_node& b) {
+  connect_and_start(a, b);
+  REQUIRE(run_until(io, [&] {
+    frozen.restart();
+    frozen.poll();
+    return a.transport.connected(node_id(b.self));
+  }));
+  a.unreachable.clear();
 }
 
 }  // namespace confman_test

@@ -13,12 +13,8 @@ namespace {
 
 const shared_bytes piece_bytes = shared_bytes::copy(std::string(256 * 1024, 'p'));
 
-void send(tcp_node& from, std::uint64_t to, message_body body) {
-  from.transport.send({from.cluster_of, group_id(1), node_id(from.self), node_id(to), from.incarnation_of,
-                       term_t(1), std::move(body)});
-}
 void send_piece(tcp_node& from, std::uint64_t to, std::uint64_t offset) {
-  send(from, to, snapshot_piece{{term_t(1), log_index(1)}, 7, ~std::uint64_t{0}, offset, piece_bytes});
+  from.send_body(to, snapshot_piece{{term_t(1), log_index(1)}, 7, ~std::uint64_t{0}, offset, piece_bytes});
 }
 
 template <class Body>
@@ -30,14 +26,10 @@ std::size_t count_of(const tcp_node& n) {
 
 struct lanes_pair {
   explicit lanes_pair(asio::io_context& io, tcp_options options = {}) : a(io, 1, options), b(io, 2) {
-    REQUIRE_FALSE(a.transport.listen());
-    REQUIRE_FALSE(b.transport.listen());
-    connect(a, b);
-    a.start();
-    b.start();
+    connect_and_start(a, b);
     REQUIRE(run_until(io, [&] { return a.transport.connected(node_id(2)); }));
   }
-  tcp_node a, b;
+  listening a, b;
 };
 
 }  // namespace
@@ -55,7 +47,7 @@ TEST_CASE("a heartbeat overtakes 64 MiB of pieces and appends that are under way
   // Midway, with the kernel's buffers full.
   REQUIRE(run_until(io, [&] { return pair.b.received.size() >= 20; }));
   const std::size_t before = pair.b.received.size();
-  send(pair.a, 2, heartbeat{log_index(0), 5});
+  pair.a.send_body(2, heartbeat{log_index(0), 5});
   REQUIRE(run_until(io, [&] { return count_of<heartbeat>(pair.b) == 1; }));
   CHECK(pair.b.received.size() - before <
         60);  // 180 MiB / 3: what kernels buffer on their way, not the queue
@@ -76,7 +68,7 @@ TEST_CASE("queued together, a heartbeat arrives first and appends before pieces,
   lanes_pair pair(io, options);
   for (std::uint64_t i = 0; i < 100; ++i) send_piece(pair.a, 2, i);
   for (std::uint64_t i = 0; i < 200; ++i) pair.a.send(2, i, 100 * 1024);
-  send(pair.a, 2, heartbeat{log_index(0), 5});
+  pair.a.send_body(2, heartbeat{log_index(0), 5});
   REQUIRE(run_until(io, [&] { return pair.b.received.size() == 301; }));
   CHECK(std::holds_alternative<heartbeat>(pair.b.received[0].body));
   std::size_t appends = 0, pieces_among = 0, row = 0, longest_row = 0;
@@ -112,25 +104,14 @@ TEST_CASE("a full bulk lane drops silently, and takes nothing from the others") 
 TEST_CASE("pieces don't pile up for a peer that reads nothing, and heartbeats still have room") {
   asio::io_context io;
   asio::io_context frozen;
-  tcp_node a(io, 1), b(frozen, 2);
-  REQUIRE_FALSE(a.transport.listen());
-  REQUIRE_FALSE(b.transport.listen());
-  connect(a, b);
-  a.start();
-  b.start();
-  REQUIRE(run_until(io, [&] {
-    frozen.restart();
-    frozen.poll();
-    return a.transport.connected(node_id(2));
-  }));
-  a.unreachable.clear();
+  listening a(io, 1), b(frozen, 2);
+  connect_and_freeze(io, a, frozen, b);
   for (std::uint64_t i = 0; i < 1000; ++i) {
     send_piece(a, 2, i);
     io.poll();
   }
-  for (std::uint64_t i = 0; i < 1000; ++i) send(a, 2, heartbeat{log_index(0), i});
-  run_until(
-      io, [] { return false; }, std::chrono::milliseconds(30));
+  for (std::uint64_t i = 0; i < 1000; ++i) a.send_body(2, heartbeat{log_index(0), i});
+  run_a_while(io, std::chrono::milliseconds(30));
   CHECK(a.unreachable.empty());
   a.transport.stop();
   b.transport.stop();

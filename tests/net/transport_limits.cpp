@@ -27,8 +27,7 @@ TEST_CASE("connections that say nothing can't keep a member out") {
   tcp_options options;
   options.max_incoming = 4;
   options.hello_timeout = std::chrono::seconds(60);
-  tcp_node a(io, 1, options), b(io, 2);
-  for (tcp_node* n : {&a, &b}) REQUIRE_FALSE(n->transport.listen());
+  listening a(io, 1, options), b(io, 2);
   connect(a, b);
   a.start();
   std::vector<std::unique_ptr<asio::ip::tcp::socket>> strangers;
@@ -51,8 +50,7 @@ TEST_CASE("connections that say nothing can't keep a member out") {
 #if !defined(CONFMAN_NEEDS_DESCRIPTORS) && !defined(_WIN32)  // which has no limit to lower
 TEST_CASE("without a free descriptor nothing is accepted for a while, a person is told, and it goes on") {
   asio::io_context io;
-  tcp_node a(io, 1), b(io, 2);
-  for (tcp_node* n : {&a, &b}) REQUIRE_FALSE(n->transport.listen());
+  listening a(io, 1), b(io, 2);
   connect(a, b);
   a.start();
   asio::ip::tcp::socket stranger(io, asio::ip::tcp::v4());  // its descriptor is there before they run out
@@ -82,8 +80,7 @@ TEST_CASE("without a free descriptor nothing is accepted for a while, a person i
   CHECK(said);
   CHECK(turns < 200);  // it waits, and doesn't spin
   b.start();
-  CHECK(
-      run_until(io, [&] { return a.transport.connected(node_id(2)) && b.transport.connected(node_id(1)); }));
+  CHECK(connected_both_ways(io, a, b));
 }
 #endif
 
@@ -133,13 +130,10 @@ asio::ip::tcp::socket caller_saying(asio::io_context& io, const tcp_node& to, st
 TEST_CASE("between any two handlers, a program that the host starts would inherit no socket") {
   asio::io_context io;
   std::set<native_socket> others = open_sockets();
-  tcp_node a(io, 1), b(io, 2);
-  for (tcp_node* n : {&a, &b}) REQUIRE_FALSE(n->transport.listen());
+  listening a(io, 1), b(io, 2);
   std::vector<asio::ip::tcp::socket> callers;
   for (int i = 0; i < 3; ++i) others.insert(callers.emplace_back(caller_saying(io, a, "C")).native_handle());
-  connect(a, b);
-  a.start();
-  b.start();
+  connect_and_start(a, b);
   std::set<native_socket> inherited;
   const auto look = [&] {
     for (const native_socket socket : open_sockets())

@@ -61,12 +61,10 @@ struct name_server {
   std::set<std::string> silent;
 };
 
-struct named_node : tcp_node {
+struct named_node : listening {
   named_node(asio::io_context& io, std::uint64_t id, std::shared_ptr<name_server> names,
              tcp_options options = {})
-      : tcp_node(io, id, with(std::move(names), std::move(options))) {
-    REQUIRE_FALSE(transport.listen());
-  }
+      : listening(io, id, with(std::move(names), std::move(options))) {}
   static tcp_options with(std::shared_ptr<name_server> names, tcp_options options) {
     options.look_up = [names](const std::string& host) { return names->answer(host); };
     return options;
@@ -222,9 +220,7 @@ TEST_CASE("a member that comes back elsewhere is found by what it says, and its 
   const auto names = std::make_shared<name_server>();
   named_node a(io, 1, names);
   auto b = std::make_unique<named_node>(io, 2, names);
-  connect(a, *b);
-  a.start();
-  b->start();
+  connect_and_start(a, *b);
   REQUIRE(run_until(io, [&] { return a.transport.connected(node_id(2)); }));
   b->transport.stop();
   b.reset();

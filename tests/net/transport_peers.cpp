@@ -15,10 +15,6 @@ using namespace confman_test;
 
 namespace {
 
-message make(const tcp_node& from, std::uint64_t to, message_body body) {
-  return {from.cluster_of,     group_id(1), node_id(from.self), node_id(to),
-          from.incarnation_of, term_t(1),   std::move(body)};
-}
 join_request ask(const tcp_node& n) {
   return {n.address(), false, 1};
 }
@@ -29,7 +25,7 @@ bool knock(asio::io_context& io, tcp_node& guest, tcp_node& member) {
   auto next = std::chrono::steady_clock::now();
   return run_until(io, [&] {
     if (std::chrono::steady_clock::now() >= next) {
-      guest.transport.send(make(guest, member.self, ask(guest)));
+      guest.send_body(member.self, ask(guest));
       next = std::chrono::steady_clock::now() + std::chrono::milliseconds(20);
     }
     return member.received.size() > before;
@@ -75,12 +71,6 @@ struct raw_guest {
   bool closed = false;
 };
 
-struct listening : tcp_node {
-  listening(asio::io_context& io, std::uint64_t id, tcp_options options = {}) : tcp_node(io, id, options) {
-    REQUIRE_FALSE(transport.listen());
-  }
-};
-
 }  // namespace
 
 TEST_CASE(
@@ -110,11 +100,8 @@ TEST_CASE(
 TEST_CASE("a peer removed with messages queued gets none of them later, and may be added again") {
   asio::io_context io;
   listening a(io, 1), b(io, 2);
-  connect(a, b);
-  a.start();
-  b.start();
-  const auto both = [&] { return a.transport.connected(node_id(2)) && b.transport.connected(node_id(1)); };
-  REQUIRE(run_until(io, both));
+  connect_and_start(a, b);
+  REQUIRE(connected_both_ways(io, a, b));
   for (int round = 0; round < 3; ++round) {
     b.received.clear();
     for (std::uint64_t i = 0; i < 200; ++i) a.send(2, i, 100000);
@@ -125,7 +112,7 @@ TEST_CASE("a peer removed with messages queued gets none of them later, and may 
     a.send(2, 500);
     REQUIRE(run_until(io, [&] { return !a.unreachable.empty(); }));
     CHECK_FALSE(a.transport.add_peer(node_id(2), b.address()));
-    REQUIRE(run_until(io, both));
+    REQUIRE(connected_both_ways(io, a, b));
     a.send(2, 1000);
     REQUIRE(run_until(io, [&] {
       return !b.received.empty() && std::get<forward_request>(b.received.back().body).request == 1000;
@@ -144,8 +131,7 @@ TEST_CASE("another process under the id of a member that runs is told so, and ke
   a.transport.bind_peer(node_id(2), incarnation_id(1));
   a.start();
   b.start(the_cluster, 1);
-  REQUIRE(
-      run_until(io, [&] { return a.transport.connected(node_id(2)) && b.transport.connected(node_id(1)); }));
+  REQUIRE(connected_both_ways(io, a, b));
   stray.start(the_cluster, 9);
   REQUIRE(run_until(io, [&] { return stray.reported(errc::wrong_node); }));
   CHECK(stray.text_of(errc::wrong_node).find("node 2 is already running at " + b.address()) !=
@@ -224,7 +210,7 @@ TEST_CASE("a node that isn't known asks to join, is answered, and becomes a memb
   CHECK(member.batches > 0);                            // the runtime is told to act
   CHECK_FALSE(joiner.transport.connected(node_id(1)));  // as a guest: nothing else could leave
   joiner.batches = 0;
-  member.transport.send(make(member, 2, join_response{join_status::not_leader, 0, node_id(3), "10.0.0.3:1"}));
+  member.send_body(2, join_response{join_status::not_leader, 0, node_id(3), "10.0.0.3:1"});
   REQUIRE(run_until(io, [&] { return !joiner.received.empty(); }));
   const auto* response = std::get_if<join_response>(&joiner.received[0].body);
   REQUIRE(response);
@@ -233,13 +219,12 @@ TEST_CASE("a node that isn't known asks to join, is answered, and becomes a memb
 
   REQUIRE(knock(io, joiner, member));  // a second question on the same connection
   CHECK_FALSE(member.transport.add_peer(node_id(2), joiner.address()));
-  REQUIRE(run_until(
-      io, [&] { return joiner.transport.connected(node_id(1)) && member.transport.connected(node_id(2)); }));
+  REQUIRE(connected_both_ways(io, joiner, member));
   member.received.clear();
   joiner.send(1, 42);
   REQUIRE(run_until(io, [&] { return !member.received.empty(); }));
   CHECK(member.request(0) == 42);
-  joiner.transport.send(make(joiner, 1, ask(joiner)));  // a member may ask again
+  joiner.send_body(1, ask(joiner));  // a member may ask again
   REQUIRE(run_until(io, [&] { return member.received.size() == 2; }));
   member.transport.remove_peer(node_id(2));
   REQUIRE(run_until(io, [&] { return !joiner.transport.connected(node_id(1)); }));
@@ -252,8 +237,7 @@ TEST_CASE("what else a guest's node would send is dropped at home, and said to b
   member.start();
   joiner.start();
   REQUIRE(knock(io, joiner, member));
-  run_until(
-      io, [] { return false; }, std::chrono::milliseconds(20));
+  run_a_while(io, std::chrono::milliseconds(20));
   joiner.unreachable.clear();
   const std::size_t before = member.received.size();
   joiner.send(1, 1);
@@ -291,7 +275,7 @@ TEST_CASE("guests of the wrong cluster, or without an id, are refused") {
   member.start();
   (void)joiner.transport.add_peer(node_id(1), member.address());
   joiner.start(cluster_id(99));
-  joiner.transport.send(make(joiner, 1, ask(joiner)));
+  joiner.send_body(1, ask(joiner));
   REQUIRE(run_until(io, [&] { return joiner.reported(errc::wrong_cluster); }));
   raw_guest nobody(io, 0, member);
   REQUIRE(run_until(io, [&] { return nobody.closed; }));
@@ -334,9 +318,8 @@ TEST_CASE("an answer to a guest that has left, and other messages to guests, go 
     REQUIRE(run_until(io, [&] { return member.unreachable.size() == 1; }));
     CHECK(guest.got.size() == before);
     guest.socket.close();
-    run_until(
-        io, [] { return false; }, std::chrono::milliseconds(20));
+    run_a_while(io, std::chrono::milliseconds(20));
   }
-  member.transport.send(make(member, 9, join_response{join_status::accepted, 0, {}, ""}));
+  member.send_body(9, join_response{join_status::accepted, 0, {}, ""});
   member.transport.stop();
 }

@@ -52,8 +52,7 @@ TEST_CASE("a peer is reached at its third address, where the others accept conne
   options.look_up = [](const std::string&) -> result<host_addresses> {
     return host_addresses{loopback(2, 0).address(), loopback(3, 0).address(), loopback(1, 0).address()};
   };
-  tcp_node a(io, 1, options), b(io, 2, at_reserved_port());
-  for (tcp_node* n : {&a, &b}) REQUIRE_FALSE(n->transport.listen());
+  listening a(io, 1, options), b(io, 2, at_reserved_port());
   const std::uint16_t port = b.transport.port();
   const asio::ip::tcp::acceptor first(io, loopback(2, port)), second(io, loopback(3, port));
   (void)a.transport.add_peer(node_id(2), "b.example:" + std::to_string(port));
@@ -88,15 +87,10 @@ int forget_connections() {
 
 TEST_CASE("an idle connection that a firewall has forgotten is replaced long before it counts as dead") {
   asio::io_context io;
-  tcp_node a(io, 1), b(io, 2);
-  for (tcp_node* n : {&a, &b}) REQUIRE_FALSE(n->transport.listen());
-  connect(a, b);
-  a.start();
-  b.start();
-  REQUIRE(
-      run_until(io, [&] { return a.transport.connected(node_id(2)) && b.transport.connected(node_id(1)); }));
-  run_until(
-      io, [] { return false; }, std::chrono::milliseconds(1200));  // idle
+  listening a(io, 1), b(io, 2);
+  connect_and_start(a, b);
+  REQUIRE(connected_both_ways(io, a, b));
+  run_a_while(io, std::chrono::milliseconds(1200));  // idle
   REQUIRE(forget_connections() == 4);
   const auto begin = std::chrono::steady_clock::now();
   auto next = begin;
@@ -165,8 +159,7 @@ TEST_CASE("a look-up that finds nothing, or throws, is told with the name") {
     if (host == "mute.example") return failure();
     return host_addresses{};
   };
-  tcp_node a(io, 1, options);
-  REQUIRE_FALSE(a.transport.listen());
+  listening a(io, 1, options);
   const std::string hosts[] = {"empty.example", "mute.example", "odd.example"};
   std::uint64_t id = 2;
   for (const std::string& host : hosts) (void)a.transport.add_peer(node_id(id++), host + ":1");
@@ -237,16 +230,14 @@ TEST_CASE("a node that listens on loopback on purpose is open nowhere else, thou
   };
   tcp_options direct = tunnel;
   direct.listen = direct.advertise = "localhost:" + other;
-  tcp_node a(io, 1, tunnel), b(io, 2), c(io, 3, direct);
-  for (tcp_node* n : {&a, &b, &c}) REQUIRE_FALSE(n->transport.listen());
+  listening a(io, 1, tunnel), b(io, 2), c(io, 3, direct);
   for (tcp_node* n : {&a, &c}) (void)n->transport.add_peer(node_id(2), b.address());
   (void)b.transport.add_peer(node_id(1), tunnel.advertise);
   (void)b.transport.add_peer(node_id(3), direct.advertise);
   for (tcp_node* n : {&a, &b, &c}) n->start();
   REQUIRE(
       run_until(io, [&] { return a.transport.connected(node_id(2)) && c.transport.connected(node_id(2)); }));
-  run_until(
-      io, [] { return false; }, std::chrono::milliseconds(3500));
+  run_a_while(io, std::chrono::milliseconds(3500));
   for (const tcp_node* n : {&a, &c}) {
     CHECK(open_at(io, loopback(2, n->transport.port())));
     CHECK_FALSE(open_at(io, loopback(1, n->transport.port())));
@@ -278,8 +269,7 @@ TEST_CASE("a newcomer doesn't wait for its own answer when all others have refus
   tcp_options mine;
   mine.cluster_name = "billing";
   mine.named = cluster_id(11);
-  tcp_node member(io, 1, mine);
-  REQUIRE_FALSE(member.transport.listen());
+  listening member(io, 1, mine);
   member.start();
   tcp_options options;
   options.peers[node_id(1)] = member.address();

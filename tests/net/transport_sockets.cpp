@@ -33,8 +33,7 @@ std::size_t handlers_within(asio::io_context& io, std::chrono::milliseconds time
 
 TEST_CASE("sockets: a second listener is refused, and the next one is not kept out by old connections") {
   asio::io_context io;
-  tcp_node first(io, 1, at_reserved_port()), peer(io, 2);
-  for (tcp_node* n : {&first, &peer}) REQUIRE_FALSE(n->transport.listen());
+  listening first(io, 1, at_reserved_port()), peer(io, 2);
   connect(first, peer);
   const asio::ip::tcp::socket never_closes = call(io, first.transport.port());
   first.start();
@@ -82,8 +81,7 @@ TEST_CASE("sockets: a port waits without spinning, and gives a client's socket t
 
 TEST_CASE("sockets: an IPv6 socket calls an IPv4 address, and a refusal has the words of the guides") {
   asio::io_context io;
-  tcp_node a(io, 1), b(io, 2);
-  for (tcp_node* n : {&a, &b}) REQUIRE_FALSE(n->transport.listen());
+  listening a(io, 1), b(io, 2);
   asio::ip::tcp::socket probe(io);
   const bool has_v6 = !detail::open_socket(probe, asio::ip::tcp::v6());
   const std::string port = std::to_string(b.transport.port());

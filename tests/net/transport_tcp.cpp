@@ -22,15 +22,10 @@ namespace {
 struct connected_pair {
   explicit connected_pair(asio::io_context& io, tcp_options options = {})
       : a(io, 1, options), b(io, 2, options) {
-    REQUIRE_FALSE(a.transport.listen());
-    REQUIRE_FALSE(b.transport.listen());
-    connect(a, b);
-    a.start();
-    b.start();
-    REQUIRE(run_until(
-        io, [&] { return a.transport.connected(node_id(2)) && b.transport.connected(node_id(1)); }));
+    connect_and_start(a, b);
+    REQUIRE(connected_both_ways(io, a, b));
   }
-  tcp_node a, b;
+  listening a, b;
 };
 
 }  // namespace
@@ -114,14 +109,10 @@ TEST_CASE("a message beyond max_frame_bytes is dropped and reported, and the con
 
 TEST_CASE("a peer that restarts is reached again, and what was queued for the dead one is not sent again") {
   asio::io_context io;
-  tcp_node a(io, 1);
-  REQUIRE_FALSE(a.transport.listen());
-  auto b = std::make_unique<tcp_node>(io, 2, at_reserved_port());
-  REQUIRE_FALSE(b->transport.listen());
+  listening a(io, 1);
+  auto b = std::make_unique<listening>(io, 2, at_reserved_port());
   const std::string address = b->address();
-  connect(a, *b);
-  a.start();
-  b->start();
+  connect_and_start(a, *b);
   REQUIRE(run_until(io, [&] { return a.transport.connected(node_id(2)); }));
   a.send(2, 1);
   REQUIRE(run_until(io, [&] { return b->received.size() == 1; }));
@@ -133,8 +124,7 @@ TEST_CASE("a peer that restarts is reached again, and what was queued for the de
 
   tcp_options options;
   options.listen = address;
-  tcp_node again(io, 2, options);
-  REQUIRE_FALSE(again.transport.listen());
+  listening again(io, 2, options);
   (void)again.transport.add_peer(node_id(1), a.address());
   again.start(the_cluster, 2);
   REQUIRE(run_until(io, [&] { return a.transport.connected(node_id(2)); }));
@@ -147,9 +137,7 @@ TEST_CASE("a peer that restarts is reached again, and what was queued for the de
 
 TEST_CASE("a member of another cluster is refused, and both sides are told why") {
   asio::io_context io;
-  tcp_node a(io, 1), b(io, 2);
-  REQUIRE_FALSE(a.transport.listen());
-  REQUIRE_FALSE(b.transport.listen());
+  listening a(io, 1), b(io, 2);
   (void)a.transport.add_peer(node_id(2), b.address());
   (void)b.transport.add_peer(node_id(1), "127.0.0.1:1");
   a.start(cluster_id(5));
@@ -160,15 +148,13 @@ TEST_CASE("a member of another cluster is refused, and both sides are told why")
                   "is in an unnamed cluster") != std::string::npos);
   CHECK_FALSE(a.transport.connected(node_id(2)));
   const std::size_t events = a.events.size();
-  run_until(
-      io, [] { return false; }, std::chrono::milliseconds(400));  // several more tries
-  CHECK(a.events.size() == events);                               // the same sentence isn't repeated
+  run_a_while(io, std::chrono::milliseconds(400));  // several more tries
+  CHECK(a.events.size() == events);                 // the same sentence isn't repeated
 }
 
 TEST_CASE("a wrong node at an address, and a stranger, are refused") {
   asio::io_context io;
-  tcp_node a(io, 1), b(io, 2), c(io, 3);
-  for (tcp_node* n : {&a, &b, &c}) REQUIRE_FALSE(n->transport.listen());
+  listening a(io, 1), b(io, 2), c(io, 3);
   (void)a.transport.add_peer(node_id(9), b.address());  // 2 is there, not 9
   (void)c.transport.add_peer(node_id(2), b.address());  // 2 doesn't know 3
   for (tcp_node* n : {&a, &b, &c}) n->start();
@@ -184,8 +170,7 @@ TEST_CASE("a wrong node at an address, and a stranger, are refused") {
 
 TEST_CASE("only the dialling side reports that it reached another node than it wanted") {
   asio::io_context io;
-  tcp_node a(io, 1), b(io, 2);
-  for (tcp_node* n : {&a, &b}) REQUIRE_FALSE(n->transport.listen());
+  listening a(io, 1), b(io, 2);
   SUBCASE("itself") {
     (void)a.transport.add_peer(node_id(3), a.address());
   }
@@ -215,12 +200,8 @@ TEST_CASE("a full queue drops messages and says so once") {
   asio::io_context io;
   tcp_options options;
   options.max_queued_messages = 100;
-  tcp_node a(io, 1, options), b(io, 2);
-  REQUIRE_FALSE(a.transport.listen());
-  REQUIRE_FALSE(b.transport.listen());
-  connect(a, b);
-  a.start();
-  b.start();
+  listening a(io, 1, options), b(io, 2);
+  connect_and_start(a, b);
   REQUIRE(run_until(io, [&] { return a.transport.connected(node_id(2)); }));
   a.unreachable.clear();
   for (std::uint64_t i = 0; i < 1000; ++i) a.send(2, i);  // without giving the executor a turn
@@ -239,18 +220,8 @@ TEST_CASE("the queue is bounded in bytes when the peer reads nothing") {
   asio::io_context frozen;  // never run after the hello: a stopped process
   tcp_options options;
   options.max_queued_bytes = std::size_t{8} << 20;
-  tcp_node a(io, 1, options), b(frozen, 2);
-  REQUIRE_FALSE(a.transport.listen());
-  REQUIRE_FALSE(b.transport.listen());
-  connect(a, b);
-  a.start();
-  b.start();
-  REQUIRE(run_until(io, [&] {
-    frozen.restart();
-    frozen.poll();
-    return a.transport.connected(node_id(2));
-  }));
-  a.unreachable.clear();
+  listening a(io, 1, options), b(frozen, 2);
+  connect_and_freeze(io, a, frozen, b);
   for (std::uint64_t i = 0; i < 400; ++i) {
     a.send(2, i, 100000);  // 40 MB in all
     io.poll();
@@ -263,8 +234,7 @@ TEST_CASE("the queue is bounded in bytes when the peer reads nothing") {
 
 TEST_CASE("an address in use is said before anything starts") {
   asio::io_context io;
-  tcp_node a(io, 1);
-  REQUIRE_FALSE(a.transport.listen());
+  listening a(io, 1);
   tcp_options options;
   options.listen = a.address();
   tcp_node b(io, 2, options);
@@ -291,8 +261,7 @@ TEST_CASE("impossible addresses are refused by listen and add_peer") {
   const failure f = n.transport.listen();
   CHECK(f.code == errc::bad_address);
   CHECK(f.what.find("node 2: address '10.0.0.1'") != std::string::npos);
-  tcp_node m(io, 1);
-  REQUIRE_FALSE(m.transport.listen());
+  listening m(io, 1);
   CHECK(m.transport.add_peer(node_id(2), "x").code == errc::bad_address);
 }
 
@@ -317,11 +286,9 @@ TEST_CASE("peers named by a host name are found") {
   asio::io_context io;
   tcp_options options;
   options.listen = "localhost:0";
-  tcp_node b(io, 2, options);
-  REQUIRE_FALSE(b.transport.listen());
+  listening b(io, 2, options);
   REQUIRE(b.transport.port() != 0);
-  tcp_node a(io, 1);
-  REQUIRE_FALSE(a.transport.listen());
+  listening a(io, 1);
   (void)a.transport.add_peer(node_id(2), "localhost:" + std::to_string(b.transport.port()));
   (void)b.transport.add_peer(node_id(1), a.address());
   a.start();
@@ -352,8 +319,7 @@ TEST_CASE("who connects and says nothing is cut off") {
   asio::io_context io;
   tcp_options options;
   options.hello_timeout = std::chrono::milliseconds(50);
-  tcp_node a(io, 1, options);
-  REQUIRE_FALSE(a.transport.listen());
+  listening a(io, 1, options);
   a.start();
   asio::ip::tcp::socket socket(io);
   socket.connect({asio::ip::make_address("127.0.0.1"), a.transport.port()});
@@ -375,8 +341,7 @@ TEST_CASE("after stop with traffic in flight no handler is called, and the conte
   pair->a.transport.stop();
   const std::size_t received = pair->a.received.size();
   CHECK(run_until(io, [&] { return !pair->b.transport.connected(node_id(1)); }));
-  run_until(
-      io, [] { return false; }, std::chrono::milliseconds(50));
+  run_a_while(io, std::chrono::milliseconds(50));
   CHECK(pair->a.received.size() == received);
   CHECK_FALSE(pair->b.transport.connected(node_id(1)));
   pair->b.transport.stop();

@@ -1,7 +1,6 @@
 // User text can't forge or flood the log of a member, a partition host, a reader or a client.
 #include <doctest/doctest.h>
 
-#include <mutex>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -38,22 +37,16 @@ class forged_lines {
     o.on_event = [this](const failure& f) { add(f.what); };
   }
   void check(std::size_t at_least) {
-    CHECK(eventually([&] { return lines().size() >= at_least; }));
-    for (const std::string& line : lines()) check_is_escaped(line);
+    CHECK(eventually([&] { return lines_.size() >= at_least; }));
+    for (const std::string& line : lines_.all()) check_is_escaped(line);
   }
 
  private:
   void add(const std::string& line) {
-    const std::lock_guard lock(mutex_);
-    if (line.find("error: forged") != std::string::npos) lines_.push_back(line);
-  }
-  std::vector<std::string> lines() {
-    const std::lock_guard lock(mutex_);
-    return lines_;
+    if (line.find("error: forged") != std::string::npos) lines_.add(line);
   }
 
-  std::mutex mutex_;
-  std::vector<std::string> lines_;
+  collected<std::string> lines_;
 };
 
 }  // namespace
@@ -86,13 +79,11 @@ TEST_CASE("the text of an exception is escaped and shortened in the events of a 
   options o = cluster.options_of(1);
   member_log.listen_to(o);
   config_map member(o);
-  REQUIRE_FALSE(member.start());
-  REQUIRE_FALSE(member.wait_until_ready(30s));
+  REQUIRE_FALSE(start_until_ready(member, 30s));
   reader_options reading{.addresses = {cluster.address(1)}};
   reader_log.listen_to(reading);
   reader copy(reading);
-  REQUIRE_FALSE(copy.start());
-  REQUIRE_FALSE(copy.wait_until_ready(30s));
+  REQUIRE_FALSE(start_until_ready(copy, 30s));
   const watch_handle one = member.watch("/", fail), other = copy.watch("/", fail);
   member.put("/a", "1");
   member_log.check(2);

@@ -103,9 +103,7 @@ TEST_CASE("client: lists in parts, by levels and in pages of one revision") {
   CHECK_ENDS(why, errc::value_too_large);
 }
 
-TEST_CASE("client: the past, and the way back to it") {
-  served_cluster cluster(1);
-  client c(patient({cluster.address(1)}));
+TEST_CASE_FIXTURE(member_and_client, "client: the past, and the way back to it") {
   const std::uint64_t good = c.put("/p/rate", "1").revision;
   c.put("/p/rate", "2");
   const std::uint64_t bad = c.put("/p/new", "x").revision;
@@ -128,9 +126,7 @@ TEST_CASE("client: the past, and the way back to it") {
   CHECK(c.revert("/p/", good)->size() == 0);
 }
 
-TEST_CASE("client: the past, a lock's holder and a status, without blocking") {
-  served_cluster cluster(1);
-  client c(patient({cluster.address(1)}));
+TEST_CASE_FIXTURE(member_and_client, "client: the past, a lock's holder and a status, without blocking") {
   const std::uint64_t good = c.put("/p/rate", "1").revision;
   c.put("/p/rate", "2");
   const client_lock held = c.lock("/locks/job");
@@ -205,9 +201,7 @@ TEST_CASE("client: a watch tells of what follows it, by a function or when asked
   CHECK_ENDS(no_path.wait_until_begun().error(), errc::key_not_a_path);
 }
 
-TEST_CASE("client: locks share one queue with those of the map") {
-  served_cluster cluster(1);
-  client c(patient({cluster.address(1)}));
+TEST_CASE_FIXTURE(member_and_client, "client: locks share one queue with those of the map") {
   failure why;
 
   client_lock mine = c.lock("/lock", {.time_to_live = 2750ms, .who = "the client"});

@@ -34,8 +34,7 @@ client_options alert(std::vector<std::string> addresses) {
 void restart_from_snapshot(served_cluster& cluster, std::uint64_t id) {
   REQUIRE_GOOD(cluster[id].take_snapshot().error());
   cluster.destroy(id);
-  REQUIRE_GOOD(cluster.start(id));
-  REQUIRE_GOOD(cluster[id].wait_until_ready(60s));
+  REQUIRE_GOOD(cluster.start_ready(id, 60s));
 }
 
 // Bytes that a snapshot can't compress.
@@ -54,7 +53,7 @@ TEST_CASE("client: it begins afresh with a cluster that was wiped, and founded a
   o.request_timeout = 10s;
   o.breaker_failures = 1000;
   collected<event> events;
-  o.on_log = [&](const event& e) { events.add(e); };
+  o.on_log = events.sink();
   collected<std::string> copy;
   collected<failure> ends;
   collected<std::error_code> in_doubt;
@@ -71,8 +70,7 @@ TEST_CASE("client: it begins afresh with a cluster that was wiped, and founded a
   REQUIRE(eventually([&] { return cluster[1].get("/doubt").has_value(); }));
 
   relay.cut(fault::hang_up);
-  cluster.destroy(1);
-  std::filesystem::remove_all(cluster.directory(1));
+  cluster.wipe(1);
   REQUIRE_GOOD(cluster.start(1));
   // Its session has the id of the old one, and more answers.
   client other(patient({cluster.address(1)}));
@@ -94,9 +92,7 @@ TEST_CASE("client: it begins afresh with a cluster that was wiped, and founded a
   REQUIRE(in_doubt.reaches(1));
   CHECK(in_doubt.all()[0] == errc::outcome_unknown);
   CHECK(!other.get("/doubt"));
-  CHECK(eventually([&] {
-    return std::ranges::any_of(events.all(), [](const event& e) { return e.code == errc::history_lost; });
-  }));
+  CHECK(events.gets(having_code(errc::history_lost)));
 }
 
 TEST_CASE("client: it notices a new cluster that it has reached before the first election") {
@@ -170,11 +166,9 @@ TEST_CASE("client: watches, locks and lists for which a member has no room go to
   });
 }
 
-TEST_CASE("client: a watch of a quiet key outlives the history in which it began") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
+TEST_CASE_FIXTURE(relayed_member, "client: a watch of a quiet key outlives the history in which it began") {
   collected<std::string> told;
-  client c(behind(relay));
+  client c(o);
   cluster[1].put("/quiet", "old");
   const client_watch watch = c.watch("/quiet", noting(told));
   REQUIRE_GOOD(watch.wait_until_begun().error());
@@ -265,8 +259,7 @@ TEST_CASE("client: a learner serves it as a voter does") {
       1, [](options& o) { o.election_timeout = 300ms; }, 1);
   options joins = cluster.joining_options(2, 1);
   joins.join_as_learner = true;
-  REQUIRE_GOOD(cluster.start(joins));
-  REQUIRE_GOOD(cluster[2].wait_until_ready(60s));
+  REQUIRE_GOOD(cluster.start_ready(joins, 60s));
   collected<std::string> told;
   client c(patient({cluster.address(2)}));
   const client_watch watch = c.watch("/k", noting(told));
@@ -313,10 +306,7 @@ TEST_CASE("client: its lock outlasts the leader") {
 
 TEST_CASE("client: a backup isn't taken from a member that is cut off, unless there is no other") {
   confman::testing::relays relays;
-  served_cluster cluster(3, [&](options& o) {
-    o.listen = o.members[o.self];
-    for (auto& [id, address] : o.members) address = relays.way(0, id, parse_address(address)->port);
-  });
+  served_cluster cluster(3, through_relays(relays));
   const std::uint64_t lonely = cluster.follower(), other = cluster.leader();
   relays.isolate(lonely);
   const write_result newest = cluster[other].put("/k", "1");

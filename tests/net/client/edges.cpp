@@ -69,9 +69,9 @@ TEST_CASE("client: an empty value is not a missing key, for a transaction, a wat
   CHECK(kinds.all() == std::vector{change_kind::put, change_kind::erase, change_kind::put});
 }
 
-TEST_CASE("client: a list that goes on after its last key misses none, whatever bytes the keys have") {
-  served_cluster cluster(1);
-  client c(patient({cluster.address(1)}));
+TEST_CASE_FIXTURE(
+    member_and_client,
+    "client: a list that goes on after its last key misses none, whatever bytes the keys have") {
   const std::string longest = "/d/a/" + std::string(max_key_bytes - 5, '\xff');
   const std::vector<std::string> keys{"/d/a",  "/d/a-",     "/d/a/b",      longest,
                                       "/d/a0", "/d/\xff/x", "/d/\xff\xff", "/d0"};
@@ -93,9 +93,8 @@ TEST_CASE("client: a list that goes on after its last key misses none, whatever 
         std::vector<std::string>{"/d/a", "/d/a-", "/d/a/", "/d/a0", "/d/\xff/", "/d/\xff\xff"});
 }
 
-TEST_CASE("client: going back to a key's first revision keeps it, and going back can be taken back") {
-  served_cluster cluster(1);
-  client c(patient({cluster.address(1)}));
+TEST_CASE_FIXTURE(member_and_client,
+                  "client: going back to a key's first revision keeps it, and going back can be taken back") {
   const std::uint64_t first = c.put("/k", "1").revision, second = c.put("/k", "2").revision;
   c.erase("/k");
   for (const auto& [to, value] : {std::pair{first, "1"}, {first - 1, "(none)"}, {second, "2"}}) {
@@ -105,9 +104,7 @@ TEST_CASE("client: going back to a key's first revision keeps it, and going back
   CHECK(c.history("/k")->size() == 6);
 }
 
-TEST_CASE("client: a lock isn't held up by keys or locks below its own") {
-  served_cluster cluster(1);
-  client c(patient({cluster.address(1)}));
+TEST_CASE_FIXTURE(member_and_client, "client: a lock isn't held up by keys or locks below its own") {
   c.put("/jobs/1", "an ordinary key");
   const client_lock inner = c.lock("/jobs/1", {.who = "inner"});
   CHECK(!c.holder("/jobs"));
@@ -134,9 +131,8 @@ TEST_CASE("client: on_log hears of a wildcard in a watch, and once of a margin t
   CHECK_HAS(all[1], "not a wildcard");
 }
 
-TEST_CASE("client: erasing a directory, or going back in it, takes no lock from its holder") {
-  served_cluster cluster(1);
-  client c(patient({cluster.address(1)}));
+TEST_CASE_FIXTURE(member_and_client,
+                  "client: erasing a directory, or going back in it, takes no lock from its holder") {
   const std::uint64_t then = c.put("/app/rate", "1").revision;
   const client_lock lock = c.lock("/app/lock");
   c.put("/app/rate", "2");
@@ -331,10 +327,9 @@ TEST_CASE("client: its end doesn't wait until a backup is verified") {
 }
 
 #if !CONFMAN_SLOWED_DOWN && defined(__linux__)
-TEST_CASE("client: a lack of memory that lasts ends its calls, and neither the client nor the process") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
-  client_options o = behind(relay);
+TEST_CASE_FIXTURE(
+    relayed_member,
+    "client: a lack of memory that lasts ends its calls, and neither the client nor the process") {
   o.max_pending_requests = 2;
   client c(o);
   for (const int times : {1, 2, 3, 8}) {

@@ -133,9 +133,7 @@ TEST_CASE("client: behind a load balancer it leaves a member that has no leader"
   o.silence_timeout = 2s;
   collected<std::string> values;
   client c(o);
-  const client_watch watch = c.watch("/k", [&](const change_batch& b) {
-    for (const change& one : b.changes) values.add(std::string(one.entry.value()));
-  });
+  const client_watch watch = c.watch("/k", values_into(values));
   REQUIRE(watch.wait_until_begun());
   balancer.lead_to(cluster.address(other));
   client admin(patient({cluster.address(other)}));

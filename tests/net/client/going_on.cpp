@@ -17,10 +17,8 @@ void put_bulky_keys(config_map& map) {
   map.commit(many);
 }
 
-TEST_CASE("client: a list whose connection breaks has no key twice") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
-  client c(behind(relay));
+TEST_CASE_FIXTURE(relayed_member, "client: a list whose connection breaks has no key twice") {
+  client c(o);
   put_bulky_keys(cluster[1]);
 
   relay.cut_after(1 << 20);
@@ -65,19 +63,17 @@ TEST_CASE("client: writes in doubt stay in doubt, whatever their member says aft
     after_restart = [](client_access& access) { access.plain = client_role{{"/"}}; };
   }
   REQUIRE_GOOD(cluster.stop(1));
-  REQUIRE_GOOD(cluster.start(1));
-  REQUIRE_GOOD(cluster[1].wait_until_ready(60s));
+  REQUIRE_GOOD(cluster.start_ready(1, 60s));
   relay.cut();
   REQUIRE(ends.reaches(2));
   for (const std::error_code code : ends.all()) CHECK(code == errc::outcome_unknown);
   for (const char* const key : {"/a", "/b"}) CHECK(c.get(key)->key_version() == 1);
 }
 
-TEST_CASE("client: a refusal that the log gave is certain, also after a lost answer") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
+TEST_CASE_FIXTURE(relayed_member,
+                  "client: a refusal that the log gave is certain, also after a lost answer") {
   std::promise<std::error_code> ends;
-  client c(behind(relay));
+  client c(o);
   const std::uint64_t revision = c.put("/k", "1").revision;
   relay.set(fault::lose_answers);
   c.async_compare_exchange("/k", 0, "2", [&](std::error_code code, auto&&) { ends.set_value(code); });
@@ -86,9 +82,8 @@ TEST_CASE("client: a refusal that the log gave is certain, also after a lost ans
   CHECK(ends.get_future().get() == errc::compare_failed);
 }
 
-TEST_CASE("client: what a watch or a lock has told counts as seen, so no later read goes behind it") {
-  served_cluster cluster(1);
-  client c(patient({cluster.address(1)}));
+TEST_CASE_FIXTURE(member_and_client,
+                  "client: what a watch or a lock has told counts as seen, so no later read goes behind it") {
   watch_reader reader = c.watch(watch_options{.keys = {"/k"}, .after = cluster[1].put("/k", "0").revision});
   const std::uint64_t changed = cluster[1].put("/k", "1").revision;
   CHECK(reader.next(asio::use_future).get().last == changed);
@@ -97,11 +92,10 @@ TEST_CASE("client: what a watch or a lock has told counts as seen, so no later r
   CHECK(c.seen().index.value() >= cluster[1].holder("/lock")->create_revision());
 }
 
-TEST_CASE("client: a watch tells of the write that follows it, although its first answer gets lost") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
+TEST_CASE_FIXTURE(relayed_member,
+                  "client: a watch tells of the write that follows it, although its first answer gets lost") {
   collected<std::uint64_t> told;
-  client c(behind(relay));
+  client c(o);
   c.put("/other", "");  // so that the write needn't wait for a session
   relay.set(fault::lose_answers);
   const client_watch watch = c.watch("/k", [&](const change_batch& batch) { told.add(batch.first); });
@@ -114,10 +108,9 @@ TEST_CASE("client: a watch tells of the write that follows it, although its firs
   CHECK(told.all()[0] == revision);
 }
 
-TEST_CASE("client: a watch that nobody reads takes little memory, and loses nothing") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
-  client c(behind(relay));
+TEST_CASE_FIXTURE(relayed_member,
+                  "client: a watch that nobody reads takes little memory, and loses nothing") {
+  client c(o);
   watch_reader reader = c.watch(watch_options{.prefixes = {"/w/"}, .after = c.put("/other", "").revision});
   constexpr std::size_t changes = 30;
   for (std::size_t i = 0; i < changes; ++i) {
@@ -153,10 +146,8 @@ TEST_CASE("client: a watch's difference comes whole over a broken connection, an
   CHECK_ENDS(told.all()[0], errc::value_too_large);
 }
 
-TEST_CASE("client: a lock's lease counts from the question, however late the answer comes") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
-  client_options o = behind(relay);
+TEST_CASE_FIXTURE(relayed_member,
+                  "client: a lock's lease counts from the question, however late the answer comes") {
   o.close_timeout = 1ms;
   client c(o);
   const client_lock mine = c.lock("/lock", {.time_to_live = 2s});

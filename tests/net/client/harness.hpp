@@ -13,7 +13,6 @@
 
 namespace confman::testing {
 
-#define CHECK_HAS(text, part) CHECK_MESSAGE((text).find(part) != std::string::npos, (text))
 // NOLINTBEGIN(performance-unnecessary-copy-initialization): `outcome` may refer into a temporary
 #define CHECK_ENDS(outcome, expected)                    \
   do {                                                   \
@@ -28,11 +27,11 @@ namespace confman::testing {
 // NOLINTEND(performance-unnecessary-copy-initialization)
 
 // Members that have a leader, and remember their past.
-class served_cluster : public tcp_cluster {
+class served_cluster : public started_cluster {
  public:
   explicit served_cluster(std::uint64_t count = 3, const std::function<void(options&)>& change = {},
                           std::uint64_t spare = 0)
-      : tcp_cluster(
+      : started_cluster(
             count,
             [=](options& o) {
               o.history_bytes = 16 << 20;
@@ -41,7 +40,6 @@ class served_cluster : public tcp_cluster {
               if (change) change(o);
             },
             spare) {
-    REQUIRE_GOOD(start_all());
     for (std::uint64_t id = 1; id <= count; ++id) REQUIRE_GOOD((*this)[id].wait_until_ready(60s));
   }
 };
@@ -58,12 +56,12 @@ inline client_options patient(std::vector<std::string> addresses) {
   return o;
 }
 
-inline std::string value_of(const std::optional<map_entry>& entry) {
-  return entry ? std::string(entry->value()) : "(none)";
-}
-
-inline edit one_more(std::optional<std::string_view> now) {
-  return edit::put(std::to_string(now ? std::stoi(std::string(*now)) + 1 : 1));
+// Returns a watch callback that collects the values of all changes, and optionally the texts of errors.
+inline auto values_into(collected<std::string>& values, collected<std::string>* errors = nullptr) {
+  return [&values, errors](const change_batch& batch) {
+    for (const change& one : batch.changes) values.add(std::string(one.entry.value()));
+    if (errors != nullptr && batch.error) errors->add(batch.error.what);
+  };
 }
 
 using fault = faulty_relay::mode;
@@ -74,5 +72,26 @@ inline client_options behind(const faulty_relay& relay) {
   o.learn_members = false;
   return o;
 }
+
+// Makes all members reach each other through `ways`.
+inline std::function<void(options&)> through_relays(relays& ways) {
+  return [&ways](options& o) {
+    o.listen = o.members[o.self];
+    for (auto& [id, address] : o.members) address = ways.way(0, id, parse_address(address)->port);
+  };
+}
+
+// One member and its client.
+struct member_and_client {
+  served_cluster cluster{1};
+  client c{patient({cluster.address(1)})};
+};
+
+// One member, and the options of a client that reaches it through a relay.
+struct relayed_member {
+  served_cluster cluster{1};
+  faulty_relay relay{cluster.address(1)};
+  client_options o = behind(relay);
+};
 
 }  // namespace confman::testing

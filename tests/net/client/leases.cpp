@@ -37,8 +37,7 @@ TEST_CASE("client: its lock, its place in a queue and its announcement outlast e
   for (std::uint64_t id = 1; id <= 3; ++id) {
     cluster.destroy(id);
     CHECK(is_renewed(mine));
-    REQUIRE_GOOD(cluster.start(id));
-    REQUIRE_GOOD(cluster[id].wait_until_ready(60s));
+    REQUIRE_GOOD(cluster.start_ready(id, 60s));
   }
   CHECK((mine.still_held() && warnings == 0 && leased() == before));
   CHECK(next.wait_for(0s) == std::future_status::timeout);
@@ -70,10 +69,9 @@ TEST_CASE("client: its lock outlasts the replacement of the only member that it 
   CHECK((is_renewed(mine) && c.holder("/lock")->key() == mine.key()));
 }
 
-TEST_CASE("client: its lock outlasts its connection, and a restart of the only member") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
-  client c(behind(relay));
+TEST_CASE_FIXTURE(relayed_member,
+                  "client: its lock outlasts its connection, and a restart of the only member") {
+  client c(o);
   const client_lock mine = c.lock("/lock", {.time_to_live = own_lease});
   relay.cut();
   CHECK(is_renewed(mine));
@@ -135,9 +133,7 @@ TEST_CASE("client: a lock from before a restore has no known token, even if the 
   }
 }
 
-TEST_CASE("client: a list of leases has all of its pages") {
-  served_cluster cluster(1);
-  client c(patient({cluster.address(1)}));
+TEST_CASE_FIXTURE(member_and_client, "client: a list of leases has all of its pages") {
   for (int i = 0; i < 30; ++i)
     REQUIRE_GOOD(c.announce("/here/" + std::to_string(i), std::string(100'000, 'v')));
   c.put("/here/ordinary", "");
@@ -193,9 +189,7 @@ TEST_CASE("client: its destructor releases a plain lock beside one that has prom
   CHECK(cluster[1].holder("/promised"));
 }
 
-TEST_CASE("client: it is elected, and watches who is") {
-  served_cluster cluster(1);
-  client c(patient({cluster.address(1)}));
+TEST_CASE_FIXTURE(member_and_client, "client: it is elected, and watches who is") {
   held_lock first = cluster[1].lock("/job", {.who = "member"});
   collected<std::string> leaders;
   const client_watch watch =

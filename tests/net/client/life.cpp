@@ -65,10 +65,8 @@ TEST_CASE("client: handlers run on their executors, never inline, and keep those
 #endif
 }
 
-TEST_CASE("client: cancellation ends a wait, and the number of calls that wait has a bound") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
-  client_options o = behind(relay);
+TEST_CASE_FIXTURE(relayed_member,
+                  "client: cancellation ends a wait, and the number of calls that wait has a bound") {
   o.max_pending_requests = 2;
   o.close_timeout = 1ms;
   asio::io_context io;
@@ -136,11 +134,8 @@ TEST_CASE("client: cancel_and_wait() returns only after the watch's callback") {
   CHECK((left && !watch));
 }
 
-TEST_CASE("client: its end completes every operation") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
+TEST_CASE_FIXTURE(relayed_member, "client: its end completes every operation") {
   temporary_directory files;
-  client_options o = behind(relay);
   o.close_timeout = 50ms;
   collected<std::string> ends;
   const auto note = [&](const char* name, errc expected) {
@@ -254,13 +249,10 @@ TEST_CASE("client: in the child of a fork it says why it can't work") {
   client c(o);
   CHECK_ENDS(c.status().error(), errc::unreachable);
   std::this_thread::sleep_for(50ms);  // its thread should hold no lock of the allocator
-  const pid_t child = fork_when_quiet();
-  if (child == 0) {
+  const int status = in_child([&] {
     ::alarm(20);
-    ::_exit(c.status().error().code == errc::process_forked ? 0 : 1);
-  }
-  int status = -1;
-  CHECK(::waitpid(child, &status, 0) == child);
+    return c.status().error().code == errc::process_forked ? 0 : 1;
+  });
   CHECK(status == 0);
 }
 #endif

@@ -25,8 +25,7 @@ TEST_CASE("client: it notices a new cluster that has fewer members") {
   options alone = cluster.options_of(1);
   alone.members.erase(2);
   alone.heartbeat_interval = 10ms, alone.election_timeout = 100ms;
-  REQUIRE_GOOD(cluster.start(alone));
-  REQUIRE_GOOD(cluster[1].wait_until_ready(60s));
+  REQUIRE_GOOD(cluster.start_ready(alone, 60s));
   cluster[1].put("/k/new", "2");
   while (cluster[1].put("/elsewhere", "v").revision <= seen + 8) continue;
   cluster[1].put("/k/newest", "3");

@@ -5,9 +5,8 @@
 
 namespace confman::testing {
 
-TEST_CASE("a transaction that ends with key_owned names the key, at a client and at a member") {
-  served_cluster cluster(1);
-  client c(patient({cluster.address(1)}));
+TEST_CASE_FIXTURE(member_and_client,
+                  "a transaction that ends with key_owned names the key, at a client and at a member") {
   c.put("/app/a", "1");
   const client_lock lock = c.lock("/app/lock");
   transaction t;

@@ -78,8 +78,7 @@ TEST_CASE("safe changes: every member refuses a typing error from its first mome
   billing_settings of_reader;
   reader copy({.addresses = {c.files.address(2)}, .process = {.program = "billing"}});
   REQUIRE_GOOD(copy.attach(of_reader.group));
-  REQUIRE_GOOD(copy.start());
-  REQUIRE_GOOD(copy.wait_until_ready(40s));
+  REQUIRE_GOOD(start_until_ready(copy, 40s));
   failure why;
   copy.put("/billing/workers", "5oo", why);
   CHECK_ENDS(why, errc::bad_value);

@@ -1,42 +1,25 @@
 // Clients with certificates.
 #include "net/client/harness.hpp"
 
-#include "confman/tls.hpp"
-#include "net/shell.hpp"
+#include "net/tls/certificates.hpp"
 
 namespace confman::testing {
 namespace {
 
-// Made by the script that users have.
-class certificates {
- public:
-  explicit certificates(const std::string& who) {
-    REQUIRE(run_in_shell(files_.path(), "'" MAKE_CERTIFICATES "' . test " + who));
-  }
-  [[nodiscard]] std::shared_ptr<security> of(const std::string& stem,
-                                             const certificates* trusts_too = nullptr) const {
-    std::string authority = files_ / "ca.crt";
-    if (trusts_too) {
-      std::ofstream(files_ / "both.crt")
-          << std::ifstream(authority).rdbuf() << std::ifstream(trusts_too->files_ / "ca.crt").rdbuf();
-      authority = files_ / "both.crt";
-    }
-    const auto loaded = load_tls({files_ / (stem + ".crt"), files_ / (stem + ".key"), authority});
-    REQUIRE_GOOD(loaded.error());
-    return *loaded;
-  }
-
-  [[nodiscard]] std::string path(const std::string& name) const { return files_ / name; }
-
- private:
-  temporary_directory files_;
-};
+// Loads a certificate of `own` that also trusts `other`.
+std::shared_ptr<security> trusting_both(const authority& own, const std::string& stem,
+                                        const authority& other) {
+  tls_options files = own.files(stem);
+  files.authority = own / "both.crt";
+  replace_file(files.authority, text_in(own / "ca.crt") + text_in(other / "ca.crt"));
+  return authority::load(files);
+}
 
 TEST_CASE(
     "client: with TLS its role counts, a wrong certificate has no effect, and plain text is never tried") {
-  const certificates ours("1 2 3 billing/ann stranger"), theirs("billing");
+  const authority ours("1 2 3 billing/ann stranger"), theirs("billing");
   served_cluster cluster(3, [&](options& o) {
-    o.tls = ours.of("member-" + std::to_string(o.self));
+    o.tls = ours.member(o.self);
     o.clients.roles["billing"] = {.read = {"/"}, .write = {"/billing"}};
   });
   const auto with = [](std::shared_ptr<security> tls, std::vector<std::string> addresses) {
@@ -63,7 +46,7 @@ TEST_CASE(
   CHECK_ENDS(why, errc::not_allowed);
   CHECK_ENDS(c.transfer_leadership(0), errc::not_allowed);
 
-  CHECK_ENDS(refusal(with(theirs.of("client-billing", &ours), all)), errc::bad_certificate);
+  CHECK_ENDS(refusal(with(trusting_both(theirs, "client-billing", ours), all)), errc::bad_certificate);
   CHECK_ENDS(refusal(with(theirs.of("client-billing"), all)), errc::bad_certificate);
   CHECK_ENDS(refusal(with(ours.of("client-stranger"), all)), errc::not_allowed);
   CHECK_ENDS(refusal(with(nullptr, all)), errc::tls_mismatch);
@@ -80,7 +63,7 @@ TEST_CASE(
 }
 
 TEST_CASE("client: its watch waits while certificates are refused, and resumes after their renewal") {
-  const certificates old("1 billing"), next("1 billing");
+  const authority old("1 billing"), next("1 billing");
   const std::shared_ptr<security> of_member = old.of("member-1"), of_client = old.of("client-billing");
   served_cluster cluster(1, [&](options& o) {
     o.tls = of_member;
@@ -88,18 +71,14 @@ TEST_CASE("client: its watch waits while certificates are refused, and resumes a
   });
   const auto renew = [&](const std::string& stem, security& loaded) {
     for (const std::string& name : {stem + ".crt", stem + ".key", std::string("ca.crt")})
-      std::ofstream(old.path(name), std::ios::binary)
-          << std::ifstream(next.path(name), std::ios::binary).rdbuf();
+      replace_file(old / name, text_in(next / name));
     REQUIRE_GOOD(loaded.reload());
   };
   client_options o = patient({cluster.address(1)});
   o.tls = of_client;
   collected<std::string> values;
   client c(o);
-  const client_watch watch = c.watch("/k", [&](const change_batch& b) {
-    for (const change& one : b.changes) values.add(std::string(one.entry.value()));
-    if (b.error) values.add(b.error.what);
-  });
+  const client_watch watch = c.watch("/k", values_into(values, &values));
   REQUIRE(watch.wait_until_begun());
   renew("member-1", *of_member);
   REQUIRE(eventually([&] { return c.status().error().code == errc::bad_certificate; }));
@@ -112,15 +91,15 @@ TEST_CASE("client: its watch waits while certificates are refused, and resumes a
 #if !defined(_WIN32)  // where links need a privilege, and mingw-w64 makes none
 TEST_CASE("client: its watch and lock go on while the authority changes, in files swapped by a link") {
   namespace fs = std::filesystem;
-  const certificates old("1 billing"), next("1 billing");
+  const authority old("1 billing"), next("1 billing");
   // As container platforms do it: each name leads through one link, which is replaced as a whole.
   temporary_directory mounted;
   int versions = 0;
-  const auto mount = [&](const certificates& own, const std::vector<const certificates*>& trusted) {
+  const auto mount = [&](const authority& own, const std::vector<const authority*>& trusted) {
     const std::string folder = mounted / ("..version" + std::to_string(++versions));
-    fs::copy(own.path(""), folder);
+    fs::copy(own / "", folder);
     std::ofstream authorities(folder + "/ca.crt");
-    for (const certificates* each : trusted) authorities << std::ifstream(each->path("ca.crt")).rdbuf();
+    for (const authority* each : trusted) authorities << text_in(*each / "ca.crt");
     authorities.close();
     fs::create_directory_symlink(folder, mounted / "..next");
     fs::rename(mounted / "..next", mounted / "..data");
@@ -139,10 +118,7 @@ TEST_CASE("client: its watch and lock go on while the authority changes, in file
   o.tls = of_client;
   collected<std::string> values;
   client c(o);
-  const client_watch watch = c.watch("/k", [&](const change_batch& b) {
-    for (const change& one : b.changes) values.add(std::string(one.entry.value()));
-    if (b.error) values.add(b.error.what);
-  });
+  const client_watch watch = c.watch("/k", values_into(values, &values));
   const auto take_step = [&](const char* value) {
     REQUIRE_GOOD(of_member->reload());
     REQUIRE_GOOD(of_client->reload());
@@ -165,7 +141,7 @@ TEST_CASE("client: its watch and lock go on while the authority changes, in file
   CHECK(value_of(holder) == std::string(holder->actor()) + ": importer");
   CHECK_ENDS(c.leases().error(), errc::not_allowed);
   CHECK_ENDS(c.revoke("/lock", lock.fence()), errc::not_allowed);
-  o.tls = old.of("client-billing", &next);
+  o.tls = trusting_both(old, "client-billing", next);
   CHECK_ENDS(client(o).status().error(), errc::bad_certificate);
 }
 #endif

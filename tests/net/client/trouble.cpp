@@ -13,13 +13,10 @@ TEST_CASE("client: a counter ends exact, and a watch sees each step once, while 
   served_cluster cluster;
   client_options o = patient({cluster.address(cluster.leader())});
   collected<event> events;
-  o.on_log = [&](const event& e) { events.add(e); };
+  o.on_log = events.sink();
   collected<std::string> seen, wrong;
   client c(o);
-  const client_watch watch = c.watch("/count", [&](const change_batch& batch) {
-    for (const change& one : batch.changes) seen.add(std::string(one.entry.value()));
-    if (batch.error) wrong.add(batch.error.what);
-  });
+  const client_watch watch = c.watch("/count", values_into(seen, &wrong));
 
   std::atomic<bool> enough{false};
   std::atomic<std::size_t> counted{0}, put{0};
@@ -61,10 +58,9 @@ TEST_CASE("client: a counter ends exact, and a watch sees each step once, while 
   CHECK_HAS(events.all()[0].what, "node ");
 }
 
-TEST_CASE("client: a write whose answer is lost has one effect, or an outcome that is called unknown") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
-  client_options o = behind(relay);
+TEST_CASE_FIXTURE(
+    relayed_member,
+    "client: a write whose answer is lost has one effect, or an outcome that is called unknown") {
   config_map& map = cluster[1];
   const auto applied = [&](const char* value) {
     return eventually([&] { return value_of(map.get("/k")) == value; });
@@ -159,10 +155,7 @@ TEST_CASE("client: a silent member is left, by calls and by watches") {
 
 TEST_CASE("client: a member that is cut off from its majority is left, and never takes reads back") {
   confman::testing::relays relays;
-  served_cluster cluster(3, [&](options& o) {
-    o.listen = o.members[o.self];
-    for (auto& [id, address] : o.members) address = relays.way(0, id, parse_address(address)->port);
-  });
+  served_cluster cluster(3, through_relays(relays));
   const std::uint64_t lonely = cluster.follower(), other = cluster.leader();
   faulty_relay to_other(cluster.address(other), fault::hang_up);
   client_options o = patient({cluster.address(lonely), to_other.address()});
@@ -173,9 +166,7 @@ TEST_CASE("client: a member that is cut off from its majority is left, and never
   collected<std::string> values;
   client c(o);
   c.put("/k", "old");
-  const client_watch watch = c.watch("/k", [&](const change_batch& b) {
-    for (const change& one : b.changes) values.add(std::string(one.entry.value()));
-  });
+  const client_watch watch = c.watch("/k", values_into(values));
   REQUIRE_GOOD(watch.wait_until_begun().error());
 
   relays.isolate(lonely);
@@ -199,10 +190,8 @@ TEST_CASE("client: a member that is cut off from its majority is left, and never
   CHECK(value_of(behind_it.get()) == "new");
 }
 
-TEST_CASE("client: a dead cluster isn't hammered, its callers fail at once, and it is found again") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
-  client_options o = behind(relay);
+TEST_CASE_FIXTURE(relayed_member,
+                  "client: a dead cluster isn't hammered, its callers fail at once, and it is found again") {
   o.breaker_failures = 3;
   failure why;
 
@@ -310,7 +299,7 @@ TEST_CASE("client: it keeps to the cluster that answers first, though another wa
     return host_addresses{asio::ip::address_v4::loopback()};
   };
   collected<event> events;
-  o.on_log = [&](const event& e) { events.add(e); };
+  o.on_log = events.sink();
   client c(o);
   CHECK(!c.status().error());
   answers.set_value();
@@ -318,10 +307,8 @@ TEST_CASE("client: it keeps to the cluster that answers first, though another wa
   CHECK(events.all()[0].code == errc::wrong_cluster);
 }
 
-TEST_CASE("client: a lock is at risk without its member, and lost before anybody else has it") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
-  client_options o = behind(relay);
+TEST_CASE_FIXTURE(relayed_member,
+                  "client: a lock is at risk without its member, and lost before anybody else has it") {
   o.close_timeout = 1ms;
   std::atomic<int> warnings{0};
   client c(o);

@@ -18,58 +18,36 @@ namespace {
 class log_book {
  public:
   void listen_to(options& o) {
-    o.on_log = [this](const event& e) {
-      const std::lock_guard lock(mutex_);
-      logged_.push_back(e);
-    };
-    o.on_event = [this](const failure& f) {
-      const std::lock_guard lock(mutex_);
-      failures_.push_back(f);
-    };
+    o.on_log = logged_.sink();
+    o.on_event = failures_.sink();
   }
   [[nodiscard]] std::size_t count(severity how, event_kind kind, const std::string& part = {}) const {
-    const std::lock_guard lock(mutex_);
-    return static_cast<std::size_t>(std::count_if(logged_.begin(), logged_.end(), [&](const event& e) {
+    return logged_.count([&](const event& e) {
       return e.severity == how && e.kind == kind && e.what.find(part) != std::string::npos;
-    }));
+    });
   }
   [[nodiscard]] bool gets(severity how, event_kind kind, const std::string& part = {}) const {
     return eventually([&] { return count(how, kind, part) != 0; }, 40s);
   }
   // Each failure is in the log, too, and none is of the news that only the log gets.
   void check_failures(std::size_t at_least) const {
-    const std::lock_guard lock(mutex_);
-    CHECK(failures_.size() >= at_least);
-    for (const failure& f : failures_) {
-      const auto same = std::find_if(logged_.begin(), logged_.end(),
-                                     [&](const event& e) { return e.what == f.what && e.code == f.code; });
-      REQUIRE_MESSAGE(same != logged_.end(), f.what);
+    const std::vector<failure> failed = failures_.all();
+    const std::vector<event> logged = logged_.all();
+    CHECK(failed.size() >= at_least);
+    for (const failure& f : failed) {
+      const auto same =
+          std::ranges::find_if(logged, [&](const event& e) { return e.what == f.what && e.code == f.code; });
+      REQUIRE_MESSAGE(same != logged.end(), f.what);
       CHECK(same->severity != severity::info);
       CHECK(same->kind != event_kind::lag);
     }
   }
-  [[nodiscard]] std::size_t failures() const {
-    const std::lock_guard lock(mutex_);
-    return failures_.size();
-  }
+  [[nodiscard]] std::size_t failures() const { return failures_.size(); }
 
  private:
-  mutable std::mutex mutex_;
-  std::vector<event> logged_;
-  std::vector<failure> failures_;
+  collected<event> logged_;
+  collected<failure> failures_;
 };
-
-options alone_in(const temporary_directory& directory) {
-  options o = quick_options(1, {{1, free_address()}}, directory / "data");
-  o.heartbeat_interval = 5ms;
-  o.election_timeout = 15ms;
-  return o;
-}
-
-void start(any_config_map& map) {
-  REQUIRE_FALSE(map.start());
-  REQUIRE_FALSE(map.wait_until_ready(30s));
-}
 
 template <class Answer>
 std::error_code code_of(std::future<Answer> answer) {
@@ -96,7 +74,7 @@ struct slow_storage : memory_storage_for<slow_storage> {
 
 TEST_CASE("each write is counted once, by its outcome, before its caller hears of it") {
   temporary_directory directory;
-  options o = alone_in(directory);
+  options o = lone_options(directory / "data", 5ms);
   o.max_state_bytes = 2 << 20;
   config_map map(o);
   std::array<std::uint64_t, write_outcome_count> expected{};
@@ -107,7 +85,7 @@ TEST_CASE("each write is counted once, by its outcome, before its caller hears o
   std::error_code error;
   map.put("/early", "1", error);
   CHECK(ended_as(write_outcome::stopped));
-  start(map);
+  REQUIRE_FALSE(start_until_ready(map, 30s));
 
   map.put("/a", "1");
   CHECK(ended_as(write_outcome::ok));
@@ -154,13 +132,13 @@ TEST_CASE("each write is counted once, by its outcome, before its caller hears o
 TEST_CASE("there are metrics before the start, after the end, after a restart and in a child process") {
   temporary_directory directory;
   log_book book;
-  options o = alone_in(directory);
+  options o = lone_options(directory / "data", 5ms);
   book.listen_to(o);
   auto map = std::make_unique<config_map>(o);
   CHECK(map->metrics().id == node_id(1));
   CHECK_FALSE(map->metrics().running);
   CHECK(map->metrics().queue(queue_kind::writes) == queue_use{0, o.max_pending_requests});
-  start(*map);
+  REQUIRE_FALSE(start_until_ready(*map, 30s));
   map->put("/a", "1");
   const result<version> snapshot = map->take_snapshot();
   REQUIRE(snapshot);
@@ -171,14 +149,11 @@ TEST_CASE("there are metrics before the start, after the end, after a restart an
   CHECK(std::chrono::abs(std::chrono::system_clock::now().time_since_epoch() - before.snapshot_time) < 5min);
   CHECK(book.gets(severity::info, event_kind::snapshot));
 #if !CONFMAN_THREAD_SANITIZER && !defined(_WIN32)
-  const pid_t child = fork_when_quiet();
-  if (child == 0) {
+  const int status = in_child([&] {
     ::alarm(30);
     const metrics m = map->metrics();
-    ::_exit(!m.running && m.id == node_id(1) && m.keys == 1 ? 0 : 1);
-  }
-  int status = -1;
-  CHECK(::waitpid(child, &status, 0) == child);
+    return !m.running && m.id == node_id(1) && m.keys == 1 ? 0 : 1;
+  });
   CHECK(status == 0);
 #endif
   map->stop();
@@ -225,11 +200,11 @@ TEST_CASE("a start that fails is an error in the log, and on_log may destroy the
 
 TEST_CASE("watches are counted, and those that fell behind") {
   temporary_directory directory;
-  options o = alone_in(directory);
+  options o = lone_options(directory / "data", 5ms);
   o.watch_buffer_changes = 2;
   asio::io_context nobody_runs;
   config_map map(nobody_runs, o);
-  start(map);
+  REQUIRE_FALSE(start_until_ready(map, 30s));
   const auto nothing = [](const change_batch&) {};
   const watch_handle one = map.watch("/a/", nothing), two = map.watch("/a/", nothing);
   watch_handle quiet = map.watch("/b/", nothing);
@@ -244,11 +219,11 @@ TEST_CASE("watches are counted, and those that fell behind") {
 TEST_CASE("a slow disk and a full queue are told once, and when they are over") {
   temporary_directory directory;
   log_book book;
-  options o = alone_in(directory);
+  options o = lone_options(directory / "data", 5ms);
   o.max_pending_requests = 4;
   book.listen_to(o);
   basic_config_map<tcp_transport, slow_storage> map(o);
-  start(map);
+  REQUIRE_FALSE(start_until_ready(map, 30s));
   sync_milliseconds = 400;
   sync_blocked = true;  // a busy machine makes the member drop ticks, so 400 ms can seem short to it
   std::vector<std::future<write_result>> answers;
@@ -275,8 +250,7 @@ TEST_CASE("a slow disk and a full queue are told once, and when they are over") 
 
 TEST_CASE("a leader sees a follower go, lag and catch up, while another thread reads the metrics") {
   log_book books[4];
-  tcp_cluster cluster(3, [&](options& o) { books[o.self].listen_to(o); });
-  REQUIRE_FALSE(cluster.start_all());
+  started_cluster cluster(3, [&](options& o) { books[o.self].listen_to(o); });
   const std::uint64_t leads = cluster.leader(), gone = cluster.follower(), other = 6 - leads - gone;
   config_map& leader = cluster[leads];
   const auto follower = [&] { return *leader.metrics().peer(node_id(gone)); };
@@ -326,8 +300,7 @@ TEST_CASE("a leader sees a follower go, lag and catch up, while another thread r
 
 // tests/net/metrics_test.sh gives the files to promtool.
 TEST_CASE("the texts of a leader and of a follower") {
-  tcp_cluster cluster;
-  REQUIRE_FALSE(cluster.start_all());
+  started_cluster cluster;
   config_map& leader = cluster[cluster.leader()];
   leader.put("/a", "1");
   REQUIRE(leader.take_snapshot());

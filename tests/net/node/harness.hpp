@@ -4,7 +4,6 @@
 #include <doctest/doctest.h>
 
 #include <map>
-#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
@@ -27,19 +26,16 @@ class node_log {
     return {.process = {.program = "billing"},
             .flags = std::move(flags),
             .environment = std::move(environment),
-            .on_log = [this](const event& e) {
-              const std::lock_guard lock(mutex_);
-              text_ += e.what + "\n";
-            }};
+            .on_log = events_.sink()};
   }
-  [[nodiscard]] std::string text() {
-    const std::lock_guard lock(mutex_);
-    return text_;
+  [[nodiscard]] std::string text() const {
+    std::string all;
+    for (const event& e : events_.all()) all += e.what + "\n";
+    return all;
   }
 
  private:
-  std::mutex mutex_;
-  std::string text_;
+  collected<event> events_;
 };
 
 // A busy machine may cause an election, which can interrupt a write.
@@ -50,10 +46,7 @@ inline void put_surely(any_config_map& map, const std::string& key, const std::s
 }
 
 inline bool receives(const any_config_map& map, const std::string& key, const std::string& value) {
-  return eventually([&] {
-    const auto found = map.get(key);
-    return found && found->value() == value;
-  });
+  return eventually([&] { return value_of(map.get(key)) == value; });
 }
 
 }  // namespace confman::testing

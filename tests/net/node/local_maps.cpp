@@ -8,16 +8,6 @@
 namespace confman::testing {
 namespace {
 
-template <class Call>
-std::error_code code_thrown_by(Call call) {
-  try {
-    call();
-  } catch (const failure_exception& refused) {
-    return refused.code();
-  }
-  return {};
-}
-
 TEST_CASE("local map: it is ready at once, with settings, catalogs, locks and clients") {
   settings own;
   const setting<int> workers{own, "/billing/workers", 4, {.min = 1}};
@@ -67,7 +57,7 @@ TEST_CASE("local cluster: it survives the loss of its leader, which catches up a
   const std::uint64_t first = cluster.leader();
   put_surely(cluster[first], "/a", "1");
   cluster.stop(first);
-  CHECK(code_thrown_by([&] { (void)cluster[first]; }) == errc::stopped);
+  CHECK(thrown_by([&] { (void)cluster[first]; }).code == errc::stopped);
   CHECK(cluster.leader() != first);
   put_surely(cluster[cluster.leader()], "/a", "2");
   CHECK(receives(follower.as_map(), "/a", "2"));
@@ -82,7 +72,7 @@ TEST_CASE("local cluster: the members keep their snapshots, logs and timeline th
   CHECK(eventually([&] { return cluster[1].status().snapshot != log_index(); }));
   const timeline_id before = cluster[1].timeline();
   cluster.stop(1);
-  CHECK(code_thrown_by([&] { (void)cluster.leader(); }) == errc::no_leader);
+  CHECK(thrown_by([&] { (void)cluster.leader(); }).code == errc::no_leader);
   cluster.stop(2);
   for (const std::uint64_t id : {3, 2, 1}) cluster.start(id);
   for (const std::uint64_t id : {1, 2, 3}) {
@@ -92,10 +82,10 @@ TEST_CASE("local cluster: the members keep their snapshots, logs and timeline th
 }
 
 TEST_CASE("local cluster: it refuses what it cannot do") {
-  CHECK(code_thrown_by([] { const local_cluster none(0); }) == errc::bad_option);
-  CHECK(code_thrown_by([] { const local_cluster fixed(3, {.listen = "127.0.0.1:1"}); }) == errc::bad_option);
-  CHECK(code_thrown_by([] { const local_map small({.history_bytes = 1}); }) == errc::bad_option);
-  CHECK(code_thrown_by([] { local_cluster(1).stop(2); }) == errc::not_a_member);
+  CHECK(thrown_by([] { const local_cluster none(0); }).code == errc::bad_option);
+  CHECK(thrown_by([] { const local_cluster fixed(3, {.listen = "127.0.0.1:1"}); }).code == errc::bad_option);
+  CHECK(thrown_by([] { const local_map small({.history_bytes = 1}); }).code == errc::bad_option);
+  CHECK(thrown_by([] { local_cluster(1).stop(2); }).code == errc::not_a_member);
 }
 
 #if defined(__linux__)

@@ -7,16 +7,14 @@
 #include "confman/setting.hpp"
 
 #if defined(MAKE_CERTIFICATES)
-#include "confman/tls.hpp"
-#include "net/shell.hpp"
+#include "net/tls/certificates.hpp"
 #endif
 
 namespace confman::testing {
 namespace {
 
 TEST_CASE("client of hosts: the port is closed until the options open it") {
-  socket_hosts hosts(1);
-  hosts.start_founders();
+  founded_hosts hosts(1);
   failure why;
   client(patient({hosts.address(1)})).put("/a", "1", why);
   CHECK_ENDS(why, errc::not_allowed);
@@ -25,7 +23,6 @@ TEST_CASE("client of hosts: the port is closed until the options open it") {
 
 TEST_CASE("client of hosts: key calls address the partitioned keys, also on a host without a replica") {
   served_hosts hosts(3, 1);
-  hosts.start_founders();
   client c(hosts.at(1));
   const partitioned_client keys(c);
   failure why;
@@ -63,7 +60,6 @@ TEST_CASE("client of hosts: key calls address the partitioned keys, also on a ho
 TEST_CASE("client of hosts: locks use the config space, and calls without a meaning fail with the remedy") {
   // get_at() needs history, because the host itself may write to the config space after the put.
   served_hosts hosts(1, 3, [](options& o) { o.history_bytes = 1 << 20; });
-  hosts.start_founders();
   client c(hosts.at(1)), config(hosts.at(1, true));
   const std::uint64_t revision = config.put("/a", "config").revision;
   c.put("/a", "partitioned");
@@ -119,11 +115,10 @@ TEST_CASE("client of hosts: a put of a partitioned key that is a declared settin
     settings group;
     setting<int> workers{group, "/shop/workers", 4};
   } shop;
-  served_hosts hosts(1, 1, [](options& o) { o.process.program = "shop"; });
-  hosts.before_start = [&](std::uint64_t, partitioned_map& map) {
+  const auto as_shop_host = [](options& o) { o.process.program = "shop"; };
+  served_hosts hosts(1, 1, as_shop_host, [&](std::uint64_t, partitioned_map& map) {
     REQUIRE_GOOD(map.config().attach(shop.group));
-  };
-  hosts.start_founders();
+  });
   REQUIRE(eventually([&] { return hosts[1].metrics().catalogs == 1; }));
   client c(hosts.at(1)), forcing(hosts.at(1));
   failure why;
@@ -142,7 +137,6 @@ TEST_CASE("client of hosts: a put of a partitioned key that is a declared settin
 
 TEST_CASE("client of hosts: lists have pages, limits and levels, and large values arrive whole") {
   served_hosts hosts(3, 1, [](options& o) { o.max_value_bytes = 4 << 20; });
-  hosts.start_founders();
   client c(hosts.at(1));
   const partitioned_client keys(c);
   constexpr std::size_t count = 6000;
@@ -188,7 +182,6 @@ TEST_CASE("client of hosts: lists have pages, limits and levels, and large value
 
 TEST_CASE("client of hosts: partitioned_client lists and watches with the arguments of partitioned_map") {
   served_hosts hosts(1, 1);
-  hosts.start_founders();
   client c(hosts.at(1));
   const partitioned_client keys(c);
   const partitioned_write_result first = keys.put("/k/old", "1");
@@ -215,7 +208,6 @@ TEST_CASE("client of hosts: partitioned_client lists and watches with the argume
 
 TEST_CASE("client of hosts: an administrator sees the cluster's health, and begins changes") {
   served_hosts hosts(3, 2);
-  hosts.start_founders();
   client c(hosts.at(1));
   const partitioned_client keys(c);
   REQUIRE(eventually([&] { return command_line::hosts(c).value.health.healthy(); }));
@@ -236,19 +228,14 @@ TEST_CASE("client of hosts: an administrator sees the cluster's health, and begi
 #if defined(MAKE_CERTIFICATES)
 
 TEST_CASE("client of hosts: roles limit the partitioned keys, and the certificate names the actor") {
-  const temporary_directory files;
-  REQUIRE(run_in_shell(files.path(), "'" MAKE_CERTIFICATES "' . test 1 2 3 billing/ann"));
-  const auto certificate = [&](const std::string& stem) {
-    return *load_tls({files / (stem + ".crt"), files / (stem + ".key"), files / "ca.crt"});
-  };
+  const authority ca("1 2 3 billing/ann");
   served_hosts hosts(3, 1, [&](options& o) {
-    o.tls = certificate("member-" + std::to_string(o.self));
+    o.tls = ca.member(o.self);
     o.clients.plain.reset();
     o.clients.roles["billing"] = {.read = {"/billing", "/shared"}, .write = {"/billing"}};
   });
-  hosts.start_founders();
   client_options o = hosts.at(1);
-  o.tls = certificate("client-billing-ann");
+  o.tls = ca.of("client-billing-ann");
   client c(o);
   const partitioned_client keys(c);
   failure why;
@@ -283,7 +270,7 @@ TEST_CASE("client of hosts: roles limit the partitioned keys, and the certificat
   CHECK((!shown->shards.shards.empty() && !shown->shards.founders.at(0).incarnation));
   CHECK(c.metrics()->cluster);
   CHECK_ENDS(command_line::change_hosts(c, {}).error, errc::not_allowed);
-  CHECK_ENDS(c.backup(files / "backup"), errc::not_allowed);
+  CHECK_ENDS(c.backup(ca / "backup"), errc::not_allowed);
   CHECK(hosts[1].list("/shared/", linearizable).entries.empty());
 }
 

@@ -15,7 +15,6 @@ std::uint64_t writes_of(partitioned_map& host, const std::string& key) {
 
 TEST_CASE("client of hosts: a write whose host dies before it answers is applied once") {
   served_hosts hosts(3, 3, [](options& o) { o.max_value_bytes = 4 << 20; });
-  hosts.start_founders();
   faulty_relay relay(hosts.address(1));
   client_options o = behind(relay);
   client c(o);
@@ -51,7 +50,6 @@ TEST_CASE("client of hosts: a write whose host dies before it answers is applied
 
 TEST_CASE("client of hosts: counters stay exact and ordered while hosts restart and commits lock the keys") {
   served_hosts hosts;
-  hosts.start_founders();
   client c(hosts.at(1)), locker(hosts.at(3));
   std::atomic<bool> done{false};
   std::atomic<std::uint64_t> rounds{0};
@@ -75,8 +73,7 @@ TEST_CASE("client of hosts: counters stay exact and ordered while hosts restart 
     CHECK(eventually([&, before = rounds.load()] { return rounds > before + 3; }, 40s));
     hosts.destroy(id);
     CHECK(eventually([&, before = rounds.load()] { return rounds > before + 1; }, 40s));
-    hosts.start(id);
-    hosts.wait_until_ready(id);
+    hosts.start_ready(id);
   }
   done = true;
   CHECK(counting.get());
@@ -86,16 +83,13 @@ TEST_CASE("client of hosts: counters stay exact and ordered while hosts restart 
 
 TEST_CASE("client of hosts: a watch has each change once through a move and the loss of its host") {
   served_hosts hosts;
-  hosts.start_founders();
   client c(hosts.at(1));
   const partitioned_client keys(c);
   c.put(key_in(0), "listed");
   const partitioned_list before = keys.list("/k/");
   const told resumed;
   collected<std::string> plain;
-  const client_watch from_now = c.watch("/k/", [&](const change_batch& batch) {
-    for (const change& each : batch.changes) plain.add(std::string(each.entry.value()));
-  });
+  const client_watch from_now = c.watch("/k/", values_into(plain));
   std::vector<std::string> values;
   const auto write_all = [&] {
     values.push_back(std::to_string(values.size()));
@@ -122,7 +116,6 @@ TEST_CASE("client of hosts: a watch has each change once through a move and the 
 
 TEST_CASE("client of hosts: an idle watch keeps up with other keys, and one that cannot resume resyncs") {
   served_hosts hosts(1, 1, [](options& o) { o.watch_history_changes = 8; });
-  hosts.start_founders();
   faulty_relay relay(hosts.address(1));
   client c(behind(relay));
   const partitioned_client keys(c);
@@ -156,7 +149,6 @@ TEST_CASE("client of hosts: the host does not report the end of a client's watch
       if (e.what.starts_with("a watch has ended")) ends.add(e.what);
     };
   });
-  hosts.start_founders();
   client c(hosts.at(1));
   const partitioned_client keys(c);
   const version_vector old = keys.put("/a", "0").versions;
@@ -173,7 +165,6 @@ TEST_CASE("client of hosts: the host does not report the end of a client's watch
 
 TEST_CASE("client of hosts: a partition without a majority does not stop the others") {
   served_hosts hosts(3, 1, [](options& o) { o.request_timeout = 300ms; });
-  hosts.start_founders();
   client_options o = hosts.at(1);
   o.request_timeout = 2s;
   o.silence_timeout = 600ms;
@@ -218,7 +209,6 @@ TEST_CASE("client of hosts: a partition without a majority does not stop the oth
 
 TEST_CASE("client of hosts: it follows a restore into other partitions, but not into a config_map") {
   served_hosts hosts(1);
-  hosts.start_founders();
   client_options eager = hosts.at(1);
   eager.silence_timeout = 2s;  // A watch asks a host that is starting again after half of this time.
   client c(eager);

@@ -71,8 +71,7 @@ struct shop_hosts {
 };
 
 TEST_CASE("config(): a host's port is closed to readers until its options open it") {
-  socket_hosts hosts(1);
-  hosts.start_founders();
+  founded_hosts hosts(1);
   reader copy({.addresses = {hosts.address(1)}});
   REQUIRE_GOOD(copy.start());
   REQUIRE(eventually([&] { return copy.status().problem.code == errc::not_allowed; }));
@@ -94,8 +93,7 @@ TEST_CASE("config(): a relay and its reader follow the hosts, and the reader's l
   reader copy({.addresses = {relay_address}, .cluster = "test"});
   REQUIRE_GOOD(copy.attach(of_reader.group));
   for (reader* const each : {&relay, &copy}) {
-    REQUIRE_GOOD(each->start());
-    REQUIRE_GOOD(each->wait_until_ready(40s));
+    REQUIRE_GOOD(start_until_ready(*each, 40s));
     CHECK(each->list("/").size() == 1);
     CHECK(each->as_map().timeline() == hosts[1].timeline());
   }
@@ -107,9 +105,7 @@ TEST_CASE("config(): a relay and its reader follow the hosts, and the reader's l
 
   const held_lock held = relay.lock("/locks/job", {.time_to_live = 30s, .who = "relay"});
   for (std::uint64_t id = 1; id <= 3; ++id) {
-    hosts.destroy(id);
-    hosts.start(id);
-    hosts.wait_until_ready(id);
+    hosts.restart(id);
     CHECK(value_of(hosts[id].config().holder("/locks/job")) == "relay");
   }
   relay.put("/shop/workers", "6");
@@ -183,14 +179,12 @@ TEST_CASE("config(): locks, elections, history, readers and rollouts outlast the
   hosts[old].config().put("/shop/workers", "6");
   reader copy({.addresses = {hosts.address(old)}, .cluster = "test"});
   REQUIRE_GOOD(copy.attach(of_reader.group));
-  REQUIRE_GOOD(copy.start());
-  REQUIRE_GOOD(copy.wait_until_ready(40s));
+  REQUIRE_GOOD(start_until_ready(copy, 40s));
   const held_lock kept = hosts[other].config().lock("/locks/kept", {.time_to_live = 60s, .who = "other"});
   held_lock leaving = hosts[old].config().lock("/locks/job", {.time_to_live = 60s});
   const std::uint64_t fence = leaving.fence();
 
-  hosts.start(4);
-  hosts.wait_until_ready(4);
+  hosts.start_ready(4);
   std::atomic<std::uint64_t> next_fence{0};
   const elected successor(hosts[4].config(), "/locks/job", 60s, [&](const term_of_office& term) {
     next_fence = term.fence();
@@ -230,9 +224,7 @@ TEST_CASE("config(): an existing cluster keeps the format of 0.2.0 until it is u
   const std::uint64_t good = shop.hosts[3].config().put("/shop/workers", "6").revision;
   shop.hosts[3].config().put("/shop/workers", "7");
   REQUIRE_GOOD(shop.hosts[3].config().take_snapshot().error());
-  shop.hosts.destroy(3);
-  shop.hosts.start(3);
-  shop.hosts.wait_until_ready(3);
+  shop.hosts.restart(3);
   const result<transaction> undo = shop.hosts[3].config().revert("/shop/workers", good);
   REQUIRE_GOOD(undo.error());
   shop.hosts[3].config().commit(*undo);

@@ -11,8 +11,7 @@ namespace confman::testing {
 namespace {
 
 TEST_CASE("config(): the metrics count the watches of both key spaces") {
-  socket_hosts hosts(1);
-  hosts.start_founders();
+  founded_hosts hosts(1);
   const auto counts = [&](std::uint64_t watches) {
     return eventually([&] { return hosts[1].metrics().watches == watches; });
   };
@@ -37,8 +36,7 @@ TEST_CASE("config(): the metrics count the watches of both key spaces") {
 TEST_CASE("config(): its callback may destroy a host that has a lock, a backup and writes in flight") {
   socket_hosts hosts(1);
   auto map = std::make_unique<partitioned_map>(hosts.options_of(1), hosts.how);
-  REQUIRE_GOOD(map->start());
-  REQUIRE_GOOD(map->wait_until_ready(60s));
+  REQUIRE_GOOD(start_until_ready(*map, 60s));
   const held_lock held = map->config().lock("/locks/job");
   const told seen;
   const partitioned_watch watching = map->watch("/", seen.function());

@@ -92,8 +92,7 @@ TEST_CASE("config(): settings and data survive a failover, a restart, and a snap
   REQUIRE(eventually([&] { return hosts[hosts.config_leader()].config().status().first > log_index(2); }));
 
   hosts.before_start = [&](std::uint64_t, partitioned_map& map) { REQUIRE_GOOD(map.config().attach(all)); };
-  hosts.start(4);
-  hosts.wait_until_ready(4);
+  hosts.start_ready(4);
   any_config_map& joined = hosts[4].config();
   CHECK(*workers == 6);
   CHECK(joined.status().snapshot);
@@ -123,9 +122,7 @@ TEST_CASE("config(): a lock survives a rolling restart of the other hosts, and e
   REQUIRE_GOOD(hosts[1].config().announce("/services/one", "here", 60s));
   REQUIRE(eventually([&] { return hosts[1].config().get("/services/one").has_value(); }));
   for (const std::uint64_t id : {2u, 3u}) {
-    hosts.destroy(id);
-    hosts.start(id);
-    hosts.wait_until_ready(id);
+    hosts.restart(id);
     failure why;
     CHECK_FALSE(hosts[id].config().lock("/locks/job", {.wait = 0ms}, why));
     CHECK_ENDS(why, errc::lock_taken);
@@ -151,15 +148,13 @@ TEST_CASE("config(): a lock survives a rolling restart of the other hosts, and e
   // An orderly stop ends the lease long before its time to live.
   hosts.destroy(1);
   CHECK(eventually([&] { return !hosts[3].config().get("/services/one"); }));
-  hosts.start(1);
-  hosts.wait_until_ready(1);
-  for (std::uint64_t id = 1; id <= 3; ++id) hosts.destroy(id), hosts.start(id), hosts.wait_until_ready(id);
+  hosts.start_ready(1);
+  for (std::uint64_t id = 1; id <= 3; ++id) hosts.restart(id);
   CHECK(all_hosts_rest(hosts, 3));
 }
 
 TEST_CASE("config(): it is ready while a partition has no majority") {
-  socket_hosts hosts(3, 2);
-  hosts.start_founders();
+  founded_hosts hosts(3, 2);
   hosts[1].config().put("/a", "1");
   hosts.destroy(3);
   hosts.destroy(1);
@@ -204,8 +199,7 @@ TEST_CASE("config(): its life cycle is the host's, and calls that would mislead 
 }
 
 TEST_CASE("config(): no write changes the shard map, and no read sees it") {
-  socket_hosts hosts(1);
-  hosts.start_founders();
+  founded_hosts hosts(1);
   any_config_map& config = hosts[1].config();
   const shard_map before = hosts[1].status().shards;
   const std::string large(2 * max_piece_bytes, 'x');
@@ -265,16 +259,14 @@ TEST_CASE("config(): a full space refuses puts, but not the shard map of a new h
   CHECK(stored > 30);
   CHECK(hosts.logs("the limit (partitioning.max_config_bytes) is 65536 bytes"));
   hosts[1].put("/k/partitioned", std::string(100'000, 'x'));
-  hosts.start(2);
-  hosts.wait_until_ready(2);
+  hosts.start_ready(2);
   CHECK(hosts.served_by(2) == socket_hosts::partitions);
   config.erase("/k/1");
   config.put("/k/again", "x");
 }
 
 TEST_CASE("config(): replicas move while every host writes steadily") {
-  socket_hosts hosts;
-  hosts.start_founders();
+  founded_hosts hosts;
   std::atomic<bool> ending{false};
   std::atomic<int> written{0};
   std::vector<std::future<void>> writers;

@@ -33,8 +33,6 @@ class socket_hosts {
     how.partitions = partitions;
     how.replicas = replicas;
     how.change_timeout = 60s;
-    for (const std::uint16_t port : free_ports(4))
-      addresses_.emplace(addresses_.size() + 1, "127.0.0.1:" + std::to_string(port));
   }
 
   [[nodiscard]] options options_of(std::uint64_t id) {
@@ -45,10 +43,7 @@ class socket_hosts {
     // A founding waits for two elections, and no test minds one more. A single host has nobody to wait for.
     o.heartbeat_interval /= founders_ == 1 ? 10 : 2;
     o.election_timeout /= founders_ == 1 ? 10 : 2;
-    o.on_log = [this](const event& e) {
-      const std::lock_guard lock(mutex_);
-      log_ += e.what + "\n";
-    };
+    o.on_log = log_.sink();
     if (change) change(o);
     return o;
   }
@@ -58,11 +53,19 @@ class socket_hosts {
     REQUIRE(text_of(maps_[id]->start()) == "");
   }
   void wait_until_ready(std::uint64_t id) { REQUIRE(text_of((*this)[id].wait_until_ready(60s)) == ""); }
+  void start_ready(std::uint64_t id) {
+    start(id);
+    wait_until_ready(id);
+  }
   void start_founders() {
     for (std::uint64_t id = 1; id <= founders_; ++id) start(id);
     for (std::uint64_t id = 1; id <= founders_; ++id) wait_until_ready(id);
   }
   void destroy(std::uint64_t id) { maps_.erase(id); }
+  void restart(std::uint64_t id) {
+    destroy(id);
+    start_ready(id);
+  }
   void wipe(std::uint64_t id) {
     destroy(id);
     std::filesystem::remove_all(options_of(id).directory);
@@ -84,13 +87,8 @@ class socket_hosts {
     return leader;
   }
   // Whether any host's on_log has got these words; or gets them soon.
-  [[nodiscard]] bool has_logged(const std::string& part) {
-    const std::lock_guard lock(mutex_);
-    return log_.find(part) != std::string::npos;
-  }
-  [[nodiscard]] bool logs(const std::string& part) {
-    return eventually([&] { return has_logged(part); });
-  }
+  [[nodiscard]] bool has_logged(const std::string& part) const { return log_.count(mentioning(part)) != 0; }
+  [[nodiscard]] bool logs(const std::string& part) const { return log_.gets(mentioning(part)); }
 
   partitioning how;
   std::function<void(options&)> change;
@@ -104,10 +102,18 @@ class socket_hosts {
 
   temporary_directory directory_{place_without_stalls()};
   std::uint64_t founders_;
-  std::map<std::uint64_t, std::string> addresses_;
-  std::mutex mutex_;
-  std::string log_;
+  std::map<std::uint64_t, std::string> addresses_ = free_members(4);
+  collected<event> log_;
   std::map<std::uint64_t, std::unique_ptr<partitioned_map>> maps_;
+};
+
+// Hosts whose founders are ready.
+class founded_hosts : public socket_hosts {
+ public:
+  explicit founded_hosts(std::uint64_t founders = 3, std::uint32_t replicas = 3)
+      : socket_hosts(founders, replicas) {
+    start_founders();
+  }
 };
 
 // A key of this partition that begins with `stem`.

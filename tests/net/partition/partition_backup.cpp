@@ -20,16 +20,6 @@ void name_successor(socket_hosts& hosts) {
   hosts.change = [](options& o) { o.cluster = "successor"; };
 }
 
-std::string read_back(partitioned_map& map, const std::string& key) {
-  const std::optional<map_entry> found = map.get(key, linearizable);
-  return found ? std::string(found->value()) : "(none)";
-}
-
-std::string read_config(any_config_map& config, const std::string& key) {
-  const std::optional<map_entry> found = config.get(key, linearizable);
-  return found ? std::string(found->value()) : "(none)";
-}
-
 std::size_t files_beside(const std::string& path) {
   const std::filesystem::directory_iterator all(std::filesystem::path(path).parent_path());
   return static_cast<std::size_t>(std::distance(begin(all), end(all)));
@@ -39,8 +29,7 @@ std::size_t files_beside(const std::string& path) {
 
 TEST_CASE("a partitioned backup under load restores into another shape, with config() and whole commits") {
   const temporary_directory files;
-  socket_hosts old;
-  old.start_founders();
+  founded_hosts old;
   transaction noted;
   old[1].config().commit(noted.put("/limit", "5").note("ann", "a limit"));
   const std::uint64_t fence = old[1].config().lock("/locks/a").fence();
@@ -84,9 +73,9 @@ TEST_CASE("a partitioned backup under load restores into another shape, with con
   CHECK(restore(files / "backup", next.options_of(1), next.how).code == errc::directory_not_empty);
   next.start_founders();
   partitioned_map& map = next[1];
-  const std::string round = read_back(map, key_in(0));
+  const std::string round = value_of(map.get(key_in(0), linearizable));
   CHECK(std::stoi(round) >= least);
-  for (partition_id p = 1; p < 4; ++p) CHECK(read_back(map, key_in(p)) == round);
+  for (partition_id p = 1; p < 4; ++p) CHECK(value_of(map.get(key_in(p), linearizable)) == round);
   CHECK(map.list("/", linearizable).entries.size() == 5);
   CHECK(map.config().get("/limit").value().actor() == "ann");
   CHECK(map.config().lock("/locks/b").fence() > fence);
@@ -108,8 +97,7 @@ TEST_CASE("a partitioned backup under load restores into another shape, with con
 
 TEST_CASE("a partitioned backup that is cancelled, stopped or unwritable leaves no file") {
   const temporary_directory files;
-  socket_hosts hosts(2, 1);
-  hosts.start_founders();
+  founded_hosts hosts(2, 1);
   CHECK(hosts[1].backup(files / "missing/backup").error().code == errc::storage_failed);
   hosts.destroy(2);  // No backup can finish now.
   for (const bool stops : {false, true}) {
@@ -133,8 +121,7 @@ TEST_CASE("a config_map's backup becomes a partitioned cluster, which its client
   options single = hosts.options_of(1);
   single.directory = files / "single";
   auto old = std::make_unique<config_map>(single);
-  REQUIRE(text_of(old->start()) == "");
-  REQUIRE(text_of(old->wait_until_ready(60s)) == "");
+  REQUIRE(text_of(start_until_ready(*old, 60s)) == "");
   old->put("/limit", "5");
   old->put("/users/ann", "admin");
   REQUIRE(text_of(old->backup(files / "backup")) == "");
@@ -144,8 +131,7 @@ TEST_CASE("a config_map's backup becomes a partitioned cluster, which its client
                  .request_timeout = 60s,
                  .config_space = true});
   reader copy({.addresses = {single.members.at(1)}, .cluster = single.cluster});
-  REQUIRE(text_of(copy.start()) == "");
-  REQUIRE(text_of(copy.wait_until_ready(60s)) == "");
+  REQUIRE(text_of(start_until_ready(copy, 60s)) == "");
   remote.put("/other", "lost");
   old.reset();
 
@@ -157,9 +143,9 @@ TEST_CASE("a config_map's backup becomes a partitioned cluster, which its client
   const restore_options how{.replaces = single.cluster, .partitioned_prefixes = {"/users/"}};
   REQUIRE(text_of(restore(files / "backup", hosts.options_of(1), hosts.how, how)) == "");
   hosts.start_founders();
-  CHECK(read_back(hosts[1], "/users/ann") == "admin");
-  CHECK(read_config(hosts[1].config(), "/users/ann") == "(none)");
-  CHECK(read_config(hosts[1].config(), "/limit") == "5");
+  CHECK(value_of(hosts[1].get("/users/ann", linearizable)) == "admin");
+  CHECK(value_of(hosts[1].config().get("/users/ann", linearizable)) == "(none)");
+  CHECK(value_of(hosts[1].config().get("/limit", linearizable)) == "5");
   CHECK(
       eventually([&] { return copy.get("/limit").value().value() == "5" && !copy.get("/users/ann"); }, 60s));
   CHECK(eventually(
@@ -183,8 +169,7 @@ TEST_CASE("config() keeps its settings, catalogs and history through a restore a
   std::uint64_t good = 0;
   const auto configure = [&](any_config_map& config) {
     REQUIRE(text_of(config.attach(all)) == "");
-    REQUIRE(text_of(config.start()) == "");
-    REQUIRE(text_of(config.wait_until_ready(60s)) == "");
+    REQUIRE(text_of(start_until_ready(config, 60s)) == "");
     REQUIRE(eventually([&] { return config.check(invalid).code == errc::bad_value; }, 60s));
     good = config.put(workers, 5).revision;
     config.put(workers, 6);
@@ -216,7 +201,7 @@ TEST_CASE("config() keeps its settings, catalogs and history through a restore a
   next.start_founders();
   any_config_map& config = next[1].config();
   CHECK(config.check(invalid).code == errc::bad_value);
-  CHECK(read_config(config, "/shop/workers") == "6");
+  CHECK(value_of(config.get("/shop/workers", linearizable)) == "6");
   const result<transaction> undo = config.revert("/shop/workers", good);
   REQUIRE(text_of(undo.error()) == "");
   config.commit(*undo);
@@ -227,8 +212,7 @@ TEST_CASE("config() keeps its settings, catalogs and history through a restore a
 }
 
 TEST_CASE("a partitioned cluster is recovered offline from one survivor or from several") {
-  socket_hosts old(3, 1);
-  old.start_founders();
+  founded_hosts old(3, 1);
   for (partition_id p = 0; p < socket_hosts::partitions; ++p) old[1].put(key_in(p), "v");
   old[1].config().put("/limit", "5");
   const std::string one = old.options_of(1).directory, two = old.options_of(2).directory;
@@ -262,10 +246,9 @@ TEST_CASE("a partitioned cluster is recovered offline from one survivor or from 
   }
   CHECK((before == std::pair(image_of(one), image_of(two))));
   next.start_founders();
-  next.start(2);
-  next.wait_until_ready(2);
+  next.start_ready(2);
   CHECK(next[2].list("/", linearizable).entries.size() == keys);
-  CHECK(read_config(next[2].config(), "/limit") == "5");
+  CHECK(value_of(next[2].config().get("/limit", linearizable)) == "5");
   next[2].put(key_in(2), "a lost partition is empty and writable");
 }
 

@@ -28,8 +28,7 @@ int sum_of(const partitioned_values& accounts) {
 }  // namespace
 
 TEST_CASE("any host writes and reads any key") {
-  socket_hosts hosts(3, 2);
-  hosts.start_founders();
+  founded_hosts hosts(3, 2);
   std::error_code error;
   hybrid_time before;
   version_vector written;
@@ -66,8 +65,7 @@ TEST_CASE("any host writes and reads any key") {
 }
 
 TEST_CASE("transfers between partitions keep the sum, which a consistent read always sees") {
-  socket_hosts hosts(3, 2);
-  hosts.start_founders();
+  founded_hosts hosts(3, 2);
   const std::vector<std::string> keys{key_in(0), key_in(1), key_in(2)};
   const told seen;
   const partitioned_watch watch = hosts[1].watch("/", seen.function());
@@ -110,8 +108,7 @@ TEST_CASE("transfers between partitions keep the sum, which a consistent read al
 }
 
 TEST_CASE("a watch tells of partitions elsewhere, goes on without their host, and is resumed on another") {
-  socket_hosts hosts(4, 3);
-  hosts.start_founders();
+  founded_hosts hosts(4, 3);
   const std::string remote = key_not_on(hosts[1]);
   hosts[1].put(remote, "before");
   std::error_code error;
@@ -140,8 +137,7 @@ TEST_CASE("a watch tells of partitions elsewhere, goes on without their host, an
 }
 
 TEST_CASE("a write doesn't pass a watch of which a replica hasn't heard yet") {
-  socket_hosts hosts(2, 1);
-  hosts.start_founders();
+  founded_hosts hosts(2, 1);
   const std::string here = key_not_on(hosts[2]);
   hosts.destroy(2);
   const told seen;

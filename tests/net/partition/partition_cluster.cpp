@@ -74,8 +74,7 @@ void check_each_partition(const partitioned_map& map, const std::string& value) 
 }  // namespace
 
 TEST_CASE("three hosts found a cluster, share the leaders, rest, and have all after a restart") {
-  socket_hosts hosts;
-  hosts.start_founders();
+  founded_hosts hosts;
   put_into_each_partition(hosts[1], "first");
   for (std::uint64_t id = 1; id <= 3; ++id) {
     check_each_partition(hosts[id], "first");
@@ -114,8 +113,7 @@ TEST_CASE("no write fails while a host is lost, and it catches up by snapshots")
   hosts.destroy(3);
   for (int i = 0; i < 6; ++i) writers.go_on();
   put_into_each_partition(hosts[2], "while it was away");
-  hosts.start(3);
-  hosts.wait_until_ready(3);
+  hosts.start_ready(3);
   for (partition_id p = 0; p < socket_hosts::partitions; ++p)
     CHECK(hosts[3].get(key_in(p)).value().value() == "while it was away");
   writers.go_on();
@@ -123,15 +121,13 @@ TEST_CASE("no write fails while a host is lost, and it catches up by snapshots")
 }
 
 TEST_CASE("a fourth host joins and gets its share, one is drained and removed, under writes and a watch") {
-  socket_hosts hosts;
-  hosts.start_founders();
+  founded_hosts hosts;
   put_into_each_partition(hosts[1], "old");
   const told seen;
   const partitioned_watch watch = hosts[1].watch("/count/", seen.function());
   counting_writers writers(hosts[1]);
 
-  hosts.start(4);
-  hosts.wait_until_ready(4);
+  hosts.start_ready(4);
   check_each_partition(hosts[4], "old");
   for (std::uint64_t id = 1; id <= 4; ++id) CHECK(eventually([&] { return hosts.served_by(id) == 6; }, 60s));
   CHECK(hosts.logs("host 4 has joined"));
@@ -154,8 +150,7 @@ TEST_CASE("a fourth host joins and gets its share, one is drained and removed, u
 }
 
 TEST_CASE("the only replica of a partition moves to and fro, and no write or local read fails") {
-  socket_hosts hosts(2, 1);
-  hosts.start_founders();
+  founded_hosts hosts(2, 1);
   put_into_each_partition(hosts[1], "stays");
   const told seen;
   const partitioned_watch watch = hosts[2].watch("/count/", seen.function());

@@ -8,8 +8,7 @@ TEST_CASE("partitions: new hosts that outnumber a running cluster do not found a
   hosts.change = [](options& o) {
     if (o.self == 1) o.members = {{1, o.members.at(1)}};
   };
-  hosts.start(1);
-  hosts.wait_until_ready(1);
+  hosts.start_ready(1);
   hosts.start(2);
   hosts.start(3);
   CHECK(hosts.logs("will not bootstrap a cluster of its own"));
@@ -21,10 +20,8 @@ TEST_CASE("partitions: new hosts that outnumber a running cluster do not found a
 }
 
 TEST_CASE("partitions: a host that joins makes nobody ask the operator to add it") {
-  socket_hosts hosts(1, 1);
-  hosts.start_founders();
-  hosts.start(2);
-  hosts.wait_until_ready(2);
+  founded_hosts hosts(1, 1);
+  hosts.start_ready(2);
   CHECK_FALSE(hosts.has_logged("is not in the member list"));
 }
 

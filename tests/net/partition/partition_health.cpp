@@ -19,8 +19,7 @@ bool host_exports(const partitioned_map& map, const std::string& line) {
 }  // namespace
 
 TEST_CASE("partitioned map: status, metrics and log show a host that is gone, and its return") {
-  socket_hosts hosts;
-  hosts.start_founders();
+  founded_hosts hosts;
   for (partition_id p = 0; p < socket_hosts::partitions; ++p) hosts[1].put(key_in(p), "1");
   // The metrics that existing alerts use stay right while the directory group is quiesced.
   std::uint64_t leader = 0;
@@ -67,15 +66,13 @@ TEST_CASE("partitioned map: status, metrics and log show a host that is gone, an
 }
 
 TEST_CASE("partitioned map: a joining host is not told to add itself to the cluster") {
-  socket_hosts hosts(2);
-  hosts.start_founders();
+  founded_hosts hosts(2);
   const auto told_off = std::make_shared<std::atomic<bool>>(false);
   hosts.change = [told_off](options& o) {
     o.on_log = [told_off](const event& e) {
       if (e.what.find("node 3 at") != std::string::npos && e.code == errc::unknown_peer) *told_off = true;
     };
   };
-  hosts.start(3);
-  hosts.wait_until_ready(3);
+  hosts.start_ready(3);
   CHECK(!*told_off);
 }

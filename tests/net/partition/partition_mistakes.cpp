@@ -72,8 +72,7 @@ TEST_CASE("calls that can't work are refused") {
 }
 
 TEST_CASE("a host hears of a wrong partitioning, of the largest value, and of who refuses it") {
-  socket_hosts hosts(1);
-  hosts.start_founders();
+  founded_hosts hosts(1);
   CHECK_THROWS_WITH(hosts[1].put("/a", std::string(max_partitioned_value_bytes + 1, 'x')),
                     doctest::Contains("the limit in a partitioned map is"));
 

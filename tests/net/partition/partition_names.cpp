@@ -6,8 +6,7 @@ using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a host with a mistyped name of its cluster is told both names") {
-  socket_hosts hosts(1);
-  hosts.start_founders();
+  founded_hosts hosts(1);
   hosts.destroy(1);
   options o = hosts.options_of(1);
   const auto before = image_of(o.directory);

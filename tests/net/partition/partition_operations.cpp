@@ -9,8 +9,7 @@ using namespace confman::testing;
 
 TEST_CASE(
     "a mistyped removal is refused, the verdict on a stop follows the hosts, and a drain is cancelled") {
-  socket_hosts hosts;
-  hosts.start_founders();
+  founded_hosts hosts;
   hosts[1].put("/a", "1");
   CHECK(eventually([&] { return hosts[1].safe_to_stop(2).safe; }, 60s));
   CHECK(hosts[1].remove_host(2).code == errc::majority_at_risk);
@@ -22,8 +21,7 @@ TEST_CASE(
   const stop_verdict verdict = hosts[1].safe_to_stop(2);
   CHECK(!verdict.safe);
   CHECK(!verdict.reasons.empty());
-  hosts.start(3);
-  hosts.wait_until_ready(3);
+  hosts.start_ready(3);
 
   REQUIRE(text_of(hosts[1].drain(2, forced)) == "");
   CHECK(eventually([&] { return hosts.served_by(2) == 0; }));
@@ -33,8 +31,7 @@ TEST_CASE(
 }
 
 TEST_CASE("recover() makes every key writable again after a lost host, also across a restart") {
-  socket_hosts hosts(3, 2);
-  hosts.start_founders();
+  founded_hosts hosts(3, 2);
   for (partition_id p = 0; p < socket_hosts::partitions; ++p) hosts[1].put(key_in(p), "old");
   const std::uint64_t revision = hosts[1].put(key_in(1), "old").revision;
   constexpr lost_writes confirmed = lost_writes::i_know_that_acknowledged_writes_may_be_lost;

@@ -8,8 +8,7 @@ using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a watch leaves a stale replica on its own host, and get(key) then finds what it has reported") {
-  socket_hosts hosts(4, 4);
-  hosts.start_founders();
+  founded_hosts hosts(4, 4);
   const version_vector old = hosts[4].put("/a", "old").versions;
   // The other three replicas are a majority, so the put can complete before host 4 has it.
   REQUIRE(eventually([&] { return hosts[4].is_local("/a"); }, 60s));
@@ -28,8 +27,7 @@ TEST_CASE("a watch leaves a stale replica on its own host, and get(key) then fin
 }
 
 TEST_CASE("wait_until_ready() names the partitions without a majority, and its remedy works") {
-  socket_hosts hosts(3, 2);
-  hosts.start_founders();
+  founded_hosts hosts(3, 2);
   const shard_map map = hosts[1].status().shards;
   std::vector<partition_id> lost;
   std::string names;

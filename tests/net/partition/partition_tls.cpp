@@ -15,8 +15,7 @@ TEST_CASE("hosts speak TLS, and one without a certificate can't join") {
   hosts.start_founders();
   for (partition_id p = 0; p < socket_hosts::partitions; ++p) hosts[1].put(key_in(p), "secret");
   hosts.start(4);
-  hosts.start(3);
-  hosts.wait_until_ready(3);
+  hosts.start_ready(3);
   CHECK(hosts[3].list("/k/", linearizable).entries.size() == socket_hosts::partitions);
   CHECK(hosts.logs("plain text"));
   CHECK_FALSE(hosts[4].ready());

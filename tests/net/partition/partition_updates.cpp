@@ -11,8 +11,7 @@ using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a partitioned update retries after a conflict, also on a host without the partition") {
-  socket_hosts hosts(2, 1);
-  hosts.start_founders();
+  founded_hosts hosts(2, 1);
   hosts[1].put("/a", "0");
   partitioned_map& remote = hosts[hosts[1].is_local("/a") ? 2 : 1];
   int calls = 0;

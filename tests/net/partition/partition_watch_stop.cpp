@@ -9,8 +9,7 @@ using namespace confman::testing;
 
 TEST_CASE("cancel_and_wait() of a partitioned watch returns after the callback") {
   std::atomic<bool> entered{false}, left{false};
-  socket_hosts hosts(1);
-  hosts.start_founders();
+  founded_hosts hosts(1);
   partitioned_watch watch = hosts[1].watch("/a", [&](const partitioned_batch&) {
     entered = true;
     std::this_thread::sleep_for(100ms);

@@ -9,8 +9,7 @@ TEST_CASE("partitions: a stored position survives a restart, and is refused afte
   SUBCASE("three hosts") {
     founders = 3;
   }
-  socket_hosts hosts(founders);
-  hosts.start_founders();
+  founded_hosts hosts(founders);
   const std::string key = key_in(0);
   partitioned_watch_options stored{.prefixes = {"/"}};
   {

@@ -9,16 +9,20 @@
 
 namespace confman::testing {
 
+// The constructor waits until the founders are ready.
 class served_hosts : public socket_hosts {
  public:
   explicit served_hosts(std::uint64_t founders = 3, std::uint32_t replicas = 3,
-                        const std::function<void(options&)>& more = {})
+                        const std::function<void(options&)>& more = {},
+                        const std::function<void(std::uint64_t, partitioned_map&)>& prepare = {})
       : socket_hosts(founders, replicas) {
     change = [more](options& o) {
       o.clients.plain = client_role::everything();
       o.clients.busy_time_percent = o.clients.time_percent = 100;
       if (more) more(o);
     };
+    before_start = prepare;
+    start_founders();
   }
 
   // Returns the options of a client that begins at this host.

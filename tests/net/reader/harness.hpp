@@ -25,8 +25,7 @@ inline reader_options relaying(std::vector<std::string> addresses, std::size_t m
 class ready_reader : public reader {
  public:
   explicit ready_reader(reader_options o) : reader(std::move(o)) {
-    REQUIRE_GOOD(start());
-    REQUIRE_GOOD(wait_until_ready(60s));
+    REQUIRE_GOOD(start_until_ready(*this, 60s));
   }
 };
 

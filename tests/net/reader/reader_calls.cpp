@@ -61,8 +61,7 @@ TEST_CASE("reader: with a prefix it holds, follows and compares only those keys"
   reader map(o);
   CHECK_ENDS(map.attach(other, "/search/"), errc::bad_option);
   REQUIRE_GOOD(map.attach(mine, "/billing/"));
-  REQUIRE_GOOD(map.start());
-  REQUIRE_GOOD(map.wait_until_ready(60s));
+  REQUIRE_GOOD(start_until_ready(map, 60s));
   CHECK(*rate == 5);
   CHECK(map.list("/").size() == 1);
   map.put(rate, 6);

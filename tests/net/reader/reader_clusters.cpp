@@ -12,8 +12,7 @@ namespace {
 class foreign_member {
  public:
   foreign_member(const std::string& name, const std::string& address) : map_(options_at(name, address)) {
-    REQUIRE_GOOD(map_.start());
-    REQUIRE_GOOD(map_.wait_until_ready(60s));
+    REQUIRE_GOOD(start_until_ready(map_, 60s));
   }
   [[nodiscard]] bool has(std::string_view key) const { return map_.get(key).has_value(); }
 

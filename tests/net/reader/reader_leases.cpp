@@ -8,14 +8,13 @@ namespace {
 
 TEST_CASE("reader: it locks, announces and is elected, also beyond its prefix and its source's end") {
   served_cluster cluster;
-  collected<std::error_code> events;
+  collected<failure> events;
   reader_options o = reading({cluster.address(1)});
   o.prefix = "/app/";
-  o.on_event = [&](const failure& what) { events.add(what.code); };
+  o.on_event = events.sink();
   auto map = std::make_unique<reader>(o);
   REQUIRE_GOOD(map->as_map().announce("/services/7", "before the start", 5min));
-  REQUIRE_GOOD(map->start());
-  REQUIRE_GOOD(map->wait_until_ready(60s));
+  REQUIRE_GOOD(start_until_ready(*map, 60s));
   config_map& member = cluster[2];
   CHECK(eventually([&] { return bool(member.get("/services/7")); }));
 
@@ -33,10 +32,7 @@ TEST_CASE("reader: it locks, announces and is elected, also beyond its prefix an
 
   member.put("/services/taken", "");
   REQUIRE_GOOD(map->announce("/services/taken", "mine", 5min));
-  CHECK(eventually([&] {
-    const std::vector<std::error_code> all = events.all();
-    return std::count(all.begin(), all.end(), make_error_code(errc::compare_failed)) == 1;
-  }));
+  CHECK(eventually([&] { return events.count(having_code(errc::compare_failed)) == 1; }));
   map->withdraw("/services/taken");
   map.reset();
   CHECK(!lock.still_held());

@@ -11,8 +11,7 @@ namespace {
 struct shop_process {
   explicit shop_process(reader_options o) : map(named(std::move(o))) {
     REQUIRE_GOOD(map.attach(group));
-    REQUIRE_GOOD(map.start());
-    REQUIRE_GOOD(map.wait_until_ready(60s));
+    REQUIRE_GOOD(start_until_ready(map, 60s));
   }
   static reader_options named(reader_options o) {
     o.prefix = "/shop/";
@@ -26,8 +25,7 @@ struct shop_process {
 };
 
 TEST_CASE("reader: it reports through a relay, says goodbye, and restarts with the last known good value") {
-  tcp_cluster cluster(1, [](options& o) { o.process = {.program = "server"}; });
-  REQUIRE_GOOD(cluster.start_all());
+  started_cluster cluster(1, [](options& o) { o.process = {.program = "server"}; });
   client asking(patient({cluster.address(1)}));
   const auto fleet_has = [&](std::uint32_t live, std::uint32_t left) {
     return eventually(

@@ -33,15 +33,15 @@ int count_of(const std::vector<std::string>& lines, const char* part) {
 }
 
 struct reported_events {
-  collected<std::string> lines;
+  collected<failure> all;
 
   template <class Options>
   Options of(Options o) {
-    o.on_event = [this](const failure& event) { lines.add(event.what); };
+    o.on_event = all.sink();
     return o;
   }
   [[nodiscard]] bool has_once(const char* part) const {
-    return eventually([&] { return count_of(lines.all(), part) == 1; }, 60s);
+    return eventually([&] { return all.count(mentioning(part)) == 1; }, 60s);
   }
 };
 
@@ -68,8 +68,7 @@ struct hanging_setting {
 template <class Map>
 void start_with(Map& map, settings& all) {
   REQUIRE_GOOD(map.attach(all));
-  REQUIRE_GOOD(map.start());
-  REQUIRE_GOOD(map.wait_until_ready(60s));
+  REQUIRE_GOOD(start_until_ready(map, 60s));
 }
 
 void check_hung_callbacks(any_config_map& map, settings& all, reported_events& events) {

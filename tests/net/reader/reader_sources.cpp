@@ -86,11 +86,8 @@ TEST_CASE("readers: watches and settings go on when a relay falls silent") {
   watch.expect(6);
   CHECK(eventually([&] { return *counted == 6; }));
   CHECK(eventually([&] { return map.status().source == cluster.address(1); }));
-  CHECK(eventually([&] {
-    const std::vector<event> all = events->all();
-    return std::any_of(all.begin(), all.end(), [&](const event& e) {
-      return e.severity == severity::warning && e.what.find(wire.address()) != std::string::npos;
-    });
+  CHECK(events->gets([&](const event& e) {
+    return e.severity == severity::warning && e.what.find(wire.address()) != std::string::npos;
   }));
 }
 
@@ -155,8 +152,7 @@ TEST_CASE("readers: while nobody answers one starts from its saved state, marked
   o.on_event = [events](const failure& what) { events->add(what); };
   auto map = std::make_unique<reader>(o);
   REQUIRE_GOOD(map->attach(mine));
-  REQUIRE_GOOD(map->start());
-  REQUIRE_GOOD(map->wait_until_ready(60s));
+  REQUIRE_GOOD(start_until_ready(*map, 60s));
   CHECK(*rate == 5);
   CHECK(map->status().from_disk);
   CHECK_FALSE(map->age());
@@ -178,24 +174,13 @@ TEST_CASE("readers: while nobody answers one starts from its saved state, marked
     of_another.cluster = "another";
     reader stranger(of_another);
     REQUIRE_GOOD(stranger.start());
-    CHECK(eventually(
-        [&] {
-          const std::vector<failure> all = events->all();
-          return std::any_of(all.begin(), all.end(), [](const failure& f) {
-            return f.what.find("without its saved state") != std::string::npos;
-          });
-        },
-        60s));
+    CHECK(events->gets(mentioning("without its saved state"), 60s));
   }
   std::ofstream(o.directory + "/reader.state", std::ios::in) << "damaged";
   o.start_timeout = 40s;
   const ready_reader anew(o);  // its destructor would drop an event that on_event has not received yet
   CHECK(value_of(anew.get("/rate")) == "6");
-  CHECK(eventually([&] {
-    const std::vector<failure> all = events->all();
-    return std::any_of(all.begin(), all.end(),
-                       [](const failure& f) { return f.code == errc::snapshot_damaged; });
-  }));
+  CHECK(events->gets(having_code(errc::snapshot_damaged)));
 }
 
 }  // namespace

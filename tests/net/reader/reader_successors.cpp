@@ -20,8 +20,7 @@ TEST_CASE("readers: they survive the replacement of all members, and their own r
   all[1].directory = files / "relayed";
   std::list<ready_reader> running(all.begin(), all.end());
 
-  REQUIRE_GOOD(cluster.start(cluster.joining_options(2, 1)));
-  REQUIRE_GOOD(cluster[2].wait_until_ready(60s));
+  REQUIRE_GOOD(cluster.start_ready(cluster.joining_options(2, 1), 60s));
   // Only the leader accepts the change, and a busy machine may have caused an election.
   const member_change removal{member_change::action::remove, {node_id(1), {}, {}, 1}};
   const auto removes = [&](std::uint64_t id) { return !cluster[id].change_members({removal}); };
@@ -80,8 +79,7 @@ TEST_CASE("readers: watches and settings follow a successor that a configured re
   options restored = quick_options(2, {{2, cluster.address(2)}}, files / "restored");
   restored.cluster = "shop-2";
   REQUIRE_GOOD(restore(files / "backup", restored, {.replaces = "shop"}));
-  REQUIRE_GOOD(cluster.start(restored));
-  REQUIRE_GOOD(cluster[2].wait_until_ready(60s));
+  REQUIRE_GOOD(cluster.start_ready(restored, 60s));
   of_relay.addresses = {cluster.address(2)};
   cluster[2].erase("/t/y");
   relay = std::make_unique<ready_reader>(of_relay);
@@ -125,8 +123,7 @@ TEST_CASE("readers: a wipe ends the watches, and settings continue if the cluste
   REQUIRE(errors->reaches(2));
 
   cluster.destroy(1);
-  REQUIRE_GOOD(cluster.start(1));
-  REQUIRE_GOOD(cluster[1].wait_until_ready(60s));
+  REQUIRE_GOOD(cluster.start_ready(1, 60s));
   cluster[1].put("/rate", "2");
   CHECK(eventually([&] { return *rate == 2; }, 60s));
 }

@@ -1,30 +1,25 @@
 // Readers and relays with certificates.
 #include "net/reader/harness.hpp"
 
-#include "confman/tls.hpp"
-#include "net/shell.hpp"
+#include "net/tls/certificates.hpp"
 
 namespace confman::testing {
 namespace {
 
 TEST_CASE("readers: with TLS a role gets only what it may read, and only a relay's certificate may feed") {
-  const temporary_directory files;
-  for (const std::string who : {"1 billing tier/unfit", "--relay tier billing/relay"})
-    REQUIRE(run_in_shell(files.path(), "'" MAKE_CERTIFICATES "' . test " + who));
-  const auto certificate = [&](const std::string& stem) {
-    return *load_tls({files / (stem + ".crt"), files / (stem + ".key"), files / "ca.crt"});
-  };
+  const authority ca("1 billing tier/unfit");
+  ca.issue("--relay tier billing/relay");
   client_access access;
   access.roles["billing"] = {.read = {"/billing"}};
   access.roles["tier"] = {.read = {"/"}, .relay = true};
   const auto as = [&](const std::string& stem, const std::string& prefix, reader_options o) {
-    o.tls = certificate(stem);
+    o.tls = ca.of(stem);
     o.prefix = prefix;
     o.clients = access;
     return o;
   };
   served_cluster cluster(1, [&](options& o) {
-    o.tls = certificate("member-1");
+    o.tls = ca.of("member-1");
     o.clients = access;
     o.clients.max_readers = 1;
   });
@@ -56,30 +51,25 @@ TEST_CASE("readers: with TLS a role gets only what it may read, and only a relay
 }
 
 TEST_CASE("readers: a source must be a member, or have the certificate and the role of a relay") {
-  const temporary_directory files;
-  for (const std::string who : {"billing", "--relay tier monitor"})
-    REQUIRE(run_in_shell(files.path(), "'" MAKE_CERTIFICATES "' . test " + who));
-  const auto certificate = [&](const std::string& stem) {
-    return *load_tls({files / (stem + ".crt"), files / (stem + ".key"), files / "ca.crt"});
-  };
+  const authority ca("billing");
+  ca.issue("--relay tier monitor");
   for (const auto& [stem, name] :
        {std::pair("bare-client", "client/tier"), std::pair("bare-member", "member/1")})
-    REQUIRE(run_in_shell(
-        files.path(),
+    ca.run(
         std::string("openssl req -x509 -config /dev/null -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
                     "-subj /CN=bare -CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE -keyout ") +
-            stem + ".key -out " + stem + ".crt -addext subjectAltName=URI:confman://test/" + name));
+        stem + ".key -out " + stem + ".crt -addext subjectAltName=URI:confman://test/" + name);
   client_access access;
   access.roles["billing"] = {.read = {"/"}};
   access.roles["tier"] = {.read = {"/"}, .relay = true};
   const auto as = [&](const std::string& stem, reader_options o, const client_access& known = {}) {
-    o.tls = certificate(stem);
+    o.tls = ca.of(stem);
     o.clients = known;
     return o;
   };
   // This member's certificate has no extended key usage: its name is enough.
   served_cluster cluster(1, [&](options& o) {
-    o.tls = certificate("bare-member");
+    o.tls = ca.of("bare-member");
     o.clients = access;
     o.clients.roles["monitor"] = access.roles["tier"];  // so that the impostor has a state to offer
   });
@@ -111,7 +101,7 @@ TEST_CASE("readers: a source must be a member, or have the certificate and the r
   // A client accepts none of these certificates as a member's.
   for (const ready_reader* relay : {&bare, &monitor, &tier}) {
     client_options o = patient({relay->status().address});
-    o.tls = certificate("client-billing");
+    o.tls = ca.of("client-billing");
     CHECK_ENDS(client(o).members().error(), errc::bad_certificate);
   }
 }

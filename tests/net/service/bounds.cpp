@@ -143,9 +143,7 @@ TEST_CASE("requests that wait are bounded, and leave the host its share of the m
   greedy.close();
   CHECK(has_clients(c.map(), 1));
   CHECK(says(second.ask(put("/a", "")), errc::busy, "max_requests (6)"));
-  std::error_code error;
-  c.map().read_barrier(linearizable, error);
-  CHECK_FALSE(error);
+  CHECK_FALSE(barrier_error(c.map()));
   CHECK(c.logs(event_kind::bound, "max_requests"));
   CHECK(c.events(event_kind::bound, "max_requests") <= 10);
 }

@@ -14,6 +14,10 @@
 #include "confman/detail/transport/stream.hpp"
 #include "net/net_harness.hpp"
 
+#if defined(MAKE_CERTIFICATES)
+#include "net/tls/certificates.hpp"
+#endif
+
 namespace confman::testing {
 
 using namespace confman::detail;
@@ -192,10 +196,7 @@ class raw_cluster {
           if (count == 1) o.election_timeout = std::min(o.election_timeout, 300ms);  // it has no rival
           o.history_bytes = 16 << 20;
           o.clients.time_percent = o.clients.busy_time_percent = 100;
-          o.on_log = [this](const event& e) {
-            const std::lock_guard lock(mutex_);
-            events_.push_back(e);
-          };
+          o.on_log = events_.sink();
           if (change) change(o);
         }) {
     for (std::uint64_t id = 1; id <= count - absent; ++id) {
@@ -207,18 +208,15 @@ class raw_cluster {
   [[nodiscard]] config_map& map() { return members[1]; }
   [[nodiscard]] const std::string& address() const { return members.address(1); }
   [[nodiscard]] std::size_t events(event_kind kind, std::string_view part) const {
-    const std::lock_guard lock(mutex_);
-    return static_cast<std::size_t>(std::count_if(events_.begin(), events_.end(), [&](const event& e) {
-      return e.kind == kind && e.what.find(part) != std::string::npos;
-    }));
+    return events_.count(
+        [&](const event& e) { return e.kind == kind && e.what.find(part) != std::string::npos; });
   }
   [[nodiscard]] bool logs(event_kind kind, std::string_view part) const {
     return eventually([&] { return events(kind, part) != 0; });
   }
 
  private:
-  mutable std::mutex mutex_;
-  std::vector<event> events_;
+  collected<event> events_;
 
  public:
   tcp_cluster members;  // last: they log until they end
@@ -232,5 +230,13 @@ class raw_cluster {
   if (!good) MESSAGE("the answer is: " << got.error.code << " " << got.error.what);
   return good;
 }
+
+#if defined(MAKE_CERTIFICATES)
+// `who`: "member-1", "client-admin-ann".
+inline std::shared_ptr<security> certificate_of(const std::string& who) {
+  static const authority ca("1 2 3 admin/ann billing guest");
+  return ca.of(who);
+}
+#endif
 
 }  // namespace confman::testing

@@ -236,8 +236,7 @@ TEST_CASE("a value larger than all bounds of bytes passes alone, and a backup co
   CHECK(eventually([&] { return !std::filesystem::exists(leftover); }));
   tcp_cluster restored(1, [](options& o) { o.cluster = "restored"; });
   REQUIRE_FALSE(restore(folder / "backup", restored.options_of(1)));
-  REQUIRE_FALSE(restored.start(1));
-  REQUIRE_FALSE(restored[1].wait_until_ready(30s));
+  REQUIRE_FALSE(restored.start_ready(1, 30s));
   CHECK((restored[1].get("/large").value().value() == value));
   CHECK(second.must(p::take_snapshot{}).at.index);
 }
@@ -300,8 +299,7 @@ TEST_CASE("clients are served while the host's executor stands still") {
   const std::string address = free_address();
   asio::io_context never_run;
   config_map map(never_run, quick_options(1, {{1, address}}, folder.path()));
-  REQUIRE_FALSE(map.start());
-  REQUIRE_FALSE(map.wait_until_ready(30s));
+  REQUIRE_FALSE(start_until_ready(map, 30s));
   greeted_client client(address);
   (void)client.must(p::watch{{{"/a"}, {}, 1000}});
   const std::uint64_t watch = client.last_id();
@@ -349,14 +347,11 @@ TEST_CASE("a child of a fork drops its map, and the parent's clients go on") {
   raw_cluster c;
   greeted_client client(c.address());
   (void)client.must(put("/a", "1"));
-  const pid_t child = fork_when_quiet();
-  if (child == 0) {
+  const int status = in_child([&] {
     ::alarm(20);
     c.members.destroy(1);
-    ::_exit(0);
-  }
-  int status = -1;
-  REQUIRE(::waitpid(child, &status, 0) == child);
+    return 0;
+  });
   CHECK(status == 0);
   CHECK(client.must(put("/a", "2")).result.existed);
 }

@@ -1,28 +1,13 @@
 // Clients with certificates: their rights, their sessions, and their names in the history.
 #if defined(MAKE_CERTIFICATES)
 
-#include "confman/tls.hpp"
 #include "net/service/raw_client.hpp"
-#include "net/shell.hpp"
 
 using namespace confman;
 using namespace confman::detail;
 using namespace confman::testing;
 
 namespace {
-
-// `who`: "member-1", "client-admin-ann".
-std::shared_ptr<security> certificate_of(const std::string& who) {
-  static const temporary_directory folder;
-  static const bool made =
-      run_in_shell(folder.path(), "'" MAKE_CERTIFICATES "' . test 1 2 3 admin/ann billing guest");
-  REQUIRE(made);
-  tls_options files{folder / (who + ".crt"), folder / (who + ".key"), folder / "ca.crt"};
-  files.check_interval = {};
-  result<std::shared_ptr<security>> loaded = load_tls(files);
-  REQUIRE_MESSAGE(loaded, loaded.error().what);
-  return *loaded;
-}
 
 void with_roles(options& o) {
   o.tls = certificate_of("member-" + std::to_string(o.self));

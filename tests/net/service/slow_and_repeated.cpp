@@ -1,11 +1,6 @@
 // Requests that come slowly, often or once more, and what they claim about who sends them.
 #include "net/service/raw_client.hpp"
 
-#if defined(MAKE_CERTIFICATES)
-#include "confman/tls.hpp"
-#include "net/shell.hpp"
-#endif
-
 using namespace confman;
 using namespace confman::detail;
 using namespace confman::testing;
@@ -124,17 +119,8 @@ TEST_CASE("any role can tell by the welcome whether the cluster is still the sam
 
 namespace {
 
-std::shared_ptr<security> tls_for(const std::string& who) {
-  static const temporary_directory folder;
-  static const bool made = run_in_shell(folder.path(), "'" MAKE_CERTIFICATES "' . test 1 admin/ann");
-  REQUIRE(made);
-  const auto loaded = load_tls({folder / (who + ".crt"), folder / (who + ".key"), folder / "ca.crt"});
-  REQUIRE_MESSAGE(loaded, loaded.error().what);
-  return *loaded;
-}
-
 void with_ann(options& o) {
-  o.tls = tls_for("member-1");
+  o.tls = certificate_of("member-1");
   o.clients.roles["admin"] = client_role::everything();
 }
 
@@ -148,7 +134,7 @@ TEST_CASE("a write that is repeated late tells the revision that it replaced, or
       o.watch_history_changes = 4;
       if (!remembers) o.history_bytes = 0;
     });
-    greeted_client ann(c.address(), tls_for("client-admin-ann").get());
+    greeted_client ann(c.address(), certificate_of("client-admin-ann").get());
     const p::session_name session = ann.must(p::open_session{60'000}).session;
     const p::write writes[] = {put("/a", "1", {session, 1, 1}),
                                put("/a", "2", {session, 2, 1}),
@@ -171,7 +157,7 @@ TEST_CASE("a write that is repeated late tells the revision that it replaced, or
 
 TEST_CASE("a lock's holder is whom the certificate names") {
   raw_cluster c(with_ann);
-  greeted_client ann(c.address(), tls_for("client-admin-ann").get());
+  greeted_client ann(c.address(), certificate_of("client-admin-ann").get());
   const auto holder = [&](const std::string& key, const std::string& who) {
     p::lock asked{key};
     asked.who = who;

@@ -21,13 +21,6 @@
 
 namespace confman::testing {
 
-// `text` is evaluated once, and outside of doctest's reporter, where a failing assertion would deadlock.
-#define CHECK_SAYS(text, part)                                             \
-  do {                                                                     \
-    const std::string whole_text = std::string(text);                      \
-    CHECK_MESSAGE(whole_text.find(part) != std::string::npos, whole_text); \
-  } while (false)
-
 inline std::string text_in(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   return {std::istreambuf_iterator<char>(file), {}};
@@ -71,6 +64,7 @@ class authority {
     o.stage = stage;
     return load(o);
   }
+  [[nodiscard]] std::shared_ptr<security> of(const std::string& stem) const { return load(files(stem)); }
   [[nodiscard]] static std::shared_ptr<security> load(const tls_options& o) {
     const auto loaded = load_tls(o);
     REQUIRE_MESSAGE(loaded, loaded.error().what);
@@ -119,23 +113,15 @@ class authority {
 };
 
 // Events of any thread.
-class event_log {
+class event_log : public collected<event> {
  public:
-  [[nodiscard]] std::function<void(const event&)> sink() {
-    return [this](const event& e) { all_.add(e); };
-  }
   [[nodiscard]] std::vector<event> with(const std::string& part) const {
     std::vector<event> found;
-    for (const event& e : all_.all())
+    for (const event& e : all())
       if (e.what.find(part) != std::string::npos) found.push_back(e);
     return found;
   }
-  [[nodiscard]] bool comes(const std::string& part) const {
-    return eventually([&] { return !with(part).empty(); });
-  }
-
- private:
-  collected<event> all_;
+  [[nodiscard]] bool comes(const std::string& part) const { return gets(mentioning(part)); }
 };
 
 }  // namespace confman::testing

@@ -95,8 +95,8 @@ std::function<void(SSL_CTX*)> showing(const authority& ca, const std::string& st
 void check_refused(channel_pair ends, const char* caller_says, const char* called_says) {
   CHECK(ends.caller.error.code == errc::bad_certificate);
   CHECK(ends.called.error.code == errc::bad_certificate);
-  CHECK_SAYS(ends.caller.error.what, caller_says);
-  CHECK_SAYS(ends.called.error.what, called_says);
+  CHECK_HAS(ends.caller.error.what, caller_says);
+  CHECK_HAS(ends.called.error.what, called_says);
   CHECK_FALSE(ends.called.open);
 }
 
@@ -104,7 +104,7 @@ void check_refused(channel_pair ends, const char* caller_says, const char* calle
 
 TEST_CASE("each end learns who the other is, and no text travels in the clear") {
   const authority ca("1 admin/ann");
-  channel_pair ends(ca.load(ca.files("client-admin-ann")), ca.member(1));
+  channel_pair ends(ca.of("client-admin-ann"), ca.member(1));
   REQUIRE(ends.talk());
   CHECK(ends.caller.channel->peer() == tls_identity{"test", node_id(1), "", ""});
   CHECK(ends.called.channel->peer() == tls_identity{"test", {}, "admin", "ann"});
@@ -164,7 +164,7 @@ TEST_CASE("a certificate of another authority or cluster, or a client's that ans
   ca.issue("3", "staging");
   check_refused({ca.member(3), ca.member(2)},
                 "of cluster 'test', but this side's certificate is for cluster 'staging'", "another cluster");
-  const auto client = [&] { return ca.load(ca.files("client-admin")); };
+  const auto client = [&] { return ca.of("client-admin"); };
   check_refused({ca.member(1), client()}, "not meant for this use", "the peer refuses the certificate");
   ca.set_extension("client-admin", NID_ext_key_usage, "serverAuth,clientAuth");
   check_refused({ca.member(1), client()}, "not to a member", "the peer refuses the certificate");
@@ -183,7 +183,7 @@ TEST_CASE("callers that check nothing themselves are refused all the same, and t
     const foreign_caller caller(member, prepare);
     CHECK_FALSE(caller.called.open);
     CHECK(caller.called.error.code == code);
-    CHECK_SAYS(caller.called.error.what, says);
+    CHECK_HAS(caller.called.error.what, says);
     CHECK(caller.reason == alert);
   };
   const errc bad = errc::bad_certificate;
@@ -215,7 +215,7 @@ TEST_CASE("a certificate that expires ends its connections, and opens no others 
   REQUIRE(ends.talk());
   REQUIRE(eventually([&] { return !ends.talk(); }));
   CHECK(std::time(nullptr) >= brief->expiry().certificate);
-  CHECK_SAYS(ends.called.error.what, "expired on");
+  CHECK_HAS(ends.called.error.what, "expired on");
   CHECK(ends.caller.channel->ended());
   check_refused({brief, steady}, "as expired", "expired on");
   check_refused({steady, brief}, "expired on", "as expired");
@@ -236,9 +236,9 @@ TEST_CASE("only a URI names a peer, and only the cluster's exact name lets it in
   CHECK_FALSE(refusal("URI:confman://test/member/2"));
   for (const char* name :
        {"URI:confman://test2/member/2", "URI:confman://tes/member/2", "URI:confman://Test/member/2"})
-    CHECK_SAYS(refusal(name).what, "this side's certificate is for cluster 'test'");
+    CHECK_HAS(refusal(name).what, "this side's certificate is for cluster 'test'");
   for (const char* name : {"DNS:confman://test/member/2", "email:confman://test/member/2"})
-    CHECK_SAYS(refusal(name).what, "names no member");
+    CHECK_HAS(refusal(name).what, "names no member");
 }
 
 TEST_CASE("an authority that expires ends the connections of its certificates") {
@@ -284,15 +284,15 @@ TEST_CASE("open connections outlive a renewal and a new authority, but not the w
   old.run("cp '" + fresh.beside("ca.crt") + "' '" + fresh.beside("member-1.") + "'* .");
   REQUIRE_FALSE(two->reload());
   for (channel_pair* ends : {&first, &reverse, &mixed}) CHECK_FALSE(ends->talk());
-  CHECK_SAYS(mixed.called.error.what, "not trusted here");
-  CHECK_SAYS(reverse.caller.error.what, "not trusted here");
+  CHECK_HAS(mixed.called.error.what, "not trusted here");
+  CHECK_HAS(reverse.caller.error.what, "not trusted here");
   REQUIRE_FALSE(one->reload());
   CHECK(channel_pair(one, two).talk());
 }
 
 TEST_CASE("a channel knows whether its own side has loaded another certificate") {
   const authority ca("1 admin/ann"), other("1");
-  const auto client = ca.load(ca.files("client-admin-ann")), member = ca.member(1);
+  const auto client = ca.of("client-admin-ann"), member = ca.member(1);
   using sides = std::pair<bool, bool>;
   const auto replaced = [](const channel_pair& ends) {
     return sides(ends.caller.channel->certificate_replaced(), ends.called.channel->certificate_replaced());

@@ -74,11 +74,11 @@ TEST_CASE("a member doesn't start with a certificate that isn't its own") {
   tcp_cluster cluster(3);
   for (const auto& [id, stem] : {std::pair(1, "member-2"), {1, "client-admin"}, {3, "member-3"}}) {
     options o = cluster.options_of(id);
-    o.tls = ca.load(ca.files(stem));
+    o.tls = ca.of(stem);
     const failure refused = cluster.start(o);
     CHECK(refused.code == errc::bad_certificate);
-    CHECK_SAYS(refused.what,
-               "but this process is configured as node " + std::to_string(id) + " of cluster 'test'");
+    CHECK_HAS(refused.what,
+              "but this process is configured as node " + std::to_string(id) + " of cluster 'test'");
     CHECK(image_of(o.directory).empty());
   }
   options unnamed = cluster.options_of(3);
@@ -90,8 +90,7 @@ TEST_CASE("a member doesn't start with a certificate that isn't its own") {
 TEST_CASE("a member's metrics tell when its certificate and its authority end, also after a renewal") {
   const authority ca("1");
   const auto tls = ca.member(1);
-  tcp_cluster alone(1, [&](options& o) { o.tls = tls; });
-  REQUIRE_FALSE(alone.start_all());
+  started_cluster alone(1, [&](options& o) { o.tls = tls; });
   const auto are_told = [&] {
     const metrics m = alone[1].metrics();
     return m.certificate_expiry.count() == tls->expiry().certificate &&
@@ -105,7 +104,7 @@ TEST_CASE("a member's metrics tell when its certificate and its authority end, a
 
 TEST_CASE("large values, a snapshot and a newcomer over TLS") {
   const authority ca("1 2 3 4");
-  tcp_cluster cluster(
+  started_cluster cluster(
       3,
       [&](options& o) {
         o.tls = ca.member(o.self);
@@ -113,7 +112,6 @@ TEST_CASE("large values, a snapshot and a newcomer over TLS") {
         o.election_timeout = std::max(o.election_timeout, 400ms);  // the leader must outlast the large write
       },
       1);
-  REQUIRE_FALSE(cluster.start_all());
   std::string large(5 << 20, '\0');
   for (std::size_t i = 0; i < large.size(); ++i) large[i] = static_cast<char>(i * 2654435761u >> 11);
   std::error_code error;
@@ -137,13 +135,12 @@ TEST_CASE("a cluster changes from plain text to TLS in three rolling restarts, a
   const authority ca("1 2 3");
   std::optional<tls_stage> stage;
   event_log log;
-  tcp_cluster cluster(3, [&](options& o) {
+  started_cluster cluster(3, [&](options& o) {
     if (stage) o.tls = ca.member(o.self, *stage);
     o.on_event = [sink = log.sink()](const failure& f) {
       sink({severity::warning, event_kind::peer, f.code, f.what});
     };
   });
-  REQUIRE_FALSE(cluster.start_all());
   steady_writer writer(cluster);
   writer.go_on();
   for (const tls_stage next : {tls_stage::accept, tls_stage::dial, tls_stage::only}) {
@@ -172,14 +169,13 @@ TEST_CASE("a cluster changes its certificates and its authority under writes, wi
   const authority ca("1 2 3"), next("1 2 3");
   std::vector<std::shared_ptr<security>> all;
   event_log log;
-  tcp_cluster cluster(3, [&](options& o) {
+  started_cluster cluster(3, [&](options& o) {
     tls_options files = ca.files("member-" + std::to_string(o.self));
     files.authority = ca / ("trusted-" + std::to_string(o.self));
     replace_file(files.authority, text_in(ca / "ca.crt"));
     o.tls = all.emplace_back(ca.load(files));
     o.on_log = log.sink();
   });
-  REQUIRE_FALSE(cluster.start_all());
   steady_writer writer(cluster);
   writer.go_on();
   const auto on_each = [&](const std::function<void(const std::string&)>& change) {

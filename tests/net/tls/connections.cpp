@@ -81,17 +81,13 @@ std::uint64_t refusals(const tcp_options& o, refusal_reason why) {
 // Nodes 1 and 2, which know each other.
 struct two_nodes {
   two_nodes(const tcp_options& first, const tcp_options& second) : a(io, 1, first), b(io, 2, second) {
-    for (tcp_node* n : {&a, &b}) REQUIRE_FALSE(n->transport.listen());
     confman_test::connect(a, b);
   }
   void start() {
     a.start();
     b.start();
   }
-  bool meet() {
-    return run_until(io,
-                     [&] { return a.transport.connected(node_id(2)) && b.transport.connected(node_id(1)); });
-  }
+  bool meet() { return confman_test::connected_both_ways(io, a, b); }
   bool says(const tcp_node& n, errc code, const std::string& part) {
     return run_until(io, [&] {
       return std::ranges::any_of(n.events, [&](const failure& f) {
@@ -108,7 +104,7 @@ struct two_nodes {
   }
 
   asio::io_context io, callers;
-  tcp_node a, b;
+  confman_test::listening a, b;
 };
 
 // Shows peers the certificate of one security, and says of itself what it likes.
@@ -180,7 +176,7 @@ TEST_CASE("a caller whose handshake seemed to succeed learns why it was refused,
     else
       CHECK(ends.read(ends.caller, 1).empty());
     CHECK(ends.ended == errc::bad_certificate);
-    CHECK_SAYS(ends.caller.explain(ends.ended).what, "whose CA it doesn't trust");
+    CHECK_HAS(ends.caller.explain(ends.ended).what, "whose CA it doesn't trust");
   }
 }
 
@@ -256,7 +252,7 @@ TEST_CASE("nobody speaks as a member with another member's certificate, or with 
   const authority ca("1 3 admin");
   for (const std::string stem : {"member-3", "client-admin"}) {
     const tcp_options honest = with_tls(ca.member(1));
-    two_nodes nodes(honest, with_tls(std::make_shared<posing>(ca.load(ca.files(stem)), 2)));
+    two_nodes nodes(honest, with_tls(std::make_shared<posing>(ca.of(stem), 2)));
     nodes.start();
     nodes.b.send(1, 5);
     const std::string why = "claims to be node 2, but has the certificate of " +
@@ -278,11 +274,10 @@ TEST_CASE("a guest learns the cluster's id only under the id of its certificate"
   const authority ca("1 5 admin");
   running_context loop;
   asio::io_context unused;
-  tcp_node member(loop.io(), 1, with_tls(ca.member(1)));
-  REQUIRE_FALSE(member.transport.listen());
+  confman_test::listening member(loop.io(), 1, with_tls(ca.member(1)));
   asio::post(loop.io(), [&] { member.start(); });
   const auto ask = [&](const std::string& stem, std::uint64_t as) {
-    tcp_options o = with_tls(ca.load(ca.files(stem)));
+    tcp_options o = with_tls(ca.of(stem));
     o.peers[node_id(1)] = member.address();
     const std::atomic<bool> never{false};
     return tcp_node(unused, as, o).transport.ask_cluster(incarnation_id(9), never);

@@ -24,8 +24,8 @@ std::string complaint(const tls_options& o) {
 TEST_CASE("the script's certificates name members, roles and people") {
   const authority ca("7 reader 'ad min/änn' --days 30", "shop/é");
   CHECK(ca.member(7)->self() == tls_identity{"shop/é", node_id(7), "", ""});
-  CHECK(ca.load(ca.files("client-reader"))->self() == tls_identity{"shop/é", {}, "reader", ""});
-  CHECK(ca.load(ca.files("client-ad min-änn"))->self() == tls_identity{"shop/é", {}, "ad min", "änn"});
+  CHECK(ca.of("client-reader")->self() == tls_identity{"shop/é", {}, "reader", ""});
+  CHECK(ca.of("client-ad min-änn")->self() == tls_identity{"shop/é", {}, "ad min", "änn"});
   const security::expiry_times ends = ca.member(7)->expiry();
   CHECK((ends.certificate - std::time(nullptr) + 3600) / 86400 == 30);
   CHECK((ends.authority - std::time(nullptr) + 3600) / 86400 == 3650);
@@ -72,12 +72,12 @@ TEST_CASE("each file that can't be used is named, with the cause and the remedy"
     tls_options o = ca.files("member-1");
     o.*r.which = ca / r.file;
     const std::string said = complaint(o);
-    CHECK_SAYS(said, r.says);
-    CHECK_SAYS(said, r.file);
+    CHECK_HAS(said, r.says);
+    CHECK_HAS(said, r.file);
   }
   tls_options o = ca.files("member-1");
   o.authority = other / "ca.crt";
-  CHECK_SAYS(complaint(o), "not trusted here");
+  CHECK_HAS(complaint(o), "not trusted here");
   o.key.clear();
   CHECK(load_tls(o).error().code == errc::bad_option);
   CHECK(*parse_tls_stage("dial") == tls_stage::dial);
@@ -87,12 +87,12 @@ TEST_CASE("each file that can't be used is named, with the cause and the remedy"
 TEST_CASE("a certificate that no peer would take is refused when it is loaded") {
   const authority ca("1 2 3 4");
   ca.set_validity("member-1", -7200, -3600);
-  CHECK_SAYS(complaint(ca.files("member-1")), "node 1 of cluster 'test' expired on 2");
+  CHECK_HAS(complaint(ca.files("member-1")), "node 1 of cluster 'test' expired on 2");
   ca.set_validity("member-2", 3600, 7200);
-  CHECK_SAYS(complaint(ca.files("member-2")), "is not valid before 2");
+  CHECK_HAS(complaint(ca.files("member-2")), "is not valid before 2");
   for (const char* half : {"serverAuth", "clientAuth"}) {
     ca.set_extension("member-3", NID_ext_key_usage, half);
-    CHECK_SAYS(complaint(ca.files("member-3")), "serverAuth and clientAuth");
+    CHECK_HAS(complaint(ca.files("member-3")), "serverAuth and clientAuth");
   }
   const std::string too_long = "URI:confman://test/client/" + std::string(129, 'r');
   for (const char* name :
@@ -104,12 +104,12 @@ TEST_CASE("a certificate that no peer would take is refused when it is loaded") 
         too_long.c_str(), "URI:confman://test/member/4,URI:confman://test/client/admin"}) {
     CAPTURE(name);
     ca.set_extension("member-4", NID_subject_alt_name, name);
-    CHECK_SAYS(complaint(ca.files("member-4")), "issue a certificate");
+    CHECK_HAS(complaint(ca.files("member-4")), "issue a certificate");
   }
   ca.set_extension("member-4", NID_subject_alt_name, "DNS:a,URI:spiffe://b/c,URI:CONFMAN://test/member/4");
   CHECK(ca.member(4)->self().member == node_id(4));
   ca.set_validity("ca", -7200, -3600);
-  CHECK_SAYS(complaint(ca.files("member-4")), "', which expired on");
+  CHECK_HAS(complaint(ca.files("member-4")), "', which expired on");
 }
 
 TEST_CASE("a certificate that is meant never to expire has its date") {
@@ -135,10 +135,9 @@ TEST_CASE("reload takes a good new certificate; a bad one changes nothing, and i
   CHECK(log.with("").empty());
 
   ca.run("cp member-2.crt member-1.crt");
-  CHECK_SAYS(tls->reload().what, "does not match the certificate");
+  CHECK_HAS(tls->reload().what, "does not match the certificate");
   ca.run("cp member-2.key member-1.key");
-  CHECK_SAYS(tls->reload().what,
-             "is the certificate of node 2 of cluster 'test', but this process is node 1");
+  CHECK_HAS(tls->reload().what, "is the certificate of node 2 of cluster 'test', but this process is node 1");
   ca.issue("1", "other");
   CHECK(tls->reload().code == errc::bad_certificate);
   CHECK(log.with("CAs stay in use").size() == 3);
@@ -158,7 +157,7 @@ TEST_CASE("reload takes a good new certificate; a bad one changes nothing, and i
 
 TEST_CASE("a client reloads a certificate for the name of a restored cluster") {
   const authority ca("admin");
-  const auto tls = ca.load(ca.files("client-admin"));
+  const auto tls = ca.of("client-admin");
   ca.issue("admin", "restored");
   CHECK_FALSE(tls->reload());
   CHECK(tls->self().cluster == "restored");
@@ -218,10 +217,10 @@ TEST_CASE("keys and chains that TLS 1.3 can't use are refused when they are load
          {curve + "P-384", curve + "P-521", std::string("ed25519"), std::string("rsa:2048")})
       CHECK(load_tls(with_key(kind, who)));
     for (const char* name : {"P-224", "secp256k1"})
-      CHECK_SAYS(complaint(with_key(curve + name, who)), "P-256, P-384 or P-521");
+      CHECK_HAS(complaint(with_key(curve + name, who)), "P-256, P-384 or P-521");
   }
   ca.run("for i in $(seq 100); do cat ca.crt; done >>member-1.crt");
-  CHECK_SAYS(complaint(ca.files("member-1")), "32 KiB");
+  CHECK_HAS(complaint(ca.files("member-1")), "32 KiB");
   CHECK(ERR_peek_error() == 0);
 }
 
@@ -235,10 +234,10 @@ TEST_CASE("an authority that was appended is read, or named, but never passed ov
   };
   const std::string own = text_in(ca / "ca.crt"), next = text_in(other / "ca.crt");
   const std::string line = "line " + std::to_string(std::ranges::count(own, '\n') + 1);
-  CHECK_SAYS(complaint(joined(own, "  " + next)), line);
-  CHECK_SAYS(complaint(joined(own.substr(0, own.size() - 1), next)), "a line of its own");
+  CHECK_HAS(complaint(joined(own, "  " + next)), line);
+  CHECK_HAS(complaint(joined(own.substr(0, own.size() - 1), next)), "a line of its own");
   other.run("openssl x509 -in ca.crt -outform DER -out der");
-  CHECK_SAYS(complaint(joined(own, text_in(other / "der"))), "binary data");
+  CHECK_HAS(complaint(joined(own, text_in(other / "der"))), "binary data");
   CHECK(load_tls(joined(next, "\r\n\xEF\xBB\xBF" + own)));
   CHECK(load_tls(joined(own, "# -----BEGIN CERTIFICATE-----\n")));
 }
@@ -254,5 +253,5 @@ TEST_CASE("an OpenSSL that lacks its algorithms is named, and the files aren't b
   OSSL_LIB_CTX_set0_default(before);
   OSSL_LIB_CTX_free(bare);
   CHECK(said.code == errc::bad_option);
-  CHECK_SAYS(said.what, "openssl.cnf");
+  CHECK_HAS(said.what, "openssl.cnf");
 }

@@ -14,23 +14,13 @@ inline void says(const std::string& text, words parts) {
   if (std::getenv("CONFMAN_SHOW_MISTAKES")) MESSAGE(text);  // to read them as a user would
   for (const char* const part : parts) {
     CAPTURE(std::string(part));
-    CHECK_SAYS(text, part);
+    CHECK_HAS(text, part);
   }
 }
 
 inline void says(const failure& why, std::error_code code, words parts) {
   CHECK_MESSAGE(why.code == code, why.what);
   says(why.what, parts);
-}
-
-// What `call` throws; nothing if it doesn't.
-inline failure thrown_by(const std::function<void()>& call) {
-  try {
-    call();
-  } catch (const failure_exception& thrown) {
-    return {thrown.code(), thrown.what()};
-  }
-  return {};
 }
 
 // A cluster of one that remembers its past, and its log.
@@ -60,8 +50,7 @@ struct lone_member {
 
  private:
   static config_map& started(tcp_cluster& one) {
-    failure wrong = one.start_all();
-    if (!wrong) wrong = one[1].wait_until_ready(60s);
+    const failure wrong = one.start_ready(1, 60s);
     REQUIRE_MESSAGE(!wrong, wrong.what);
     return one[1];
   }

@@ -46,7 +46,7 @@ struct member_with_roles : lone_member {
           o.clients.roles["writer"] = {.write = {"/"}};
         }) {}
   [[nodiscard]] client_options as(const std::string& stem) const {
-    return client_of(*this, authority::load(mistaken_authority().files(stem)));
+    return client_of(*this, mistaken_authority().of(stem));
   }
 };
 
@@ -107,7 +107,7 @@ TEST_CASE("mistake: a role is named as the script for certificates takes it, wit
 
 TEST_CASE("mistake: TLS is set up, and roles are forgotten") {
   const lone_member one([](options& o) { o.tls = mistaken_authority().member(1); });
-  client c(client_of(one, authority::load(mistaken_authority().files("client-billing"))));
+  client c(client_of(one, mistaken_authority().of("client-billing")));
   says(thrown_by([&] { c.put("/billing/rate", "1"); }), errc::not_allowed,
        {"no role named 'billing'", "options.clients.roles"});
 }

@@ -17,8 +17,8 @@ TEST_CASE("the certificate script refuses an openssl that is not OpenSSL 3 or la
   };
   for (const std::string version : {"LibreSSL 3.3.6", "LibreSSL 4.1.0", "OpenSSL 1.1.1w  11 Sep 2023", ""}) {
     place.run(script(version) + "; test $? = 1 && test ! -e new");
-    CHECK_SAYS(text_in(place / "said"), "needs OpenSSL 3");
-    CHECK_SAYS(text_in(place / "said"), version.empty() ? "unknown version" : version);
+    CHECK_HAS(text_in(place / "said"), "needs OpenSSL 3");
+    CHECK_HAS(text_in(place / "said"), version.empty() ? "unknown version" : version);
   }
   for (const char* version : {"OpenSSL 3.0.2 15 Mar 2022", "OpenSSL 4.0.0", "OpenSSL 10.1.0"})
     place.run(script(version) + " && rm new/member-1.crt");
@@ -27,7 +27,7 @@ TEST_CASE("the certificate script refuses an openssl that is not OpenSSL 3 or la
 TEST_CASE("the certificate script's usage has the name under which it is installed") {
   const authority place("");
   place.run("cp '" MAKE_CERTIFICATES "' confman-make-certificates && ./confman-make-certificates --help");
-  CHECK_SAYS(text_in(place / "said"), "Example: confman-make-certificates certs");
+  CHECK_HAS(text_in(place / "said"), "Example: confman-make-certificates certs");
 }
 
 }  // namespace confman::testing
