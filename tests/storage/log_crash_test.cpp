@@ -1,19 +1,16 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <optional>
 #include <random>
 #include <string>
 #include <vector>
 
-#include "crash_file_system.hpp"
 #include "lib/effort.hpp"
-#include "log_model.hpp"
+#include "test_log.hpp"
 
 using namespace confman_test;
 using confman::recovered_log;
-using test_log = confman::log<crash_file_system>;
 
 namespace {
 
@@ -147,15 +144,9 @@ class crash_run {
 
 }  // namespace
 
-// CONFMAN_LOG_CRASH_SEEDS=n runs n seeds, CONFMAN_LOG_CRASH_FIRST=s begins at seed s.
 TEST_CASE(
     "a log that crashes again and again at random effects keeps every acknowledged batch and no half batch") {
-  const char* count = std::getenv("CONFMAN_LOG_CRASH_SEEDS");
-  const char* first = std::getenv("CONFMAN_LOG_CRASH_FIRST");
-  const std::uint64_t begin = first != nullptr ? std::strtoull(first, nullptr, 10) : 1;
-  const std::uint64_t seeds =
-      count != nullptr ? std::strtoull(count, nullptr, 10) : confman_test::effort(300u);
-  for (std::uint64_t seed = begin; seed < begin + seeds; ++seed) crash_run(seed).live(20);
+  run_crash_seeds<crash_run>(confman_test::effort(300u));
 }
 
 namespace {
@@ -190,8 +181,7 @@ TEST_CASE(
         fs.dies_at = fs.effects + second;
         recovered_log found;
         (void)test_log::open(fs, "data", small_options(), found);
-        unsigned at = survivors;
-        fs.lose_power([&] { return survivors != 0 && (survivors == 3 || at++ % 2 == 1); });
+        fs.lose_power(surviving(survivors));
         const result<test_log> log = test_log::open(fs, "data", small_options(), found);
         REQUIRE_MESSAGE(
             log, "killed at " << kill_at << ", then " << second << ": " << (log ? "" : log.error().what));

@@ -138,6 +138,7 @@ void damage_byte(const log_image& image, const map_of_image& known, const std::s
 
 void damage_all(const log_image& image) {
   const map_of_image known(image);
+  for (const frame_span& f : known.frames()) REQUIRE(f.vouched == (f.batch <= image.acknowledged));
   counts seen;
   std::size_t bytes_of_log = 0;
   // Odd, so that all bits are turned. The files that don't matter need no byte by byte.
@@ -164,15 +165,9 @@ void damage_all(const log_image& image) {
 }  // namespace
 
 TEST_CASE("damage to any byte of a log of 64 KiB gives the acknowledged prefix or a refusal") {
-  const log_image image = log_image_writer(16384, voided::freed).image();
-  const map_of_image known(image);
-  for (const frame_span& f : known.frames()) REQUIRE(f.vouched == (f.batch <= image.acknowledged));
-  damage_all(image);
+  damage_all(log_image_writer(16384, voided::freed).image());
 }
 
 TEST_CASE("so does damage while segments that a reset has voided are still there") {
-  const log_image image = log_image_writer(12288, voided::there).image();
-  const map_of_image known(image);
-  for (const frame_span& f : known.frames()) REQUIRE(f.vouched == (f.batch <= image.acknowledged));
-  damage_all(image);
+  damage_all(log_image_writer(12288, voided::there).image());
 }

@@ -96,10 +96,7 @@ TEST_CASE("what is committed may be left on the disk at the start, and is all th
   CHECK(left > 100);
 }
 
-TEST_CASE("a read ends at its limit of bytes but gives at least one entry") {
-  crash_file_system fs;
-  log_model model;
-  test_log log = open_log(fs);
+TEST_CASE_FIXTURE(opened_log, "a read ends at its limit of bytes but gives at least one entry") {
   write(log, model.batch({std::string(200000, 'a'), "b", std::string(1000, 'c')}));
   write(log, model.batch({std::string(1000, 'd')}));
   const auto count = [&](std::uint64_t from, std::size_t max_bytes) {
@@ -136,10 +133,7 @@ TEST_CASE("entries that share the reader's window outlive later reads and the lo
   CHECK(kept == range(model.now(), 1, 12));
 }
 
-TEST_CASE("what was appended and not synced yet is read back as well") {
-  crash_file_system fs;
-  log_model model;
-  test_log log = open_log(fs);
+TEST_CASE_FIXTURE(opened_log, "what was appended and not synced yet is read back as well") {
   write(log, model.batch({"synced"}));
   REQUIRE(log.read(log_index(1), log_index(9), no_limit)->size() == 1);  // now a window of the file is known
   REQUIRE_FALSE(log.append(model.batch({"not synced"})));
@@ -148,10 +142,7 @@ TEST_CASE("what was appended and not synced yet is read back as well") {
   CHECK(*read == model.now().entries);
 }
 
-TEST_CASE("a released entry can't be read, and the error says so") {
-  crash_file_system fs;
-  log_model model;
-  test_log log = open_log(fs);
+TEST_CASE_FIXTURE(opened_log, "a released entry can't be read, and the error says so") {
   for (int i = 0; i < 30; ++i) write(log, model.batch({std::string(900, 'a')}));
   REQUIRE(log.read(log_index(1), log_index(30), no_limit)->size() == 30);
   REQUIRE_FALSE(log.release_before(log_index(20)));
@@ -215,15 +206,13 @@ TEST_CASE("a segment that is cut or changed under a running log is refused, for 
     log_model model;
     confman::log_options options = small_options();
     options.segment_bytes = 1 << 20;
-    recovered_log found;
-    result<test_log> log = test_log::open(fs, "data", options, found);
-    REQUIRE(log);
-    write(*log, model.batch({std::string(size, 'a')}));
+    test_log log = open_log(fs, options);
+    write(log, model.batch({std::string(size, 'a')}));
     const std::size_t begin = fs.image().at(segment).find(std::string(size, 'a'));
     REQUIRE(begin != std::string::npos);
     result<crash_file_system::file> file = fs.open_file(segment, open_mode::existing);
     const auto refused_as = [&](const char* cause) {
-      const failure why = log->read(log_index(1), log_index(1), no_limit).error();
+      const failure why = log.read(log_index(1), log_index(1), no_limit).error();
       return why.code == errc::log_damaged && why.what.find(cause) != std::string::npos;
     };
     const std::string_view other = "b";
@@ -236,10 +225,7 @@ TEST_CASE("a segment that is cut or changed under a running log is refused, for 
   }
 }
 
-TEST_CASE("a read that the disk refuses is an error of the disk, and the log goes on") {
-  crash_file_system fs;
-  log_model model;
-  test_log log = open_log(fs);
+TEST_CASE_FIXTURE(opened_log, "a read that the disk refuses is an error of the disk, and the log goes on") {
   for (int i = 0; i < 10; ++i) write(log, model.batch({std::string(900, 'a')}));
   fs.unreadable = "data/log-0000000000000001";
   const auto read = log.read(log_index(1), log_index(2), no_limit);

@@ -3,12 +3,10 @@
 #include <string>
 #include <vector>
 
-#include "crash_file_system.hpp"
-#include "log_model.hpp"
+#include "test_log.hpp"
 
 using namespace confman_test;
 using confman::recovered_log;
-using test_log = confman::log<crash_file_system>;
 namespace format = confman::detail::log_format;
 
 namespace {
@@ -37,14 +35,9 @@ outcome open_image(const disk_image& image) {
 // Appends and syncs each batch on a disk that begins as `image`, and returns the disk.
 disk_image written(const disk_image& image, const std::vector<write_batch>& batches, bool noted = false) {
   crash_file_system fs(image);
-  recovered_log found;
-  result<test_log> log = test_log::open(fs, "data", small_options(), found);
-  REQUIRE(log);
-  for (const write_batch& b : batches) {
-    REQUIRE_FALSE(log->append(b));
-    REQUIRE_FALSE(log->sync());
-  }
-  if (noted) REQUIRE(log->maintain());
+  test_log log = open_log(fs);
+  for (const write_batch& b : batches) write(log, b);
+  if (noted) REQUIRE(log.maintain());
   return fs.image();
 }
 
@@ -119,11 +112,7 @@ TEST_CASE("a crash at any sector of a term and vote leaves the old pair or the n
     for (unsigned survivors = 0; survivors < 8; ++survivors) {
       crash_file_system fs(base);
       recovered_log found;
-      {
-        result<test_log> log = test_log::open(fs, "data", small_options(), found);
-        REQUIRE(log);
-        REQUIRE_FALSE(log->append(batches[i]));
-      }
+      REQUIRE_FALSE(open_log(fs, found).append(batches[i]));
       unsigned at = 0;
       fs.lose_power([&] { return (survivors >> (at++ % 3) & 1u) != 0; });
       REQUIRE(test_log::open(fs, "data", small_options(), found));

@@ -110,8 +110,7 @@ TEST_CASE("a log can be reset again and again, also when empty, and truncated ba
 TEST_CASE("a batch that does not fit its reset is refused") {
   const auto refused = [](auto change) {
     crash_file_system fs;
-    recovered_log found;
-    test_log log = open_log(fs, found);
+    test_log log = open_log(fs);
     log_model model;
     write(log, model.batch({"a", "b", "c"}));
     write_batch batch = model.reset(place(2, 2), {"d"});
@@ -124,11 +123,8 @@ TEST_CASE("a batch that does not fit its reset is refused") {
   CHECK(refused([](write_batch& b) { b.truncate_from = log_index(2); }));
 }
 
-TEST_CASE("a release in a batch comes after the sync, never before the batch is durable") {
-  crash_file_system fs;
-  log_model model;
-  recovered_log found;
-  test_log log = open_log(fs, found);
+TEST_CASE_FIXTURE(opened_log,
+                  "a release in a batch comes after the sync, never before the batch is durable") {
   for (int i = 0; i < 20; ++i) write(log, model.batch({std::string(900, 'a')}));
   const std::size_t segments = log.segment_count();
   write_batch batch = model.batch({"newest"});

@@ -21,16 +21,9 @@ failure refusal(crash_file_system& fs, errc expected, const log_options& options
   return opened.error();
 }
 
-bool mentions(const failure& f, std::string_view text) {
-  return f.what.find(text) != std::string::npos;
-}
-
 }  // namespace
 
-TEST_CASE("a new directory opens as an empty log of the first boot") {
-  crash_file_system fs;
-  recovered_log found;
-  const test_log log = open_log(fs, found);
+TEST_CASE_FIXTURE(opened_log, "a new directory opens as an empty log of the first boot") {
   CHECK(found.entries.empty());
   CHECK(found.state == hard_state{});
   CHECK(found.boot == 1);
@@ -55,10 +48,7 @@ TEST_CASE("what was synced is found again, and each open counts a boot and keeps
   }
 }
 
-TEST_CASE("an empty batch writes nothing, and a sync with nothing to sync does nothing") {
-  crash_file_system fs;
-  recovered_log found;
-  test_log log = open_log(fs, found);
+TEST_CASE_FIXTURE(opened_log, "an empty batch writes nothing, and a sync with nothing to sync does nothing") {
   const std::uint64_t before = fs.effects;
   CHECK_FALSE(log.append(write_batch{}));
   CHECK_FALSE(log.sync());
@@ -67,11 +57,10 @@ TEST_CASE("an empty batch writes nothing, and a sync with nothing to sync does n
 
 TEST_CASE("a batch costs one write and one sync, whatever is in it") {
   crash_file_system fs;
-  recovered_log found;
   log_options options = small_options();
   options.segment_bytes = std::uint64_t{1} << 20;
   options.prepare_ahead = false;
-  test_log log = open_log(fs, found, options);
+  test_log log = open_log(fs, options);
   log_model model;
   const std::uint64_t writes = fs.writes, syncs = fs.syncs;
   std::vector<std::string> payloads(100, std::string(300, 'x'));
@@ -85,8 +74,7 @@ TEST_CASE("a log of many segments is found again, also by a node with another se
   crash_file_system fs;
   log_model model;
   {
-    recovered_log found;
-    test_log log = open_log(fs, found);
+    test_log log = open_log(fs);
     for (int i = 0; i < 300; ++i) write(log, model.batch({std::string(static_cast<std::size_t>(i), 'p')}));
     CHECK(log.segment_count() > 10);
     CHECK(log.last_index() == log_index(300));
@@ -109,17 +97,14 @@ TEST_CASE("entries larger than a segment get a segment of their own and survive"
     write(log, model.batch({std::string(size, 'L')}));
     write(log, model.batch({"small", std::string(size, 'M')}));
   }
-  recovered_log found;
-  (void)open_log(fs, found);
-  CHECK(content_of(found) == model.now());
+  CHECK(reopened(fs) == model.now());
 }
 
 TEST_CASE("an entry above the limit is refused before anything happens, and the log goes on") {
   crash_file_system fs;
   log_options options = small_options();
   options.max_entry_bytes = 1000;
-  recovered_log found;
-  test_log log = open_log(fs, found, options);
+  test_log log = open_log(fs, options);
   log_model model, other;
   const failure f = log.append(other.batch({std::string(1001, 'x')}));
   CHECK(f.code == make_error_code(errc::value_too_large));
@@ -129,28 +114,22 @@ TEST_CASE("an entry above the limit is refused before anything happens, and the 
 TEST_CASE("a truncation voids entries, within a segment, across segments and wholly") {
   crash_file_system fs;
   log_model model;
-  const auto reopened = [&fs] {
-    recovered_log found;
-    (void)open_log(fs, found);
-    return content_of(found);
-  };
   const auto append = [&](const write_batch& batch) {
-    recovered_log found;
-    test_log log = open_log(fs, found);
+    test_log log = open_log(fs);
     write(log, batch);
   };
   for (int i = 0; i < 40; ++i) append(model.batch({std::string(400, 'a')}));
   append(model.batch({"new"}, 39));
-  CHECK(reopened() == model.now());
+  CHECK(reopened(fs) == model.now());
   append(model.batch({"newer", "newest"}, 5, hard_state{term_t(9), node_id(1), log_index(4)}));
-  CHECK(reopened() == model.now());
+  CHECK(reopened(fs) == model.now());
   append(model.batch({}, 7));  // just after the last entry: voids nothing
-  CHECK(reopened() == model.now());
+  CHECK(reopened(fs) == model.now());
   append(model.batch({"first"}, 1));
-  CHECK(reopened() == model.now());
+  CHECK(reopened(fs) == model.now());
   append(model.batch({}, 1));
-  CHECK(reopened() == model.now());
-  CHECK(reopened().entries.empty());
+  CHECK(reopened(fs) == model.now());
+  CHECK(reopened(fs).entries.empty());
 }
 
 TEST_CASE("voiding the whole log frees its segments for reuse, and old bytes in them are never found again") {
@@ -181,8 +160,7 @@ TEST_CASE("entries before a place can be released; what is kept is found again a
   crash_file_system fs;
   log_model model;
   {
-    recovered_log found;
-    test_log log = open_log(fs, found);
+    test_log log = open_log(fs);
     for (int i = 0; i < 50; ++i)
       write(log, model.batch({std::string(200, 'a')}, {}, hard_state{term_t(3), node_id(2), log_index(1)}));
     const std::size_t before = log.segment_count();
@@ -207,11 +185,8 @@ TEST_CASE("entries before a place can be released; what is kept is found again a
   }
 }
 
-TEST_CASE("the next segment is prepared ahead, so that a change of segment fills nothing") {
-  crash_file_system fs;
-  recovered_log found;
-  test_log log = open_log(fs, found);
-  log_model model;
+TEST_CASE_FIXTURE(opened_log,
+                  "the next segment is prepared ahead, so that a change of segment fills nothing") {
   for (;;) {
     const result<bool> more = log.maintain();
     REQUIRE(more);
@@ -228,17 +203,14 @@ TEST_CASE("a batch that does not continue the log is refused and stops it") {
   log_model model;
   const auto refused = [](const write_batch& bad) {
     crash_file_system fs;
-    recovered_log found;
     log_model good;
-    test_log log = open_log(fs, found);
+    test_log log = open_log(fs);
     write(log, good.batch({"a", "b"}));
     const failure f = log.append(bad);
     CHECK(f.code == make_error_code(errc::storage_failed));
     CHECK(log.append(good.batch({"c"})).code == make_error_code(errc::storage_failed));
-    recovered_log again;
     fs.kill();
-    (void)open_log(fs, again);
-    return again.entries.size() == 2;
+    return reopened(fs).entries.size() == 2;
   };
   write_batch gap = model.batch({"a", "b", "c", "d"});
   gap.entries.erase(gap.entries.begin(), gap.entries.begin() + 3);
@@ -255,11 +227,9 @@ TEST_CASE("a batch that does not continue the log is refused and stops it") {
   CHECK(refused(far));
 }
 
-TEST_CASE("fsync failure then success: a failed sync stops the log for good, nothing is written again") {
-  crash_file_system fs;
-  recovered_log found;
-  test_log log = open_log(fs, found);
-  log_model model;
+TEST_CASE_FIXTURE(
+    opened_log,
+    "fsync failure then success: a failed sync stops the log for good, nothing is written again") {
   write(log, model.batch({"kept"}));
   CHECK_FALSE(log.append(model.batch({"lost?"})));
   fs.failing_sync = 1;
@@ -278,46 +248,35 @@ TEST_CASE("what a failed sync left in the page cache only is durable once a rest
   crash_file_system fs;
   log_model model;
   {
-    recovered_log found;
-    test_log log = open_log(fs, found);
+    test_log log = open_log(fs);
     write(log, model.batch({"kept"}));
     CHECK_FALSE(log.append(model.batch({std::string(1500, 'c')})));
     fs.failing_sync = 1;
     CHECK(log.sync());
   }
-  recovered_log found;
-  (void)open_log(fs, found);
-  CHECK(content_of(found) == model.now());
+  CHECK(reopened(fs) == model.now());
   fs.lose_power([] { return false; });
-  recovered_log again;
-  (void)open_log(fs, again);
-  CHECK(content_of(again) == model.now());
+  CHECK(reopened(fs) == model.now());
 }
 
 TEST_CASE("what a killed process had not synced is durable once a restart has found it") {
   crash_file_system fs;
   log_model model;
   {
-    recovered_log found;
-    test_log log = open_log(fs, found);
+    test_log log = open_log(fs);
     CHECK_FALSE(log.append(model.batch({"never synced"})));
   }
   fs.kill();
-  recovered_log found;
-  (void)open_log(fs, found);
-  CHECK(content_of(found) == model.now());
+  CHECK(reopened(fs) == model.now());
   fs.lose_power([] { return false; });
-  recovered_log again;
-  (void)open_log(fs, again);
-  CHECK(content_of(again) == model.now());
+  CHECK(reopened(fs) == model.now());
 }
 
 TEST_CASE("a full disk stops the log at the change of segment, and a restart with space goes on") {
   crash_file_system fs;
   log_model model;
   {
-    recovered_log found;
-    test_log log = open_log(fs, found);
+    test_log log = open_log(fs);
     fs.space = 10000;
     failure f;
     while (!f) {
@@ -341,10 +300,7 @@ TEST_CASE("a full disk stops the log at the change of segment, and a restart wit
 
 TEST_CASE("a directory of another cluster, group or node is refused, and nothing in it changes") {
   crash_file_system fs;
-  {
-    recovered_log found;
-    (void)open_log(fs, found);
-  }
+  (void)open_log(fs);
   disk_image before = fs.image();
   before.erase("data/LOCK");
   fs = crash_file_system(before);

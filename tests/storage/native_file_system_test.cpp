@@ -11,22 +11,15 @@
 
 #include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/storage/file_system.hpp"
-#include "log_model.hpp"
 #include "scratch.hpp"
 #include "snapshot_samples.hpp"
 
 using namespace confman_test;
-using confman::errc;
-using confman::failure;
 using confman::native_file_system;
-using confman::open_mode;
 using confman::recovered_log;
-using confman::result;
 using native_log = confman::log<native_file_system>;
 
-TEST_CASE("a gather write of more pieces than the kernel takes at once arrives in order") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "a gather write of more pieces than the kernel takes at once arrives in order") {
   result<native_file_system::file> f = fs.open_file(dir / "f", open_mode::create);
   REQUIRE(f);
   std::vector<std::string> parts;
@@ -44,9 +37,7 @@ TEST_CASE("a gather write of more pieces than the kernel takes at once arrives i
   CHECK(read_all(fs, *f) == expected);
 }
 
-TEST_CASE("files are filled, cut, renamed, listed and removed") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "files are filled, cut, renamed, listed and removed") {
   const std::string deep = dir / "a/b//c/";
   REQUIRE_FALSE(fs.make_directory(deep));
   REQUIRE_FALSE(fs.make_directory(deep));
@@ -66,9 +57,7 @@ TEST_CASE("files are filled, cut, renamed, listed and removed") {
   CHECK(fs.list_directory(deep)->empty());
 }
 
-TEST_CASE("a log on a real disk is found again after each reopening") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "a log on a real disk is found again after each reopening") {
   log_model model;
   std::mt19937_64 random(11);
   for (std::uint64_t boot = 1; boot <= 6; ++boot) {
@@ -118,9 +107,7 @@ TEST_CASE("an append that begins a block writes all of it, and never beyond its 
   CHECK(begun > 5);
 }
 
-TEST_CASE("another thread makes the next segments while the log is written") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "another thread makes the next segments while the log is written") {
   log_model model;
   recovered_log found;
   {
@@ -147,9 +134,7 @@ TEST_CASE("another thread makes the next segments while the log is written") {
   CHECK(content_of(found) == model.now());
 }
 
-TEST_CASE("a file that is there is never replaced by a new one") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "a file that is there is never replaced by a new one") {
   for (const char* name : {"first", "second"}) REQUIRE(fs.open_file(dir / name, open_mode::create));
   CHECK_FALSE(fs.rename_new(dir / "first", dir / "backup"));
   CHECK(fs.rename_new(dir / "second", dir / "backup").code == make_error_code(errc::bad_option));
@@ -157,9 +142,7 @@ TEST_CASE("a file that is there is never replaced by a new one") {
   CHECK_FALSE(confman::detail::name_is_taken(dir / "first"));
 }
 
-TEST_CASE("empty, short and long pieces are written in order") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "empty, short and long pieces are written in order") {
   native_file_system::file f = make_file(fs, dir / "f", "");
   const std::string longer(70'000, 'l'), longest((16 << 20) + 5, 'm');
   const std::string_view pieces[] = {"", "a", longer, "b", "", "c", longest, "d", ""};
@@ -167,9 +150,7 @@ TEST_CASE("empty, short and long pieces are written in order") {
   CHECK(bool(read_all(fs, f) == "a" + longer + "bc" + longest + "d"));
 }
 
-TEST_CASE("offsets have more than 32 bits, and the highest are refused") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "offsets have more than 32 bits, and the highest are refused") {
   native_file_system::file f = make_file(fs, dir / "f", "head");
   make_sparse(f);
   constexpr std::uint64_t offset = (std::uint64_t{1} << 32) + 1;
@@ -185,9 +166,7 @@ TEST_CASE("offsets have more than 32 bits, and the highest are refused") {
   CHECK(*fs.size(f) == offset + 3);
 }
 
-TEST_CASE("threads read and write one file, each at its own offsets") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "threads read and write one file, each at its own offsets") {
   native_file_system::file f = make_file(fs, dir / "f", "");
   std::atomic<int> wrong{0};
   std::vector<std::thread> threads;
@@ -208,9 +187,8 @@ TEST_CASE("threads read and write one file, each at its own offsets") {
   CHECK(read_all(fs, f) == expected);
 }
 
-TEST_CASE("an open file can be renamed and removed: it stays readable, and its name is free at once") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(
+    real_disk, "an open file can be renamed and removed: it stays readable, and its name is free at once") {
   native_file_system::file old = make_file(fs, dir / "first", "old");
   (void)make_file(fs, dir / "second", "replaced");
   CHECK(fs.rename(dir / "first", dir / "second").what == "");
@@ -226,9 +204,7 @@ TEST_CASE("an open file can be renamed and removed: it stays readable, and its n
   CHECK(std::distance(all, {}) == 1);
 }
 
-TEST_CASE("what is missing, or of the wrong kind, is a failure of the storage") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "what is missing, or of the wrong kind, is a failure of the storage") {
   (void)make_file(fs, dir / "file", "");
   for (const failure& f :
        {fs.open_file(dir / "missing", open_mode::existing).error(), fs.remove(dir / "missing"),
@@ -243,9 +219,7 @@ TEST_CASE("what is missing, or of the wrong kind, is a failure of the storage") 
   CHECK(fs.list_directory(dir / "file").error().code == errc::storage_failed);
 }
 
-TEST_CASE("a log, its snapshots and a backup have paths of more than 260 characters") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "a log, its snapshots and a backup have paths of more than 260 characters") {
   const std::string deep = dir / (std::string(150, 'a') + "/\xf0\x9f\x98\x80" + std::string(150, 'b'));
   log_model model;
   recovered_log found;
@@ -266,9 +240,7 @@ TEST_CASE("a log, its snapshots and a backup have paths of more than 260 charact
   CHECK(content_of(found) == model.now());
 }
 
-TEST_CASE("a directory whose identity is removed under a log is missed") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "a directory whose identity is removed under a log is missed") {
   recovered_log found;
   const native_log log = *native_log::open(fs, dir / "data", small_options(), found);
   CHECK_FALSE(log.check_place());
@@ -276,9 +248,7 @@ TEST_CASE("a directory whose identity is removed under a log is missed") {
   CHECK(log.check_place().code == errc::directory_lost);
 }
 
-TEST_CASE("a directory with nothing but what the system puts there is new") {
-  const scratch dir;
-  native_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "a directory with nothing but what the system puts there is new") {
   for (const std::string_view name : confman::detail::names_of_the_system)
     REQUIRE_FALSE(fs.make_directory(dir / std::string(name)));
   recovered_log found;

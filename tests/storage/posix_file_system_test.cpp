@@ -18,17 +18,12 @@
 #include "confman/detail/platform/posix_files.hpp"
 #include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/storage/file_system.hpp"
-#include "log_model.hpp"
 #include "scratch.hpp"
 #include "snapshot_samples.hpp"
 
 using namespace confman_test;
-using confman::errc;
-using confman::failure;
-using confman::open_mode;
 using confman::posix_file_system;
 using confman::recovered_log;
-using confman::result;
 using disk_log = confman::log<posix_file_system>;
 
 namespace {
@@ -45,9 +40,7 @@ int exit_status(int (*run)(const std::string&), const std::string& path) {
 
 }  // namespace
 
-TEST_CASE("a failure names the operation, the path, the reason and what to do") {
-  const scratch dir;
-  posix_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "a failure names the operation, the path, the reason and what to do") {
   const result<posix_file_system::file> f = fs.open_file(dir / "missing", open_mode::existing);
   REQUIRE_FALSE(f);
   CHECK(f.error().code == make_error_code(errc::storage_failed));
@@ -66,9 +59,8 @@ TEST_CASE("a failure names the operation, the path, the reason and what to do") 
   CHECK(no_space.what.find("write /dev/full at offset 5: No space left on device; free up space") == 0);
 }
 
-TEST_CASE("a directory that nobody holds, as one for backups, is synced again after a failure") {
-  const scratch dir;
-  posix_file_system fs;
+TEST_CASE_FIXTURE(real_disk,
+                  "a directory that nobody holds, as one for backups, is synced again after a failure") {
   const std::string inner = dir / "inner";
   const failure missing = fs.sync_directory(inner);
   CHECK(missing.code == make_error_code(errc::storage_failed));
@@ -77,9 +69,8 @@ TEST_CASE("a directory that nobody holds, as one for backups, is synced again af
   CHECK_FALSE(fs.sync_directory("/proc"));  // of a kind that can't be synced
 }
 
-TEST_CASE("a lock is free once it is given up, though a child that was forked meanwhile lives on") {
-  const scratch dir;
-  posix_file_system fs;
+TEST_CASE_FIXTURE(real_disk,
+                  "a lock is free once it is given up, though a child that was forked meanwhile lives on") {
   result<posix_file_system::file> lock = fs.lock(dir / "LOCK");
   REQUIRE(lock);
   int ends[2], done[2];
@@ -104,9 +95,9 @@ TEST_CASE("a lock is free once it is given up, though a child that was forked me
   CHECK(status == 0);
 }
 
-TEST_CASE("after a failed sync in a locked directory nothing there is synced until the lock is taken anew") {
-  const scratch dir;
-  posix_file_system fs;
+TEST_CASE_FIXTURE(
+    real_disk,
+    "after a failed sync in a locked directory nothing there is synced until the lock is taken anew") {
   const std::string inner = dir / "inner";
   REQUIRE_FALSE(fs.make_directory(inner));
   REQUIRE(::mkfifo((inner + "/spare").c_str(), 0600) == 0);  // can't be synced
@@ -132,33 +123,26 @@ TEST_CASE("after a failed sync in a locked directory nothing there is synced unt
   CHECK_FALSE(fs.sync(*log));
 }
 
-TEST_CASE("a second process is refused while the first has the directory, and let in after it died") {
-  const scratch dir;
-  posix_file_system fs;
+TEST_CASE_FIXTURE(real_disk,
+                  "a second process is refused while the first has the directory, and let in after it died") {
   recovered_log found;
   // Exit status of a process that opens the log: 0 opened, 1 in use, 2 anything else.
-  const auto other_process = [&dir] {
-    const pid_t child = ::fork();
-    if (child == 0) {
-      posix_file_system own;
-      recovered_log ignored;
-      const result<disk_log> opened = disk_log::open(own, dir / "log", small_options(), ignored);
-      if (opened) ::_exit(0);
-      ::_exit(opened.error().code == make_error_code(errc::directory_in_use) ? 1 : 2);
-    }
-    int status = 0;
-    ::waitpid(child, &status, 0);
-    return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+  const auto other_process = [](const std::string& path) {
+    posix_file_system own;
+    recovered_log ignored;
+    const result<disk_log> opened = disk_log::open(own, path, small_options(), ignored);
+    if (opened) ::_exit(0);  // It dies while it has the directory.
+    return opened.error().code == make_error_code(errc::directory_in_use) ? 1 : 2;
   };
   {
     const result<disk_log> first = disk_log::open(fs, dir / "log", small_options(), found);
     REQUIRE(first);
-    CHECK(other_process() == 1);
+    CHECK(exit_status(other_process, dir / "log") == 1);
     const result<disk_log> second = disk_log::open(fs, dir / "log", small_options(), found);
     REQUIRE_FALSE(second);
     CHECK(second.error().what.find("another process") != std::string::npos);
   }
-  CHECK(other_process() == 0);
+  CHECK(exit_status(other_process, dir / "log") == 0);
   CHECK(disk_log::open(fs, dir / "log", small_options(), found));
   CHECK(found.boot == 3);
 }
@@ -221,9 +205,8 @@ TEST_CASE("a data directory is its user's alone, the ones above it are not") {
   CHECK(static_cast<mode_t>(shared) == (0777 & ~usual));
 }
 
-TEST_CASE("the owner can enter new directories, even with a umask that is meant for files") {
-  const scratch dir;
-  posix_file_system fs;
+TEST_CASE_FIXTURE(real_disk,
+                  "the owner can enter new directories, even with a umask that is meant for files") {
   const mode_t usual = ::umask(0177);
   const failure made = fs.make_directory(dir / "shared/data");
   ::umask(usual);

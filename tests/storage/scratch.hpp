@@ -24,6 +24,12 @@ class scratch : public confman::testing::temporary_directory {
   [[nodiscard]] std::string operator/(const std::string& name) const { return path() + "/" + name; }
 };
 
+// An empty directory, and the platform's file system.
+struct real_disk {
+  const scratch dir;
+  confman::native_file_system fs;
+};
+
 inline std::string read_all(confman::native_file_system& fs, confman::native_file_system::file& f) {
   std::string bytes(*fs.size(f), '\0');
   const confman::result<std::size_t> got = fs.read(f, 0, {bytes.data(), bytes.size()});

@@ -3,17 +3,14 @@
 
 #include <cstdint>
 #include <string>
-#include <utility>
 #include <vector>
 
-#include "crash_file_system.hpp"
-#include "log_model.hpp"
+#include "test_log.hpp"
 
 using namespace confman_test;
 
 namespace {
 
-using growing_log = confman::log<crash_file_system>;
 using kibibytes = std::vector<std::size_t>;
 
 confman::log_options growing_options() {
@@ -31,21 +28,19 @@ kibibytes sizes_of(const crash_file_system& fs, const std::string& prefix) {
 }
 
 struct growth_fixture {
-  growing_log open(const confman::log_options& options = growing_options()) {
+  test_log open(const confman::log_options& options = growing_options()) {
     confman::recovered_log found;
-    result<growing_log> opened = growing_log::open(fs, "data", options, found);
-    REQUIRE_MESSAGE(opened, (opened ? "" : opened.error().what));
+    test_log log = open_log(fs, found, options);
     CHECK(content_of(found) == model.now());
-    return std::move(*opened);
+    return log;
   }
-  static void prepare(growing_log& log) {
+  static void prepare(test_log& log) {
     while (log.wants_preparation()) (void)log.prepare();
   }
-  void write(growing_log& log, std::size_t bytes = 500) {
-    REQUIRE_FALSE(log.append(model.batch({std::string(bytes, 'a')})));
-    REQUIRE_FALSE(log.sync());
+  void write(test_log& log, std::size_t bytes = 500) {
+    confman_test::write(log, model.batch({std::string(bytes, 'a')}));
   }
-  void grow_to(growing_log& log, std::size_t segments) {
+  void grow_to(test_log& log, std::size_t segments) {
     while (log.segment_count() < segments) {
       prepare(log);
       write(log);
@@ -59,7 +54,7 @@ struct growth_fixture {
 // Writes the batches with `steps` steps of preparation before each. Returns how many were acknowledged.
 std::size_t grow_until_crash(crash_file_system& fs, const std::vector<write_batch>& batches, int steps) {
   confman::recovered_log found;
-  result<growing_log> log = growing_log::open(fs, "data", growing_options(), found);
+  result<test_log> log = test_log::open(fs, "data", growing_options(), found);
   std::size_t done = 0;
   for (; log && done < batches.size(); ++done) {
     for (int i = 0; i < steps; ++i) (void)log->prepare();
@@ -71,7 +66,7 @@ std::size_t grow_until_crash(crash_file_system& fs, const std::vector<write_batc
 }  // namespace
 
 TEST_CASE_FIXTURE(growth_fixture, "growth: each segment is twice as large as the last one, up to the limit") {
-  growing_log log = open();
+  test_log log = open();
   prepare(log);
   CHECK(sizes_of(fs, "log-") == kibibytes{2});
   CHECK(sizes_of(fs, "spare-") == kibibytes{4});
@@ -81,20 +76,20 @@ TEST_CASE_FIXTURE(growth_fixture, "growth: each segment is twice as large as the
 
 TEST_CASE_FIXTURE(growth_fixture, "growth: it continues after a restart, and other options open the log") {
   for (std::size_t segments = 2; segments <= 3; ++segments) {
-    growing_log log = open();
+    test_log log = open();
     grow_to(log, segments);
   }
   {
-    growing_log fixed = open(small_options());
+    test_log fixed = open(small_options());
     grow_to(fixed, 4);
   }
-  growing_log log = open();
+  test_log log = open();
   grow_to(log, 5);
   CHECK(sizes_of(fs, "log-") == kibibytes{2, 4, 8, 4, 8});
 }
 
 TEST_CASE_FIXTURE(growth_fixture, "growth: only segments of the full size are kept for reuse") {
-  growing_log log = open();
+  test_log log = open();
   grow_to(log, 3);
   REQUIRE_FALSE(log.release_before(log.last_index()));
   CHECK(sizes_of(fs, "log-") == kibibytes{8});
@@ -107,7 +102,7 @@ TEST_CASE_FIXTURE(growth_fixture, "growth: only segments of the full size are ke
 
 TEST_CASE_FIXTURE(growth_fixture,
                   "growth: a large batch gets its own segment, and the spare one is used next") {
-  growing_log log = open();
+  test_log log = open();
   prepare(log);
   write(log, 10 << 10);
   write(log);
@@ -115,7 +110,7 @@ TEST_CASE_FIXTURE(growth_fixture,
 }
 
 TEST_CASE_FIXTURE(growth_fixture, "growth: the preparation keeps pace with a segment of half its size") {
-  growing_log log = open();
+  test_log log = open();
   grow_to(log, 3);
   write(log, 3000);  // About half of 8 KiB is now written.
   while (log.prepare() == confman::detail::preparation::behind) continue;
@@ -123,7 +118,7 @@ TEST_CASE_FIXTURE(growth_fixture, "growth: the preparation keeps pace with a seg
 }
 
 TEST_CASE_FIXTURE(growth_fixture, "growth: an append that overtakes the preparation fills nothing") {
-  growing_log log = open();
+  test_log log = open();
   for (int i = 0; i < 100; ++i) {
     if (i % 7 == 0) (void)log.prepare();
     const std::uint64_t syncs = fs.syncs;
@@ -139,7 +134,7 @@ TEST_CASE("growth: an invalid first size is refused") {
     options.first_segment_bytes = first;
     crash_file_system fs;
     confman::recovered_log found;
-    const result<growing_log> log = growing_log::open(fs, "data", options, found);
+    const result<test_log> log = test_log::open(fs, "data", options, found);
     REQUIRE_FALSE(log);
     CHECK(log.error().what.find("first_segment_bytes") != std::string::npos);
   }
@@ -160,11 +155,9 @@ TEST_CASE("growth: a power loss at any effect loses no acknowledged batch") {
         crash_file_system fs;
         fs.dies_at = at;
         const std::size_t acknowledged = grow_until_crash(fs, batches, steps);
-        unsigned coin = survivors;
-        fs.lose_power([&] { return survivors != 0 && (survivors == 3 || coin++ % 2 == 1); });
+        fs.lose_power(surviving(survivors));
         confman::recovered_log found;
-        const result<growing_log> log = growing_log::open(fs, "data", growing_options(), found);
-        REQUIRE_MESSAGE(log, (log ? "" : log.error().what));
+        (void)open_log(fs, found, growing_options());
         REQUIRE((found.entries.size() == acknowledged || found.entries.size() == acknowledged + 1));
         REQUIRE(content_of(found) == model.history()[found.entries.size()]);
       }

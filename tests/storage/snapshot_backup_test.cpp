@@ -1,12 +1,10 @@
 #include <string>
 #include <vector>
 
-#include "log_model.hpp"
 #include "snapshot_samples.hpp"
 
 using namespace confman_test;
 using confman::recovered_log;
-using test_log = confman::log<crash_file_system>;
 
 namespace {
 
@@ -57,12 +55,7 @@ TEST_CASE("a backup is a copy of the snapshot, durable, and never replaces a fil
 }
 
 TEST_CASE("a damaged snapshot is not backed up") {
-  crash_file_system good;
-  {
-    test_store store = open_store(good);
-    REQUIRE(save(store, sample_meta(16), sample_blocks()));
-  }
-  disk_image image = good.image();
+  disk_image image = disk_with_snapshot(16, sample_blocks()).image();
   std::string& bytes = image.begin()->second;
   bytes[bytes.size() / 2] = static_cast<char>(bytes[bytes.size() / 2] ^ 1);
   crash_file_system fs(image);
@@ -158,8 +151,7 @@ TEST_CASE(
       crash_file_system fs = exported();
       fs.dies_at = fs.effects + step;
       (void)import_snapshot(fs, "safe/backup", "restored", new_identity(), new_members());
-      unsigned at = survivors;
-      fs.lose_power([&] { return survivors != 0 && (survivors == 3 || at++ % 2 == 1); });
+      fs.lose_power(surviving(survivors));
       const bool nothing = names_with(fs, "restored/").empty();
       recovered_log found;
       const auto log = test_log::open(fs, "restored", new_identity(), found);

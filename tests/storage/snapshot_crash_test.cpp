@@ -1,16 +1,13 @@
 #include <algorithm>
-#include <cstdlib>
 #include <random>
 #include <string>
 #include <vector>
 
 #include "lib/effort.hpp"
-#include "log_model.hpp"
 #include "snapshot_samples.hpp"
 
 using namespace confman_test;
 using confman::recovered_log;
-using test_log = confman::log<crash_file_system>;
 
 namespace {
 
@@ -182,14 +179,8 @@ class storage_run {
 
 }  // namespace
 
-// CONFMAN_LOG_CRASH_SEEDS=n runs n seeds, CONFMAN_LOG_CRASH_FIRST=s begins at seed s.
 TEST_CASE("log and snapshots that crash again and again always hold enough to go on from") {
-  const char* count = std::getenv("CONFMAN_LOG_CRASH_SEEDS");
-  const char* first = std::getenv("CONFMAN_LOG_CRASH_FIRST");
-  const std::uint64_t begin = first != nullptr ? std::strtoull(first, nullptr, 10) : 1;
-  const std::uint64_t seeds =
-      count != nullptr ? std::strtoull(count, nullptr, 10) : confman_test::effort(150u);
-  for (std::uint64_t seed = begin; seed < begin + seeds; ++seed) storage_run(seed).live(20);
+  run_crash_seeds<storage_run>(confman_test::effort(150u));
 }
 
 TEST_CASE("crash at each effect of a commit leaves the old snapshot or the new one, never neither") {
@@ -197,11 +188,7 @@ TEST_CASE("crash at each effect of a commit leaves the old snapshot or the new o
     result<test_store> store = test_store::open(fs, "data", sample_options());
     return store && save(*store, sample_meta(32), {"new", "blocks"});
   };
-  crash_file_system old;
-  {
-    test_store store = open_store(old);
-    REQUIRE(save(store, sample_meta(16), {"old"}));
-  }
+  const crash_file_system old = disk_with_snapshot(16, {"old"});
   crash_file_system whole(old.image());
   REQUIRE(life(whole));
   bool seen_old = false, seen_new = false;

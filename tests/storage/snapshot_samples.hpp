@@ -9,14 +9,11 @@
 #include <vector>
 
 #include "confman/detail/storage/snapshot_backup.hpp"
-#include "crash_file_system.hpp"
+#include "test_log.hpp"
 
 namespace confman_test {
 
-using confman::log_index;
-using confman::node_id;
 using confman::snapshot_meta;
-using confman::term_t;
 using confman::version;
 using confman::detail::snapshot_info;
 using confman::detail::snapshot_options;
@@ -48,10 +45,6 @@ inline snapshot_options sample_options() {
   return options;
 }
 
-inline bool mentions(const failure& f, std::string_view text) {
-  return f.what.find(text) != std::string::npos;
-}
-
 inline test_store open_store(crash_file_system& fs, const snapshot_options& options = sample_options()) {
   result<test_store> opened = test_store::open(fs, "data", options);
   REQUIRE_MESSAGE(opened, (opened ? "" : opened.error().what));
@@ -66,6 +59,23 @@ inline result<snapshot_info> save(test_store& store, const snapshot_meta& meta,
     if (failure f = writer->write(block)) return f;
   return writer->commit();
 }
+
+// A disk on which a store has saved one snapshot, and was closed.
+inline crash_file_system disk_with_snapshot(std::uint64_t index, const std::vector<std::string>& blocks,
+                                            const snapshot_options& options = sample_options()) {
+  crash_file_system fs;
+  {
+    test_store store = open_store(fs, options);
+    REQUIRE(save(store, sample_meta(index), blocks));
+  }
+  return fs;
+}
+
+// A new store on an empty disk.
+struct opened_store {
+  crash_file_system fs;
+  test_store store = open_store(fs);
+};
 
 // Every block, or the failure.
 inline result<std::vector<std::string>> load(test_reader& reader) {

@@ -11,12 +11,19 @@ namespace {
 const std::string first_path = "data/snapshot-0000000000000010-0000000000000002.snap";
 
 disk_image one_snapshot(bool compress = false) {
-  crash_file_system fs;
   snapshot_options options = sample_options();
   options.compress = compress;
-  test_store store = open_store(fs, options);
-  REQUIRE(save(store, sample_meta(16), sample_blocks()));
-  return fs.image();
+  return disk_with_snapshot(16, sample_blocks(), options).image();
+}
+
+// Changes a number in the header of the snapshot, and corrects the header's checksum.
+disk_image with_header_number(disk_image image, std::size_t offset, std::uint32_t value) {
+  std::string& bytes = image[first_path];
+  const std::size_t head = *format::header_size(bytes);
+  confman::detail::log_format::put(bytes.data() + offset, value);
+  confman::detail::log_format::put(bytes.data() + head - 4,
+                                   confman::detail::crc32c(std::string_view(bytes).substr(0, head - 4)));
+  return image;
 }
 
 }  // namespace
@@ -120,13 +127,7 @@ TEST_CASE("any byte of a snapshot flipped, zeroed or cut off is refused with fil
 }
 
 TEST_CASE("blocks that changed places, were repeated or left out are refused") {
-  crash_file_system fs;
-  std::vector<std::string> blocks = {"aaaa", "bbbb", "cccc"};
-  {
-    test_store store = open_store(fs);
-    REQUIRE(save(store, sample_meta(16), blocks));
-  }
-  const std::string good = fs.image().at(first_path);
+  const std::string good = disk_with_snapshot(16, {"aaaa", "bbbb", "cccc"}).image().at(first_path);
   const std::size_t step = format::block_head_bytes + 4;
   const std::size_t begin = good.size() - format::footer_bytes - 3 * step;
   const auto loads = [&](const std::string& bytes) {
@@ -186,9 +187,8 @@ TEST_CASE("a host that loses power after each snapshot keeps no more of them eac
   CHECK(fs.image().size() <= 2);
 }
 
-TEST_CASE("older snapshots are removed after the new one is durable, and an open reader goes on") {
-  crash_file_system fs;
-  test_store store = open_store(fs);
+TEST_CASE_FIXTURE(opened_store,
+                  "older snapshots are removed after the new one is durable, and an open reader goes on") {
   REQUIRE(save(store, sample_meta(16), sample_blocks()));
   result<test_reader> reader = store.read(sample_meta(16).at);
   REQUIRE(reader);
@@ -200,10 +200,9 @@ TEST_CASE("older snapshots are removed after the new one is durable, and an open
   CHECK_FALSE(store.read(sample_meta(16).at));
 }
 
-TEST_CASE(
+TEST_CASE_FIXTURE(
+    opened_store,
     "a writer that is not committed leaves nothing, and a killed one's file is removed at the next open") {
-  crash_file_system fs;
-  test_store store = open_store(fs);
   {
     auto writer = store.begin(sample_meta(16));
     REQUIRE(writer);
@@ -224,11 +223,7 @@ TEST_CASE(
 
 TEST_CASE(
     "a full disk fails the snapshot at any byte, frees its space, and the log and the next snapshot go on") {
-  crash_file_system whole;
-  {
-    test_store store = open_store(whole);
-    REQUIRE(save(store, sample_meta(16), sample_blocks()));
-  }
+  const crash_file_system whole = disk_with_snapshot(16, sample_blocks());
   const std::size_t size = whole.image().at(first_path).size();
   for (std::size_t space = 0; space < size; space += 61) {
     crash_file_system fs;
@@ -246,9 +241,9 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("a failed sync fails the snapshot for good: it gets no name, and a retry writes a new file") {
-  crash_file_system fs;
-  test_store store = open_store(fs);
+TEST_CASE_FIXTURE(
+    opened_store,
+    "a failed sync fails the snapshot for good: it gets no name, and a retry writes a new file") {
   auto writer = store.begin(sample_meta(16));
   REQUIRE(writer);
   REQUIRE_FALSE(writer->write("block"));
@@ -277,9 +272,7 @@ TEST_CASE("a large snapshot is synced as it grows, so that no sync has much to d
   REQUIRE(writer->commit());
 }
 
-TEST_CASE("blocks of an impossible size are refused") {
-  crash_file_system fs;
-  test_store store = open_store(fs);
+TEST_CASE_FIXTURE(opened_store, "blocks of an impossible size are refused") {
   for (const std::size_t size : {std::size_t{0}, format::max_block_bytes + 1}) {
     auto writer = store.begin(sample_meta(16));
     REQUIRE(writer);
@@ -290,9 +283,7 @@ TEST_CASE("blocks of an impossible size are refused") {
   CHECK(*load_newest(store) == largest);
 }
 
-TEST_CASE("a description that makes no sense is refused before a file is made") {
-  crash_file_system fs;
-  test_store store = open_store(fs);
+TEST_CASE_FIXTURE(opened_store, "a description that makes no sense is refused before a file is made") {
   CHECK(store.begin(sample_meta(0)).error().code == make_error_code(errc::bad_option));
   snapshot_meta nobody = sample_meta(16);
   nobody.members = {};
@@ -310,12 +301,7 @@ TEST_CASE("a snapshot of another cluster or group, a newer format and a wrong na
   options.group = confman::group_id(4);
   CHECK(mentions(test_store::open(fs, "data", options).error(), "group 3"));
   const auto patched = [&image](std::size_t offset, std::uint32_t value) {
-    disk_image newer = image;
-    std::string& bytes = newer[first_path];
-    const std::size_t head = *format::header_size(bytes);
-    confman::detail::log_format::put(bytes.data() + offset, value);
-    confman::detail::log_format::put(bytes.data() + head - 4,
-                                     confman::detail::crc32c(std::string_view(bytes).substr(0, head - 4)));
+    const disk_image newer = with_header_number(image, offset, value);
     crash_file_system other(newer);
     const auto store = test_store::open(other, "data", sample_options());
     CHECK(other.image() == newer);
@@ -338,13 +324,7 @@ TEST_CASE("compressed snapshots are smaller, or refused by a build that can't re
     return;
   }
   CHECK(size(true) == size(false));  // not asked for what it can't do
-  disk_image image = one_snapshot();
-  std::string& bytes = image[first_path];
-  const std::size_t head = *format::header_size(bytes);
-  confman::detail::log_format::put(bytes.data() + 32, std::uint32_t{1});
-  confman::detail::log_format::put(bytes.data() + head - 4,
-                                   confman::detail::crc32c(std::string_view(bytes).substr(0, head - 4)));
-  crash_file_system fs(image);
+  crash_file_system fs(with_header_number(one_snapshot(), 32, 1));
   const auto store = test_store::open(fs, "data", sample_options());
   REQUIRE_FALSE(store);
   CHECK(store.error().code == make_error_code(errc::format_unsupported));

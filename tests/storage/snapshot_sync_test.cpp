@@ -68,11 +68,7 @@ TEST_CASE("a failed sync of the directory is told apart wherever it comes, and i
 }
 
 TEST_CASE("a failed sync of the directory at the start is told apart, and the next start may succeed") {
-  crash_file_system fs;
-  {
-    test_store store = open_store(fs);
-    REQUIRE_FALSE(written(store, 8));
-  }
+  crash_file_system fs = disk_with_snapshot(8, {"new"});
   fs.failing_directory_sync = 1;
   const result<test_store> opened = test_store::open(fs, "data", sample_options());
   REQUIRE_FALSE(opened);

@@ -8,7 +8,6 @@
 
 using namespace confman_test;
 using confman::log_options;
-using confman::recovered_log;
 using confman::detail::preparation;
 
 namespace {
@@ -25,13 +24,19 @@ std::uint64_t bytes_of(const crash_file_system& fs, const std::string& path) {
   return found == all.end() ? 0 : found->second.size();
 }
 
+struct log_of_large_segments {
+  crash_file_system fs;
+  log_model model;
+  test_log log = open_log(fs, large_segments());
+};
+
 const std::string first_spare = "data/spare-0000000000000002";
 
 }  // namespace
 
-TEST_CASE("a segment is made in small steps, each synced, and survives a loss of power as far as it is") {
-  crash_file_system fs;
-  test_log log = open_log(fs, large_segments());
+TEST_CASE_FIXTURE(
+    log_of_large_segments,
+    "a segment is made in small steps, each synced, and survives a loss of power as far as it is") {
   CHECK(log.wants_preparation());
   for (std::uint64_t step = 1; step < 64; ++step) {
     const std::uint64_t syncs = fs.syncs;
@@ -47,10 +52,8 @@ TEST_CASE("a segment is made in small steps, each synced, and survives a loss of
   CHECK(fs.effects == effects);
 }
 
-TEST_CASE("the preparation says that it is behind as long as the log grows faster") {
-  crash_file_system fs;
-  test_log log = open_log(fs, large_segments());
-  log_model model;
+TEST_CASE_FIXTURE(log_of_large_segments,
+                  "the preparation says that it is behind as long as the log grows faster") {
   REQUIRE_FALSE(log.append(model.batch({std::string(20000, 'a')})));
   std::uint64_t steps = 1;
   while (log.prepare() == preparation::behind) ++steps;
@@ -58,14 +61,11 @@ TEST_CASE("the preparation says that it is behind as long as the log grows faste
   CHECK(steps * 1024 <= 27000);
 }
 
-TEST_CASE("an append fills nothing, and a change of segment takes what was prepared") {
-  crash_file_system fs;
-  test_log log = open_log(fs, large_segments());
-  log_model model;
+TEST_CASE_FIXTURE(log_of_large_segments,
+                  "an append fills nothing, and a change of segment takes what was prepared") {
   while (log.wants_preparation()) (void)log.prepare();
   const std::uint64_t before = fs.effects;
-  REQUIRE_FALSE(log.append(model.batch({std::string(40000, 'a')})));
-  REQUIRE_FALSE(log.sync());
+  write(log, model.batch({std::string(40000, 'a')}));
   CHECK(fs.effects == before + 2);  // one write, one sync
   REQUIRE_FALSE(log.append(model.batch({std::string(40000, 'b')})));
   CHECK(log.segment_count() == 2);
@@ -73,29 +73,22 @@ TEST_CASE("an append fills nothing, and a change of segment takes what was prepa
   CHECK(fs.effects <= before + 12);
 }
 
-TEST_CASE("a segment that a batch waits for is made in few steps") {
-  crash_file_system fs;
-  test_log log = open_log(fs, large_segments());
-  log_model model;
-  REQUIRE_FALSE(log.append(model.batch({std::string(40000, 'a')})));
-  REQUIRE_FALSE(log.sync());
+TEST_CASE_FIXTURE(log_of_large_segments, "a segment that a batch waits for is made in few steps") {
+  write(log, model.batch({std::string(40000, 'a')}));
   const std::uint64_t syncs = fs.syncs;
   REQUIRE_FALSE(log.append(model.batch({std::string(40000, 'b')})));
   CHECK(log.segment_count() == 2);
   CHECK(fs.syncs <= syncs + 4 + 2);  // the header and the seal, too
 }
 
-TEST_CASE("a disk without room for the next segment is asked once, and the log goes on until it needs it") {
-  crash_file_system fs;
-  log_options options = large_segments();
-  test_log log = open_log(fs, options);
+TEST_CASE_FIXTURE(
+    log_of_large_segments,
+    "a disk without room for the next segment is asked once, and the log goes on until it needs it") {
   fs.space = (1 << 16) + 10000;
   while (log.prepare() != preparation::nothing_to_do) continue;
   CHECK_FALSE(log.wants_preparation());
   CHECK(bytes_of(fs, first_spare) == 0);  // given back
-  log_model model;
-  REQUIRE_FALSE(log.append(model.batch({std::string(40000, 'a')})));
-  REQUIRE_FALSE(log.sync());
+  write(log, model.batch({std::string(40000, 'a')}));
   fs.space = ~std::uint64_t{0};
   REQUIRE_FALSE(log.append(model.batch({std::string(40000, 'b')})));
   CHECK(log.segment_count() == 2);
@@ -107,17 +100,13 @@ TEST_CASE("a sync of the next segment that fails costs that file alone") {
   log_model model;
   {
     test_log log = open_log(fs, large_segments());
-    REQUIRE_FALSE(log.append(model.batch({"kept"})));
-    REQUIRE_FALSE(log.sync());
+    write(log, model.batch({"kept"}));
     fs.failing_sync = 1;
     CHECK(log.prepare() == preparation::nothing_to_do);
-    REQUIRE_FALSE(log.append(model.batch({std::string(65000, 'b')})));  // needs the next one
-    REQUIRE_FALSE(log.sync());
+    write(log, model.batch({std::string(65000, 'b')}));  // needs the next one
   }
   fs.lose_power([] { return false; });
-  recovered_log found;
-  REQUIRE(test_log::open(fs, "data", large_segments(), found));
-  CHECK(content_of(found) == model.now());
+  CHECK(reopened(fs, large_segments()) == model.now());
 }
 
 TEST_CASE("a log under steady load with snapshots goes on in the files that it has") {
@@ -128,8 +117,7 @@ TEST_CASE("a log under steady load with snapshots goes on in the files that it h
   log_model model;
   std::uint64_t filled = 0;
   for (int i = 1; i <= 400; ++i) {
-    REQUIRE_FALSE(log.append(model.batch({std::string(400, 'a')})));
-    REQUIRE_FALSE(log.sync());
+    write(log, model.batch({std::string(400, 'a')}));
     while (log.wants_preparation()) filled += log.prepare() == preparation::nothing_to_do ? 1u : 0u;
     if (i % 30 == 0) REQUIRE_FALSE(log.release_before(log_index(static_cast<std::uint64_t>(i) - 5)));
   }

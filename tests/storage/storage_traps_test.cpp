@@ -4,18 +4,14 @@
 #include <vector>
 
 #include "snapshot_samples.hpp"
-#include "test_log.hpp"
 
 using namespace confman_test;
 using confman::recovered_log;
 
-TEST_CASE(
+TEST_CASE_FIXTURE(
+    opened_log,
     "missing directory sync: what commit, finish and a change of segment named survives a loss of power at "
     "once") {
-  crash_file_system fs;
-  recovered_log found;
-  test_log log = open_log(fs, found);
-  log_model model;
   test_store store = open_store(fs);
   for (int i = 0; i < 12; ++i) write(log, model.batch({std::string(900, 'a')}));
   REQUIRE(log.segment_count() > 1);
@@ -32,11 +28,7 @@ TEST_CASE(
 }
 
 TEST_CASE("missing directory sync: a snapshot that an open found is durable, though its rename was not") {
-  crash_file_system whole;
-  {
-    test_store store = open_store(whole);
-    REQUIRE(save(store, sample_meta(4), {"four"}));
-  }
+  const crash_file_system whole = disk_with_snapshot(4, {"four"});
   crash_file_system fs;
   fs.dies_at = whole.effects;  // the sync of the directory
   {
@@ -84,17 +76,12 @@ TEST_CASE(
   CHECK(found.state == hard_state{term_t(1), node_id(2), log_index(1)});  // the vote outlives the reset
 }
 
-TEST_CASE(
+TEST_CASE_FIXTURE(
+    opened_store,
     "applied index not atomic with state: a snapshot's place and its blocks are one file, proven together") {
-  crash_file_system fs;
-  test_store store = open_store(fs);
   REQUIRE(save(store, sample_meta(16), {"state at 16"}));
   REQUIRE(save(store, sample_meta(17), {"state at 17"}));
-  crash_file_system other;
-  {
-    test_store theirs = open_store(other);
-    REQUIRE(save(theirs, sample_meta(16), {"state at 16"}));
-  }
+  const crash_file_system other = disk_with_snapshot(16, {"state at 16"});
   // The header of one with the blocks and footer of the other.
   const std::string seventeen = fs.image().begin()->second, sixteen = other.image().begin()->second;
   const std::size_t head = *confman::detail::snapshot_format::header_size(seventeen);
@@ -107,11 +94,9 @@ TEST_CASE(
   CHECK(blocks.error().code == make_error_code(errc::snapshot_damaged));
 }
 
-TEST_CASE("a full disk wedges nothing: a snapshot that fails for want of space leaves the log writing") {
-  crash_file_system fs;
-  recovered_log found;
-  test_log log = open_log(fs, found);
-  log_model model;
+TEST_CASE_FIXTURE(
+    opened_log,
+    "a full disk wedges nothing: a snapshot that fails for want of space leaves the log writing") {
   write(log, model.batch({"before"}));
   std::uint64_t used = 0;
   for (const auto& file : fs.image()) used += file.second.size();

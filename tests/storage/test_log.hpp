@@ -3,8 +3,13 @@
 
 #include <doctest/doctest.h>
 
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
 #include <utility>
 
+#include "lib/from_environment.hpp"
 #include "storage/crash_file_system.hpp"
 #include "storage/log_model.hpp"
 
@@ -30,6 +35,39 @@ inline void write(test_log& log, const write_batch& batch) {
   REQUIRE_MESSAGE(!appended, appended.what);
   const confman::failure synced = log.sync();
   REQUIRE_MESSAGE(!synced, synced.what);
+}
+
+// Opens the log, closes it again, and returns what it holds.
+inline content reopened(crash_file_system& fs, const confman::log_options& options = small_options()) {
+  confman::recovered_log found;
+  (void)open_log(fs, found, options);
+  return content_of(found);
+}
+
+// A new log on an empty disk, and its model.
+struct opened_log {
+  crash_file_system fs;
+  log_model model;
+  confman::recovered_log found;
+  test_log log = open_log(fs, found);
+};
+
+inline bool mentions(const failure& f, std::string_view text) {
+  return f.what.find(text) != std::string::npos;
+}
+
+// A coin for lose_power(). Of the unsynced changes, 0 keeps none, 1 and 2 keep every other one, and 3 all.
+inline std::function<bool()> surviving(unsigned pattern) {
+  return [pattern, at = pattern]() mutable { return pattern != 0 && (pattern == 3 || at++ % 2 == 1); };
+}
+
+// Gives each seed a Run of 20 lives.
+// CONFMAN_LOG_CRASH_SEEDS=n runs n seeds, CONFMAN_LOG_CRASH_FIRST=s begins at seed s.
+template <class Run>
+void run_crash_seeds(std::uint64_t usual_count) {
+  const std::uint64_t begin = from_environment("CONFMAN_LOG_CRASH_FIRST", 1);
+  const std::uint64_t seeds = from_environment("CONFMAN_LOG_CRASH_SEEDS", usual_count);
+  for (std::uint64_t seed = begin; seed < begin + seeds; ++seed) Run(seed).live(20);
 }
 
 }  // namespace confman_test

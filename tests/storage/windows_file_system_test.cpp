@@ -10,14 +10,10 @@
 #include "confman/detail/platform/windows_files.hpp"
 #include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/storage/file_system.hpp"
-#include "log_model.hpp"
 #include "scratch.hpp"
 #include "snapshot_samples.hpp"
 
 using namespace confman_test;
-using confman::errc;
-using confman::failure;
-using confman::open_mode;
 using confman::recovered_log;
 using confman::windows_file_system;
 using confman::detail::extended_path;
@@ -25,10 +21,6 @@ using confman::detail::from_utf16;
 namespace calls = confman::detail::windows_files;
 
 namespace {
-
-bool says(const failure& f, std::string_view words) {
-  return f.what.find(words) != std::string::npos;
-}
 
 // As a virus scanner or a backup program may open a file.
 calls::handle scan(const std::string& path, DWORD share = FILE_SHARE_READ) {
@@ -75,9 +67,9 @@ TEST_CASE("every form of a path gets its extended form") {
   CHECK(confman::detail::split_path("C:a") == std::pair<std::string, std::string>("C:", "a"));
 }
 
-TEST_CASE("a path in a code page, with a NUL or with a colon in a name is refused, and nothing is made") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(
+    real_disk,
+    "a path in a code page, with a NUL or with a colon in a name is refused, and nothing is made") {
   (void)make_file(fs, dir / "good", "");
   for (const std::string& name : {std::string("caf\xe9"), std::string("a\0b", 3), std::string("good:12")}) {
     const std::string path = dir / name;
@@ -87,23 +79,19 @@ TEST_CASE("a path in a code page, with a NUL or with a colon in a name is refuse
           fs.rename_new(path, dir / "other"), fs.remove(path), fs.lock(path).error()})
       CHECK(f.code == errc::bad_option);
   }
-  CHECK(says(fs.open_file(dir / "a?b", open_mode::create).error(), "can't contain any of < >"));
+  CHECK(mentions(fs.open_file(dir / "a?b", open_mode::create).error(), "can't contain any of < >"));
   CHECK(*fs.list_directory(dir.path()) == std::vector<std::string>{"good"});
 }
 
-TEST_CASE("a failure has the reason of Windows, with its number") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "a failure has the reason of Windows, with its number") {
   const failure f = fs.open_file(dir / "missing", open_mode::existing).error();
   CHECK(f.what.starts_with("open " + (dir / "missing") + ": "));
-  CHECK(says(f, " (Windows error 2); the file or directory is missing"));
+  CHECK(mentions(f, " (Windows error 2); the file or directory is missing"));
   CHECK(f.what.find_first_of("\r\n") == std::string::npos);
   CHECK(calls::reason(0x2fff'ffff) == "(Windows error 805306367)");
 }
 
-TEST_CASE("a backup may be read-only") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "a backup may be read-only") {
   auto store = *confman::detail::snapshot_store<windows_file_system>::open(fs, dir.path(), sample_options());
   const std::string backup = store.begin(sample_meta(5))->commit()->path;
   REQUIRE(::SetFileAttributesW(extended_path(backup)->c_str(), FILE_ATTRIBUTE_READONLY));
@@ -112,9 +100,7 @@ TEST_CASE("a backup may be read-only") {
   REQUIRE(::SetFileAttributesW(extended_path(backup)->c_str(), FILE_ATTRIBUTE_NORMAL));
 }
 
-TEST_CASE("a directory is locked however its path is written") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "a directory is locked however its path is written") {
   recovered_log found;
   const auto log =
       confman::log<windows_file_system>::open(fs, dir.path() + "\\data\\", small_options(), found);
@@ -124,9 +110,8 @@ TEST_CASE("a directory is locked however its path is written") {
   CHECK(second.error().code == errc::directory_in_use);
 }
 
-TEST_CASE("files stay in their locked directory when the host changes its working directory") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(real_disk,
+                  "files stay in their locked directory when the host changes its working directory") {
   for (const char* name : {"first/data", "second/data"}) REQUIRE_FALSE(fs.make_directory(dir / name));
   const std::filesystem::path before = std::filesystem::current_path();
   std::filesystem::current_path(*confman::detail::to_path(dir / "first"));
@@ -142,9 +127,8 @@ TEST_CASE("files stay in their locked directory when the host changes its workin
   CHECK(listed->size() == 2);
 }
 
-TEST_CASE("a backup goes to a path with backslashes, and replaces no file whose name differs in case") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(
+    real_disk, "a backup goes to a path with backslashes, and replaces no file whose name differs in case") {
   auto store = *confman::detail::snapshot_store<windows_file_system>::open(fs, dir.path(), sample_options());
   auto writer = *store.begin(sample_meta(5));
   REQUIRE_FALSE(writer.write("block"));
@@ -155,9 +139,8 @@ TEST_CASE("a backup goes to a path with backslashes, and replaces no file whose 
   CHECK(fs.list_directory(dir.path())->size() == 2);
 }
 
-TEST_CASE("a locked directory and its lock can be copied, but neither renamed nor removed") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(real_disk,
+                  "a locked directory and its lock can be copied, but neither renamed nor removed") {
   REQUIRE_FALSE(fs.make_directory(dir / "data"));
   const std::wstring data = *extended_path(dir / "data"), aside = *extended_path(dir / "aside");
   {
@@ -179,9 +162,7 @@ TEST_CASE("child that holds a lock" * doctest::skip()) {
   ::WaitForSingleObject(::GetCurrentProcess(), 60'000);  // until it is killed
 }
 
-TEST_CASE("the lock of a process that is killed is free, and a child inherits none") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "the lock of a process that is killed is free, and a child inherits none") {
   const std::wstring path = *extended_path(dir / "LOCK");
   REQUIRE(::SetEnvironmentVariableW(L"CONFMAN_TEST_LOCK", path.c_str()));
   const calls::handle locked = event_for(path);
@@ -198,9 +179,7 @@ TEST_CASE("the lock of a process that is killed is free, and a child inherits no
   ::WaitForSingleObject(child.get(), INFINITE);
 }
 
-TEST_CASE("calls outlast a scanner that holds their files for a second") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "calls outlast a scanner that holds their files for a second") {
   for (const char* name : {"opened", "renamed", "removed", "replaced", "new"})
     (void)make_file(fs, dir / name, name);
   std::vector<calls::handle> scanned;
@@ -219,9 +198,7 @@ TEST_CASE("calls outlast a scanner that holds their files for a second") {
   CHECK(read_all(fs, dir / "replaced") == "new");
 }
 
-TEST_CASE("in a locked directory an open outlasts a second of \"access denied\"") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "in a locked directory an open outlasts a second of \"access denied\"") {
   const windows_file_system::file lock = *fs.lock(dir / "LOCK");
   REQUIRE_FALSE(fs.make_directory(dir / "f"));  // a denial that needs no scanner
   failure outcome;
@@ -232,21 +209,18 @@ TEST_CASE("in a locked directory an open outlasts a second of \"access denied\""
   CHECK(outcome.what == "");
 }
 
-TEST_CASE("a program that never lets go of a file is named as the cause") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(real_disk, "a program that never lets go of a file is named as the cause") {
   (void)make_file(fs, dir / "f", "kept");
   calls::handle scanned = scan(dir / "f");
   const failure f = fs.remove(dir / "f");
   CHECK(f.code == errc::storage_failed);
-  CHECK(says(f, "exclude the directory from virus scanners"));
+  CHECK(mentions(f, "exclude the directory from virus scanners"));
   scanned.reset();
   CHECK(read_all(fs, dir / "f") == "kept");
 }
 
-TEST_CASE("what a crash left of a removal is never listed, and goes when the lock is taken") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(real_disk,
+                  "what a crash left of a removal is never listed, and goes when the lock is taken") {
   const std::string left = dir / (from_utf16(calls::removed_prefix) + "1-1");
   (void)make_file(fs, left, "");
   CHECK(fs.list_directory(dir.path())->empty());
@@ -254,9 +228,9 @@ TEST_CASE("what a crash left of a removal is never listed, and goes when the loc
   CHECK_FALSE(confman::detail::name_is_taken(left));
 }
 
-TEST_CASE("after a failed flush in a locked directory nothing there is synced until the lock is taken anew") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(
+    real_disk,
+    "after a failed flush in a locked directory nothing there is synced until the lock is taken anew") {
   REQUIRE_FALSE(fs.make_directory(dir / "data"));
   windows_file_system::file log = make_file(fs, dir / "data/log", ""),
                             backup = make_file(fs, dir / "backup", "");
@@ -277,9 +251,9 @@ TEST_CASE("after a failed flush in a locked directory nothing there is synced un
   CHECK_FALSE(fs.sync(log));
 }
 
-TEST_CASE("a new data directory, a new file and a locked directory's log give no rights to other users") {
-  const scratch dir;
-  windows_file_system fs;
+TEST_CASE_FIXTURE(
+    real_disk,
+    "a new data directory, a new file and a locked directory's log give no rights to other users") {
   REQUIRE_FALSE(fs.make_directory(dir / "shared/data"));
   std::string path = dir / "shared/data";
   SUBCASE("directory") {}
