@@ -27,11 +27,18 @@ struct a_disk {
   failure write(disk::file& f, std::uint64_t offset, std::string_view bytes) {
     return d.write(f, offset, {&bytes, 1});
   }
+  void write_synced(disk::file& f, std::uint64_t offset, std::string_view bytes) {
+    REQUIRE_FALSE(write(f, offset, bytes));
+    REQUIRE_FALSE(d.sync(f));
+  }
   void store(const std::string& path, std::string_view bytes) {
     disk::file f = open(path);
-    REQUIRE_FALSE(write(f, 0, bytes));
-    REQUIRE_FALSE(d.sync(f));
+    write_synced(f, 0, bytes);
     REQUIRE_FALSE(d.sync_directory("d"));
+  }
+  disk::file store_and_open(const std::string& path, std::string_view bytes) {
+    store(path, bytes);
+    return open(path);
   }
   std::string content(const std::string& path) {
     auto f = d.open_file(path, open_mode::existing);
@@ -48,8 +55,7 @@ struct a_disk {
 
 TEST_CASE("the simulated disk keeps what was synced and, at worst, nothing else") {
   a_disk a;
-  a.store("d/file", "old content");
-  disk::file f = a.open("d/file");
+  disk::file f = a.store_and_open("d/file", "old content");
   REQUIRE_FALSE(a.write(f, 0, "NEW"));
   REQUIRE_FALSE(a.write(f, 11, ", longer"));
   CHECK(a.content("d/file") == "NEW content, longer");
@@ -71,8 +77,7 @@ TEST_CASE("names that a failed sync lost end with the process, and no later sync
   REQUIRE(a.d.lock("d/LOCK"));
   a.store("d/old", "old");
   disk::file f = a.open("d/new");
-  REQUIRE_FALSE(a.write(f, 0, "new"));
-  REQUIRE_FALSE(a.d.sync(f));
+  a.write_synced(f, 0, "new");
   REQUIRE_FALSE(a.d.rename("d/old", "d/moved"));
   a.d.fail_calls(disk::call::sync, 1);
   CHECK(a.d.sync_directory("d"));
@@ -98,8 +103,7 @@ TEST_CASE("names that a failed sync lost end with the process, and no later sync
 
 TEST_CASE("the end of a process loses nothing on the simulated disk, and makes nothing durable") {
   a_disk a;
-  a.store("d/file", "old content");
-  disk::file f = a.open("d/file");
+  disk::file f = a.store_and_open("d/file", "old content");
   REQUIRE_FALSE(a.write(f, 0, "NEW"));
   REQUIRE_FALSE(a.d.rename("d/file", "d/moved"));
   a.d.power_off(survival::cached);
@@ -113,8 +117,7 @@ TEST_CASE("the end of a process loses nothing on the simulated disk, and makes n
 
 TEST_CASE("what a failed sync has lost is still seen by the next process, whose sync does not save it") {
   a_disk a;
-  a.store("d/file", "old content");
-  disk::file f = a.open("d/file");
+  disk::file f = a.store_and_open("d/file", "old content");
   REQUIRE_FALSE(a.write(f, 0, "NEW"));
   a.d.fail_after(0);
   CHECK(a.d.sync(f).code == confman::errc::storage_failed);
@@ -130,8 +133,7 @@ TEST_CASE("un-synced sectors survive in every combination, and sectors are torn"
   std::set<std::string> seen;
   for (std::uint64_t seed = 1; seed < 400; ++seed) {
     a_disk a(seed);
-    a.store("d/file", std::string(1024, 'o'));
-    disk::file f = a.open("d/file");
+    disk::file f = a.store_and_open("d/file", std::string(1024, 'o'));
     REQUIRE_FALSE(a.write(f, 0, std::string(1024, 'n')));
     a.d.power_off(survival::some);
     const std::string found = a.content("d/file");
@@ -169,8 +171,7 @@ TEST_CASE("a name is durable when its directory was synced, not before") {
 TEST_CASE("a synced file whose name was never synced is gone") {
   a_disk a;
   disk::file f = a.open("d/file");
-  REQUIRE_FALSE(a.write(f, 0, "content"));
-  REQUIRE_FALSE(a.d.sync(f));
+  a.write_synced(f, 0, "content");
   a.d.power_off(survival::none);
   CHECK(a.content("d/file") == "no file");
 }
@@ -178,8 +179,7 @@ TEST_CASE("a synced file whose name was never synced is gone") {
 TEST_CASE("the power goes at the chosen call, before or after its effect") {
   for (const bool performed : {false, true}) {
     a_disk a;
-    a.store("d/file", "old");
-    disk::file f = a.open("d/file");
+    disk::file f = a.store_and_open("d/file", "old");
     a.fuse.arm(1, performed);
     CHECK_FALSE(a.write(f, 0, "new"));
     CHECK(a.d.sync(f).code == confman::errc::storage_failed);
@@ -193,8 +193,7 @@ TEST_CASE("the power goes at the chosen call, before or after its effect") {
 
 TEST_CASE("after a failed sync a later successful one does not bring the data back") {
   a_disk a;
-  a.store("d/file", std::string(600, 'o'));
-  disk::file f = a.open("d/file");
+  disk::file f = a.store_and_open("d/file", std::string(600, 'o'));
   REQUIRE_FALSE(a.write(f, 0, "new"));
   a.d.fail_after(0);
   CHECK(a.d.sync(f).code == confman::errc::storage_failed);
@@ -224,12 +223,10 @@ TEST_CASE("a lock is held until its file is closed or the power goes") {
 TEST_CASE("rot strikes only what later syncs have built on, and restoring takes it back") {
   a_disk a;
   disk::file f = a.open("d/file");
-  REQUIRE_FALSE(a.write(f, 0, "first"));
-  REQUIRE_FALSE(a.d.sync(f));
+  a.write_synced(f, 0, "first");
   REQUIRE_FALSE(a.d.sync_directory("d"));
   CHECK_FALSE(a.d.rot());
-  REQUIRE_FALSE(a.write(f, 5, "second"));
-  REQUIRE_FALSE(a.d.sync(f));
+  a.write_synced(f, 5, "second");
   a.d.power_off(survival::none);
   REQUIRE(a.d.rot());
   CHECK(a.content("d/file").substr(0, 5) != "first");
@@ -242,10 +239,8 @@ TEST_CASE("rot throughout a file strikes each sector of the last of its kind, an
   a_disk a;
   for (const char* name : {"d/log-1", "d/log-2", "d/other"}) {
     disk::file f = a.open(name);
-    REQUIRE_FALSE(a.write(f, 0, std::string(2000, 'a')));
-    REQUIRE_FALSE(a.d.sync(f));
-    REQUIRE_FALSE(a.write(f, 2000, "tail"));
-    REQUIRE_FALSE(a.d.sync(f));
+    a.write_synced(f, 0, std::string(2000, 'a'));
+    a.write_synced(f, 2000, "tail");
   }
   REQUIRE_FALSE(a.d.sync_directory("d"));
   a.d.power_off(survival::none);
@@ -265,11 +260,9 @@ TEST_CASE("rot throughout a file strikes each sector of the last of its kind, an
 
 TEST_CASE("rot in use strikes only what is durable, is read, survives a crash, and restoring takes it back") {
   const auto make = [](a_disk& a, disk::file& f) {
-    REQUIRE_FALSE(a.write(f, 0, std::string(600, 'a')));
-    REQUIRE_FALSE(a.d.sync(f));
+    a.write_synced(f, 0, std::string(600, 'a'));
     REQUIRE_FALSE(a.d.sync_directory("d"));
-    REQUIRE_FALSE(a.write(f, 600, std::string(600, 'b')));
-    REQUIRE_FALSE(a.d.sync(f));
+    a.write_synced(f, 600, std::string(600, 'b'));
   };
   const std::string good = std::string(600, 'a') + std::string(600, 'b');
   unsigned hit = 0, missed = 0;
@@ -307,11 +300,9 @@ TEST_CASE("rot in use strikes only what is durable, is read, survives a crash, a
 TEST_CASE("what is written and synced over rot heals it, and a file that is gone is not rotten") {
   a_disk a;
   disk::file f = a.open("d/file");
-  REQUIRE_FALSE(a.write(f, 0, std::string(512, 'a')));
-  REQUIRE_FALSE(a.d.sync(f));
+  a.write_synced(f, 0, std::string(512, 'a'));
   REQUIRE_FALSE(a.d.sync_directory("d"));
-  REQUIRE_FALSE(a.write(f, 512, "b"));
-  REQUIRE_FALSE(a.d.sync(f));
+  a.write_synced(f, 512, "b");
   std::uint64_t seed = 1;
   while (!a.d.rot_in_use(seed)) ++seed;
   SUBCASE("overwritten") {
@@ -339,8 +330,7 @@ TEST_CASE("a write that went astray may be missing where it should be") {
     a_disk a;
     disk::file f = a.open("d/file");
     for (const char each : {'a', 'b', 'c'}) {
-      REQUIRE_FALSE(a.write(f, each == 'c' ? 512 : 0, std::string(512, each)));
-      REQUIRE_FALSE(a.d.sync(f));
+      a.write_synced(f, each == 'c' ? 512 : 0, std::string(512, each));
     }
     REQUIRE_FALSE(a.d.sync_directory("d"));
     a.d.power_off(survival::none);
@@ -353,8 +343,7 @@ TEST_CASE("a write that went astray may be missing where it should be") {
 
 TEST_CASE("calls of one kind fail for a while, and the others go on") {
   a_disk a;
-  a.store("d/file", "content");
-  disk::file f = a.open("d/file");
+  disk::file f = a.store_and_open("d/file", "content");
   a.d.fail_calls(disk::call::sync, 2);
   CHECK_FALSE(a.write(f, 0, "new"));
   CHECK(a.d.sync(f).code == confman::errc::storage_failed);
@@ -367,8 +356,7 @@ TEST_CASE("calls of one kind fail for a while, and the others go on") {
 
 TEST_CASE("a full disk refuses what needs room, and nothing else, until there is some again") {
   a_disk a;
-  a.store("d/file", "content");
-  disk::file f = a.open("d/file");
+  disk::file f = a.store_and_open("d/file", "content");
   a.d.fill_up(2);
   CHECK_FALSE(a.write(f, 0, "CONTENT"));
   CHECK(a.write(f, 3, "longer").code == confman::errc::storage_failed);

@@ -2,20 +2,15 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
 
 #include "confman/detail/map/map_state.hpp"
-#include "confman/sim/detail/history.hpp"
+#include "recorded_calls.hpp"
 
 namespace confman_test {
 
-struct four_writes {
+struct four_writes : recorded_calls {
   explicit four_writes(confman::detail::history_limits limits = {}) : map(limits) {}
 
-  confman::sim::scenario plan;
-  confman::sim::detail::trace log;
-  confman::sim::statistics counts;
-  confman::sim::detail::history calls{plan, log, counts};
   confman::detail::map_state map;
 
   // /k0 is written at 1, /k/1 at 2, /k0 again at 3, and erased at 4.
@@ -31,17 +26,8 @@ struct four_writes {
     const confman::node_id member{1};
     const auto call = calls.begin(member, erase ? call_kind::erase : call_kind::put, key);
     confman::detail::command_view command;
-    const std::string name = confman::sim::detail::history::key_name(key),
-                      value = erase ? "" : calls.value_of(call);
     command.kind = erase ? confman::detail::command_kind::erase : confman::detail::command_kind::put;
-    command.key = name;
-    command.value = value;
-    command.timestamp = calls.stamp(call, member);
-    const confman::entry e{confman::term_t(1),
-                           confman::log_index(index),
-                           confman::entry_type::command,
-                           confman::detail::encode(command),
-                           {}};
+    const confman::entry e = write_entry(index, call, key, command);
     calls.on_applied(member, e, map.apply(e));
   }
 };

@@ -8,18 +8,19 @@
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/sim/detail/lock_users.hpp"
 #include "confman/sim/world.hpp"
+#include "recorded_calls.hpp"
 #include "refuses.hpp"
 
 namespace {
 
 using confman::apply_result;
 using confman::errc;
-using confman::log_index;
 using confman::node_id;
-using confman::term_t;
 using confman::detail::command_kind;
 using confman::detail::command_view;
 using confman::detail::item_kind;
+using confman_test::authored;
+using confman_test::command_entry;
 using confman_test::refuses;
 using namespace confman::sim;
 using namespace confman::sim::detail;
@@ -27,28 +28,18 @@ using namespace confman::sim::detail;
 const node_id one{1}, two{2};
 
 // A log that one member executes, next to the model.
-struct lone_member {
-  scenario plan;
-  trace log;
-  statistics counts;
-  history calls{plan, log, counts};
+struct lone_member : confman_test::recorded_calls {
   confman::detail::map_state map;
   std::uint64_t index = 0;
 
-  confman::entry entry_of(const command_view& command) {
-    return {
-        term_t(1), log_index(++index), confman::entry_type::command, confman::detail::encode(command), {}};
-  }
   confman::entry numbers(command_kind kind, const std::vector<std::uint64_t>& all) {
     const std::string value = confman::detail::pack_numbers(all);
-    command_view c;
-    c.kind = kind;
+    command_view c = authored(kind);
     c.value = value;
-    c.author = one;
     if (kind == command_kind::live_open) c.time_to_live_ms = 1000;
     c.timestamp = kind == command_kind::live_end ? 1'000'000'000'000  // by a clock that is far ahead
                                                  : calls.stamp(calls.begin(one, call_kind::live, 0), one);
-    return entry_of(c);
+    return command_entry(++index, c);
   }
   confman::entry put_owned(std::uint64_t owner, std::string_view key) {
     const auto call = calls.begin(one, call_kind::live, 0);
@@ -56,12 +47,10 @@ struct lone_member {
     std::string items;
     confman::detail::append_item(items, {item_kind::owner, {}, {}, owner});
     confman::detail::append_item(items, {item_kind::put, key, value, 0});
-    command_view c;
-    c.kind = command_kind::transaction;
+    command_view c = authored(command_kind::transaction);
     c.value = items;
-    c.author = one;
     c.timestamp = calls.stamp(call, one);
-    return entry_of(c);
+    return command_entry(++index, c);
   }
   apply_result apply(const confman::entry& e) {
     const apply_result result = map.apply(e);

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "confman/sim/violation.hpp"
 #include "lib/core_harness.hpp"
+#include "refuses.hpp"
 
 namespace {
 
@@ -79,13 +79,7 @@ struct checked {
     return meta;
   }
   bool refuses(const raft_core& core) {
-    try {
-      memory.on_step(core, kept);
-    } catch (const violation& v) {
-      CHECK(v.which() == invariant::bounded_memory);
-      return true;
-    }
-    return false;
+    return confman_test::refuses(invariant::bounded_memory, [&] { memory.on_step(core, kept); });
   }
 };
 
@@ -225,13 +219,7 @@ TEST_CASE("an append is measured against its limits, but for a single entry") {
     }
     confman::message m;
     m.body = std::move(append);
-    try {
-      c.memory.on_send(m);
-    } catch (const violation& v) {
-      CHECK(v.which() == invariant::bounded_memory);
-      return true;
-    }
-    return false;
+    return confman_test::refuses(invariant::bounded_memory, [&] { c.memory.on_send(m); });
   };
   CHECK_FALSE(refuses({}));
   CHECK_FALSE(refuses({2000}));

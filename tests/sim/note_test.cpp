@@ -11,43 +11,35 @@
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/sim/detail/past_readers.hpp"
 #include "confman/sim/violation.hpp"
-#include "sim/refuses.hpp"
+#include "recorded_calls.hpp"
+#include "refuses.hpp"
 
 namespace {
 
-using confman::log_index;
-using confman::term_t;
 using confman::detail::command_kind;
 using confman::detail::command_view;
 using confman::detail::item_kind;
 using confman::detail::map_state;
 using namespace confman::sim;
 using namespace confman::sim::detail;
+using confman_test::authored;
+using confman_test::command_entry;
 using confman_test::refuses;
 
 const confman::node_id one{1};
 
 // Two members. The liar executes the same transactions, with other notes.
-struct members {
-  scenario plan;
-  trace log;
-  statistics counts;
-  history calls{plan, log, counts};
+struct members : confman_test::recorded_calls {
   past_account account{calls, log};
   map_state honest{{8192, std::size_t{16} << 20, 1 << 20}};
   map_state liar{{8192, std::size_t{16} << 20, 1 << 20}};
   std::uint64_t index = 0;
 
-  [[nodiscard]] confman::entry entry_of(const command_view& command) const {
-    return {term_t(1), log_index(index), confman::entry_type::command, confman::detail::encode(command), {}};
-  }
   // `items` gets the value to put, and who says that he does it.
   template <class Items>
   void commit(const Items& items, const char* who, const char* liar_says, bool in_pieces = false) {
     const auto call = calls.begin(one, call_kind::transaction, 0);
-    command_view command;
-    command.kind = command_kind::transaction;
-    command.author = one;
+    command_view command = authored(command_kind::transaction);
     command.timestamp = calls.stamp(call, one);
     const std::string right = items(calls.value_of(call), who),
                       wrong = items(calls.value_of(call), liar_says);
@@ -59,10 +51,10 @@ struct members {
       command.value = {};
     }
     ++index;
-    const confman::entry e = entry_of(command);
+    const confman::entry e = command_entry(index, command);
     calls.on_applied(one, e, honest.apply(e));
     if (!in_pieces) command.value = wrong;
-    CHECK_FALSE(liar.apply(entry_of(command)).code);
+    CHECK_FALSE(liar.apply(command_entry(index, command)).code);
     honest.publish();
     liar.publish();
   }
@@ -72,20 +64,18 @@ struct members {
     constexpr std::size_t size = 20;
     REQUIRE(right.size() == wrong.size());
     for (std::size_t at = 0; at < right.size(); at += size) {
-      command_view piece;
-      piece.kind = command_kind::upload_piece;
+      command_view piece = authored(command_kind::upload_piece);
       piece.key = confman::detail::transaction_upload_key;
-      piece.author = one;
       piece.timestamp = calls.stamp(calls.begin(one, call_kind::piece, 0), one);
       piece.upload = upload;
       piece.total_bytes = right.size();
       piece.offset = at;
       piece.value = right.substr(at, size);
       ++index;
-      const confman::entry e = entry_of(piece);
+      const confman::entry e = command_entry(index, piece);
       calls.on_applied(one, e, honest.apply(e));
       piece.value = wrong.substr(at, size);
-      CHECK_FALSE(liar.apply(entry_of(piece)).code);
+      CHECK_FALSE(liar.apply(command_entry(index, piece)).code);
     }
   }
 };

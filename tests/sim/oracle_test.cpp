@@ -7,6 +7,7 @@
 #include <doctest/doctest.h>
 
 #include "confman/sim/world.hpp"
+#include "recorded_calls.hpp"
 #include "report.hpp"
 
 namespace {
@@ -14,6 +15,9 @@ namespace {
 using confman::log_index;
 using confman::node_id;
 using confman::term_t;
+using confman_test::authored;
+using confman_test::command_entry;
+using confman_test::recorded_calls;
 using namespace confman::sim;
 using namespace confman::sim::detail;
 
@@ -159,20 +163,7 @@ TEST_CASE("two states at one applied index are found") {
   CHECK(broken_by([&] { j.judge.on_published(three, log_index(4), 78); }) == invariant::state_machine_safety);
 }
 
-TEST_CASE("a stale read, a lost write, a write twice and a refused write are found") {
-  const scenario plan;
-  trace log;
-  statistics counts;
-  history calls(plan, log, counts);
-  const auto write = [&](history::call_id id, std::uint64_t index) {
-    confman::detail::command_view command;
-    const std::string key = history::key_name(0), value = calls.value_of(id);
-    command.key = key;
-    command.value = value;
-    command.timestamp = calls.stamp(id, one);
-    return confman::entry{
-        term_t(1), log_index(index), confman::entry_type::command, confman::detail::encode(command), {}};
-  };
+TEST_CASE_FIXTURE(recorded_calls, "a stale read, a lost write, a write twice and a refused write are found") {
   confman::detail::map_state map;
   const auto apply = [&](const confman::entry& e) {
     const confman::apply_result result = map.apply(e);
@@ -181,7 +172,7 @@ TEST_CASE("a stale read, a lost write, a write twice and a refused write are fou
   };
   const auto first = calls.begin(one, call_kind::put, 0);
   const auto second = calls.begin(one, call_kind::put, 0);
-  const auto result = apply(write(first, 1));
+  const auto result = apply(write_entry(1, first, 0));
 
   SUBCASE("stale read") {
     calls.on_write(one, first, {}, result);
@@ -199,15 +190,15 @@ TEST_CASE("a stale read, a lost write, a write twice and a refused write are fou
     CHECK(broken_by([&] { calls.on_write(one, second, {}, result); }) == invariant::no_lost_acknowledgement);
   }
   SUBCASE("applied twice") {
-    CHECK(broken_by([&] { apply(write(first, 2)); }) == invariant::exactly_once);
+    CHECK(broken_by([&] { apply(write_entry(2, first, 0)); }) == invariant::exactly_once);
   }
   SUBCASE("refused and applied") {
     calls.on_write(one, second, confman::errc::not_leader, {});
-    CHECK(broken_by([&] { apply(write(second, 2)); }) == invariant::exactly_once);
+    CHECK(broken_by([&] { apply(write_entry(2, second, 0)); }) == invariant::exactly_once);
   }
   SUBCASE("out of real-time order") {
     calls.on_write(one, first, {}, result);
-    apply(write(second, 2));
+    apply(write_entry(2, second, 0));
     calls.on_write(one, second, {}, {{}, {term_t(1), log_index(2)}, 2, 1, true});
     const auto third = calls.begin(two, call_kind::read_linearizable, 0);
     const confman::detail::map_state behind;
@@ -220,31 +211,22 @@ TEST_CASE("a stale read, a lost write, a write twice and a refused write are fou
   }
 }
 
-TEST_CASE("a session lives as long as its time to live after its last use, and no longer") {
-  const scenario plan;
-  trace log;
-  statistics counts;
-  history calls(plan, log, counts);
+TEST_CASE_FIXTURE(recorded_calls,
+                  "a session lives as long as its time to live after its last use, and no longer") {
   std::uint64_t index = 0;
   std::uint64_t session = 0;
   // Each call takes a millisecond of log time; the session may be idle for three.
   const auto next = [&](confman::detail::command_kind kind) {
     const auto id = calls.begin(one, call_kind::put, 0);
-    confman::detail::command_view command;
-    const std::string key = history::key_name(0), value = calls.value_of(id);
-    command.kind = kind;
+    confman::detail::command_view command = authored(kind);
     if (kind == confman::detail::command_kind::put) {
-      command.key = key;
-      command.value = value;
       command.session = session;
       command.sequence = id;
-    } else {
-      command.time_to_live_ms = 3;
+      return write_entry(++index, id, 0, command);
     }
-    command.author = one;
+    command.time_to_live_ms = 3;
     command.timestamp = calls.stamp(id, one);
-    return confman::entry{
-        term_t(1), log_index(++index), confman::entry_type::command, confman::detail::encode(command), {}};
+    return command_entry(++index, command);
   };
   const auto answer = [&](std::error_code code) {
     return confman::apply_result{code, {term_t(1), log_index(index)}, index, 0, false, false};
@@ -263,22 +245,10 @@ TEST_CASE("a session lives as long as its time to live after its last use, and n
   }
 }
 
-TEST_CASE("a read whose state has a key too few for a scan is found") {
-  const scenario plan;
-  trace log;
-  statistics counts;
-  history calls(plan, log, counts);
+TEST_CASE_FIXTURE(recorded_calls, "a read whose state has a key too few for a scan is found") {
   confman::detail::map_state whole, lacking;
   for (std::uint32_t key = 0; key < 2; ++key) {
-    const auto id = calls.begin(one, call_kind::put, key);
-    confman::detail::command_view command;
-    const std::string name = history::key_name(key), value = calls.value_of(id);
-    command.key = name;
-    command.value = value;
-    command.author = one;
-    command.timestamp = calls.stamp(id, one);
-    const confman::entry e{
-        term_t(1), log_index(key + 1), confman::entry_type::command, confman::detail::encode(command), {}};
+    const confman::entry e = write_entry(key + 1, calls.begin(one, call_kind::put, key), key, authored());
     calls.on_applied(one, e, whole.apply(e));
     if (key != 0) lacking.apply(e);
   }
@@ -290,25 +260,16 @@ TEST_CASE("a read whose state has a key too few for a scan is found") {
   CHECK(broken_by([&] { calls.on_read(one, bad, lacking.read()); }) == invariant::linearizable);
 }
 
-TEST_CASE("an erase that compares is found when it erases what it should not, or leaves what it should") {
-  const scenario plan;
-  trace log;
-  statistics counts;
-  history calls(plan, log, counts);
+TEST_CASE_FIXTURE(
+    recorded_calls,
+    "an erase that compares is found when it erases what it should not, or leaves what it should") {
   confman::detail::map_state map;
   const auto next = [&](std::uint64_t index, call_kind kind, std::uint64_t expected) {
-    const auto id = calls.begin(one, kind, 0);
-    confman::detail::command_view command;
-    const bool puts = kind == call_kind::put;
-    const std::string key = history::key_name(0), value = puts ? calls.value_of(id) : "";
-    command.kind = puts ? confman::detail::command_kind::put : confman::detail::command_kind::compare_erase;
-    command.key = key;
-    command.value = value;
+    confman::detail::command_view command =
+        authored(kind == call_kind::put ? confman::detail::command_kind::put
+                                        : confman::detail::command_kind::compare_erase);
     command.expected_revision = expected;
-    command.author = one;
-    command.timestamp = calls.stamp(id, one);
-    return confman::entry{
-        term_t(1), log_index(index), confman::entry_type::command, confman::detail::encode(command), {}};
+    return write_entry(index, calls.begin(one, kind, 0), 0, command);
   };
   const auto put = next(1, call_kind::put, 0);
   calls.on_applied(one, put, map.apply(put));
@@ -336,21 +297,9 @@ TEST_CASE("an erase that compares is found when it erases what it should not, or
   }
 }
 
-TEST_CASE("a read at a version that is answered from an older state is found") {
-  const scenario plan;
-  trace log;
-  statistics counts;
-  history calls(plan, log, counts);
+TEST_CASE_FIXTURE(recorded_calls, "a read at a version that is answered from an older state is found") {
   confman::detail::map_state map;
-  const auto id = calls.begin(one, call_kind::put, 0);
-  confman::detail::command_view command;
-  const std::string key = history::key_name(0), value = calls.value_of(id);
-  command.key = key;
-  command.value = value;
-  command.author = one;
-  command.timestamp = calls.stamp(id, one);
-  const confman::entry e{
-      term_t(1), log_index(1), confman::entry_type::command, confman::detail::encode(command), {}};
+  const confman::entry e = write_entry(1, calls.begin(one, call_kind::put, 0), 0, authored());
   const auto behind = map.read();
   calls.on_applied(one, e, map.apply(e));
   map.publish();

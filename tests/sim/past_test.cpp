@@ -56,15 +56,8 @@ TEST_CASE("another state than that of its revision is refused") {
   remembered r;
   confman::detail::map_state other;
   const auto fill = [&](std::initializer_list<std::uint64_t> indexes) {
-    for (const std::uint64_t index : indexes) {
-      confman::detail::command_view command;
-      command.key = index == 2 ? "/k/1" : "/k0";
-      const std::string value = r.calls.value_of(index);
-      command.value = value;
-      command.timestamp = r.calls.stamp(index, one);
-      (void)other.apply(
-          {term_t(1), log_index(index), confman::entry_type::command, confman::detail::encode(command), {}});
-    }
+    for (const std::uint64_t index : indexes)
+      (void)other.apply(r.write_entry(index, index, index == 2 ? 1 : 0));
     other.publish();
   };
   const auto refused = [&] {

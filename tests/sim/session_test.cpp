@@ -1,19 +1,17 @@
 // The check of sessions (invariant 16) can fail: one that ends before its time or lives on after it is found.
 #include <doctest/doctest.h>
 
-#include <string>
-
 #include "confman/detail/map/map_state.hpp"
-#include "confman/sim/detail/history.hpp"
-#include "confman/sim/violation.hpp"
+#include "recorded_calls.hpp"
+#include "refuses.hpp"
 
 namespace {
 
 using confman::apply_result;
 using confman::errc;
-using confman::log_index;
 using confman::node_id;
-using confman::term_t;
+using confman_test::authored;
+using confman_test::command_entry;
 using namespace confman::sim;
 using namespace confman::sim::detail;
 using confman::sim::detail::call_kind;
@@ -22,11 +20,7 @@ using verdict = session_model::verdict;
 const node_id one{1};
 
 // A session opened by the first call, with five milliseconds to live; each call takes one of log time.
-struct in_session {
-  scenario plan;
-  trace log;
-  statistics counts;
-  history calls;
+struct in_session : confman_test::recorded_calls {
   confman::detail::map_state map;
   std::uint64_t session = 0;
   std::uint64_t sequence = 0;
@@ -34,7 +28,7 @@ struct in_session {
   std::uint64_t index = 0;
 
   explicit in_session(std::size_t max_sessions = confman::max_sessions)
-      : plan(with_limit(max_sessions)), calls(plan, log, counts), map({}, max_sessions) {
+      : recorded_calls(with_limit(max_sessions)), map({}, max_sessions) {
     open();
   }
   static scenario with_limit(std::size_t max_sessions) {
@@ -43,42 +37,25 @@ struct in_session {
     return s;
   }
   void open() {
-    confman::detail::command_view open;
-    open.kind = confman::detail::command_kind::session_open;
+    confman::detail::command_view open = authored(confman::detail::command_kind::session_open);
     open.time_to_live_ms = 5;
-    open.author = one;
     open.timestamp = calls.stamp(calls.begin(one, call_kind::open_session, 0), one);
-    const confman::entry e = entry_of(open);
+    const confman::entry e = command_entry(++index, open);
     session = index;
     calls.on_applied(one, e, map.apply(e));
-  }
-  confman::entry entry_of(const confman::detail::command_view& command) {
-    return {
-        term_t(1), log_index(++index), confman::entry_type::command, confman::detail::encode(command), {}};
   }
   // A write of the session, after so many calls of others.
   confman::entry write(unsigned others) {
     for (unsigned i = 0; i < others; ++i) (void)calls.begin(one, call_kind::read_local, 0);
     const auto id = calls.begin(one, call_kind::put, 0);
-    const std::string key = history::key_name(0), value = calls.value_of(id);
-    confman::detail::command_view command;
-    command.key = key;
-    command.value = value;
+    confman::detail::command_view command = authored();
     command.session = session;
     command.sequence = ++sequence;
     command.acknowledged = acknowledged;
-    command.author = one;
-    command.timestamp = calls.stamp(id, one);
-    return entry_of(command);
+    return write_entry(++index, id, 0, command);
   }
   bool refuses(const confman::entry& e, const apply_result& result) {
-    try {
-      calls.on_applied(one, e, result);
-    } catch (const violation& v) {
-      CHECK(v.which() == invariant::exactly_once);
-      return true;
-    }
-    return false;
+    return confman_test::refuses(invariant::exactly_once, [&] { calls.on_applied(one, e, result); });
   }
 };
 
@@ -231,12 +208,10 @@ TEST_CASE("a session that is kept alive or closed is so in the model, too") {
 
 TEST_CASE("a session that lives on after it was closed is found (11)") {
   in_session s;
-  confman::detail::command_view close;
-  close.kind = confman::detail::command_kind::session_close;
+  confman::detail::command_view close = authored(confman::detail::command_kind::session_close);
   close.session = s.session;
-  close.author = one;
   close.timestamp = s.calls.stamp(s.calls.begin(one, call_kind::session_control, 0), one);
-  const confman::entry closing = s.entry_of(close);
+  const confman::entry closing = command_entry(++s.index, close);
   REQUIRE_FALSE(s.refuses(closing, s.map.apply(closing)));
   const confman::entry e = s.write(0);
   apply_result late = s.map.apply(e);

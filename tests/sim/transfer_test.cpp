@@ -3,7 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "confman/sim/detail/transfer_check.hpp"
-#include "confman/sim/violation.hpp"
+#include "refuses.hpp"
 
 namespace {
 
@@ -27,13 +27,9 @@ struct sending {
     check.restart(limits);
   }
   bool refuses(std::uint64_t to, std::uint64_t offset, confman::detail::tick_count now = 0) {
-    try {
+    return confman_test::refuses(invariant::bounded_memory, [&] {
       check.on_read({node_id(to), file, offset, 100}, now);
-    } catch (const violation& v) {
-      CHECK(v.which() == invariant::bounded_memory);
-      return true;
-    }
-    return false;
+    });
   }
   void answer(std::uint64_t from, std::uint64_t next, std::uint64_t digest = 77) {
     check.on_answer(node_id(from), {file.at, digest, next, false});

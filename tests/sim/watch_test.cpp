@@ -10,6 +10,7 @@
 #include "confman/sim/detail/watchers.hpp"
 #include "confman/sim/world.hpp"
 #include "four_writes.hpp"
+#include "refuses.hpp"
 
 namespace {
 
@@ -43,13 +44,7 @@ struct watched : confman_test::four_writes {
     return some;
   }
   bool refuses(const change_batch& b) {
-    try {
-      account.on_batch(one, b);
-    } catch (const violation& v) {
-      CHECK(v.which() == invariant::watches);
-      return true;
-    }
-    return false;
+    return confman_test::refuses(invariant::watches, [&] { account.on_batch(one, b); });
   }
 };
 
@@ -172,10 +167,5 @@ TEST_CASE("watchers in a quiet world see its changes and resume elsewhere") {
 TEST_CASE("a watch that has kept more than its buffer holds is found (22)") {
   watched w;
   CHECK_NOTHROW(w.account.on_taken(one, 4, 4));
-  try {
-    w.account.on_taken(one, 5, 4);
-    CHECK(false);
-  } catch (const violation& v) {
-    CHECK(v.which() == invariant::bounded_memory);
-  }
+  CHECK(confman_test::refuses(invariant::bounded_memory, [&] { w.account.on_taken(one, 5, 4); }));
 }
