@@ -103,9 +103,7 @@ struct backed_cluster {
                .replicas = replicas,
                .seed = seed,
                .tune = std::move(tune),
-               .make_driver = [](testing::test_host& h) { return std::make_unique<backup_driver>(h); }}) {
-    hosts.calm_down();
-  }
+               .make_driver = [](testing::test_host& h) { return std::make_unique<backup_driver>(h); }}) {}
 
   backup_driver& on(std::uint64_t id) {
     hosts.at(id);
@@ -176,13 +174,11 @@ struct backed_cluster {
 
   std::deque<asked> calls;
   std::deque<download> downloads;
-  testing::called_cluster hosts;
+  testing::calm_cluster hosts;
 };
 
 inline bool mentions(const failure& error, const std::string& part) {
-  const bool found = error.what.find(part) != std::string::npos;
-  if (!found) MESSAGE(error.what);
-  return found;
+  return testing::mentions(error.what, part);
 }
 
 }  // namespace backup_test

@@ -82,9 +82,8 @@ TEST_CASE("restore: the keys come back unchanged in other numbers of partitions,
     }
     CHECK(stored == 40 * std::min(hosts, replicas));
     for (int start = 0; start < 2; ++start) {
-      for (std::uint64_t id = 1; id <= hosts; ++id) c.hosts.crash(id), c.hosts.start(id);
-      c.hosts.calm_down();
-      c.hosts.check_placement();
+      for (std::uint64_t id = 1; id <= hosts; ++id) c.hosts.restart(id);
+      c.hosts.check_placement_at_rest();
     }
     const shard_map& map = c.hosts.at(1).shards();
     CHECK((map.shards.size() == partitions && map.replicas == replicas));
@@ -185,10 +184,7 @@ TEST_CASE("restore: an open transaction follows its decision, and gets new revis
 }
 
 TEST_CASE("restore: a founder that falls behind accepts a snapshot with a key of a completed transaction") {
-  backed_cluster c(3, 1, 3, 1, [](host_options& o) {
-    o.group.snapshots.log_entries = 16;
-    o.group.snapshots.tail_entries = 2;
-  });
+  backed_cluster c(3, 1, 3, 1, testing::short_logs);
   const std::string key = key_in(1, 2);
   for (const std::uint64_t id : {1u, 2u, 3u}) {
     old_cluster old{

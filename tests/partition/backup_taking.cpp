@@ -22,8 +22,7 @@ void fill_first_partition(backed_cluster& c) {
 }
 
 bool is_backup_message(const message& m) {
-  const auto* const own = std::get_if<host_message>(&m.body);
-  return own && own->service == backup_service_number;
+  return testing::is_of_service(m, backup_service_number);
 }
 
 }  // namespace
@@ -165,8 +164,7 @@ TEST_CASE("backup: it continues with another replica when one dies in the middle
   c.put(2, key_in(0, 4, 11), "later");
   SUBCASE("one of three is left") {
     c.hosts.crash(1);
-    c.hosts.crash(2);
-    c.hosts.start(2);
+    c.hosts.restart(2);
     d.pause_at = ~std::size_t{0};
     d.pull();
     CHECK(c.finish(d).what == "");
@@ -175,7 +173,7 @@ TEST_CASE("backup: it continues with another replica when one dies in the middle
     CHECK(keys.at(key_in(0, 4, 11)).value().size() == 100'000);
   }
   SUBCASE("all have restarted") {
-    for (const std::uint64_t id : {1u, 2u, 3u}) c.hosts.crash(id), c.hosts.start(id);
+    for (const std::uint64_t id : {1u, 2u, 3u}) c.hosts.restart(id);
     d.pause_at = ~std::size_t{0};
     d.pull();
     CHECK(mentions(c.finish(d), "had captured partition 0 have restarted"));
@@ -238,11 +236,7 @@ TEST_CASE("backup: it has the acknowledged writes of the config space, even if i
   c.hosts.loses = [behind](const message& m) { return m.to == behind && group_of(m) == meta_group; };
   command_view command;
   command.key = "/setting";
-  testing::noted_write& write = c.hosts.writes.emplace_back();
-  write.command = encode(command);
-  write.deadline = c.hosts.at(leader).now() + 500;
-  c.hosts.at(leader).submit_config(write);
-  REQUIRE(!c.hosts.await(write));
+  REQUIRE(!c.hosts.await(c.hosts.submit_config(leader.value(), command)));
   download& d = c.begin_backup(behind.value());
   c.hosts.step(200);  // The host's first linearizable read times out.
   c.hosts.loses = nullptr;

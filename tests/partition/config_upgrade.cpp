@@ -8,15 +8,12 @@ namespace confman::testing {
 namespace {
 
 const noted_write& upgrade_directory(called_cluster& c, node_id on) {
-  noted_write& w = c.writes.emplace_back();
   const std::string items = format_raise().encoded();
   command_view command;
   command.kind = command_kind::transaction;
   command.value = items;
   command.author = on;
-  w.command = encode(command);
-  w.deadline = c.at(on).now() + 500;
-  c.at(on).submit_config(w);
+  noted_write& w = c.submit_config(on.value(), command);
   (void)c.await(w);
   return w;
 }
@@ -27,14 +24,12 @@ TEST_CASE(
   const auto choose_release = [&old](host_options& o) {
     if (o.group.raft.self == old) o.format = 2;
   };
-  called_cluster c({.partitions = 2, .tune = choose_release});
-  c.calm_down();
+  calm_cluster c({.partitions = 2, .tune = choose_release});
   const node_id leader = c.leader(meta_group);
   const std::uint64_t follower = leader.value() % 3 + 1;
   const auto restart = [&](node_id as_old) {
     old = as_old;
-    c.crash(follower);
-    c.start(follower);
+    c.restart(follower);
   };
   restart(node_id(follower));
   const noted_write& refused = upgrade_directory(c, leader);

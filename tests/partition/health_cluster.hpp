@@ -42,8 +42,7 @@ class monitored_driver final : public host_driver, private host_listener {
 };
 
 [[nodiscard]] inline bool is_health_message(const message& m) {
-  const auto* const own = std::get_if<host_message>(&m.body);
-  return own && own->service == health_service_number;
+  return is_of_service(m, health_service_number);
 }
 
 class monitored_cluster : public monitor_notes, public called_cluster {

@@ -17,8 +17,7 @@ constexpr tick_count timeouts(tick_count count) {
 }
 
 void slow_snapshots(host_options& o) {
-  o.group.snapshots.log_entries = 16;
-  o.group.snapshots.tail_entries = 2;
+  short_logs(o);
   o.group.snapshots.transfer.piece_bytes = 64;
   o.group.snapshots.transfer.bytes_per_tick = 2;
 }
@@ -280,8 +279,7 @@ TEST_CASE("health: a lost or stale report makes partitions unknown, and is sent 
     c.step(timeouts(26));
   }
   SUBCASE("the host restarts") {
-    c.crash(1);
-    c.start(1);
+    c.restart(1);
     c.step(timeouts(8));
   }
   const cluster_health seen = c.health(4);

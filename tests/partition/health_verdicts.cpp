@@ -191,13 +191,7 @@ TEST_CASE("health: a reserved stop keeps all other hosts running until the resta
   command_view command;
   command.key = stop_reservation_key;
   command.value = value;
-  const auto reserve = [&] {
-    noted_write& reservation = c.writes.emplace_back();
-    reservation.command = encode(command);
-    reservation.deadline = c.at(1).now() + 500;
-    c.at(1).submit_config(reservation);
-    REQUIRE_FALSE(c.await(reservation));
-  };
+  const auto reserve = [&] { REQUIRE_FALSE(c.await(c.submit_config(1, command))); };
   reserve();
   c.step(one_timeout);
   for (const std::uint64_t on : {1u, 2u, 3u}) {

@@ -34,6 +34,23 @@ inline bool mentions(const std::string& text, const std::string& words) {
   return found;
 }
 
+inline bool is_of_service(const message& m, std::uint8_t service) {
+  const auto* const own = std::get_if<host_message>(&m.body);
+  return own && own->service == service;
+}
+
+inline shard_change move_of(partition_id partition, std::uint64_t from, std::uint64_t to) {
+  return {shard_change::action::move, partition, node_id(from), node_id(to)};
+}
+inline shard_change change_of(shard_change::action what, std::uint64_t id, bool force = false) {
+  return {what, 0, node_id(id), {}, force};
+}
+
+inline void short_logs(host_options& o) {
+  o.group.snapshots.log_entries = 16;
+  o.group.snapshots.tail_entries = 2;
+}
+
 // First, so that they outlive the cluster.
 struct noted_calls {
   std::deque<noted_write> writes;
@@ -49,18 +66,25 @@ class called_cluster : public noted_calls, public host_cluster {
     REQUIRE(run_until([this] { return steady() && all_rest(); }));
   }
 
-  // Of a key of its own.
-  noted_write& put(std::uint64_t on, partition_id partition) {
-    noted_write& w = writes.emplace_back();
+  noted_write& submit(std::uint64_t on, partition_id partition, const command_view& command,
+                      tick_count time = 500) {
+    noted_write& w = note_write(on, command, time);
     w.partition = partition;
-    w.key = "/" + std::to_string(writes.size());
-    command_view command;
-    command.key = command.value = w.key;
-    command.author = node_id(on);
-    w.command = encode(command);
-    w.deadline = at(on).now() + 500;
     at(on).submit(partition, w);
     return w;
+  }
+  noted_write& submit_config(std::uint64_t on, const command_view& command) {
+    noted_write& w = note_write(on, command, 500);
+    at(on).submit_config(w);
+    return w;
+  }
+  // Of a key of its own.
+  noted_write& put(std::uint64_t on, partition_id partition) {
+    const std::string key = "/" + std::to_string(writes.size() + 1);
+    command_view command;
+    command.key = command.value = key;
+    command.author = node_id(on);
+    return submit(on, partition, command);
   }
   noted_read& read(std::uint64_t on, partition_id partition) {
     noted_read& r = reads.emplace_back();
@@ -117,6 +141,24 @@ class called_cluster : public noted_calls, public host_cluster {
       CHECK(h->disk->replicas() == (*h)->replicas());
     }
   }
+  void check_placement_at_rest() {
+    calm_down();
+    check_placement();
+  }
+
+ private:
+  noted_write& note_write(std::uint64_t on, const command_view& command, tick_count time) {
+    noted_write& w = writes.emplace_back();
+    w.key = command.key;
+    w.command = encode(command);
+    w.deadline = at(on).now() + time;
+    return w;
+  }
+};
+
+// A cluster that has been founded, and has come to rest.
+struct calm_cluster : called_cluster {
+  explicit calm_cluster(cluster_plan plan = {}) : called_cluster(std::move(plan)) { calm_down(); }
 };
 
 }  // namespace confman::testing

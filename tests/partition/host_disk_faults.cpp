@@ -58,22 +58,19 @@ TEST_CASE("host: a removed file is reported and replaced") {
       c[1].stores_bases = true;
       REQUIRE_FALSE(c[1].files->remove(paths_on(c[1], lost).at(0)));
       CHECK(inspect_disk(c) == 1);
-      c.crash(1);
-      c.start(1);
-      c.calm_down();
-      c.check_placement();
+      c.restart(1);
+      c.check_placement_at_rest();
     }
 }
 
 TEST_CASE("host: an old image of the first host's disk forms no second cluster") {
   bool lists_three = false;
-  called_cluster c({.hosts = 1, .partitions = 2, .tune = [&lists_three](host_options& o) {
-                      o.group.metadata->listed = {node_id(1)};
-                      if (lists_three && o.group.raft.self == node_id(1))
-                        for (const std::uint64_t id : {2u, 3u})
-                          o.founders.incoming.push_back({node_id(id), {}});
-                    }});
-  c.calm_down();
+  calm_cluster c({.hosts = 1, .partitions = 2, .tune = [&lists_three](host_options& o) {
+                    o.group.metadata->listed = {node_id(1)};
+                    if (lists_three && o.group.raft.self == node_id(1))
+                      for (const std::uint64_t id : {2u, 3u})
+                        o.founders.incoming.push_back({node_id(id), {}});
+                  }});
   c.crash(1);
   const auto image = image_of(c[1]);
   lists_three = true;

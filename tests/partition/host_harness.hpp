@@ -171,6 +171,10 @@ class host_cluster {
     h.serving.clear();
     h.cluster_time = {};
   }
+  void restart(std::uint64_t id) {
+    crash(id);
+    start(id);
+  }
   void wipe(std::uint64_t id) {
     crash(id);
     (*this)[id].files = std::make_shared<memory_file_system>();

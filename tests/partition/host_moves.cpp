@@ -13,18 +13,6 @@ namespace {
 
 using shard_action = shard_change::action;
 
-shard_change move_of(partition_id partition, std::uint64_t from, std::uint64_t to) {
-  return {shard_action::move, partition, node_id(from), node_id(to)};
-}
-shard_change host_change(shard_action what, std::uint64_t id) {
-  return {what, 0, node_id(id)};
-}
-
-void short_logs(host_options& o) {
-  o.group.snapshots.log_entries = 16;
-  o.group.snapshots.tail_entries = 2;
-}
-
 const configuration& hosts_of(host_cluster& c) {
   return c[c.leader(meta_group)]->find(meta_group)->core().members();
 }
@@ -34,8 +22,7 @@ const configuration& hosts_of(host_cluster& c) {
 TEST_CASE("host: a replica moves under writes and none of them fails, whether it leads or not") {
   for (const std::uint64_t from : {1u, 3u}) {
     CAPTURE(from);
-    called_cluster c({.hosts = 4, .partitions = 4, .tune = short_logs});
-    c.calm_down();
+    calm_cluster c({.hosts = 4, .partitions = 4, .tune = short_logs});
     c.delay = [](const message&) { return tick_count{1}; };
     for (int i = 0; i < 40; ++i, c.step()) c.put(2, 0);
     const noted_change& move = c.begin(4, move_of(0, from, 4));
@@ -58,17 +45,14 @@ TEST_CASE("host: a replica moves under writes and none of them fails, whether it
 }
 
 TEST_CASE("host: the only replica of a partition moves") {
-  called_cluster c({.hosts = 2, .partitions = 2, .replicas = 1});
-  c.calm_down();
+  calm_cluster c({.hosts = 2, .partitions = 2, .replicas = 1});
   CHECK(!c.await(c.put(1, 0)));
   CHECK(!c.await(c.begin(1, move_of(0, 1, 2))));
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("host: a replica that comes back takes nothing that was meant for the one before it") {
-  called_cluster c({.hosts = 4, .partitions = 1});
-  c.calm_down();
+  calm_cluster c({.hosts = 4, .partitions = 1});
   std::vector<message> late;
   c.loses = [&](const message& m) {
     if (m.to == node_id(3) && std::holds_alternative<commit_notice>(m.body) && group_of(m) == group_of(0))
@@ -83,13 +67,11 @@ TEST_CASE("host: a replica that comes back takes nothing that was meant for the 
   CHECK(!c.await(c.begin(1, move_of(0, 4, 3))));
   CHECK(c[3]->find(group_of(0))->core().options().incarnation != first);
   for (message& m : late) CHECK(c.at(3).receive(std::move(m)) == errc::unknown_peer);
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("host: a late message of a replica that has left doesn't end its heir, which is still empty") {
-  called_cluster c({.hosts = 4, .partitions = 1});
-  c.calm_down();
+  calm_cluster c({.hosts = 4, .partitions = 1});
   const raft_core& old = c[3]->find(group_of(0))->core();
   message late = old.envelope(node_id(1), pre_vote_request{old.term() + 1, {}});
   CHECK(!c.await(c.begin(1, move_of(0, 3, 4))));
@@ -102,8 +84,7 @@ TEST_CASE("host: a late message of a replica that has left doesn't end its heir,
   c.settle();
   REQUIRE(!c[3].failed);
   c.loses = nullptr;
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("host: a founder that comes late gets its replicas, and no later one passes for them") {
@@ -118,13 +99,11 @@ TEST_CASE("host: a founder that comes late gets its replicas, and no later one p
   CHECK(c.at(1).receive(std::move(transferee)) == errc::wrong_incarnation);
   CHECK(!c.await(c.put(1, 1)));
   c.start(3);
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("host: a replica that was dropped doesn't begin again at a restart") {
-  called_cluster c({.hosts = 4, .partitions = 1});
-  c.calm_down();
+  calm_cluster c({.hosts = 4, .partitions = 1});
   CHECK(!c.await(c.begin(1, move_of(0, 3, 4))));
   c.calm_down();
   c.crash(3);
@@ -136,8 +115,7 @@ TEST_CASE("host: a replica that was dropped doesn't begin again at a restart") {
 }
 
 TEST_CASE("host: a leader whose shard map is old doesn't undo a move") {
-  called_cluster c({.hosts = 5, .partitions = 1});
-  c.calm_down();
+  calm_cluster c({.hosts = 5, .partitions = 1});
   if (c.leader(meta_group) == node_id(2)) {
     c.crash(2);
     c.calm_down();
@@ -156,16 +134,14 @@ TEST_CASE("host: a leader whose shard map is old doesn't undo a move") {
   const configuration members = c[2]->find(group_of(0))->core().members();
   for (int i = 0; i < 300; ++i, c.step()) REQUIRE(c[2]->find(group_of(0))->core().members() == members);
   c.loses = nullptr;
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("host: a move goes on after a crash of any host at any moment") {
   for (tick_count moment = 4; moment <= 48; moment += 2) {
     const std::uint64_t victim = 1 + moment / 2 % 4;
     CAPTURE(moment);
-    called_cluster c({.hosts = 4, .partitions = 1, .seed = moment, .tune = short_logs});
-    c.calm_down();
+    calm_cluster c({.hosts = 4, .partitions = 1, .seed = moment, .tune = short_logs});
     for (int i = 0; i < 20; ++i) c.put(1, 0);
     c.delay = [](const message&) { return tick_count{1}; };
     c.begin(2, move_of(0, 1, 4));
@@ -181,8 +157,7 @@ TEST_CASE("host: a move goes on after a crash of any host at any moment") {
 }
 
 TEST_CASE("host: a move whose target goes down waits at rest, and can be sent elsewhere") {
-  called_cluster c({.hosts = 5, .partitions = 1});
-  c.calm_down();
+  calm_cluster c({.hosts = 5, .partitions = 1});
   c[4].disk_stalls = true;
   noted_change& move = c.begin(1, move_of(0, 3, 4), 100);
   c.step(5);
@@ -193,13 +168,11 @@ TEST_CASE("host: a move whose target goes down waits at rest, and can be sent el
   CHECK(!c.await(c.put(3, 0)));
   CHECK(!c.await(c.begin(1, move_of(0, 4, 5))));
   c.start(4);
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("host: one that joins gets its share, a few replicas at a time, and a vote on the shard map") {
-  called_cluster c({.partitions = 12, .tune = [](host_options& o) { o.max_moves = 1; }});
-  c.calm_down();
+  calm_cluster c({.partitions = 12, .tune = [](host_options& o) { o.max_moves = 1; }});
   for (partition_id p = 0; p < 12; ++p) c.put(1, p);
   c.delay = [](const message&) { return tick_count{1}; };
   c.start(4);
@@ -219,8 +192,7 @@ TEST_CASE("host: one that joins gets its share, a few replicas at a time, and a 
 }
 
 TEST_CASE("host: one that joins asks again after a restart, if the entry that named it was lost") {
-  called_cluster c({.partitions = 1});
-  c.calm_down();
+  calm_cluster c({.partitions = 1});
   const node_id leader = c.leader(meta_group);
   c.loses = [&](const message& m) { return m.from == leader && m.to != node_id(4); };
   c.start(4);
@@ -239,10 +211,9 @@ TEST_CASE("host: one that joins asks again after a restart, if the entry that na
 }
 
 TEST_CASE("host: one that was removed while it was down wakes nobody when it runs again") {
-  called_cluster c({.partitions = 2});
-  c.calm_down();
+  calm_cluster c({.partitions = 2});
   c.crash(3);
-  CHECK(!c.await(c.begin(1, host_change(shard_action::remove, 3))));
+  CHECK(!c.await(c.begin(1, change_of(shard_action::remove, 3))));
   c.calm_down();
   const std::uint64_t wakes = c[1]->figures().wakes;
   c.start(3);
@@ -252,10 +223,9 @@ TEST_CASE("host: one that was removed while it was down wakes nobody when it run
 
 TEST_CASE("host: one that was removed while it was down keeps no group awake") {
   // The removed host campaigns several times before the directory group has been idle for long enough.
-  called_cluster c({.partitions = 2, .tune = [](host_options& o) { o.quiesce_after = 100; }});
-  c.calm_down();
+  calm_cluster c({.partitions = 2, .tune = [](host_options& o) { o.quiesce_after = 100; }});
   c.crash(3);
-  CHECK(!c.await(c.begin(1, host_change(shard_action::remove, 3))));
+  CHECK(!c.await(c.begin(1, change_of(shard_action::remove, 3))));
   c.start(3);
   c.step(600);
   CHECK(c[1]->figures().awake == 0);
@@ -272,44 +242,40 @@ TEST_CASE("host: beyond the bound, hosts only learn the shard map") {
 }
 
 TEST_CASE("host: one that is drained keeps nothing and no vote, until it is resumed") {
-  called_cluster c({.hosts = 4, .partitions = 4});
-  c.calm_down();
+  calm_cluster c({.hosts = 4, .partitions = 4});
   for (partition_id p = 0; p < 4; ++p) c.put(p + 1, p);
   const std::uint64_t id = c.leader(meta_group).value();
-  CHECK(!c.await(c.begin(id, host_change(shard_action::drain, id))));
+  CHECK(!c.await(c.begin(id, change_of(shard_action::drain, id))));
   c.calm_down();
   CHECK(c[id]->replicas().size() == 1);
   CHECK(!hosts_of(c).is_voter(node_id(id)));
   c.check_placement();
-  CHECK(!c.await(c.begin(1, host_change(shard_action::resume, id))));
+  CHECK(!c.await(c.begin(1, change_of(shard_action::resume, id))));
   c.calm_down();
   CHECK(c[id]->replicas().size() == 4);
   c.check_placement();
 }
 
 TEST_CASE("host: one that runs removes itself") {
-  called_cluster c({.hosts = 4, .partitions = 4});
-  c.calm_down();
-  CHECK(!c.await(c.begin(4, host_change(shard_action::remove, 4))));
+  calm_cluster c({.hosts = 4, .partitions = 4});
+  CHECK(!c.await(c.begin(4, change_of(shard_action::remove, 4))));
   REQUIRE(c.run_until([&] { return !c[1]->shards().find(node_id(4)); }));
   CHECK(c[4].disk->replicas().size() == 1);
   REQUIRE(c[4].events.size() == 1);
   CHECK(c[4].events[0].code == errc::not_a_member);
   CHECK(!hosts_of(c).contains(node_id(4)));
   c.crash(4);
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("host: a dead one is replaced, under a new id or, once it is removed, under its own") {
   for (const std::uint64_t transferee : {4u, 3u}) {
     CAPTURE(transferee);
-    called_cluster c({.partitions = 4});
-    c.calm_down();
+    calm_cluster c({.partitions = 4});
     for (partition_id p = 0; p < 4; ++p) CHECK(!c.await(c.put(1, p)));
     c.wipe(3);
     if (transferee == 4) c.start(4);
-    CHECK(!c.await(c.begin(1, host_change(shard_action::remove, 3))));
+    CHECK(!c.await(c.begin(1, change_of(shard_action::remove, 3))));
     c[3].joins = true;
     if (transferee == 3) c.start(3);
     REQUIRE(c.run_until([&] { return replicas_on(c[1]->shards(), node_id(transferee)) == 4; }));
@@ -320,8 +286,7 @@ TEST_CASE("host: a dead one is replaced, under a new id or, once it is removed, 
 }
 
 TEST_CASE("host: an emptied directory under an old id is refused, and serves nothing") {
-  called_cluster c({.partitions = 2});
-  c.calm_down();
+  calm_cluster c({.partitions = 2});
   c.wipe(3);
   c.start(3);
   c.step(300);
@@ -342,8 +307,7 @@ TEST_CASE("host: partitions are founded by a majority of their replicas, and wri
 }
 
 TEST_CASE("host: a change of the shard map says why it fails") {
-  called_cluster c({.partitions = 2});
-  c.calm_down();
+  calm_cluster c({.partitions = 2});
   CHECK(c.await(c.begin(1, move_of(0, 1, 2))).code == errc::already_a_member);
   noted_change& cancelled = c.begin(1, {});
   c[1]->cancel(cancelled.id, std::make_error_code(std::errc::operation_canceled));
@@ -353,8 +317,7 @@ TEST_CASE("host: a change of the shard map says why it fails") {
 }
 
 TEST_CASE("host: changes that several hosts ask for at once are all made") {
-  called_cluster c({.hosts = 4, .partitions = 4});
-  c.calm_down();
+  calm_cluster c({.hosts = 4, .partitions = 4});
   for (partition_id p = 0; p < 4; ++p) c.begin(p + 1, move_of(p, p + 1, (p + 3) % 4 + 1));
   for (noted_change& change : c.changes) CHECK(!c.await(change));
   c.calm_down();
@@ -363,27 +326,24 @@ TEST_CASE("host: changes that several hosts ask for at once are all made") {
 }
 
 TEST_CASE("host: one that joins is ready only when the cluster survives the loss of another host") {
-  called_cluster c({.partitions = 8, .tune = [](host_options& o) { o.max_moves = 1; }});
-  c.calm_down();
+  calm_cluster c({.partitions = 8, .tune = [](host_options& o) { o.max_moves = 1; }});
   c.delay = [](const message&) { return tick_count{1}; };
   for (const std::uint64_t id : {3u, 2u}) {
     CAPTURE(id);
     c.wipe(id);
     for (partition_id p = 0; p < 8; ++p) REQUIRE(c.run_until([&] { return !c.await(c.put(1, p)); }, 3));
-    REQUIRE(!c.await(c.begin(1, host_change(shard_action::remove, id))));
+    REQUIRE(!c.await(c.begin(1, change_of(shard_action::remove, id))));
     c[id].joins = true;
     c.start(id);
     REQUIRE(c.run_until([&] { return c[id]->ready(); }));
     for (partition_id p = 0; p < 8; ++p) CHECK(c[id]->serves(p));
     CHECK(hosts_of(c).is_voter(node_id(id)));
   }
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("host: it tells its owner which replicas rest") {
-  called_cluster c({.partitions = 2});
-  c.calm_down();
+  calm_cluster c({.partitions = 2});
   CHECK(c[3].table->quiesced(0));
   c.isolate(3);
   c.step(200);
@@ -393,8 +353,7 @@ TEST_CASE("host: it tells its owner which replicas rest") {
 TEST_CASE("host: after a restart, a ready host doesn't serve a leaving replica that has a backlog") {
   for (const bool knew_of_move : {true, false}) {
     CAPTURE(knew_of_move);
-    called_cluster c({.hosts = 4, .partitions = 4});
-    c.calm_down();
+    calm_cluster c({.hosts = 4, .partitions = 4});
     // The new replica gets nothing, so the move doesn't end.
     const auto to_new = [](const message& m) { return group_of(m) == group_of(0) && m.to == node_id(4); };
     c.loses = to_new;
@@ -418,14 +377,12 @@ TEST_CASE("host: after a restart, a ready host doesn't serve a leaving replica t
 }
 
 TEST_CASE("host: a leaving replica that leads serves again after a restart") {
-  called_cluster c({.partitions = 3, .replicas = 1});
-  c.calm_down();
+  calm_cluster c({.partitions = 3, .replicas = 1});
   const node_id from = c.leader(group_of(0)), to(from.value() % 3 + 1);
   c.loses = [](const message& m) { return group_of(m) == group_of(0); };
   c.begin(to.value(), {shard_action::move, 0, from, to});
   c.step(100);
-  c.crash(from.value());
-  c.start(from.value());
+  c.restart(from.value());
   REQUIRE(c.run_until([&] { return c[from]->ready(); }));
   REQUIRE(c[from]->shards().shards[0].find(from)->leaving);
   CHECK(c.run_until([&] { return c[from]->serves(0); }));

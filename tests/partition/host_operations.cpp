@@ -11,13 +11,6 @@ namespace {
 
 using operator_action = shard_change::action;
 
-shard_change change_of(operator_action what, std::uint64_t id, bool force = false) {
-  return {what, 0, node_id(id), {}, force};
-}
-shard_change first_partition_moves(std::uint64_t from, std::uint64_t to) {
-  return {operator_action::move, 0, node_id(from), node_id(to)};
-}
-
 // The host keeps beating and following the shard map, but its new replicas receive nothing.
 void starve_new_replicas(called_cluster& c) {
   c.loses = [&c](const message& m) {
@@ -44,8 +37,7 @@ void check_full_replication(called_cluster& c) {
 }  // namespace
 
 TEST_CASE("operations: a removal gives no replica to another dead host") {
-  called_cluster c({.hosts = 6, .partitions = 6});
-  c.calm_down();
+  calm_cluster c({.hosts = 6, .partitions = 6});
   const std::size_t had = replicas_on(c[2]->shards(), node_id(4));
   c.crash(1);
   c.crash(4);
@@ -54,10 +46,9 @@ TEST_CASE("operations: a removal gives no replica to another dead host") {
 }
 
 TEST_CASE("operations: a move to a host that has just died is refused, but one broken link refuses nothing") {
-  called_cluster c({.hosts = 5, .partitions = 1});
-  c.calm_down();
+  calm_cluster c({.hosts = 5, .partitions = 1});
   c.crash(4);
-  const failure refused = c.await(c.begin(1, first_partition_moves(3, 4)));
+  const failure refused = c.await(c.begin(1, move_of(0, 3, 4)));
   CHECK(refused.code == errc::bad_change);
   CHECK(mentions(refused.what, "host 4 is down"));
   c.start(4);
@@ -66,17 +57,16 @@ TEST_CASE("operations: a move to a host that has just died is refused, but one b
   const std::uint64_t target = c.leader(meta_group) == node_id(4) ? 5 : 4;
   c.cut(asker, target);
   c.step(100);
-  CHECK(!c.await(c.begin(asker, first_partition_moves(3, target))));
+  CHECK(!c.await(c.begin(asker, move_of(0, 3, target))));
 }
 
 TEST_CASE("operations: a move whose target dies gets another one, or else stays") {
   for (const std::uint64_t hosts : {5u, 4u}) {
     CAPTURE(hosts);
-    called_cluster c({.hosts = hosts, .partitions = 1});
-    c.calm_down();
+    calm_cluster c({.hosts = hosts, .partitions = 1});
     CHECK(!c.await(c.put(1, 0)));
     starve_new_replicas(c);
-    noted_change& move = c.begin(1, first_partition_moves(3, 4));
+    noted_change& move = c.begin(1, move_of(0, 3, 4));
     c.step(20);
     c.crash(4);
     c.loses = nullptr;
@@ -93,10 +83,9 @@ TEST_CASE("operations: a move whose target dies gets another one, or else stays"
 }
 
 TEST_CASE("operations: a host whose disk is stalled gets no replica until the disk works again") {
-  called_cluster c({.hosts = 5, .partitions = 1});
-  c.calm_down();
+  calm_cluster c({.hosts = 5, .partitions = 1});
   stall_disk(c, 4);
-  const failure refused = c.await(c.begin(1, first_partition_moves(3, 4)));
+  const failure refused = c.await(c.begin(1, move_of(0, 3, 4)));
   CHECK(refused.code == errc::bad_change);
   CHECK(mentions(refused.what, "host 4 has a stalled disk"));
   CHECK(c.await(c.begin(1, change_of(operator_action::drain, 3))).what == "");
@@ -113,8 +102,7 @@ TEST_CASE("operations: a host whose disk is stalled gets no replica until the di
 }
 
 TEST_CASE("operations: a target whose disk stalls during the move is replaced") {
-  called_cluster c({.hosts = 5, .partitions = 1});
-  c.calm_down();
+  calm_cluster c({.hosts = 5, .partitions = 1});
   starve_new_replicas(c);
   noted_change& drain = c.begin(1, change_of(operator_action::drain, 3));
   REQUIRE(c.run_until([&] { return c[4]->find(group_of(0)) != nullptr; }));
@@ -129,8 +117,7 @@ TEST_CASE("operations: a target whose disk stalls during the move is replaced") 
 TEST_CASE("operations: a change whose only possible target fails says so, and goes on when a host joins") {
   for (const bool dies : {true, false}) {
     CAPTURE(dies);
-    called_cluster c({.hosts = 4, .partitions = 1});
-    c.calm_down();
+    calm_cluster c({.hosts = 4, .partitions = 1});
     starve_new_replicas(c);
     noted_change& call =
         c.begin(1, change_of(dies ? operator_action::drain : operator_action::remove, 3), 60000);
@@ -152,8 +139,7 @@ TEST_CASE("operations: a change whose only possible target fails says so, and go
 }
 
 TEST_CASE("operations: resuming a host fails if it is dead, or dies before it has a replica") {
-  called_cluster c({.hosts = 4, .partitions = 4});
-  c.calm_down();
+  calm_cluster c({.hosts = 4, .partitions = 4});
   REQUIRE(!c.await(c.begin(1, change_of(operator_action::drain, 4))));
   c.crash(4);
   const failure refused = c.await(c.begin(1, change_of(operator_action::resume, 4)));
@@ -172,11 +158,10 @@ TEST_CASE("operations: resuming a host fails if it is dead, or dies before it ha
 }
 
 TEST_CASE("operations: a target that only the directory's leader misses is not replaced") {
-  called_cluster c({.hosts = 6, .partitions = 1});
-  c.calm_down();
+  calm_cluster c({.hosts = 6, .partitions = 1});
   const std::uint64_t target = c.leader(meta_group) == node_id(6) ? 4 : 6;
   starve_new_replicas(c);
-  REQUIRE(!c.ask(1, first_partition_moves(3, target)));
+  REQUIRE(!c.ask(1, move_of(0, 3, target)));
   const shard_map map = c[1]->shards();
   c.cut(c.leader(meta_group).value(), target);
   c.step(800);
@@ -184,8 +169,7 @@ TEST_CASE("operations: a target that only the directory's leader misses is not r
 }
 
 TEST_CASE("operations: a removal that leaves too few replicas needs force, unless the host is dead") {
-  called_cluster c({.partitions = 2});
-  c.calm_down();
+  calm_cluster c({.partitions = 2});
   const shard_map before = c[1]->shards();
   const std::uint64_t live = c.leader(meta_group).value() % 3 + 1, asker = live % 3 + 1;
   for (const bool link_is_broken : {false, true}) {
@@ -210,8 +194,7 @@ TEST_CASE("operations: a removal that leaves too few replicas needs force, unles
 TEST_CASE("operations: removing the wrong host of three, while one is dead, is refused") {
   for (const std::uint32_t replicas : {3u, 1u}) {
     CAPTURE(replicas);
-    called_cluster c({.partitions = 2, .replicas = replicas});
-    c.calm_down();
+    calm_cluster c({.partitions = 2, .replicas = replicas});
     c.crash(3);
     const failure refused = c.await(c.begin(1, change_of(operator_action::remove, 2)));
     CHECK(refused.code == errc::majority_at_risk);
@@ -222,8 +205,7 @@ TEST_CASE("operations: removing the wrong host of three, while one is dead, is r
 }
 
 TEST_CASE("operations: of two removals at once, only the one that is safe happens") {
-  called_cluster c({.hosts = 4, .partitions = 4});
-  c.calm_down();
+  calm_cluster c({.hosts = 4, .partitions = 4});
   c.delay = [](const message&) { return tick_count{1}; };
   noted_change& first = c.begin(1, change_of(operator_action::remove, 3));
   noted_change& second = c.begin(2, change_of(operator_action::remove, 4));
@@ -235,8 +217,7 @@ TEST_CASE("operations: of two removals at once, only the one that is safe happen
 
 TEST_CASE("operations: removing a dead target does not let a drain or removal go on without a replacement") {
   for (const operator_action what : {operator_action::drain, operator_action::remove}) {
-    called_cluster c({.hosts = 4, .partitions = 1});
-    c.calm_down();
+    calm_cluster c({.hosts = 4, .partitions = 1});
     starve_new_replicas(c);
     REQUIRE(!c.ask(1, change_of(what, 3)));
     c.step(100);
@@ -253,8 +234,7 @@ TEST_CASE("operations: removing a dead target does not let a drain or removal go
 }
 
 TEST_CASE("operations: a host whose disk hangs can be removed") {
-  called_cluster c({.hosts = 4, .partitions = 1});
-  c.calm_down();
+  calm_cluster c({.hosts = 4, .partitions = 1});
   const std::uint64_t hung = c.leader(meta_group) == node_id(2) ? 3 : 2;
   c[hung].disk_stalls = true;
   CHECK(c.await(c.begin(1, change_of(operator_action::remove, hung))).what == "");
@@ -263,8 +243,7 @@ TEST_CASE("operations: a host whose disk hangs can be removed") {
 }
 
 TEST_CASE("operations: a host that was cut off does not take the others for dead") {
-  called_cluster c({.hosts = 5, .partitions = 5});
-  c.calm_down();
+  calm_cluster c({.hosts = 5, .partitions = 5});
   c.isolate(1);
   c.step(100);
   noted_change& drain = c.begin(1, change_of(operator_action::drain, 2));
@@ -274,8 +253,7 @@ TEST_CASE("operations: a host that was cut off does not take the others for dead
 }
 
 TEST_CASE("operations: a change that needs a partition without a majority says so at once") {
-  called_cluster c({.hosts = 5, .partitions = 5});
-  c.calm_down();
+  calm_cluster c({.hosts = 5, .partitions = 5});
   c.crash(4);
   c.crash(5);
   const tick_count began = c.now();
@@ -292,8 +270,7 @@ TEST_CASE("operations: a change that needs a partition without a majority says s
 }
 
 TEST_CASE("operations: a change that times out says how far it is") {
-  called_cluster c({.hosts = 4, .partitions = 4});
-  c.calm_down();
+  calm_cluster c({.hosts = 4, .partitions = 4});
   c.loses = [](const message& m) { return group_of(m) == group_of(0) && m.to == node_id(4); };
   const failure late = c.await(c.begin(2, change_of(operator_action::drain, 1), 200));
   CHECK(late.code == errc::timed_out);
@@ -302,8 +279,7 @@ TEST_CASE("operations: a change that times out says how far it is") {
 
 TEST_CASE("operations: a cancelled drain or removal keeps the replicas that have not moved yet") {
   for (const operator_action what : {operator_action::drain, operator_action::remove}) {
-    called_cluster c({.hosts = 4, .partitions = 4});
-    c.calm_down();
+    calm_cluster c({.hosts = 4, .partitions = 4});
     c[2].outdated = what == operator_action::remove;
     c.step(30);
     for (partition_id p = 0; p < 4; ++p) CHECK(!c.await(c.put(p + 1, p)));
@@ -323,8 +299,7 @@ TEST_CASE("operations: a cancelled drain or removal keeps the replicas that have
 TEST_CASE("operations: a forced removal that hangs can be cancelled") {
   for (const std::uint32_t replicas : {3u, 1u}) {
     CAPTURE(replicas);
-    called_cluster c({.partitions = 2, .replicas = replicas});
-    c.calm_down();
+    calm_cluster c({.partitions = 2, .replicas = replicas});
     c.crash(3);
     const failure late = c.await(c.begin(1, change_of(operator_action::remove, 2, true), 400));
     CHECK(late.code == errc::timed_out);
@@ -343,8 +318,7 @@ TEST_CASE("operations: a cancellation at any moment loses nothing, also with a c
     CAPTURE(run);
     const tick_count moment = run / 2 % 8 * (1 + run / 16);
     const std::uint64_t hosts = 3 + run % 2;
-    called_cluster c({.hosts = hosts, .partitions = 2, .seed = run + 1});
-    c.calm_down();
+    calm_cluster c({.hosts = hosts, .partitions = 2, .seed = run + 1});
     c[2].outdated = run % 3 == 0;
     c.step(30);
     c.delay = [&c](const message&) { return tick_count{c.random.below(3)}; };
@@ -352,7 +326,7 @@ TEST_CASE("operations: a cancellation at any moment loses nothing, also with a c
     for (tick_count i = 0; i < moment; ++i, c.step()) c.put(2, static_cast<partition_id>(i % 2));
     const failure outcome = c.ask(1, change_of(operator_action::cancel, 3));
     CHECK((!outcome || outcome.code == errc::bad_change || outcome.code == errc::not_a_member));
-    if (run % 5 == 0) c.crash(1), c.start(1);
+    if (run % 5 == 0) c.restart(1);
     c.step(200);
     c[2].outdated = false;
     const shard_host* const listed = c[1]->shards().find(node_id(3));
@@ -368,20 +342,16 @@ TEST_CASE("operations: a cancellation at any moment loses nothing, also with a c
 }
 
 TEST_CASE("operations: hosts join, drain and leave under steady writes to the config space") {
-  called_cluster c({.hosts = 4, .partitions = 4});
-  c.calm_down();
+  calm_cluster c({.hosts = 4, .partitions = 4});
   c.delay = [](const message&) { return tick_count{1}; };
   // Each disk works only at every third tick, and writes arrive at every tick.
   const auto under_load = [&c](const std::function<bool()>& done) {
     for (int i = 0; !done(); ++i, c.step()) {
       REQUIRE(i < 1000);
       for (test_host* h : c.running()) h->disk_stalls = (c.now() + h->id.value()) % 3 != 0;
-      noted_write& w = c.writes.emplace_back();
       command_view command;
       command.key = command.value = "/load";
-      w.command = encode(command);
-      w.deadline = c.at(1).now() + 500;
-      c.at(1).submit_config(w);
+      c.submit_config(1, command);
     }
   };
   c.start(5);

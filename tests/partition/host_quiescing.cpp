@@ -49,8 +49,7 @@ bool all_are_led(host_cluster& c) {
 
 TEST_CASE(
     "host: 64 idle groups have spread leaders, get no turn, and cost fewer than twice one group's messages") {
-  called_cluster c({.partitions = 64});
-  c.calm_down();
+  calm_cluster c({.partitions = 64});
   for (const std::uint64_t id : {1u, 2u, 3u}) CHECK((led_by(c, id) == 21 || led_by(c, id) == 22));
   c.check_placement();
   c.step(30);
@@ -73,8 +72,7 @@ TEST_CASE("host: groups that are awake share one beat for each peer, and its ans
 }
 
 TEST_CASE("host: work wakes its own group at once, and no other") {
-  called_cluster c;
-  c.calm_down();
+  calm_cluster c;
   c.step(1000);
   const term_t term = c[1]->find(group_of(0))->core().term();
   for (const std::uint64_t on : {1u, 2u}) {  // its leader, and a follower
@@ -95,8 +93,7 @@ TEST_CASE("host: work wakes its own group at once, and no other") {
 }
 
 TEST_CASE("host: a write after a long rest is stamped with the time of its own") {
-  called_cluster c;
-  c.calm_down();
+  calm_cluster c;
   CHECK(!c.await(c.put(1, 0)));
   c.step(2000);
   const noted_write& w = c.put(1, 0);
@@ -106,8 +103,7 @@ TEST_CASE("host: a write after a long rest is stamped with the time of its own")
 
 TEST_CASE(
     "host: the writes of all groups share one write of the disk, also those that come while it is busy") {
-  called_cluster c({.hosts = 1, .partitions = 16});
-  c.calm_down();
+  calm_cluster c({.hosts = 1, .partitions = 16});
   const std::uint64_t before = c[1]->figures().writes;
   c[1].disk_stalls = true;
   for (int round = 0; round < 3; ++round) {
@@ -121,8 +117,7 @@ TEST_CASE(
 }
 
 TEST_CASE("host: groups that rest get new leaders when a host dies, rest without it, and catch it up later") {
-  called_cluster c({.partitions = 12});
-  c.calm_down();
+  calm_cluster c({.partitions = 12});
   c.crash(1);
   // Election timers that began only when the silence is noticed would take longer for the first.
   CHECK(c.run_until([&] { return led_by(c, 2) + led_by(c, 3) > 8; }, 55));
@@ -139,11 +134,10 @@ TEST_CASE("host: groups that rest get new leaders when a host dies, rest without
 }
 
 TEST_CASE("host: a group rests although a dead follower lacks entries that only the disk has") {
-  called_cluster c({.partitions = 1, .tune = [](host_options& o) {
-                      o.quiesce_after = 100;
-                      o.group.raft.max_cached_bytes = 1;
-                    }});
-  c.calm_down();
+  calm_cluster c({.partitions = 1, .tune = [](host_options& o) {
+                    o.quiesce_after = 100;
+                    o.group.raft.max_cached_bytes = 1;
+                  }});
   c.crash(3);
   for (int i = 0; i < 3; ++i) CHECK(!c.await(c.put(1, 0)));
   c.at(1).unreachable(node_id(3));
@@ -151,8 +145,7 @@ TEST_CASE("host: a group rests although a dead follower lacks entries that only 
 }
 
 TEST_CASE("host: a learner that was away is caught up, though it never asks for anything") {
-  called_cluster c({.hosts = 4, .partitions = 1, .tune = [](host_options& o) { o.meta_voters = 1; }});
-  c.calm_down();
+  calm_cluster c({.hosts = 4, .partitions = 1, .tune = [](host_options& o) { o.meta_voters = 1; }});
   const node_id leader = c.leader(meta_group), learner(leader == node_id(4) ? 3 : 4);
   c.isolate(learner.value());
   CHECK(!c.await(c.begin(leader.value(), {shard_change::action::lead, 0, node_id(2)})));
@@ -162,8 +155,7 @@ TEST_CASE("host: a learner that was away is caught up, though it never asks for 
 }
 
 TEST_CASE("host: partitions without a leader are reported once, with advice that fits") {
-  called_cluster c;
-  c.calm_down();
+  calm_cluster c;
   c.isolate(2);
   REQUIRE(c.run_until([&] { return !c[2].events.empty(); }));
   c.step(100);
@@ -177,19 +169,15 @@ TEST_CASE("host: partitions without a leader are reported once, with advice that
 }
 
 TEST_CASE("host: a host that restarts before anybody misses it leaves no group asleep without a leader") {
-  called_cluster c;
-  c.calm_down();
-  c.crash(1);
-  c.start(1);
+  calm_cluster c;
+  c.restart(1);
   c.step(6);
   CHECK(!c[2]->quiesced(group_of(0)));
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("host: a follower that is awake stands for no election while its leader rests") {
-  called_cluster c;
-  c.calm_down();
+  calm_cluster c;
   noted_read& far = c.reads.emplace_back();
   far.mode = read_mode::applied_version;
   far.token = {term_t(1), log_index(1000)};
@@ -205,18 +193,15 @@ TEST_CASE("host: a follower that is awake stands for no election while its leade
 }
 
 TEST_CASE("host: a leader that rests steps down when its majority is gone") {
-  called_cluster c;
-  c.calm_down();
+  calm_cluster c;
   c.isolate(1);
   CHECK(c.run_until([&] { return c[1]->find(group_of(0))->core().role() != role::leader; }, 150));
   c.heal();
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("host: no group rests while a follower that runs lacks entries") {
-  called_cluster c;
-  c.calm_down();
+  calm_cluster c;
   c.loses = [](const message& m) { return m.to == node_id(3) && group_of(m) == group_of(0); };
   const noted_write& w = c.put(1, 0);
   c.step(200);
@@ -229,8 +214,7 @@ TEST_CASE("host: no group rests while a follower that runs lacks entries") {
 TEST_CASE("host: whatever is lost, late or overtaken, all end at rest with leaders and the same state") {
   for (std::uint64_t seed = 1; seed <= 6; ++seed) {
     CAPTURE(seed);
-    called_cluster c({.partitions = 4, .seed = seed});
-    c.calm_down();
+    calm_cluster c({.partitions = 4, .seed = seed});
     c.loses = [&](const message&) { return c.random.below(4) == 0; };
     c.delay = [&](const message&) { return c.random.below(8) == 0 ? c.random.below(40) : 0; };
     for (int i = 0; i < 20; ++i) {
@@ -243,14 +227,12 @@ TEST_CASE("host: whatever is lost, late or overtaken, all end at rest with leade
     c.delay = nullptr;
     c.heal();
     c.step(100);
-    c.calm_down();
-    c.check_placement();
+    c.check_placement_at_rest();
   }
 }
 
 TEST_CASE("host: one that stops hands its groups to hosts that run, and gets none back") {
-  called_cluster c({.hosts = 5, .partitions = 10, .replicas = 5});
-  c.calm_down();
+  calm_cluster c({.hosts = 5, .partitions = 10, .replicas = 5});
   c.crash(2);
   c.calm_down();
   c.at(1).hand_over();
@@ -262,8 +244,7 @@ TEST_CASE("host: one that stops hands its groups to hosts that run, and gets non
 }
 
 TEST_CASE("host: a leader whose disk stalls gives way, also in a group whose write was held back") {
-  called_cluster c;
-  c.calm_down();
+  calm_cluster c;
   c[1].disk_stalls = true;
   c.put(1, 0);
   c.settle();
@@ -271,13 +252,11 @@ TEST_CASE("host: a leader whose disk stalls gives way, also in a group whose wri
   CHECK(c.run_until([&] { return c.leader(group_of(0)) > node_id(1) && c.leader(group_of(3)) > node_id(1); },
                     300));
   c[1].disk_stalls = false;
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("host: a failed write ends all groups, and what waits in them") {
-  called_cluster c;
-  c.calm_down();
+  calm_cluster c;
   c[1].disk_stalls = true;
   c.isolate(1);
   const noted_write& w = c.put(1, 0);
@@ -296,8 +275,7 @@ TEST_CASE("host: a failed write ends all groups, and what waits in them") {
 }
 
 TEST_CASE("host: after an orderly stop a host serves what it had, with no other host running") {
-  called_cluster c;
-  c.calm_down();
+  calm_cluster c;
   const noted_write& w = c.put(1, 0);
   c.settle();
   c[2]->stop();
@@ -311,8 +289,7 @@ TEST_CASE("host: after an orderly stop a host serves what it had, with no other 
 }
 
 TEST_CASE("host: an orderly stop stores the writes that were served while the disk was busy") {
-  called_cluster c;
-  c.calm_down();
+  calm_cluster c;
   const std::uint64_t leader = c.leader(group_of(0)).value(), slow = leader % 3 + 1;
   c[slow].disk_stalls = true;
   for (int i = 0; i < 3; ++i) REQUIRE(!c.await(c.put(leader, 0)));
@@ -350,8 +327,7 @@ TEST_CASE("host: a beat has these bytes, and no others are taken for one") {
     for (const char highest : {'\x7f', '\x80'})
       CHECK(!detail::decode_beat(std::string(bytes).replace(bytes.size() - from_end, 1, 1, highest)));
 
-  called_cluster c({.partitions = 2});
-  c.calm_down();
+  calm_cluster c({.partitions = 2});
   const raft_options& raft = c[1]->options().group.raft;
   for (std::size_t at = 0; at < bytes.size(); ++at) {
     std::string damaged = bytes;

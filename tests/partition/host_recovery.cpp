@@ -17,11 +17,20 @@ shard_change recovery_of(const std::vector<std::uint64_t>& lost, bool confirmed 
   return change;
 }
 
+const noted_change& must_succeed(called_cluster& c, std::uint64_t on, const shard_change& change) {
+  noted_change& call = c.begin(on, change);
+  REQUIRE(c.await(call).what == "");
+  return call;
+}
+
+void seven_voters(host_options& o) {
+  o.meta_voters = 7;
+}
+
 // Partition p is on hosts p + 1, p + 2 and p + 3, modulo 5. Without hosts 4 and 5, partition 2 is left on
 // host 3, and partition 3 on host 1.
-struct five_written_hosts : called_cluster {
-  five_written_hosts() : called_cluster({.hosts = 5, .partitions = 5}) {
-    calm_down();
+struct five_written_hosts : calm_cluster {
+  five_written_hosts() : calm_cluster({.hosts = 5, .partitions = 5}) {
     for (partition_id p = 0; p < 5; ++p) REQUIRE(!await(put(p + 1, p)));
     calm_down();
   }
@@ -37,8 +46,7 @@ void check_recovered_cluster(called_cluster& c) {
     CHECK(map.shards[p].replicas.size() == std::min<std::size_t>(map.replicas, map.hosts.size()));
     CHECK(!c.await(c.put(map.shards[p].leader.value(), p)));
   }
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 }  // namespace
@@ -64,8 +72,7 @@ TEST_CASE("recovery: it reports without the confirmation, recovers with it, and 
   REQUIRE(committed < last.index);
 
   const shard_map before = c[2]->shards();
-  noted_change& trial = c.begin(2, recovery_of({4, 5}, false));
-  REQUIRE(c.await(trial).what == "");
+  const noted_change& trial = must_succeed(c, 2, recovery_of({4, 5}, false));
   c.step(100);
   CHECK(c[2]->shards() == before);
   CHECK(!trial.report.applied);
@@ -81,8 +88,7 @@ TEST_CASE("recovery: it reports without the confirmation, recovers with it, and 
   CHECK(!planned.complete);
   CHECK(planned.first_revision > last.index.value() + least_restore_skip);
 
-  noted_change& call = c.begin(2, recovery_of({4, 5}));
-  REQUIRE(c.await(call).what == "");
+  const noted_change& call = must_succeed(c, 2, recovery_of({4, 5}));
   CHECK(call.report.applied);
   CHECK(call.report.partitions.size() == 2);
   for (const shard& s : c[2]->shards().shards) CHECK((s.replicas.size() == 3 && !s.moving));
@@ -98,14 +104,12 @@ TEST_CASE("recovery: it reports without the confirmation, recovers with it, and 
   CHECK(!c.await(again));
   CHECK(again.report.partitions.empty());
   CHECK(c[2]->shards() == after);
-  for (const std::uint64_t id : {1u, 2u, 3u}) c.crash(id), c.start(id);
+  for (const std::uint64_t id : {1u, 2u, 3u}) c.restart(id);
   check_recovered_cluster(c);
 }
 
 TEST_CASE("recovery: it refuses live hosts, silent survivors and old hosts") {
-  called_cluster c(
-      {.hosts = 7, .partitions = 1, .replicas = 5, .tune = [](host_options& o) { o.meta_voters = 7; }});
-  c.calm_down();
+  calm_cluster c({.hosts = 7, .partitions = 1, .replicas = 5, .tune = seven_voters});
   const auto refusal = [&c](const std::vector<std::uint64_t>& lost) {
     c.step(100);
     const shard_map before = c[7]->shards();
@@ -122,18 +126,14 @@ TEST_CASE("recovery: it refuses live hosts, silent survivors and old hosts") {
   c[6].outdated = true;
   CHECK(mentions(refusal({1, 2, 3}), "not confirmed for host 6"));
   c[6].outdated = false;
-  c.loses = [](const message& m) {
-    const auto* const own = std::get_if<host_message>(&m.body);
-    return m.from == node_id(4) && own && own->service == survey_service_number;
-  };
+  c.loses = [](const message& m) { return m.from == node_id(4) && is_of_service(m, survey_service_number); };
   CHECK(mentions(refusal({1, 2, 3}), "host 4 did not answer"));
 }
 
 TEST_CASE("recovery: a host that was cut off does not discard the live majority") {
   for (const bool beats_return : {true, false}) {
     CAPTURE(beats_return);
-    called_cluster c({.partitions = 1});
-    c.calm_down();
+    calm_cluster c({.partitions = 1});
     c.isolate(3);
     c.step(100);
     REQUIRE(!c.await(c.put(1, 0)));
@@ -145,13 +145,9 @@ TEST_CASE("recovery: a host that was cut off does not discard the live majority"
       return !beats_return && m.to == node_id(3) && group_of(m) != meta_group;
     };
     for (int i = 0; i < 50; ++i, c.step()) {
-      noted_write& w = c.writes.emplace_back();
       command_view command;
-      w.key = c.writes.front().key;  // check_placement() looks for it in partition 0.
-      command.key = w.key;
-      w.command = encode(command);
-      w.deadline = c.at(1).now() + 500;
-      c.at(1).submit_config(w);
+      command.key = c.writes.front().key;  // check_placement() looks for it in partition 0.
+      c.submit_config(1, command);
     }
     c.loses = nullptr;
     REQUIRE(mentions(c.await(call).what, "host 1 is alive"));
@@ -160,8 +156,7 @@ TEST_CASE("recovery: a host that was cut off does not discard the live majority"
 }
 
 TEST_CASE("recovery: a host that returns while the call waits for the shard map is not taken for lost") {
-  called_cluster c({.partitions = 1, .replicas = 2});
-  c.calm_down();
+  calm_cluster c({.partitions = 1, .replicas = 2});
   c.crash(1);
   c.step(200);
   const std::uint64_t asker = c.leader(meta_group) == node_id(3) ? 2 : 3;
@@ -176,15 +171,12 @@ TEST_CASE("recovery: a host that returns while the call waits for the shard map 
 
 TEST_CASE("recovery: it takes the most recent of several survivors") {
   for (const std::uint64_t behind : {4u, 5u}) {
-    called_cluster c(
-        {.hosts = 7, .partitions = 1, .replicas = 5, .tune = [](host_options& o) { o.meta_voters = 7; }});
-    c.calm_down();
+    calm_cluster c({.hosts = 7, .partitions = 1, .replicas = 5, .tune = seven_voters});
     c.isolate(behind);
     REQUIRE(!c.await(c.put(1, 0)));
     for (const std::uint64_t id : {1u, 2u, 3u}) c.crash(id);
     c.heal();
-    noted_change& call = c.begin(6, recovery_of({1, 2, 3}));
-    REQUIRE(c.await(call).what == "");
+    const noted_change& call = must_succeed(c, 6, recovery_of({1, 2, 3}));
     CHECK(call.report.partitions.at(0).from == node_id(9 - behind));
     check_recovered_cluster(c);
   }
@@ -193,9 +185,7 @@ TEST_CASE("recovery: it takes the most recent of several survivors") {
 TEST_CASE("recovery: it keeps the other survivors, and does not complete, until the partition is refilled") {
   for (const bool lost_again : {false, true}) {
     CAPTURE(lost_again);
-    called_cluster c(
-        {.hosts = 7, .partitions = 1, .replicas = 4, .tune = [](host_options& o) { o.meta_voters = 7; }});
-    c.calm_down();
+    calm_cluster c({.hosts = 7, .partitions = 1, .replicas = 4, .tune = seven_voters});
     REQUIRE(!c.await(c.put(1, 0)));
     c.calm_down();
     c.crash(1);
@@ -224,33 +214,28 @@ TEST_CASE("recovery: it keeps the other survivors, and does not complete, until 
 }
 
 TEST_CASE("recovery: it reports the partitions that it cannot refill") {
-  called_cluster c({.hosts = 5, .partitions = 1, .replicas = 4});
-  c.calm_down();
+  calm_cluster c({.hosts = 5, .partitions = 1, .replicas = 4});
   REQUIRE(!c.await(c.put(1, 0)));
   c.calm_down();
   c.crash(1);
   c.crash(2);
-  noted_change& call = c.begin(5, recovery_of({1, 2}));
-  REQUIRE(c.await(call).what == "");
+  const noted_change& call = must_succeed(c, 5, recovery_of({1, 2}));
   CHECK(mentions(call.report.what, "has finished, but partition 0 has fewer than 4 replicas"));
   check_recovered_cluster(c);
 }
 
 TEST_CASE("recovery: of two replicas, the survivor has every acknowledged write") {
-  called_cluster c({.partitions = 3, .replicas = 2});
-  c.calm_down();
+  calm_cluster c({.partitions = 3, .replicas = 2});
   for (partition_id p = 0; p < 3; ++p) REQUIRE(!c.await(c.put(p + 1, p)));
   c.crash(3);
-  noted_change& call = c.begin(1, recovery_of({3}));
-  REQUIRE(c.await(call).what == "");
+  const noted_change& call = must_succeed(c, 1, recovery_of({3}));
   REQUIRE(call.report.partitions.size() == 2);
   for (const restarted_partition& p : call.report.partitions) CHECK(p.complete);
   check_recovered_cluster(c);
 }
 
 TEST_CASE("recovery: it does not promise that nothing is lost if the group may have left the survivor") {
-  called_cluster c({.partitions = 1, .replicas = 1});
-  c.calm_down();
+  calm_cluster c({.partitions = 1, .replicas = 1});
   // Host 1 never learns that it was removed, and the shard map never learns that the move is over.
   c.delay = [](const message&) { return tick_count{1}; };
   REQUIRE(!c.ask(3, {shard_change::action::move, 0, node_id(1), node_id(2)}));
@@ -264,15 +249,13 @@ TEST_CASE("recovery: it does not promise that nothing is lost if the group may h
   REQUIRE(!c.await(c.put(2, 0)));
   c.crash(2);
   c.loses = nullptr;
-  noted_change& call = c.begin(3, recovery_of({2}));
-  REQUIRE(c.await(call).what == "");
+  const noted_change& call = must_succeed(c, 3, recovery_of({2}));
   REQUIRE(!c[1].serving[0]->get(c.writes.back().key));
   CHECK(!call.report.partitions.at(0).complete);
 }
 
 TEST_CASE("recovery: a partition without a survivor restarts empty, and never repeats a revision") {
-  called_cluster c({.hosts = 4, .partitions = 1, .replicas = 1});
-  c.calm_down();
+  calm_cluster c({.hosts = 4, .partitions = 1, .replicas = 1});
   std::uint64_t used = 0;
   for (int round = 0; round < 2; ++round) {
     const node_id holder = c.leader(group_of(0));
@@ -280,8 +263,7 @@ TEST_CASE("recovery: a partition without a survivor restarts empty, and never re
     used = c[holder].serving[0]->revision();
     c.writes.clear();
     c.crash(holder.value());
-    noted_change& call = c.begin(4, recovery_of({holder.value()}));
-    REQUIRE(c.await(call).what == "");
+    const noted_change& call = must_succeed(c, 4, recovery_of({holder.value()}));
     CHECK(!call.report.partitions.at(0).from);
     CHECK(mentions(call.report.what, "ALL ITS KEYS ARE LOST"));
     c.calm_down();
@@ -329,8 +311,7 @@ TEST_CASE("recovery: it counts a host that an earlier recovery or forced removal
     c.crash(5);
     c.loses = nullptr;
     c.step(100);
-    noted_change& call = c.begin(1, recovery_of({5}));
-    REQUIRE(c.await(call).what == "");
+    const noted_change& call = must_succeed(c, 1, recovery_of({5}));
     CHECK(call.report.partitions.size() >= 2);
     CHECK(mentions(call.report.what, "also counts host 4 as lost"));
     REQUIRE(c.run_until([&] { return c[1]->shards().hosts.size() == 3; }));
@@ -339,8 +320,7 @@ TEST_CASE("recovery: it counts a host that an earlier recovery or forced removal
 }
 
 TEST_CASE("recovery: if the target of the refill dies, removing it lets the other survivors take over") {
-  called_cluster c(
-      {.hosts = 7, .partitions = 1, .replicas = 6, .tune = [](host_options& o) { o.meta_voters = 7; }});
+  called_cluster c({.hosts = 7, .partitions = 1, .replicas = 6, .tune = seven_voters});
   c.start(8);
   c.calm_down();
   const shard placed = c[1]->shards().shards[0];
@@ -363,8 +343,7 @@ TEST_CASE("recovery: the hosts can be lost at any moment of a move") {
   std::set<std::size_t> restarts;
   for (tick_count moment = 0; moment <= 24; ++moment) {
     CAPTURE(moment);
-    called_cluster c({.hosts = 5, .partitions = 1, .seed = moment + 1});
-    c.calm_down();
+    calm_cluster c({.hosts = 5, .partitions = 1, .seed = moment + 1});
     REQUIRE(!c.await(c.put(1, 0)));
     c.delay = [](const message&) { return tick_count{1}; };
     REQUIRE(!c.ask(5, {shard_change::action::move, 0, node_id(3), node_id(4)}));
@@ -372,8 +351,7 @@ TEST_CASE("recovery: the hosts can be lost at any moment of a move") {
     const std::uint64_t second = 3 + moment % 2;
     c.crash(1);
     c.crash(second);
-    noted_change& call = c.begin(5, recovery_of({1, second}));
-    REQUIRE(c.await(call).what == "");
+    const noted_change& call = must_succeed(c, 5, recovery_of({1, second}));
     restarts.insert(call.report.partitions.size());
     check_recovered_cluster(c);
   }
@@ -461,8 +439,7 @@ TEST_CASE("recovery: it resumes after a crash of any host between any two steps"
     for (const std::uint64_t victim : {2u, 3u}) {
       CAPTURE(rounds);
       CAPTURE(victim);
-      called_cluster c({.partitions = 1, .replicas = 2, .seed = rounds + 1});
-      c.calm_down();
+      calm_cluster c({.partitions = 1, .replicas = 2, .seed = rounds + 1});
       REQUIRE(!c.await(c.put(1, 0)));
       c.crash(1);
       REQUIRE(c.run_until([&] { return c.leader(meta_group) && c[3]->silent(node_id(1)); }));
@@ -470,8 +447,7 @@ TEST_CASE("recovery: it resumes after a crash of any host between any two steps"
       for (std::uint64_t i = 0; i < rounds; ++i)
         if (!c.one_round()) c.step();
       finished = first.outcome.has_value() && !*first.outcome;
-      c.crash(victim);
-      c.start(victim);
+      c.restart(victim);
       // Once the shard map has the recovery, nobody has to ask again.
       REQUIRE(!c.ask(3, recovery_of({1}, false)));
       const shard_host* const lost = c[3]->shards().find(node_id(1));
@@ -487,16 +463,11 @@ TEST_CASE("recovery: a large replica survives a full disk, and lost hosts that r
   five_written_hosts c;
   const std::string large(200'000, 'v');
   for (int i = 0; i < 15; ++i) {
-    noted_write& w = c.writes.emplace_back();
-    w.partition = 2;
-    w.key = "/large/" + std::to_string(i);
+    const std::string key = "/large/" + std::to_string(i);
     command_view command;
-    command.key = w.key;
+    command.key = key;
     command.value = large;
-    w.command = encode(command);
-    w.deadline = c.at(3).now() + 500;
-    c.at(3).submit(2, w);
-    REQUIRE(!c.await(w));
+    REQUIRE(!c.await(c.submit(3, 2, command)));
   }
   c.lose_two();
   c[3].snapshots_fail = true;
@@ -520,7 +491,7 @@ TEST_CASE("recovery: a large replica survives a full disk, and lost hosts that r
   REQUIRE(c.run_until([&] { return c[2]->serves(2) && !c[2]->shards().shards[2].moving; }));
   c.step(200);
   const term_t term = c[2]->find(group_of(2))->core().term();
-  for (int i = 0; i < 3; ++i) c.crash(4), c.start(4), c.crash(5), c.start(5), c.step(150);
+  for (int i = 0; i < 3; ++i) c.restart(4), c.restart(5), c.step(150);
   CHECK(c[2]->find(group_of(2))->core().term() == term);
   CHECK(!c[2].serving[2]->get(stale.key));
   c.lose_two();
@@ -530,9 +501,7 @@ TEST_CASE("recovery: a large replica survives a full disk, and lost hosts that r
 }
 
 TEST_CASE("recovery: if the chosen survivor is lost during the restart, the next one takes over") {
-  called_cluster c(
-      {.hosts = 7, .partitions = 1, .replicas = 4, .tune = [](host_options& o) { o.meta_voters = 7; }});
-  c.calm_down();
+  calm_cluster c({.hosts = 7, .partitions = 1, .replicas = 4, .tune = seven_voters});
   REQUIRE(!c.await(c.put(1, 0)));
   c.crash(1);
   c.crash(2);
@@ -541,15 +510,13 @@ TEST_CASE("recovery: if the chosen survivor is lost during the restart, the next
   c.step(50);
   REQUIRE(c[7]->shards().shards[0].leader == node_id(3));
   c.crash(3);
-  noted_change& call = c.begin(7, recovery_of({1, 2, 3}));
-  REQUIRE(c.await(call).what == "");
+  const noted_change& call = must_succeed(c, 7, recovery_of({1, 2, 3}));
   CHECK(call.report.partitions.at(0).from == node_id(4));
   check_recovered_cluster(c);
 }
 
 TEST_CASE("recovery: a host ignores a malformed survey") {
-  called_cluster c({.partitions = 2});
-  c.calm_down();
+  calm_cluster c({.partitions = 2});
   c.crash(3);
   std::vector<std::string> seen;
   c.loses = [&seen](const message& m) {

@@ -117,8 +117,7 @@ TEST_CASE("shared round: cut or damaged bytes never yield other entries") {
 }
 
 TEST_CASE("shared round: a host refuses a round that is cut short, and goes on") {
-  called_cluster c({.partitions = 1});
-  c.calm_down();
+  calm_cluster c({.partitions = 1});
   const raft_options& raft = c[1]->options().group.raft;
   const std::string bytes = sample_round();
   for (std::size_t at = 0; at < bytes.size(); at += at < 150 || at > 2050 ? 1 : 100) {
@@ -137,40 +136,33 @@ TEST_CASE("shared round: a host refuses a round that is cut short, and goes on")
   }
   c.calm_down();
   CHECK(!c.await(c.put(1, 0)));
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("shared round: the number of messages does not grow with the partitions") {
-  called_cluster c({.partitions = 48});
-  c.calm_down();
+  calm_cluster c({.partitions = 48});
   const std::uint64_t messages = c.messages, rounds = c.shared_rounds;
   write_to_all_leaders(c);
   c.settle();
   CHECK(all_round_writes_done(c));
   CHECK(c.shared_rounds - rounds == c.messages - messages);
   CHECK(c.messages - messages <= 6 * 4);  // There are six links.
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("shared round: a large append keeps its place among the small ones") {
-  called_cluster c({.partitions = 1, .tune = [](host_options& o) { o.group.raft.max_append_entries = 1; }});
-  c.calm_down();
+  calm_cluster c({.partitions = 1, .tune = [](host_options& o) { o.group.raft.max_append_entries = 1; }});
   const std::uint64_t leader = c.leader(group_of(0)).value();
   std::size_t rejections = 0;
   c.loses = [&](const message& m) {
     return rejections += std::holds_alternative<append_reject>(m.body), false;
   };
   c.put(leader, 0);
-  noted_write& large = c.writes.emplace_back();
   const std::string value(2 * round_writer::max_append_bytes, 'v');
   command_view command;
-  command.key = large.key = "/large";
+  command.key = "/large";
   command.value = value;
-  large.command = encode(command);
-  large.deadline = c.at(leader).now() + 100;
-  c.at(leader).submit(0, large);
+  c.submit(leader, 0, command, 100);
   c.put(leader, 0);
   c.settle();
   CHECK(all_round_writes_done(c));
@@ -178,8 +170,7 @@ TEST_CASE("shared round: a large append keeps its place among the small ones") {
 }
 
 TEST_CASE("shared round: an acknowledgement travels alone while large messages may delay a round") {
-  called_cluster c({.partitions = 1});
-  c.calm_down();
+  calm_cluster c({.partitions = 1});
   const std::uint64_t leader = c.leader(group_of(0)).value(), follower = leader % 3 + 1;
   const auto single_messages_of_write = [&] {
     for (test_host* h : c.running()) c.at(h->id);
@@ -200,12 +191,11 @@ TEST_CASE("shared round: an acknowledgement travels alone while large messages m
 
 TEST_CASE("shared round: a host of release 0.2.0 gets none, also after a downgrade") {
   bool old = false;
-  called_cluster c({.hosts = 2, .partitions = 4, .replicas = 2, .tune = [&old](host_options& o) {
-                      if (!old || o.group.raft.self != node_id(2)) return;
-                      o.format = 2;
-                      o.group.metadata.reset();  // That release exchanges no metadata.
-                    }});
-  c.calm_down();
+  calm_cluster c({.hosts = 2, .partitions = 4, .replicas = 2, .tune = [&old](host_options& o) {
+                    if (!old || o.group.raft.self != node_id(2)) return;
+                    o.format = 2;
+                    o.group.metadata.reset();  // That release exchanges no metadata.
+                  }});
   for (const bool downgraded : {true, false}) {
     CAPTURE(downgraded);
     c.crash(2);
@@ -221,14 +211,12 @@ TEST_CASE("shared round: a host of release 0.2.0 gets none, also after a downgra
     c.settle();
     CHECK(all_round_writes_done(c));
     CHECK((c.shared_rounds == rounds) == downgraded);
-    c.calm_down();
-    c.check_placement();
+    c.check_placement_at_rest();
   }
 }
 
 TEST_CASE("shared round: a busy host syncs once for all leaders, and waits only briefly for one") {
-  called_cluster c({.partitions = 48});
-  c.calm_down();
+  calm_cluster c({.partitions = 48});
   const auto syncs_of_round = [&c](std::uint64_t without) {
     const std::uint64_t before = c[1]->figures().writes;
     write_to_all_leaders(c, without);
@@ -247,8 +235,7 @@ TEST_CASE("shared round: a busy host syncs once for all leaders, and waits only 
   c.put(1, 0);
   c.settle();
   CHECK(all_round_writes_done(c));
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }
 
 TEST_CASE("round gathering: the wait is bounded, and ends for a host that no longer appends") {
@@ -274,8 +261,7 @@ TEST_CASE("round gathering: the wait is bounded, and ends for a host that no lon
 }
 
 TEST_CASE("host: a partition keeps in memory only the entries that a follower lacks, and a few more") {
-  called_cluster c({.partitions = 1});
-  c.calm_down();
+  calm_cluster c({.partitions = 1});
   const std::uint64_t first = c.leader(group_of(0)).value(), away = first % 3 + 1, other = away % 3 + 1;
   const auto cached = [&c](std::uint64_t on) { return c[on]->find(group_of(0))->core().log().bytes(); };
   const auto write_many = [&] {
@@ -294,6 +280,5 @@ TEST_CASE("host: a partition keeps in memory only the entries that a follower la
   CHECK(!c.await(c.put(other, 0)));
   CHECK(c[away].installed == 0);
   c.start(first);
-  c.calm_down();
-  c.check_placement();
+  c.check_placement_at_rest();
 }

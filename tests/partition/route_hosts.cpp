@@ -36,9 +36,7 @@ struct routed_cluster {
       : hosts({.hosts = founders,
                .partitions = partitions,
                .replicas = replicas,
-               .make_driver = [](testing::test_host& h) { return std::make_unique<routing_driver>(h); }}) {
-    hosts.calm_down();
-  }
+               .make_driver = [](testing::test_host& h) { return std::make_unique<routing_driver>(h); }}) {}
 
   asked& begin(std::uint64_t on, route_kind kind, std::string key, std::string value,
                route_freshness freshness = route_freshness::stale) {
@@ -80,7 +78,7 @@ struct routed_cluster {
   }
 
   std::deque<asked> all;
-  testing::called_cluster hosts;
+  testing::calm_cluster hosts;
 };
 
 }  // namespace
@@ -215,8 +213,7 @@ TEST_CASE("hosts: one that has a clock isn't ready until it knows the cluster's 
 
 TEST_CASE("hosts: the clock of a silent voter doesn't count") {
   constexpr std::int64_t year = 365 * 86'400'000'000;
-  testing::called_cluster c;
-  c.calm_down();
+  testing::calm_cluster c;
   const std::int64_t right = c[2].cluster_time.count();
   c[3].clock_ahead = year;
   c.step(100);

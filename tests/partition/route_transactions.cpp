@@ -18,6 +18,12 @@ std::string values_of(const asked& read) {
   for (const map_entry& e : read.answer.value().entries) all += e ? e.value() : "-";
   return all;
 }
+// The host begins three_puts("b"), and the call returns as soon as that is decided.
+asked& run_until_decided(world& w, std::size_t host) {
+  asked& commit = w.begin(host, w.commit(three_puts("b")));
+  w.until([&] { return w.value(w.key(0)) == "b"; });
+  return commit;
+}
 // Host 5 begins three_puts("b") and dies: with all locks and no decision, or right after the decision.
 void abandon_one(world& w, bool decided) {
   w.begin(5, w.commit(three_puts("b")));
@@ -150,8 +156,7 @@ TEST_CASE("transactions: a full map refuses puts, but none that is committed, an
 TEST_CASE("transactions: a coordinator that has answered still frees its keys") {
   world w;
   w.timeout = 30;
-  asked& commit = w.begin(5, w.commit(three_puts("b")));
-  w.until([&] { return w.value(w.key(0)) == "b"; });
+  asked& commit = run_until_decided(w, 5);
   w.leaderless = {2};
   CHECK(w.wait(commit).succeeded());
   w.leaderless = {};
@@ -283,8 +288,7 @@ TEST_CASE("transactions: expectations aren't judged by a replica that lacks the 
 TEST_CASE("transactions: a commit holds although a partition is away, and its version waits for it") {
   world w;
   w.timeout = 100;
-  asked& commit = w.begin(5, w.commit(three_puts("b")));
-  w.until([&] { return w.value(w.key(0)) == "b"; });
+  asked& commit = run_until_decided(w, 5);
   w.leaderless = {2};
   CHECK(w.wait(commit).succeeded());
   w.timeout = 5000;
@@ -314,8 +318,7 @@ TEST_CASE("transactions: a partition that is away before the decision fails it f
 TEST_CASE("transactions: a decision without an answer is unknown, and its locks stay") {
   world w;
   w.timeout = 100;
-  asked& commit = w.begin(5, w.commit(three_puts("b")));
-  w.until([&] { return w.value(w.key(0)) == "b"; });
+  asked& commit = run_until_decided(w, 5);
   w.copies = [](node_id from, node_id to) { return to == node_id(5) && from <= node_id(2) ? 0 : 1; };
   CHECK(w.wait(commit).code() == errc::outcome_unknown);
   w.settle();
@@ -460,8 +463,7 @@ TEST_CASE("transactions: no money is made or lost, whatever is lost, late or kil
 
 TEST_CASE("transactions: the versions name the entries of the commit also when a finder has completed it") {
   world w;
-  asked& commit = w.begin(5, w.commit(three_puts("b")));
-  w.until([&] { return w.value(w.key(0)) == "b"; });
+  asked& commit = run_until_decided(w, 5);
   w.hold_messages(5);
   w.until([&] { return three_values(w) == "bbb"; });
   const std::uint64_t applied_at = w.entry_of(w.key(2))->modify_revision();
@@ -478,8 +480,7 @@ TEST_CASE("transactions: a local read waits for its host's commit that a partiti
     world w;
     if (fully_replicated) w.shards.hosts.resize(w.shards.replicas = world::hosts);
     w.timeout = 100;
-    asked& commit = w.begin(4, w.commit(three_puts("b")));
-    w.until([&] { return w.value(w.key(0)) == "b"; });
+    asked& commit = run_until_decided(w, 4);
     w.leaderless = {2};
     // A local read may not wait in a fully replicated cluster, so the commit is not acknowledged there.
     CHECK(w.wait(commit).code() ==
