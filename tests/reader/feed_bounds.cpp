@@ -1,6 +1,7 @@
 // The bounds of a source, and bytes that no confman writes: in messages, pages and files.
 #include "confman/storage/memory_file_system.hpp"
 #include "reader/feed_world.hpp"
+#include "reader/state_bytes.hpp"
 
 namespace feed_test {
 namespace {
@@ -277,17 +278,11 @@ TEST_CASE("the saved state is read back whole or by a narrower prefix, and any d
   CHECK(load_state(fs, "/d", "/", 1 << 20).error().code == errc::bad_option);
   CHECK(load_state(fs, "/d", "/a/", 100).error().code == errc::state_full);
 
-  std::string good;
-  REQUIRE(!write_state(what, [&](std::string_view bytes) { return good += bytes, failure(); }));
+  const std::string good = bytes_of_state(what);
   for (std::size_t i = 0; i < 2 * good.size(); ++i) {
     std::string bytes = good;
     i % 2 == 0 ? void(bytes[i / 2] ^= 1) : bytes.resize(i / 2);
-    const auto supply = [&](std::span<char> into) {
-      const std::size_t size = bytes.copy(into.data(), into.size());
-      bytes.erase(0, size);
-      return result<std::size_t>(size);
-    };
-    const std::error_code code = read_state(supply, "f", "/a/", 1 << 20).error().code;
+    const std::error_code code = state_of_bytes(bytes, "/a/").error().code;
     if (code != errc::snapshot_damaged && code != errc::format_unsupported) FAIL("byte ", i / 2);
   }
 }

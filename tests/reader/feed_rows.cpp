@@ -1,5 +1,6 @@
 // Rows go up the tree of readers, and system keys come down.
 #include "reader/feed_world.hpp"
+#include "reader/state_bytes.hpp"
 
 namespace feed_test {
 namespace {
@@ -296,15 +297,9 @@ TEST_CASE("system keys: the file has the last known good values, and never a can
   c.w.add_member("m:1");
   CHECK(c.w.within(10s, [&] { return fed_keys(again) == "P/a/rate S/a/rate "; }));
 
-  std::string bytes;
-  REQUIRE(!write_state(saved, [&](std::string_view more) { return bytes += more, failure(); }));
+  std::string bytes = bytes_of_state(saved);
   bytes.pop_back();
-  std::string_view rest = bytes;
-  const auto supply = [&](std::span<char> into) -> result<std::size_t> {
-    const std::size_t size = rest.copy(into.data(), into.size());
-    return rest.remove_prefix(size), size;
-  };
-  CHECK(read_state(supply, "file", "/a/", 1 << 20).error().code == errc::snapshot_damaged);
+  CHECK(state_of_bytes(bytes, "/a/").error().code == errc::snapshot_damaged);
 }
 
 TEST_CASE("system keys: below a relay of 0.2.0 a reader has none, and one with a row moves away") {

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "reader/feed_world.hpp"
+#include "reader/state_bytes.hpp"
 
 namespace feed_test {
 namespace {
@@ -509,22 +510,10 @@ TEST_CASE("timeline: messages and files have the bytes of release 0.2.0 first") 
   CHECK(decode_answer(old_answer + appended.substr(0, 13)).error().code == errc::bad_frame);
 
   disaster d;
-  const auto file_of = [](const state_to_save& what) {
-    std::string all;
-    REQUIRE(!write_state(what, [&](std::string_view bytes) { return all += bytes, failure(); }));
-    return all;
-  };
-  const auto parsed = [](std::string rest) {
-    const auto supply = [&](std::span<char> into) {
-      const std::size_t size = rest.copy(into.data(), into.size());
-      rest.erase(0, size);
-      return result<std::size_t>(size);
-    };
-    return read_state(supply, "f", "/", 1 << 20);
-  };
+  const auto parsed = [](std::string_view bytes) { return state_of_bytes(bytes, "/"); };
   const saved_contacts contacts{"shop", {"a:1"}, {"b:1", "c:1"}};
-  const std::string old_file = file_of({known_to_old, "/", d.old.map().snapshot()});
-  const std::string file = file_of({after_restore, "/", d.old.map().snapshot(), contacts});
+  const std::string old_file = bytes_of_state({known_to_old, "/", d.old.map().snapshot()});
+  const std::string file = bytes_of_state({after_restore, "/", d.old.map().snapshot(), contacts});
   CHECK(file.starts_with(old_file));
   CHECK(parsed(old_file)->cluster == known_to_old);
   CHECK(parsed(file)->cluster == after_restore);

@@ -12,6 +12,7 @@
 
 #include "confman/detail/node/reader/reader_runtime.hpp"
 #include "confman/detail/reader/member_feed.hpp"
+#include "reader/state_bytes.hpp"
 #include "unit/manual_loop.hpp"
 #include "unit/map/entries.hpp"
 
@@ -171,14 +172,8 @@ struct looped_reader final : reader_runtime::owner {
       : loop(on),
         file(std::move(saved_file)),
         runtime({.addresses = {"member:1"}, .cluster = "shop", .directory = "d"}, *this, 5) {
-    std::string_view rest = file;
-    const auto supply = [&](std::span<char> into) {
-      const std::size_t size = rest.copy(into.data(), into.size());
-      rest.remove_prefix(size);
-      return result<std::size_t>(size);
-    };
     std::optional<readers::saved_state> saved;
-    if (!file.empty()) saved = *readers::read_state(supply, "file", "/", 1 << 20);
+    if (!file.empty()) saved = *readers::state_of_bytes(file, "/");
     runtime.start(loop, std::move(saved));
   }
   ~looped_reader() { runtime.close(); }
