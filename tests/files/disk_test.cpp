@@ -93,7 +93,7 @@ TEST_CASE("a directory is refused as a whole for one file that can't be a key, o
 #if !defined(_WIN32)  // which has none of these three
   const auto refused_for = [&](const std::string& name, const char* cause) {
     const std::string said = shown(read_file(dir / "d"));
-    CHECK_MESSAGE(said.find(cause) != std::string::npos, said);
+    says(said, cause);
     fs::remove(dir / ("d/" + name));
   };
   fs::create_symlink("not mounted", dir / "d/link");
@@ -134,7 +134,7 @@ TEST_CASE("keys that differ in capitals alone get a file each, or are refused") 
         file_tree{{{"/A", "1"}, {"/a/y", "2"}}}, file_tree{{{"/Ä/x", "1"}, {"/ä", "2"}}}}) {
     const confman::failure refused = write_file(dir / "new/", tree);
     if (one_name) {
-      CHECK_MESSAGE(refused.what.find("only in case") != std::string::npos, refused.what);
+      says(refused.what, "only in case");
       CHECK(dir.count() == 1);
     } else {
       REQUIRE_FALSE(refused);

@@ -12,7 +12,6 @@
 namespace files_test::foreign {
 
 using lines::keys;
-using lines::says;
 
 constexpr file_format text_formats[] = {file_format::json,  file_format::yaml, file_format::toml,
                                         file_format::env,   file_format::ini,  file_format::properties,

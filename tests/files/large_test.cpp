@@ -31,8 +31,8 @@ void check_too_large(const confman::result<file_tree>& tree, std::string_view ca
   REQUIRE_FALSE(tree);
   const confman::failure& why = tree.error();
   CHECK((why.code == std::errc::value_too_large || why.code == std::errc::file_too_large));
-  CHECK_MESSAGE(why.what.find(cause) != std::string::npos, why.what);
-  CHECK_MESSAGE(why.what.find(remedy) != std::string::npos, why.what);
+  says(why.what, cause);
+  says(why.what, remedy);
 }
 
 // Checks that `text` has exactly `items` values, which include its maps, its lists and the document itself.

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "confman/files/file_document.hpp"
 #include "files/shown.hpp"
@@ -32,12 +31,6 @@ inline std::string keys(file_format format, std::string_view text, const std::st
   return read ? shown(read->tree) : read.error().what;
 }
 
-inline std::string joined(const std::vector<std::string>& sentences) {
-  std::string text;
-  for (const std::string& sentence : sentences) text += sentence + '\n';
-  return text;
-}
-
 inline std::string notes(file_format format, std::string_view text, const std::string& dialect = {}) {
   return joined(document(format, text, dialect).notes);
 }
@@ -60,11 +53,6 @@ inline void put(file_document& read, const std::string& key, const std::string& 
   erase(read, key);
   read.tree.entries.push_back({key, value});
   std::ranges::sort(read.tree.entries, {}, &file_entry::key);
-}
-
-inline void says(const std::string& message, std::string_view part) {
-  CAPTURE(part);
-  CHECK_MESSAGE(message.find(part) != std::string::npos, message);
 }
 
 }  // namespace files_test::lines

@@ -63,8 +63,7 @@ TEST_CASE("line formats: what is imported is exported with the same keys, and re
       CHECK_MESSAGE(file, (file ? "" : file.error().what));
       if (!file) continue;
       // This warning is about a fault of python-dotenv, and not about the file.
-      for (const std::string& loss : file->losses)
-        CHECK_MESSAGE(loss.find("ends with a backslash") != std::string::npos, loss);
+      for (const std::string& loss : file->losses) says(loss, "ends with a backslash");
       CHECK(keys(format, file->text, dialect) == shown(read->tree));
     }
     CHECK(imported > 100);

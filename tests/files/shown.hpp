@@ -5,6 +5,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "confman/files/file_document.hpp"
 #include "confman/files/read_file.hpp"
@@ -35,6 +36,23 @@ inline std::string read(file_format format, std::string_view text, const read_op
 inline std::string written(const file_tree& tree, file_format format, const write_options& options = {}) {
   const confman::result<std::string> text = to_text(tree, format, options);
   return text ? *text : text.error().what;
+}
+
+// Returns the keys as "a=1 b/c=2", or the error message.
+inline std::string keys_of(file_format format, std::string_view text, const document_options& options = {}) {
+  const confman::result<file_document> parsed = parse_document(text, format, options);
+  return parsed ? shown(parsed->tree) : parsed.error().what;
+}
+
+inline std::string joined(const std::vector<std::string>& sentences) {
+  std::string text;
+  for (const std::string& sentence : sentences) text += sentence + '\n';
+  return text;
+}
+
+inline void says(const std::string& message, std::string_view part) {
+  CAPTURE(part);
+  CHECK_MESSAGE(message.find(part) != std::string::npos, message);
 }
 
 // Whether `text` is refused at `place`, such as "2:5", with `part` in the message.

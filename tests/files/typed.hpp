@@ -3,7 +3,6 @@
 
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "confman/files/file_document.hpp"
 #include "files/shown.hpp"
@@ -17,12 +16,6 @@ inline file_document document_of(file_format format, std::string_view text,
   confman::result<file_document> parsed = parse_document(text, format, options);
   if (!parsed) FAIL((std::string(text) + "\n" + parsed.error().what));
   return *std::move(parsed);
-}
-
-// Returns the keys as "a=1 b/c=2", or the error message.
-inline std::string keys_of(file_format format, std::string_view text, const document_options& options = {}) {
-  const confman::result<file_document> parsed = parse_document(text, format, options);
-  return parsed ? shown(parsed->tree) : parsed.error().what;
 }
 
 // The layout is stored and read again on the way, as the command line does.
@@ -45,16 +38,6 @@ inline std::string compact(std::string_view text) {
     if (inside || (text[i] != ' ' && text[i] != '\n')) out += text[i];
   }
   return out;
-}
-
-inline std::string joined(const std::vector<std::string>& sentences) {
-  std::string all;
-  for (const std::string& sentence : sentences) all += sentence + '\n';
-  return all;
-}
-
-inline void check_contains(const std::string& text, std::string_view part) {
-  CHECK_MESSAGE(text.find(part) != std::string::npos, (text + " lacks " + std::string(part)));
 }
 
 // Checks the keys of `text`, and that its export is the same text and loses nothing.

@@ -32,10 +32,10 @@ TEST_CASE("the types of a list's items apply only while it has the same size") {
   CHECK(export_changed(toml, text, {{"/a", R"(["2000-01-01","x"])"}}).text == "a = [2000-01-01, \"x\"]\n");
   const exported_document shorter = export_changed(toml, text, {{"/a", R"(["1979-05-28"])"}});
   CHECK(shorter.text == "a = [\"1979-05-28\"]\n");
-  check_contains(joined(shorter.losses), "'/a' has changed in length");
+  says(joined(shorter.losses), "'/a' has changed in length");
   const exported_document spaced = export_changed(toml, "a = [1]", {{"/a", "[ 1,  2 ]"}});
   CHECK(spaced.text == "a = [1, 2]\n");
-  check_contains(joined(spaced.losses), "without the spacing");
+  says(joined(spaced.losses), "without the spacing");
 }
 
 TEST_CASE("added keys replace nulls and empty maps, and join renamed maps") {
@@ -50,7 +50,7 @@ TEST_CASE("added keys replace nulls and empty maps, and join renamed maps") {
   CHECK(after(R"({"a/b":"1"})", {}) == "{}");
   const exported_document both = export_changed(json, "{}", {{"/a", "1"}, {"/a/b/c", "2"}});
   CHECK(compact(both.text) == R"({"a":1,"a/b":{"c":2}})");
-  check_contains(joined(both.losses), "'/a/b/c' is written under the name 'a/b'");
+  says(joined(both.losses), "'/a/b/c' is written under the name 'a/b'");
   file_document list = document_of(json, "[1]", {.root = "all"});
   list.tree.entries.push_back({"/more", "2"});
   CHECK(compact(export_of(list, json).text) == R"({"all":[1],"more":2})");
@@ -69,7 +69,7 @@ TEST_CASE("an export to another format converts what it can, and lists the rest"
       document_of(json, R"({"a":{"b":null},"c":[null],"d":[9223372036854775808],"e":1e400})"), toml);
   CHECK(as_toml.text == "c = \"[null]\"\nd = [\"9223372036854775808\"]\ne = \"1e400\"\n\n[a]\n");
   CHECK(as_toml.losses.size() == 4);
-  check_contains(joined(export_of(document_of(json, R"({"a":1e3})"), yaml).losses), "YAML 1.1");
+  says(joined(export_of(document_of(json, R"({"a":1e3})"), yaml).losses), "YAML 1.1");
 }
 
 TEST_CASE("YAML keeps values and names that are not strings, and tags") {

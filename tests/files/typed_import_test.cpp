@@ -14,9 +14,9 @@ TEST_CASE("nulls and empty maps have no key, and are exported again") {
   check_round_trip(yaml, "{}\n", "");
   for (const file_format format : {yaml, toml}) {
     check_round_trip(format, "# no keys\n", "");
-    check_contains(joined(document_of(format, "").notes), "the file is empty");
+    says(joined(document_of(format, "").notes), "the file is empty");
   }
-  check_contains(keys_of(json, " "), "failed export");
+  says(keys_of(json, " "), "failed export");
   CHECK(joined(document_of(yaml, "b:\na: ~\nc: 1\n").notes) ==
         "line 1, column 1: 'b' is null, so it has no key (this applies to 2 names)\n");
 }
@@ -36,8 +36,8 @@ TEST_CASE("any name survives") {
                    "%/%=1 %2Fapi%2Fv1/get=2 100%=3 5%25%2F=4 a%00=5 a%2F%2Fb=6");
   check_round_trip(json, R"({"a":1,"a/b":2,"c":null,"c/d":3,"e":{},"e/f":null})", "a=1 a/b=2 c/d=3");
   check_round_trip(toml, "\"\" = 1\n\n[\"a/b\".\"c.d\"]\ne = 2\n", "%=1 a/b/c.d/e=2");
-  check_contains(joined(document_of(json, R"({"/a": 1})").notes),
-                 "'/a' can't be part of a key, and is escaped as '%2Fa'");
+  says(joined(document_of(json, R"({"/a": 1})").notes),
+       "'/a' can't be part of a key, and is escaped as '%2Fa'");
   const std::string name(2000, 'n');
   check_round_trip(yaml, "a:\n  - ? " + name + "\n    : 1\n", "a=[{\"" + name + "\":1}]");
 }
@@ -48,7 +48,7 @@ TEST_CASE("names that have the same path all survive") {
   check_round_trip(json, R"({"%2Fa":1,"/a":2})", "%2Fa=1 %2Fa~2=2");
   check_round_trip(json, R"({"a":{"b":{}},"a/b":1})", "a/b=1");
   check_round_trip(json, R"({"a":{"b":{"n":null,"y":2}},"a/b":{"x":1}})", "a/b/x=1 a/b/y=2");
-  check_contains(joined(document_of(json, R"({"a/b":1,"a":{"b":2}})").notes), "stored as 'a/b~2'");
+  says(joined(document_of(json, R"({"a/b":1,"a":{"b":2}})").notes), "stored as 'a/b~2'");
 }
 
 TEST_CASE("the last definition of a name counts, except in TOML") {
@@ -58,12 +58,11 @@ TEST_CASE("the last definition of a name counts, except in TOML") {
   REQUIRE(twice.notes.size() == 2);
   CHECK(twice.notes[0] == "line 2, column 1: 'a' is also defined in line 1: the last definition counts");
   CHECK(keys_of(json, R"({"a": 1, "a": 2, "a": null})") == "");
-  check_contains(keys_of(toml, "a = 1\na = 2"), "Remove one");
+  says(keys_of(toml, "a = 1\na = 2"), "Remove one");
 }
 
 TEST_CASE("a file that is a list or a single value needs the option root") {
-  for (const char* text : {"[1]", "1", "\"a\"", "null"})
-    check_contains(keys_of(json, text), "the option `root`");
+  for (const char* text : {"[1]", "1", "\"a\"", "null"}) says(keys_of(json, text), "the option `root`");
   check_round_trip(json, R"([1,{"a":null}])", R"(all=[1,{"a":null}])", {.root = "all"});
   check_round_trip(json, R"("5")", "a/b=5", {.root = "a/b"});
   check_round_trip(json, "null", "", {.root = "all"});
@@ -72,9 +71,9 @@ TEST_CASE("a file that is a list or a single value needs the option root") {
   check_round_trip(json, deepest, "all=" + deepest, {.root = "all"});
   const exported_document named = export_of(document_of(json, "[1]", {.root = "all"}), toml);
   CHECK(named.text == "all = [1]\n");
-  check_contains(joined(named.losses), "'/all' was the whole file");
-  check_contains(joined(document_of(json, "{}", {.root = "all"}).notes), "is ignored");
-  check_contains(joined(document_of(file_format::env, "A=1", {.root = "all"}).notes), "is ignored");
+  says(joined(named.losses), "'/all' was the whole file");
+  says(joined(document_of(json, "{}", {.root = "all"}).notes), "is ignored");
+  says(joined(document_of(file_format::env, "A=1", {.root = "all"}).notes), "is ignored");
   CHECK(document_of(json, "[1]", {.root = "all"}).notes.empty());
 }
 
@@ -82,9 +81,9 @@ TEST_CASE("a store's export that is read as ordinary JSON names its own format")
   const char* const etcd = R"({"header": {"revision": 8}, "kvs": [{"key": "YQ==", "value": "NQ=="}]})";
   const char* const consul = R"([{"key": "a", "flags": 0, "value": "NQ=="}])";
   const read_options as_json{.format = json};
-  check_contains(joined(document_of(json, etcd, {as_json}).notes), "the option `format` to etcd");
-  check_contains(keys_of(json, consul, {as_json}), "the option `format` to consul");
-  check_contains(joined(document_of(json, consul, {.reading = as_json, .root = "all"}).notes), "to consul");
+  says(joined(document_of(json, etcd, {as_json}).notes), "the option `format` to etcd");
+  says(keys_of(json, consul, {as_json}), "the option `format` to consul");
+  says(joined(document_of(json, consul, {.reading = as_json, .root = "all"}).notes), "to consul");
 }
 
 TEST_CASE("options that can't apply are refused") {
@@ -107,7 +106,7 @@ TEST_CASE("JSON keeps numbers of any size, and any character") {
   CHECK(keys_of(json, "{\"a\": \"\x7f\"}") == "a=\x7f");
   CHECK(keys_of(json, "{/* \" 1 */ \"a\": 12, // \"\n \"b\": 3}") == "a=12 b=3");
   for (const char* number : {"01", "1.", "+1", "1e", "0x1", "1 2", "nan", "-"})
-    check_contains(keys_of(json, std::string("{\"a\": ") + number + "}"), "not JSON");
+    says(keys_of(json, std::string("{\"a\": ") + number + "}"), "not JSON");
 }
 
 TEST_CASE("TOML keeps the types that JSON lacks, also in lists") {
@@ -130,20 +129,20 @@ TEST_CASE("one run reports all problems in the order of the file") {
   CHECK(std::ranges::count(said, '\n') == 2);
   CHECK(said.starts_with("line 1, "));
   CHECK(said.find("\nline 2, ") < said.find("\nline 3, "));
-  check_contains(keys_of(json, "{\"a\": \"\\udc00\",\n?"), "before it\nline 2, column 1: not JSON");
+  says(keys_of(json, "{\"a\": \"\\udc00\",\n?"), "before it\nline 2, column 1: not JSON");
   std::string many = "[";
   for (int i = 0; i < 500; ++i) many += "\"\\udc00\",";
-  check_contains(keys_of(json, many + "]"), "stopped after 100 problems");
+  says(keys_of(json, many + "]"), "stopped after 100 problems");
 }
 
 TEST_CASE("common mistakes in JSON and TOML get a remedy") {
-  check_contains(keys_of(json, "{}\n{}"), "a file of its own");
-  check_contains(keys_of(json, "{} /* x"), "enclosed in /* and */");
-  check_contains(keys_of(json, R"({"a": "\ud800"})"), "Put a low surrogate");
-  check_contains(keys_of(toml, "a = True"), "in lower case");
-  check_contains(keys_of(toml, "a =\u00a01"), "no-break space");
+  says(keys_of(json, "{}\n{}"), "a file of its own");
+  says(keys_of(json, "{} /* x"), "enclosed in /* and */");
+  says(keys_of(json, R"({"a": "\ud800"})"), "Put a low surrogate");
+  says(keys_of(toml, "a = True"), "in lower case");
+  says(keys_of(toml, "a =\u00a01"), "no-break space");
   for (const char* text : {"a = {b = 1,}", "a = {b = 1,\nc = 2}"})
-    check_contains(keys_of(toml, text), "an inline table on one line");
+    says(keys_of(toml, text), "an inline table on one line");
 }
 
 TEST_CASE("a layout can't take much more memory than its file") {
@@ -151,7 +150,7 @@ TEST_CASE("a layout can't take much more memory than its file") {
   for (int i = 0; i < 95; ++i) text += "{\"\":";
   text += '{';
   for (int i = 0; i < 40'000; ++i) text += '"' + std::to_string(i) + "\":1,";
-  check_contains(keys_of(json, text + std::string(96, '}')), "the layout of this file takes more than");
+  says(keys_of(json, text + std::string(96, '}')), "the layout of this file takes more than");
 }
 
 TEST_CASE("a file's name implies its format, also as a template") {
@@ -177,7 +176,7 @@ TEST_CASE("a file's name implies its format, also as a template") {
   for (const char* name : {"a.conf", "a.example", "env", "example", ""}) {
     const auto implied = format_of_path(name);
     REQUIRE_FALSE(implied);
-    check_contains(implied.error().what, "the option `format`");
+    says(implied.error().what, "the option `format`");
   }
 }
 
@@ -188,7 +187,7 @@ TEST_CASE("read_document() reads files and directories") {
   const auto file = read_document(dir / "a.json.example", {.reading = {.prefix = "/p"}});
   REQUIRE(file);
   CHECK(shown(file->tree) == "p/b=1");
-  check_contains(joined(file->notes), "a.json.example:1:2: 'a' is null");
+  says(joined(file->notes), "a.json.example:1:2: 'a' is null");
   const auto directory = read_document(dir / "d");
   REQUIRE(directory);
   CHECK(shown(directory->tree) == "x/y=1");
@@ -204,7 +203,7 @@ TEST_CASE("read_document() reads files and directories") {
 TEST_CASE("a .properties file that is not UTF-8 is read as Java reads it") {
   const file_document latin = document_of(file_format::properties, "a=gr\xfcn\n");
   CHECK(shown(latin.tree) == "a=grün");
-  check_contains(joined(latin.notes), "ISO-8859-1");
+  says(joined(latin.notes), "ISO-8859-1");
 }
 
 }  // namespace files_test::typed

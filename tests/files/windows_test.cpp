@@ -50,7 +50,7 @@ TEST_CASE("windows: a key that is no name of a file there is refused, and nothin
     CAPTURE(std::string(key));
     const confman::failure refused = write_file(dir / "new/", {{{"/fine", "x"}, {key, "x"}}});
     CHECK(refused.code == std::errc::not_supported);
-    CHECK_MESSAGE(refused.what.find("Windows") != std::string::npos, refused.what);
+    says(refused.what, "Windows");
     CHECK(dir.count() == 0);
   }
   CHECK(write_file(dir / "new/", {{{"/..\\out", "x"}}}).code == std::errc::not_supported);

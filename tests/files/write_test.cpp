@@ -89,24 +89,21 @@ TEST_CASE("what a format can't hold is refused with the key and the reason") {
     CHECK_FALSE(text);
     return text ? *text : text.error().what;
   };
-  const auto has = [](const std::string& text, std::string_view part) {
-    return text.find(part) != std::string::npos;
-  };
-  CHECK(has(why({{{"/a/b", "1"}}}, file_format::env),
-            "the key '/a/b': a name in this format may contain only letters"));
-  CHECK(has(why({{{"/a", "1"}, {"/a-b", "1"}, {"/a/b", "1"}}}, file_format::json),
-            "the key '/a': the key '/a/b' also exists"));
-  CHECK(has(why({{{"/a.b", "1"}}}, file_format::properties), "it has a dot"));
-  CHECK(has(why({{{"/a", "1\n2"}}}, file_format::ini), "several lines"));
-  CHECK(has(why({{{"/a", "\xff"}}}, file_format::json), "isn't UTF-8 text"));
-  CHECK(has(why({{{"/a//b", "1"}}}, file_format::json), "empty part"));
-  CHECK(has(why({{{"/a", "1"}, {"/a", "2"}}}, file_format::json), "twice"));
-  CHECK(has(why({{{"a", "1"}}}, file_format::json), "isn't below /"));
-  CHECK(has(why({}, file_format::directory), "write_file"));
+  says(why({{{"/a/b", "1"}}}, file_format::env),
+       "the key '/a/b': a name in this format may contain only letters");
+  says(why({{{"/a", "1"}, {"/a-b", "1"}, {"/a/b", "1"}}}, file_format::json),
+       "the key '/a': the key '/a/b' also exists");
+  says(why({{{"/a.b", "1"}}}, file_format::properties), "it has a dot");
+  says(why({{{"/a", "1\n2"}}}, file_format::ini), "several lines");
+  says(why({{{"/a", "\xff"}}}, file_format::json), "isn't UTF-8 text");
+  says(why({{{"/a//b", "1"}}}, file_format::json), "empty part");
+  says(why({{{"/a", "1"}, {"/a", "2"}}}, file_format::json), "twice");
+  says(why({{{"a", "1"}}}, file_format::json), "isn't below /");
+  says(why({}, file_format::directory), "write_file");
   std::string deep;
   for (int i = 0; i < 120; ++i) deep += "/a";
   for (const file_format format : {file_format::json, file_format::yaml, file_format::toml})
-    CHECK(has(why({{{deep, "1"}}}, format), "the key '/a/a"));
+    says(why({{{deep, "1"}}}, format), "the key '/a/a");
 }
 
 TEST_CASE("damaged text ends in a tree or a message") {

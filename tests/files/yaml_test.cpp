@@ -10,8 +10,7 @@ using namespace files_test;
 namespace {
 
 std::string yaml_keys(std::string_view text, const document_options& options = {}) {
-  const confman::result<file_document> read = parse_document(text, file_format::yaml, options);
-  return read ? shown(read->tree) : read.error().what;
+  return keys_of(file_format::yaml, text, options);
 }
 
 std::string yaml_export(std::string_view text, const document_options& options = {}) {
@@ -25,13 +24,7 @@ std::string yaml_export(std::string_view text, const document_options& options =
 std::string yaml_notes(std::string_view text) {
   const confman::result<file_document> read = parse_document(text, file_format::yaml);
   REQUIRE_MESSAGE(read, read.error().what);
-  std::string all;
-  for (const std::string& note : read->notes) all += note + '\n';
-  return all;
-}
-
-void check_contains(const std::string& said, std::string_view part) {
-  CHECK_MESSAGE(said.find(part) != std::string::npos, said, " lacks ", part);
+  return joined(read->notes);
 }
 
 // Checks that one line of the message is about `place`, such as "2:5", and has `part`.
@@ -44,7 +37,7 @@ void yaml_refused(std::string_view text, const std::string& place, std::string_v
   const std::string& said = read.error().what;
   const std::size_t line = said.find("x:" + place + ": ");
   REQUIRE_MESSAGE(line != std::string::npos, said);
-  check_contains(said.substr(line, said.find('\n', line) - line), part);
+  says(said.substr(line, said.find('\n', line) - line), part);
 }
 
 void check_unchanged(const std::string& text) {
@@ -137,7 +130,7 @@ TEST_CASE("YAML integers with a prefix are stored in decimal") {
 }
 
 TEST_CASE("the YAML version decides what a leading zero means") {
-  check_contains(yaml_notes("mode: 0755"), "493 in YAML 1.1 and 755 in YAML 1.2");
+  says(yaml_notes("mode: 0755"), "493 in YAML 1.1 and 755 in YAML 1.2");
   CHECK(yaml_notes("mode: 007").empty());
   CHECK(yaml_keys("a: 0755\nb: [-010]\nc: 089", {.dialect = "1.1"}) == "a=493 b=[-8] c=089");
   CHECK(yaml_keys("a: 0755\nb: [-010]\nc: 089", {.dialect = "1.2"}) == "a=755 b=[-10] c=89");
@@ -149,7 +142,7 @@ TEST_CASE("the YAML version decides what a leading zero means") {
   const confman::result<file_document> read = parse_document("a: 1", file_format::yaml, {.dialect = "1.3"});
   REQUIRE_FALSE(read);
   CHECK(read.error().code == confman::errc::bad_option);
-  check_contains(read.error().what, "the option `dialect` to 1.1 or 1.2");
+  says(read.error().what, "the option `dialect` to 1.1 or 1.2");
 }
 
 TEST_CASE("YAML nulls and empty collections come back") {
@@ -172,7 +165,7 @@ TEST_CASE("YAML names keep their types") {
 TEST_CASE("the last of several YAML names counts, with a note") {
   CHECK(yaml_keys("a: {b: 1}\nc: [{d: 1, d: 2}]\na: {e: 2}") == "a/e=2 c=[{\"d\":2}]");
   CHECK(yaml_keys("{a: 1, <<: {b: 1, b: 2}, a: 2}") == "a=2 b=2");
-  check_contains(yaml_notes("a: 1\na: 2"), "also defined in line 1");
+  says(yaml_notes("a: 1\na: 2"), "also defined in line 1");
 }
 
 TEST_CASE("YAML aliases and merges carry spellings, nulls and tags") {
@@ -181,8 +174,8 @@ TEST_CASE("YAML aliases and merges carry spellings, nulls and tags") {
   CHECK(yaml_keys("a: &a {b: 1}\nc: {!!merge <<: *a}") == "a/b=1 c/b=1");
   const char* const twice = "<<: {a: 1, b: 1, c: 1}\n<<: {b: 2, c: 2}\nc: 3";
   CHECK(yaml_keys(twice) == "a=1 b=2 c=3");
-  check_contains(yaml_notes(twice), "a second <<");
-  check_contains(yaml_notes("<<: !Base {a: 1}"), "the tag !Base does not apply");
+  says(yaml_notes(twice), "a second <<");
+  says(yaml_notes("<<: !Base {a: 1}"), "the tag !Base does not apply");
   yaml_refused("<<: {1: a}\n'1': b", "1:6", "already defined");
 }
 
@@ -205,10 +198,10 @@ TEST_CASE("application tags are reported once, and come back") {
   const std::string written = yaml_export(text);
   for (const char* part :
        {"a: !Ref x\n", "b: !If\n", "- !Ref d\n", "- !Sub\n", "f: !reset null\n", "g: !override\n"})
-    check_contains(written, part);
+    says(written, part);
   check_unchanged(written);
   const std::string notes = yaml_notes(text);
-  check_contains(notes, "this tag is not evaluated");
+  says(notes, "this tag is not evaluated");
   CHECK(std::ranges::count(notes, '\n') == 6);
   CHECK(yaml_keys("a: !Env True\nb: !Env 0x1F\nc: !GetAZs") == "a=True b=0x1F c=");
   CHECK(yaml_export("%TAG !e! tag:example.com,2000:\n---\na: !e!b%20c d") ==
@@ -259,12 +252,11 @@ TEST_CASE("an option chooses among YAML documents") {
   CHECK(yaml_keys(text, {.document = 1}) == "a=1");
   CHECK(yaml_keys(text, {.document = 2}) == "b=2");
   CHECK(yaml_keys(text, {.document = 3}) == "c=8");
-  for (const std::size_t number : {0u, 4u})
-    check_contains(yaml_keys(text, {.document = number}), "from 1 to 3");
+  for (const std::size_t number : {0u, 4u}) says(yaml_keys(text, {.document = number}), "from 1 to 3");
   yaml_refused(repeated("---\na: 1\n", 500), "3:1", "500 documents");
   yaml_refused("a: &x 1\n---\nb: *x", "3:4", "no such anchor", {.document = 2});
   CHECK(yaml_keys("a: [1, 2, 3, *x]\n---\nb: 1", {.reading = {.max_keys = 2}, .document = 2}) == "b=1");
-  check_contains(yaml_keys("a: 1\n---\n" + std::string(200'000, '['), {.document = 1}), "levels deep");
+  says(yaml_keys("a: 1\n---\n" + std::string(200'000, '['), {.document = 1}), "levels deep");
 }
 
 TEST_CASE("a YAML template is named as one") {
@@ -294,7 +286,7 @@ TEST_CASE("one run reports all problems of a YAML file") {
 
 TEST_CASE("a value below its name may have a colon") {
   CHECK(yaml_keys("a:\n  port:80") == "a=port:80");
-  check_contains(yaml_notes("a:\n  port:80"), "write a space after the colon");
+  says(yaml_notes("a:\n  port:80"), "write a space after the colon");
   CHECK(yaml_notes("a:\n  http://example.org").empty());
 }
 
@@ -323,7 +315,7 @@ TEST_CASE("valid YAML that is not supported is refused with a remedy") {
   yaml_refused("a: &é 1", "1:4", "must be ASCII");
   yaml_refused("a: 1\n...\nb: 2", "3:1", "Begin each document with ---");
   for (const char* directive : {"%YAML 1.3", "%OTHER"})
-    check_contains(yaml_keys(std::string(directive) + "\n---\na: 1"), "Remove the directive");
+    says(yaml_keys(std::string(directive) + "\n---\na: 1"), "Remove the directive");
   yaml_refused("a: *.example.org", "1:4", "needs quotes");
 }
 
@@ -339,16 +331,15 @@ TEST_CASE("a YAML syntax error names the line of its cause") {
 }
 
 TEST_CASE("the limits of YAML apply to documents") {
-  check_contains(yaml_keys("a: &a [no]\n" + repeated("b: &b [*a, *a]\na: &a [*b, *b]\n", 40)), "max_keys");
-  check_contains(yaml_keys("a: &a !" + std::string(1 << 20, 't') + " x\nb: [" + repeated("*a,", 50) + "]"),
-                 "max_bytes");
-  check_contains(
-      yaml_keys("a: 1\n...\n%TAG ! " + std::string(10'000, 't') + "\n---\n" + repeated("- !a b\n", 1000),
-                {.document = 1}),
-      "shorten the prefixes");
+  says(yaml_keys("a: &a [no]\n" + repeated("b: &b [*a, *a]\na: &a [*b, *b]\n", 40)), "max_keys");
+  says(yaml_keys("a: &a !" + std::string(1 << 20, 't') + " x\nb: [" + repeated("*a,", 50) + "]"),
+       "max_bytes");
+  says(yaml_keys("a: 1\n...\n%TAG ! " + std::string(10'000, 't') + "\n---\n" + repeated("- !a b\n", 1000),
+                 {.document = 1}),
+       "shorten the prefixes");
   CHECK(yaml_keys("a: [" + repeated(":b,", 100) + "]") == "a=[" + repeated("\":b\",", 99) + "\":b\"]");
-  check_contains(yaml_keys("# " + std::string(100'000, 'x') + "\na: [" + repeated(":b,", 1000) + "]"),
-                 "too many places");
+  says(yaml_keys("# " + std::string(100'000, 'x') + "\na: [" + repeated(":b,", 1000) + "]"),
+       "too many places");
 }
 
 // In quadratic time, this would exceed the suite's time limit.
