@@ -1,7 +1,8 @@
 // Figure 2 of the Raft paper: the state, and what the receiver of an AppendEntries call does.
 #include <doctest/doctest.h>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -53,9 +54,7 @@ TEST_CASE("figure 2, State: a restart finds term, vote and log again, and starts
 }
 
 TEST_CASE("figure 2, State on leaders: nextIndex starts after the last entry, matchIndex at 0") {
-  test_node node(1, voters(3), {}, disk_of(5, {3, 4}));
-  lead(node);
-  REQUIRE(node->role() == role::leader);
+  test_node node = elected_node(voters(3), disk_of(5, {3, 4}));
   for (const std::uint64_t peer : {2u, 3u}) {
     CHECK(node->progress_of(node_id(peer))->match == log_index(0));
     CHECK(node->progress_of(node_id(peer))->next == log_index(3));
@@ -80,10 +79,9 @@ TEST_CASE("figure 2, AppendEntries 2: reply false if the log has no entry at pre
   test_node node(1, voters(3), {}, disk_of(5, {1, 1}));
   CHECK_FALSE(node.receive(2, 5, append_of({1, 1, 2, 5}, 3, 4)));
   node.work();
-  const auto rejects = node.take<append_reject>(2);
-  REQUIRE(rejects.size() == 1);
-  CHECK(rejects[0].rejected == log_index(3));
-  CHECK(rejects[0].hint == version{term_t(1), log_index(2)});
+  const auto reject = take_one<append_reject>(node, 2);
+  CHECK(reject.rejected == log_index(3));
+  CHECK(reject.hint == version{term_t(1), log_index(2)});
   CHECK(node->log().last_index() == log_index(2));
   CHECK(node->commit() == log_index(0));
 }
@@ -107,9 +105,7 @@ TEST_CASE("figure 2, AppendEntries 3: an existing entry that conflicts goes, wit
   REQUIRE(node.writing[0].entries.size() == 1);
   CHECK(node.writing[0].entries[0].index == log_index(3));
   node.work();
-  const auto oks = node.take<append_ok>(2);
-  REQUIRE(oks.size() == 1);
-  CHECK(oks[0].match == log_index(3));
+  CHECK(take_one<append_ok>(node, 2).match == log_index(3));
   CHECK(node.disk.entries.size() == 3);
 }
 
@@ -118,9 +114,7 @@ TEST_CASE("figure 2, AppendEntries 3: without a conflict nothing is removed") {
   CHECK_FALSE(node.receive(2, 5, append_of({1, 2}, 1)));  // a repeated, shorter append
   node.work();
   CHECK(terms_of(node->log()) == std::vector<std::uint64_t>{1, 2, 2, 5});
-  const auto oks = node.take<append_ok>(2);
-  REQUIRE(oks.size() == 1);
-  CHECK(oks[0].match == log_index(2));
+  CHECK(take_one<append_ok>(node, 2).match == log_index(2));
 }
 
 TEST_CASE("figure 2, AppendEntries 4: entries not yet in the log are appended") {

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "lib/core_harness.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -14,9 +15,7 @@ bool grants(test_node& node, std::uint64_t from, std::uint64_t term, version las
   node.sent.clear();
   CHECK_FALSE(node.receive(from, term, vote_request{last}));
   node.work();
-  const auto answers = node.take<vote_response>(from);
-  REQUIRE(answers.size() == 1);
-  return answers[0].granted;
+  return take_one<vote_response>(node, from).granted;
 }
 
 }  // namespace

@@ -1,7 +1,8 @@
 // Figure 2 of the Raft paper: rules for servers.
 #include <doctest/doctest.h>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -34,9 +35,7 @@ TEST_CASE("figure 2, all servers: if a request or response has a higher term, ad
                                             read_index_response{1, log_index(0)},
                                             stale_term{}};
   for (const message_body& body : bodies) {
-    test_node node(1, voters(3));
-    lead(node);
-    REQUIRE(node->role() == role::leader);
+    test_node node = elected_node(voters(3));
     (void)node.receive(2, 9, body);
     CHECK(node->role() == role::follower);
     CHECK(node->term() == term_t(9));
@@ -147,9 +146,7 @@ TEST_CASE("figure 2, candidates: if the timeout passes, a new election begins") 
 }
 
 TEST_CASE("figure 2, leaders: on election send heartbeats, and again in idle periods") {
-  test_node node(1, voters(3));
-  lead(node);
-  REQUIRE(node->role() == role::leader);
+  test_node node = elected_node(voters(3));
   for (const std::uint64_t peer : {2u, 3u}) CHECK(node.take<heartbeat>(peer).size() == 1);
   for (int i = 0; i < 3; ++i) {
     node.tick(node.options.heartbeat_ticks);
@@ -160,8 +157,7 @@ TEST_CASE("figure 2, leaders: on election send heartbeats, and again in idle per
 }
 
 TEST_CASE("figure 2, leaders: a command is appended to the log and applied once committed") {
-  test_node node(1, voters(3));
-  lead(node);
+  test_node node = elected_node(voters(3));
   const auto proposed = node->propose(text("x"));
   CHECK_FALSE(proposed.code);
   CHECK(proposed.at == version{term_t(1), log_index(2)});
@@ -176,23 +172,20 @@ TEST_CASE("figure 2, leaders: a command is appended to the log and applied once 
 }
 
 TEST_CASE("figure 2, leaders: if last log index >= nextIndex, send the entries from nextIndex on") {
-  test_node node(1, voters(3));
-  lead(node);
+  test_node node = elected_node(voters(3));
   CHECK(node.take<append_request>(2).at(0).entries.size() == 1);
   CHECK_FALSE(node.receive(2, 1, append_ok{log_index(1)}));
   (void)node->propose(text("x"));
   (void)node->propose(text("y"));
   node.work();
-  const auto appends = node.take<append_request>(2);
-  REQUIRE(appends.size() == 1);
-  CHECK(appends[0].previous == version{term_t(1), log_index(1)});
-  REQUIRE(appends[0].entries.size() == 2);
-  CHECK(appends[0].entries[1].payload.view() == "y");
+  const auto append = take_one<append_request>(node, 2);
+  CHECK(append.previous == version{term_t(1), log_index(1)});
+  REQUIRE(append.entries.size() == 2);
+  CHECK(append.entries[1].payload.view() == "y");
 }
 
 TEST_CASE("figure 2, leaders: on success nextIndex and matchIndex of the follower move") {
-  test_node node(1, voters(3));
-  lead(node);
+  test_node node = elected_node(voters(3));
   CHECK_FALSE(node.receive(2, 1, append_ok{log_index(1)}));
   CHECK(node->progress_of(node_id(2))->match == log_index(1));
   CHECK(node->progress_of(node_id(2))->next == log_index(2));
@@ -200,22 +193,18 @@ TEST_CASE("figure 2, leaders: on success nextIndex and matchIndex of the followe
 
 TEST_CASE(
     "figure 2, leaders: on a failed consistency check nextIndex goes back and the append is tried again") {
-  test_node node(1, voters(3), {}, disk_of(3, {1, 2, 3}));
-  lead(node);
+  test_node node = elected_node(voters(3), disk_of(3, {1, 2, 3}));
   CHECK(node.take<append_request>(2).at(0).previous == version{term_t(3), log_index(3)});
   CHECK_FALSE(node.receive(2, 4, append_reject{log_index(3), {term_t(2), log_index(2)}}));
   CHECK(node->progress_of(node_id(2))->next == log_index(3));
   node.work();
-  const auto again = node.take<append_request>(2);
-  REQUIRE(again.size() == 1);
-  CHECK(again[0].previous == version{term_t(2), log_index(2)});
-  CHECK(again[0].entries.size() == 2);
+  const auto again = take_one<append_request>(node, 2);
+  CHECK(again.previous == version{term_t(2), log_index(2)});
+  CHECK(again.entries.size() == 2);
 }
 
 TEST_CASE("figure 2, leaders: an index that a majority matches, of the current term, becomes commitIndex") {
-  test_node node(1, voters(5));
-  lead(node, 2);
-  REQUIRE(node->role() == role::leader);
+  test_node node = elected_node(voters(5));
   (void)node->propose(text("x"));
   node.work();
   CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));

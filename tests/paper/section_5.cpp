@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -19,8 +19,7 @@ TEST_CASE("section 5.1: terms only grow, and stale ones are refused") {
 }
 
 TEST_CASE("section 5.1: a leader that sees a higher term steps down at once") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   CHECK_FALSE(cluster[1].receive(2, 9, stale_term{}));
   CHECK(cluster[1]->role() == role::follower);
   CHECK(cluster[1]->term() == term_t(9));
@@ -91,8 +90,7 @@ TEST_CASE("section 5.2: election timeouts are drawn anew from [T, 2T) each time"
 TEST_CASE(
     "section 5.3: an entry is committed when the leader has stored it on a majority, and then all before "
     "it") {
-  test_cluster_of cluster(5);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(5);
   for (const std::uint64_t down : {2u, 3u, 4u, 5u}) cluster.cut(1, down);
   for (int i = 0; i < 3; ++i) CHECK_FALSE(cluster[1]->propose(text("x")).code);
   CHECK(cluster.settle());
@@ -105,8 +103,7 @@ TEST_CASE(
 }
 
 TEST_CASE("section 5.3: a leader never overwrites or removes entries of its own log") {
-  test_node node(1, voters(3), {}, disk_of(2, {1, 2}));
-  lead(node);
+  test_node node = elected_node(voters(3), disk_of(2, {1, 2}));
   const std::vector<std::uint64_t> before = terms_of(node->log());
   CHECK(node.receive(2, 3, append_of({1, 1, 1, 3}, 0, 4)) == errc::two_leaders);
   CHECK(node.receive(2, 3, heartbeat{log_index(4), 1}) == errc::two_leaders);
@@ -165,8 +162,7 @@ TEST_CASE("section 5.3: a conflict of many entries is found with one rejection p
 }
 
 TEST_CASE("section 5.4.1: a candidate wins only with a log at least as up to date as a majority's") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster.isolate(3);
   CHECK_FALSE(cluster[1]->propose(text("x")).code);
   CHECK(cluster.settle());
@@ -195,9 +191,7 @@ TEST_CASE("section 5.4.1: with the same last term the longer log is more up to d
 
 TEST_CASE("section 5.4.2, figure 8: an entry of an earlier term is not committed by counting replicas") {
   // (c): S1 leads term 4; entry 2 is of term 2 and now on a majority, the entry of term 4 is not.
-  test_node leader(1, voters(5), {}, disk_of(3, {1, 2}));
-  lead(leader, 2);
-  REQUIRE(leader->role() == role::leader);
+  test_node leader = elected_node(voters(5), disk_of(3, {1, 2}));
   REQUIRE(leader->term() == term_t(4));
   for (const std::uint64_t peer : {2u, 3u, 4u, 5u})
     CHECK_FALSE(leader.receive(peer, 4, append_ok{log_index(2)}));
@@ -249,8 +243,7 @@ TEST_CASE("section 5.5: appends and votes are idempotent, a repeated request has
 }
 
 TEST_CASE("section 5.5: a crashed follower catches up after its restart") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster[3].crash();
   for (int i = 0; i < 5; ++i) {
     CHECK_FALSE(cluster[1]->propose(text("x")).code);
@@ -275,11 +268,7 @@ TEST_CASE("section 5.6: without a leader, a new one is elected within a few elec
   test_cluster_of cluster(5);
   REQUIRE(cluster.elect(2));
   cluster[2].crash();
-  std::uint32_t ticks = 0;
-  while (cluster.leader() == 0 && ticks < 200) {
-    CHECK(cluster.tick_all());
-    ++ticks;
-  }
+  const std::uint32_t ticks = ticks_until_leader(cluster);
   CHECK(cluster.leader() != 0);
   CHECK(ticks <= 4 * cluster[1].options.election_ticks);
 }

@@ -2,7 +2,8 @@
 #include <doctest/doctest.h>
 
 #include "confman/detail/core/random.hpp"
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -215,10 +216,9 @@ TEST_CASE("the acknowledgement of a snapshot brings a follower back to replicati
   CHECK_FALSE(node.receive(3, 1, append_ok{log_index(8)}));
   CHECK(node->progress_of(node_id(3))->state == progress_state::replicate);
   node.work();
-  const auto appends = node.take<append_request>(3);
-  REQUIRE(appends.size() == 1);
-  CHECK(appends[0].previous.index == log_index(8));
-  CHECK(appends[0].entries.size() == 2);
+  const auto append = take_one<append_request>(node, 3);
+  CHECK(append.previous.index == log_index(8));
+  CHECK(append.entries.size() == 2);
 }
 
 TEST_CASE("a failed transfer asks the follower where it stands, when it is heard of again") {
@@ -235,9 +235,7 @@ TEST_CASE("a failed transfer asks the follower where it stands, when it is heard
     CHECK(node.count<append_request>(3) == 0);  // no hot loop while it is away
     CHECK_FALSE(node.receive(3, 1, heartbeat_response{0}));
     node.work();
-    const auto probes = node.take<append_request>(3);
-    REQUIRE(probes.size() == 1);
-    CHECK(probes[0].previous.index == log_index(10));
+    CHECK(take_one<append_request>(node, 3).previous.index == log_index(10));
     CHECK_FALSE(node.receive(3, 1, append_reject{log_index(10), {}}));
     node.work();
     CHECK(node.snapshots_wanted.size() == 2);
@@ -329,8 +327,7 @@ TEST_CASE("an append that reaches over the base may replace an uncommitted suffi
 TEST_CASE("a rejection with a hint at or below the base: what can be served is, the rest gets a snapshot") {
   // Terms on the leader's log: 1 at 1..10, then its own.
   const auto leader = [] {
-    test_node node(1, bound_voters(3), {}, disk_of(1, std::vector<std::uint64_t>(10, 1)));
-    lead(node);
+    test_node node = elected_node(bound_voters(3), disk_of(1, std::vector<std::uint64_t>(10, 1)));
     (void)node.receive(2, 2, append_ok{log_index(11)});
     node.work();
     node.compact(1);  // entry 11 stays
@@ -349,8 +346,7 @@ TEST_CASE("a rejection with a hint at or below the base: what can be served is, 
     CHECK(node.snapshots_wanted.size() == 1);
   }
   // A follower whose entry 10 is of a lower term than ours parted from us before it.
-  test_node node(1, bound_voters(3), {}, disk_of(3, {1, 1, 3, 3, 3}));
-  lead(node);
+  test_node node = elected_node(bound_voters(3), disk_of(3, {1, 1, 3, 3, 3}));
   (void)node.receive(2, 4, append_ok{log_index(6)});
   node.work();
   node.compact(3);

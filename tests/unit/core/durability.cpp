@@ -1,7 +1,8 @@
 // What promises durability leaves the core only when it is durable; what doesn't, leaves at once.
 #include <doctest/doctest.h>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -68,9 +69,8 @@ TEST_CASE("durable before acknowledged: an append of known entries still in flig
   CHECK(node.count<append_ok>() == 0);
   node.persist();
   node.pump();
-  const auto oks = node.take<append_ok>(1);
-  REQUIRE(oks.size() == 1);  // one per write is enough
-  CHECK(oks[0].match == log_index(2));
+  const auto ok = take_one<append_ok>(node, 1);  // one per write is enough
+  CHECK(ok.match == log_index(2));
 }
 
 TEST_CASE("refusals and heartbeat answers do not wait for the disk") {
@@ -119,8 +119,7 @@ TEST_CASE("the leader counts itself only when its write is durable") {
 }
 
 TEST_CASE("trap: the leader's disk stalls while heartbeats go on: its followers commit without it") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   CHECK_FALSE(cluster[1]->propose(text("x")).code);
   const log_index last = cluster[1]->log().last_index();
   for (int i = 0; i < 20; ++i) {

@@ -1,7 +1,8 @@
 // Commits and reads in one round trip on a follower (docs/internals/early-commit.md).
 #include <doctest/doctest.h>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -101,10 +102,9 @@ TEST_CASE("early commit: a leader announces only awaited entries, to both follow
   CHECK(node.count<durable_notice>() == 0);
   node.work();
   for (const std::uint64_t peer : {2u, 3u}) {
-    const auto notices = node.take<durable_notice>(peer);
-    REQUIRE(notices.size() == 1);
-    CHECK(notices[0].index == log_index(3));
-    CHECK(notices[0].voter == incarnation_of(peer));
+    const auto notice = take_one<durable_notice>(node, peer);
+    CHECK(notice.index == log_index(3));
+    CHECK(notice.voter == incarnation_of(peer));
   }
   REQUIRE_FALSE(node->propose(text("own")).code);
   node.work();
@@ -130,16 +130,14 @@ TEST_CASE("trap: the usual rules apply unless the leader and the follower are tw
     check_usual_rules(node, 4);
   }
   SUBCASE("a voter whose data directory is not bound") {
-    test_node node(1, voters(3));
-    lead(node);
+    test_node node = elected_node(voters(3));
     REQUIRE_FALSE(node.receive(2, 1, append_ok{log_index(1)}));
     REQUIRE_FALSE(node.receive(3, 1, heartbeat_response{}));
     REQUIRE(node->committed_in_term());
     check_usual_rules(node, 3);
   }
   SUBCASE("before the term has a commit") {
-    test_node node(1, bound_voters(3));
-    lead(node);
+    test_node node = elected_node(bound_voters(3));
     REQUIRE_FALSE(node.receive(2, 1, heartbeat_response{}));
     check_usual_rules(node, 2);
   }

@@ -1,7 +1,8 @@
 // Elections beyond the paper: pre-vote, check-quorum, leader stickiness.
 #include <doctest/doctest.h>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -15,10 +16,9 @@ TEST_CASE("pre-vote: asking raises nobody's term and writes nothing") {
   node.work();
   CHECK(node.disk.state == hard_state{term_t(4), node_id(0), log_index(0)});
   for (const std::uint64_t peer : {2u, 3u}) {
-    const auto asked = node.take<pre_vote_request>(peer);
-    REQUIRE(asked.size() == 1);
-    CHECK(asked[0].campaign_term == term_t(5));
-    CHECK(asked[0].last == version{term_t(4), log_index(2)});
+    const auto asked = take_one<pre_vote_request>(node, peer);
+    CHECK(asked.campaign_term == term_t(5));
+    CHECK(asked.last == version{term_t(4), log_index(2)});
   }
   test_node other(2, voters(3), {}, disk_of(2, {1}));
   CHECK_FALSE(other.receive(1, 4, pre_vote_request{term_t(5), {term_t(4), log_index(2)}}));
@@ -43,8 +43,7 @@ TEST_CASE("pre-vote: refused for an old campaign term or a log that is behind") 
 }
 
 TEST_CASE("pre-vote: refused while a leader is heard, and by the leader itself") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   const term_t term = cluster[1]->term();
   for (const std::uint64_t voter : {1u, 2u}) {
     CHECK_FALSE(
@@ -72,8 +71,7 @@ TEST_CASE("pre-vote: answers to another campaign term, or when not asking, count
 }
 
 TEST_CASE("pre-vote: a node that was cut off does not disturb the leader when it comes back") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   const term_t term = cluster[1]->term();
   cluster.isolate(3);
   CHECK(cluster.tick_all(200));
@@ -91,9 +89,8 @@ TEST_CASE("trap: pre-vote with a low-term rejoiner while the leader crashes stil
   test_node rejoiner(3, voters(3), {}, disk_of(2, {1}));
   node.time_out();
   node.pump();
-  const auto asked = node.take<pre_vote_request>(3);
-  REQUIRE(asked.size() == 1);
-  CHECK_FALSE(rejoiner.receive(2, 5, asked[0]));
+  const auto asked = take_one<pre_vote_request>(node, 3);
+  CHECK_FALSE(rejoiner.receive(2, 5, asked));
   rejoiner.pump();
   REQUIRE(rejoiner.sent.size() == 1);
   CHECK_FALSE(node->step(std::move(rejoiner.sent[0])));
@@ -116,19 +113,14 @@ TEST_CASE("trap: a long log of a low term against a short log of a high term sti
     cluster.replace(1, std::make_unique<test_node>(1, voters(3), change, disk_of(7, {1, 1, 1, 1, 1, 1})));
     cluster.replace(2, std::make_unique<test_node>(2, voters(3), change, disk_of(3, {1, 3})));
     cluster[3].crash();
-    std::uint32_t ticks = 0;
-    while (cluster.leader() == 0 && ticks < 200) {
-      CHECK(cluster.tick_all());
-      ++ticks;
-    }
+    const std::uint32_t ticks = ticks_until_leader(cluster);
     CHECK(cluster.leader() == 2);
     CHECK(ticks <= 100);
   }
 }
 
 TEST_CASE("trap: a shorter log never wins, however often it asks") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster.isolate(3);
   CHECK_FALSE(cluster[1]->propose(text("x")).code);
   CHECK(cluster.settle());
@@ -144,8 +136,7 @@ TEST_CASE("trap: a shorter log never wins, however often it asks") {
 }
 
 TEST_CASE("check-quorum: a leader that a majority does not answer steps down") {
-  test_cluster_of cluster(5);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(5);
   cluster[4].crash();
   cluster[5].crash();
   CHECK(cluster.tick_all(100));
@@ -158,8 +149,7 @@ TEST_CASE("check-quorum: a leader that a majority does not answer steps down") {
 }
 
 TEST_CASE("check-quorum: a leader that sends but does not hear makes room for another") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster.cut_one_way(2, 1);
   cluster.cut_one_way(3, 1);
   CHECK(cluster.tick_all(100));
@@ -168,8 +158,7 @@ TEST_CASE("check-quorum: a leader that sends but does not hear makes room for an
 }
 
 TEST_CASE("check-quorum: a bridge between two that don't see each other keeps one leader") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   const term_t term = cluster[1]->term();
   cluster.cut(1, 3);
   CHECK(cluster.tick_all(200));
@@ -194,8 +183,7 @@ TEST_CASE("leader stickiness: who hears a leader neither votes nor adopts the ca
 }
 
 TEST_CASE("a leader of a passed term is told, so that it does not lead in vain for ever") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   // 3 campaigned alone: its term is higher, its heart is elsewhere.
   cluster.replace(3, std::make_unique<test_node>(3, voters(3), test_node::tweak{}, disk_of(9, {}, 3)));
   CHECK(cluster.tick_all(60));

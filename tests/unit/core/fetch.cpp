@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "lib/core_harness.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -153,10 +154,9 @@ TEST_CASE("a stale suffix below the leader's memory is found without reading it"
   CHECK(next_of(node, 3) == log_index(41));
   node.answer_fetches();
   node.pump();
-  const auto appends = node.take<append_request>(3);
-  REQUIRE(appends.size() == 1);
-  CHECK(appends[0].previous == version{term_t(1), log_index(40)});
-  CHECK(appends[0].entries.size() == 4);
+  const auto append = take_one<append_request>(node, 3);
+  CHECK(append.previous == version{term_t(1), log_index(40)});
+  CHECK(append.entries.size() == 4);
 }
 
 TEST_CASE("a single entry larger than a fetch may bring is no obstacle") {

@@ -1,7 +1,7 @@
 // The first election of a cluster, and data directories that were wiped: ADR 2.
 #include <doctest/doctest.h>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -21,6 +21,16 @@ void strictly(raft_options& o) {
   });
 }
 
+// Stops as soon as node 1 has won, before its first entry reaches a disk or a follower.
+void run_until_first_leads(test_cluster_of& cluster) {
+  cluster[1].time_out();
+  while (cluster[1]->role() != role::leader) {
+    cluster.collect();
+    for (std::uint64_t i = 1; i <= cluster.size(); ++i) cluster[i].persist();
+    cluster.deliver_all();
+  }
+}
+
 }  // namespace
 
 TEST_CASE("first start: all voters together elect a leader quickly, and all are bound by its first entry") {
@@ -32,11 +42,7 @@ TEST_CASE("first start: all voters together elect a leader quickly, and all are 
         strictly(o);
         o.seed = seed * 101 + o.self.value();
       });
-      std::uint32_t ticks = 0;
-      while (cluster.leader() == 0 && ticks < 200) {
-        CHECK(cluster.tick_all());
-        ++ticks;
-      }
+      const std::uint32_t ticks = ticks_until_leader(cluster);
       REQUIRE(cluster.leader() != 0);
       CHECK(ticks <= 100);
       CHECK(cluster.settle());
@@ -67,8 +73,7 @@ TEST_CASE("first start: waits for a voter that is down, unless a majority may fo
 }
 
 TEST_CASE("first start: once bound, a majority elects as ever") {
-  test_cluster_of cluster(3, strictly);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3, strictly);
   cluster[1].crash();
   CHECK(cluster.tick_all(60));
   REQUIRE(cluster.leader() != 0);
@@ -83,12 +88,7 @@ TEST_CASE("first start: once bound, a majority elects as ever") {
 TEST_CASE("first start: the whole cluster restarts between the first election and the first commit") {
   for (int kept = 0; kept <= 1; ++kept) {
     test_cluster_of cluster(3, strictly);
-    cluster[1].time_out();
-    while (cluster[1]->role() != role::leader) {
-      cluster.collect();
-      for (std::uint64_t i = 1; i <= 3; ++i) cluster[i].persist();
-      cluster.deliver_all();
-    }
+    run_until_first_leads(cluster);
     cluster[1].pump();  // the first entry is on its way to the disk
     for (std::uint64_t i = 1; i <= 3; ++i) cluster[i].crash(i == 1 ? static_cast<std::size_t>(kept) : 0);
     cluster.wire.clear();
@@ -107,12 +107,7 @@ TEST_CASE("trap: same id with an empty disk: a wiped directory and a lagging mem
     test_cluster_of cluster(n, strictly);
     // Leader 1 and 2 (and 3 of five) commit; the others have given their votes and nothing else since.
     const std::uint64_t holders = n / 2 + 1;
-    cluster[1].time_out();
-    while (cluster[1]->role() != role::leader) {
-      cluster.collect();
-      for (std::uint64_t i = 1; i <= n; ++i) cluster[i].persist();
-      cluster.deliver_all();
-    }
+    run_until_first_leads(cluster);
     for (std::uint64_t i = holders + 1; i <= n; ++i) cluster.isolate(i);
     cluster.wire.clear();
     CHECK_FALSE(cluster[1]->propose(text("precious")).code);
@@ -140,8 +135,7 @@ TEST_CASE("trap: same id with an empty disk: a wiped directory and a lagging mem
 }
 
 TEST_CASE("a wiped directory's vote doesn't elect who knows the bound one, nor does its word commit") {
-  test_cluster_of cluster(3, strictly);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3, strictly);
   cluster[1].crash();
   cluster.replace(2, wiped(2, 3));
   CHECK(cluster.tick_all(200));
@@ -151,12 +145,7 @@ TEST_CASE("a wiped directory's vote doesn't elect who knows the bound one, nor d
 TEST_CASE("a disk wiped after its first vote can't vote in that term again") {
   // 1 leads term 1 by the votes of 2 and 3, and nobody but 1 has its entry.
   test_cluster_of cluster(3, strictly);
-  cluster[1].time_out();
-  while (cluster[1]->role() != role::leader) {
-    cluster.collect();
-    for (std::uint64_t i = 1; i <= 3; ++i) cluster[i].persist();
-    cluster.deliver_all();
-  }
+  run_until_first_leads(cluster);
   cluster[1].work();
   cluster[1].crash();
   cluster.wire.clear();
@@ -170,8 +159,7 @@ TEST_CASE("a disk wiped after its first vote can't vote in that term again") {
 }
 
 TEST_CASE("all directories wiped is a new cluster") {
-  test_cluster_of cluster(3, strictly);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3, strictly);
   for (std::uint64_t i = 1; i <= 3; ++i) cluster.replace(i, wiped(i, 3, 7000 + i));
   CHECK(cluster.tick_all(100));
   CHECK(cluster.leader() != 0);

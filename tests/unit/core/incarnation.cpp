@@ -3,7 +3,8 @@
 
 #include <algorithm>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -12,6 +13,14 @@ using namespace confman::testing;
 namespace {
 
 const incarnation_id stranger(424242);
+
+// Returns the first append of a cluster of three, which binds all directories.
+append_request append_of_binding() {
+  append_request first;
+  first.entries.push_back(
+      {term_t(1), log_index(1), entry_type::configuration, encode_configuration(bound_voters(3)), {}});
+  return first;
+}
 
 }  // namespace
 
@@ -71,9 +80,7 @@ TEST_CASE("an answer to a request for a vote names the directory that asked") {
 }
 
 TEST_CASE("the first entry of the first leader binds the data directories that elected it") {
-  test_node node(1, voters(3));
-  lead(node);
-  REQUIRE(node->role() == role::leader);
+  test_node node = elected_node(voters(3));
   REQUIRE(node->log().last_index() == log_index(1));
   const entry& first = node->log().at(log_index(1));
   CHECK(first.type == entry_type::configuration);
@@ -86,14 +93,12 @@ TEST_CASE("the first entry of the first leader binds the data directories that e
 }
 
 TEST_CASE("later leaders of bound voters begin with a noop") {
-  test_node node(1, bound_voters(3));
-  lead(node);
+  test_node node = elected_node(bound_voters(3));
   CHECK(node->log().at(log_index(1)).type == entry_type::noop);
 }
 
 TEST_CASE("an unbound peer is bound by its first acknowledgement, and counts from then on") {
-  test_node node(1, voters(3));
-  lead(node);
+  test_node node = elected_node(voters(3));
   CHECK_FALSE(node.receive(3, 1, append_ok{log_index(1)}));
   CHECK(node->members().find_member(node_id(3))->incarnation == incarnation_of(3));
   REQUIRE(node->log().last_index() == log_index(2));
@@ -107,8 +112,7 @@ TEST_CASE("an unbound peer is bound by its first acknowledgement, and counts fro
 }
 
 TEST_CASE("a peer that names no data directory is not bound and never counts") {
-  test_node node(1, voters(3));
-  lead(node);
+  test_node node = elected_node(voters(3));
   CHECK_FALSE(node.receive(3, 1, append_ok{log_index(1)}, incarnation_id{}));
   node.work();
   CHECK_FALSE(node->members().find_member(node_id(3))->incarnation);
@@ -118,16 +122,14 @@ TEST_CASE("a peer that names no data directory is not bound and never counts") {
 }
 
 TEST_CASE("heartbeat answers and rejections bind nobody") {
-  test_node node(1, voters(3));
-  lead(node);
+  test_node node = elected_node(voters(3));
   CHECK_FALSE(node.receive(3, 1, heartbeat_response{0}, stranger));
   CHECK_FALSE(node.receive(3, 1, append_reject{log_index(0), {}}, stranger));
   CHECK_FALSE(node->members().find_member(node_id(3))->incarnation);
 }
 
 TEST_CASE("another data directory under a bound id is refused, and told so") {
-  test_node node(1, voters(3));
-  lead(node);
+  test_node node = elected_node(voters(3));
   node.sent.clear();
   const std::vector<message_body> bodies = {
       append_ok{log_index(1)},         vote_response{true},
@@ -136,9 +138,7 @@ TEST_CASE("another data directory under a bound id is refused, and told so") {
   for (const message_body& body : bodies) {
     CHECK(node.receive(2, 9, body, stranger) == errc::wrong_incarnation);
     node.pump();
-    const auto told = node.take<refused>(2);
-    REQUIRE(told.size() == 1);
-    CHECK(told[0].bound == incarnation_of(2));
+    CHECK(take_one<refused>(node, 2).bound == incarnation_of(2));
   }
   CHECK(node->term() == term_t(1));
   CHECK(node->role() == role::leader);
@@ -151,10 +151,7 @@ TEST_CASE("another data directory under a bound id is refused, and told so") {
 TEST_CASE(
     "trap: a member that lagged while an id came back with a new directory follows it and votes for it") {
   test_node node(3, voters(3));
-  append_request first;
-  first.entries.push_back(
-      {term_t(1), log_index(1), entry_type::configuration, encode_configuration(bound_voters(3)), {}});
-  CHECK_FALSE(node.receive(1, 1, first));
+  CHECK_FALSE(node.receive(1, 1, append_of_binding()));
   // Meanwhile 2 was removed, and added again with another directory.
   CHECK_FALSE(node.receive(2, 5, heartbeat{}, stranger));
   CHECK(node->leader() == node_id(2));
@@ -164,9 +161,7 @@ TEST_CASE(
   const term_t next = node->term() + 1;
   CHECK_FALSE(node.receive(2, next.value(), vote_request{{term_t(5), log_index(9)}}, stranger));
   node.work();
-  const auto votes = node.take<vote_response>(2);
-  REQUIRE(votes.size() == 1);
-  CHECK(votes[0].granted);
+  CHECK(take_one<vote_response>(node, 2).granted);
   // A wiped one that stands for election knows nothing.
   CHECK(node.receive(2, next.value() + 1, vote_request{}, stranger) == errc::wrong_incarnation);
 }
@@ -188,8 +183,7 @@ TEST_CASE("a refused data directory knows who refused it, whatever the terms") {
 }
 
 TEST_CASE("trap: a wiped follower keeps no match index, its word does not commit") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   CHECK_FALSE(cluster[1]->propose(text("x")).code);
   CHECK(cluster.tick_all(5));
   cluster[3].crash();
@@ -222,10 +216,7 @@ TEST_CASE("two data directories under one id don't vote twice: the first answer 
 
 TEST_CASE("a configuration entry is effective when appended, and taken back when truncated") {
   test_node node(3, voters(3));
-  append_request body;
-  body.entries.push_back(
-      {term_t(1), log_index(1), entry_type::configuration, encode_configuration(bound_voters(3)), {}});
-  CHECK_FALSE(node.receive(1, 1, body));
+  CHECK_FALSE(node.receive(1, 1, append_of_binding()));
   CHECK(node->members() == bound_voters(3));
   CHECK(node.receive(2, 1, append_ok{}, stranger) == errc::wrong_incarnation);
   CHECK_FALSE(node.receive(2, 2, append_of({2}, 0)));
@@ -233,8 +224,7 @@ TEST_CASE("a configuration entry is effective when appended, and taken back when
 }
 
 TEST_CASE("a restart finds the bound configuration in its log") {
-  test_node node(1, voters(3));
-  lead(node);
+  test_node node = elected_node(voters(3));
   const configuration bound = node->members();
   node.crash();
   node.restart();
@@ -292,10 +282,7 @@ TEST_CASE("trap: a wiped founder with the entry that binds its predecessor neith
 
 TEST_CASE("a voter whose id the log binds to another directory doesn't stand, not even when asked to") {
   test_node node(3, voters(3), [](raft_options& o) { o.incarnation = stranger; });
-  append_request first;
-  first.entries.push_back(
-      {term_t(1), log_index(1), entry_type::configuration, encode_configuration(bound_voters(3)), {}});
-  CHECK_FALSE(node.receive(1, 1, first));
+  CHECK_FALSE(node.receive(1, 1, append_of_binding()));
   CHECK_FALSE(node.receive(1, 1, timeout_now{}));
   CHECK(node->role() == role::follower);
   node.tick(100);

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -95,8 +95,7 @@ TEST_CASE("an uncommitted entry with another content at the same place is neithe
 }
 
 TEST_CASE("the same where only the disk knows our terms: terms never fall along a log") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   for (int i = 0; i < 10; ++i) CHECK_FALSE(cluster[1]->propose(text("x")).code);
   CHECK(cluster.tick_all(5));
   cluster[3].compact();
@@ -134,8 +133,7 @@ TEST_CASE("late and repeated appends of a sound leader are no contradiction") {
 
 TEST_CASE("a directory put back to an empty log is told by the leader that it had acknowledged entries") {
   for (const bool reconnected : {false, true}) {
-    test_cluster_of cluster(3);
-    REQUIRE(cluster.elect(1));
+    elected_cluster_of cluster(3);
     CHECK(cluster.tick_all(5));
     REQUIRE(cluster[3]->commit() > log_index(0));
     cluster.replace(3, std::make_unique<test_node>(3, voters(3)));
@@ -148,8 +146,7 @@ TEST_CASE("a directory put back to an empty log is told by the leader that it ha
 }
 
 TEST_CASE("a directory put back to an empty log gets everything anew from a later leader") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   CHECK(cluster.tick_all(5));
   cluster.replace(3, std::make_unique<test_node>(3, voters(3)));
   REQUIRE(cluster.elect(2));

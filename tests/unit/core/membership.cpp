@@ -3,7 +3,7 @@
 
 #include <array>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -28,8 +28,7 @@ using ids = std::vector<std::uint64_t>;
 }  // namespace
 
 TEST_CASE("change: one voter is added directly, effective when appended, and takes part") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   REQUIRE(cluster.join() == 4);
   const std::vector<member_change> changes{add_voter(4)};
   const raft_core::change_proposed begun = cluster[1]->propose_change(changes);
@@ -52,8 +51,7 @@ TEST_CASE("change: one voter is added directly, effective when appended, and tak
 }
 
 TEST_CASE("change: several voters go through a joint configuration, which is left by itself") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   REQUIRE(cluster.join() == 4);
   REQUIRE(cluster.join() == 5);
   CHECK_FALSE(
@@ -67,8 +65,7 @@ TEST_CASE("change: several voters go through a joint configuration, which is lef
 }
 
 TEST_CASE("change: a joint configuration commits and elects by both majorities only") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   REQUIRE(cluster.join() == 4);
   REQUIRE(cluster.join() == 5);
   CHECK(cluster.tick_all(5));
@@ -88,8 +85,7 @@ TEST_CASE("change: a joint configuration commits and elects by both majorities o
 }
 
 TEST_CASE("change: refused by who doesn't lead, for no reason, and while another is in flight") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   CHECK(try_change(cluster[2].core(), {add_voter(4)}) == errc::not_leader);
   CHECK(try_change(cluster[1].core(), {}) == errc::bad_change);
   CHECK(try_change(cluster[1].core(), {add_voter(2)}) == errc::already_a_member);
@@ -110,9 +106,7 @@ TEST_CASE("change: refused by who doesn't lead, for no reason, and while another
 }
 
 TEST_CASE("trap: no change before a commit in the leader's own term") {
-  test_node node(1, bound_voters(3), {}, disk_of(4, {1, 1}, 0, 2));
-  lead(node);
-  REQUIRE(node->role() == role::leader);
+  test_node node = elected_node(bound_voters(3), disk_of(4, {1, 1}, 0, 2));
   CHECK(try_change(node.core(), {add_voter(4)}) == errc::change_in_flight);
   CHECK_FALSE(node.receive(2, 5, append_ok{log_index(2)}));
   CHECK(try_change(node.core(), {add_voter(4)}) == errc::change_in_flight);
@@ -121,8 +115,7 @@ TEST_CASE("trap: no change before a commit in the leader's own term") {
 }
 
 TEST_CASE("trap: configuration follows truncation, also the leader's own change on the minority side") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   REQUIRE(cluster.join() == 4);
   cluster.isolate(1);
   CHECK_FALSE(try_change(cluster[1].core(), {add_voter(4), remove_member(2)}));
@@ -143,8 +136,7 @@ TEST_CASE("trap: configuration follows truncation, also the leader's own change 
 }
 
 TEST_CASE("trap: a change issued on the minority side is taken back when the log is") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster.isolate(1);
   const log_index committed = cluster[1]->members_at();
   CHECK_FALSE(try_change(cluster[1].core(), {remove_member(2)}));
@@ -159,8 +151,7 @@ TEST_CASE("trap: a change issued on the minority side is taken back when the log
 }
 
 TEST_CASE("trap: a new leader inside a joint configuration leaves it after committing in its own term") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   REQUIRE(cluster.join() == 4);
   REQUIRE(cluster.join() == 5);
   CHECK(cluster.tick_all(5));
@@ -181,8 +172,7 @@ TEST_CASE("trap: a new leader inside a joint configuration leaves it after commi
 }
 
 TEST_CASE("trap: a removed leader does not count itself, leads until its removal commits, then hands over") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster.cut_one_way(2, 1);
   cluster.cut_one_way(3, 1);
   CHECK_FALSE(try_change(cluster[1].core(), {remove_member(1)}));
@@ -207,8 +197,7 @@ TEST_CASE("trap: a removed leader does not count itself, leads until its removal
 }
 
 TEST_CASE("a removed leader with nobody to hand over to steps down all the same") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   CHECK_FALSE(try_change(cluster[1].core(), {remove_member(1)}));
   const log_index removal = cluster[1]->members_at();
   cluster[1].work();
@@ -220,8 +209,7 @@ TEST_CASE("a removed leader with nobody to hand over to steps down all the same"
 }
 
 TEST_CASE("a demoted leader becomes a learner of the next one") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   CHECK_FALSE(try_change(cluster[1].core(), {add_learner(1)}));
   CHECK(cluster.tick_all(20));
   REQUIRE(cluster.leader() > 1);
@@ -233,8 +221,7 @@ TEST_CASE("a demoted leader becomes a learner of the next one") {
 
 TEST_CASE("who is struck off only by an entry of its own may be needed to win, and campaigns") {
   // {1,2} -> {2}: the entry is on 1's disk alone. 2 can't win, its log is shorter; 1 must (thesis, 4.2.2).
-  test_cluster_of cluster(2);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(2);
   CHECK_FALSE(try_change(cluster[1].core(), {remove_member(1)}));
   cluster[1].pump();
   cluster[1].sent.clear();
@@ -248,8 +235,7 @@ TEST_CASE("who is struck off only by an entry of its own may be needed to win, a
 }
 
 TEST_CASE("trap: a removed server that keeps campaigning disturbs nobody") {
-  test_cluster_of cluster(4);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(4);
   cluster.isolate(4);
   CHECK_FALSE(try_change(cluster[1].core(), {remove_member(4)}));
   CHECK(cluster.settle());
@@ -267,8 +253,7 @@ TEST_CASE("trap: a removed server that keeps campaigning disturbs nobody") {
 }
 
 TEST_CASE("a candidate that we don't know yet may have our vote: its configuration is newer than ours") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   REQUIRE(cluster.join() == 4);
   // 3 misses that 4 was added; 2 misses the entry after that. With 1 gone, only 4 can win, by 2's and 3's
   // votes.
@@ -287,8 +272,7 @@ TEST_CASE("a candidate that we don't know yet may have our vote: its configurati
 }
 
 TEST_CASE("learners never count: not for commit, not for check-quorum, not for reads") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   for (int i = 0; i < 3; ++i) (void)cluster.join();
   CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4), add_learner(5), add_learner(6)}));
   CHECK_FALSE(cluster[1]->members().joint());
@@ -308,8 +292,7 @@ TEST_CASE("learners never count: not for commit, not for check-quorum, not for r
 }
 
 TEST_CASE("a learner is promoted only when it answers and is close behind") {
-  test_cluster_of cluster(3, [](raft_options& o) { o.promotion_lag = 5; });
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3, [](raft_options& o) { o.promotion_lag = 5; });
   (void)cluster.join();
   CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   cluster[4].crash();
@@ -338,8 +321,7 @@ TEST_CASE("a learner is promoted only when it answers and is close behind") {
 TEST_CASE("under steady writes, a learner is promoted if it lags by less than an election timeout") {
   for (const bool keeps_up : {true, false}) {
     CAPTURE(keeps_up);
-    test_cluster_of cluster(1, [](raft_options& o) { o.promotion_lag = 5; });
-    REQUIRE(cluster.elect(1));
+    elected_cluster_of cluster(1, [](raft_options& o) { o.promotion_lag = 5; });
     (void)cluster.join();
     CHECK_FALSE(try_change(cluster[1].core(), {add_learner(2)}));
     CHECK(cluster.tick_all(5));
@@ -370,8 +352,7 @@ TEST_CASE("a learner that falls behind under steady writes is not promoted for i
   // The leader judges its followers at the end of each election timeout.
   for (const std::uint32_t good_timeouts : {0u, 3u}) {
     CAPTURE(good_timeouts);
-    test_cluster_of cluster(1, [](raft_options& o) { o.promotion_lag = 5; });
-    REQUIRE(cluster.elect(1));
+    elected_cluster_of cluster(1, [](raft_options& o) { o.promotion_lag = 5; });
     (void)cluster.join();
     CHECK_FALSE(try_change(cluster[1].core(), {add_learner(2)}));
     CHECK(cluster.tick_all(4));
@@ -394,8 +375,7 @@ TEST_CASE("a learner that falls behind under steady writes is not promoted for i
 }
 
 TEST_CASE("a data directory is not replaced while another change is under way") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   const member successor{node_id(3), incarnation_id(999)};
   CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   CHECK(cluster[1]->propose_replacement(successor).error.code == errc::change_in_flight);
@@ -404,8 +384,7 @@ TEST_CASE("a data directory is not replaced while another change is under way") 
 }
 
 TEST_CASE("a learner is sent what is committed, and no more") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   (void)cluster.join();
   CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   CHECK(cluster.tick_all(5));
@@ -423,8 +402,7 @@ TEST_CASE("a learner is sent what is committed, and no more") {
 // A disk's commit index is only a hint. So a new leader may find a node named at its commit index, although
 // that was an earlier member of this id, and the addition of the present one can still be lost.
 TEST_CASE("a learner that is added again gets no entries until that addition is committed") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   test_node& leader = cluster[1];
   CHECK_FALSE(try_change(leader.core(), {add_learner(4)}));
   CHECK(cluster.tick_all(5));
@@ -452,8 +430,7 @@ TEST_CASE("a learner that is added again gets no entries until that addition is 
 // votes, and one voter is lost. The learner knows nothing of it; a later leader that was lost had sent it an
 // entry that nobody else had: it refused its vote as the better one, and didn't stand itself.
 TEST_CASE("a learner that was about to be promoted doesn't stand in the way of an election") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   (void)cluster.join();
   CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   CHECK(cluster.tick_all(10));
@@ -485,8 +462,7 @@ TEST_CASE("a learner that was about to be promoted doesn't stand in the way of a
 // Seed 52845 of the simulation: a new leader takes everybody for alive, and its whole log was shorter than
 // what a learner may be behind.
 TEST_CASE("a learner that has acknowledged nothing to this leader isn't promoted, however short the log") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   (void)cluster.join();
   CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   CHECK(cluster.tick_all(8));
@@ -501,8 +477,7 @@ TEST_CASE("a learner that has acknowledged nothing to this leader isn't promoted
 }
 
 TEST_CASE("a leader's progress follows the configuration") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   CHECK(cluster[1]->progress_of(node_id(4)) == nullptr);
   CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   const progress* added = cluster[1]->progress_of(node_id(4));
@@ -518,8 +493,7 @@ TEST_CASE("a leader's progress follows the configuration") {
 }
 
 TEST_CASE("an unbound voter that joins is bound by its first acknowledgement") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   (void)cluster.join();
   CHECK_FALSE(try_change(cluster[1].core(), {unbound_voter(4)}));
   CHECK(cluster.tick_all(10));
@@ -529,8 +503,7 @@ TEST_CASE("an unbound voter that joins is bound by its first acknowledgement") {
 }
 
 TEST_CASE("a single node and a voter that joins unbound get over a restart in between") {
-  test_cluster_of cluster(1);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(1);
   (void)cluster.join();
   CHECK_FALSE(try_change(cluster[1].core(), {unbound_voter(2)}));
   cluster[1].pump();
@@ -564,8 +537,7 @@ TEST_CASE("binding: waits for a commit of the leader's term, and for one directo
 }
 
 TEST_CASE("trap: same id with an empty disk: refused, and welcome again after remove and add") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   CHECK_FALSE(cluster[1]->propose(text("x")).code);
   CHECK(cluster.tick_all(5));
   const auto renewed = [](raft_options& o) { o.incarnation = incarnation_id(5); };

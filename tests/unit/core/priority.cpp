@@ -1,7 +1,7 @@
 // Who should lead: the priorities in the configuration.
 #include <doctest/doctest.h>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -171,11 +171,7 @@ TEST_CASE("priority 0 stands when those who may can't win, since its log is ahea
   cluster[1].crash();  // its own copy was not durable yet
   cluster[1].restart();
   REQUIRE(cluster[1]->log().last() < cluster[2]->log().last());
-  std::uint32_t ticks = 0;
-  while (cluster.leader() == 0 && ticks < 200) {
-    CHECK(cluster.tick_all());
-    ++ticks;
-  }
+  const std::uint32_t ticks = ticks_until_leader(cluster);
   CHECK(cluster.leader() == 2);
   CHECK(ticks <= 100);
   CHECK(cluster.tick_all(130));

@@ -1,7 +1,8 @@
 // Linearizable reads by read index (thesis, 6.4).
 #include <doctest/doctest.h>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -9,9 +10,7 @@ using namespace confman::testing;
 
 TEST_CASE("trap: a read index is not given before the leader has committed in its own term") {
   // Entry 3 may be committed by the old leader: without own-term commit the new one does not know.
-  test_node node(1, bound_voters(3), {}, disk_of(4, {1, 4, 4}, 0, 1));
-  lead(node);
-  REQUIRE(node->role() == role::leader);
+  test_node node = elected_node(bound_voters(3), disk_of(4, {1, 4, 4}, 0, 1));
   CHECK_FALSE(node->committed_in_term());
   CHECK_FALSE(node->read(read_id(1)));
   CHECK_FALSE(node.receive(3, 5, read_index_request{77}));
@@ -33,8 +32,7 @@ TEST_CASE("trap: a read index is not given before the leader has committed in it
 }
 
 TEST_CASE("trap: a read is not answered before a quorum has answered a round sent after it") {
-  test_node node(1, bound_voters(5));
-  lead(node, 2);
+  test_node node = elected_node(bound_voters(5));
   for (const std::uint64_t peer : {2u, 3u}) CHECK_FALSE(node.receive(peer, 1, append_ok{log_index(1)}));
   node.work();
   node.sent.clear();
@@ -57,9 +55,8 @@ TEST_CASE("reads that come together share one round, and one answer for all") {
   test_node node = sure_leader();
   for (std::uint64_t i = 1; i <= 100; ++i) CHECK_FALSE(node->read(read_id(i)));
   node.work();
-  const auto beats = node.take<heartbeat>(2);
-  REQUIRE(beats.size() == 1);
-  CHECK_FALSE(node.receive(3, 1, heartbeat_response{beats[0].round}));
+  const auto beat = take_one<heartbeat>(node, 2);
+  CHECK_FALSE(node.receive(3, 1, heartbeat_response{beat.round}));
   node.work();
   REQUIRE(node.answers.size() == 100);
   for (std::uint64_t i = 1; i <= 100; ++i) CHECK(node.answers[i - 1].id == read_id(i));
@@ -105,8 +102,7 @@ TEST_CASE("an answer to a round that was never begun confirms no later read") {
 }
 
 TEST_CASE("a follower reads by asking the leader, and answers when the answer comes") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   CHECK_FALSE(cluster[1]->propose(text("x")).code);
   CHECK(cluster.settle());
   for (std::uint64_t i = 1; i <= 10; ++i) CHECK_FALSE(cluster[3]->read(read_id(i)));
@@ -129,14 +125,13 @@ TEST_CASE(
   REQUIRE(asked.size() == 5);
   node.tick(node.options.heartbeat_ticks);
   node.work();
-  const auto again = node.take<read_index_request>(2);
-  REQUIRE(again.size() == 1);
-  CHECK(again[0].context == asked[4].context);
+  const auto again = take_one<read_index_request>(node, 2);
+  CHECK(again.context == asked[4].context);
   CHECK_FALSE(node.receive(2, 1, read_index_response{asked[1].context, log_index(7)}));
   node.work();
   CHECK(node.answers.size() == 2);  // the two first; the later ones came after that index was taken
-  CHECK_FALSE(node.receive(2, 1, read_index_response{again[0].context, log_index(9)}));
-  CHECK_FALSE(node.receive(2, 1, read_index_response{again[0].context, log_index(9)}));
+  CHECK_FALSE(node.receive(2, 1, read_index_response{again.context, log_index(9)}));
+  CHECK_FALSE(node.receive(2, 1, read_index_response{again.context, log_index(9)}));
   node.work();
   REQUIRE(node.answers.size() == 5);
   CHECK(node.answers[4].index == log_index(9));
@@ -172,20 +167,18 @@ TEST_CASE(
   const std::uint64_t old_context = node.take<read_index_request>(2).at(0).context;
   CHECK_FALSE(node.receive(3, 2, heartbeat{}));
   node.work();
-  const auto asked = node.take<read_index_request>(3);
-  REQUIRE(asked.size() == 1);
+  const auto asked = take_one<read_index_request>(node, 3);
   CHECK_FALSE(node.receive(2, 1, read_index_response{old_context, log_index(1)}));
   CHECK_FALSE(node.receive(3, 2, read_index_response{old_context, log_index(1)}));
   node.work();
   CHECK(node.answers.empty());
-  CHECK_FALSE(node.receive(3, 2, read_index_response{asked[0].context, log_index(4)}));
+  CHECK_FALSE(node.receive(3, 2, read_index_response{asked.context, log_index(4)}));
   node.work();
   CHECK(node.answers.size() == 1);
 }
 
 TEST_CASE("a deposed leader's own reads are answered by the next leader, not by it") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster.isolate(1);
   CHECK_FALSE(cluster[1]->read(read_id(1)));
   CHECK(cluster.settle());

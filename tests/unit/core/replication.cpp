@@ -1,7 +1,8 @@
 // Replication beyond the paper: pipelining, loss, duplicates, bounds.
 #include <doctest/doctest.h>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -37,9 +38,7 @@ TEST_CASE("pipelining: a peer whose place is not known gets one append at a time
   CHECK(node.take<append_request>(3).empty());
   CHECK_FALSE(node.receive(3, 1, append_ok{log_index(1)}));
   node.work();
-  const auto appends = node.take<append_request>(3);
-  REQUIRE(appends.size() == 1);
-  CHECK(appends[0].entries.size() == 5);
+  CHECK(take_one<append_request>(node, 3).entries.size() == 5);
 }
 
 TEST_CASE("the window is bounded in appends, and opens again with an acknowledgement") {
@@ -48,9 +47,7 @@ TEST_CASE("the window is bounded in appends, and opens again with an acknowledge
   CHECK(node.take<append_request>(2).size() == 3);
   CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
   node.work();
-  const auto appends = node.take<append_request>(2);
-  REQUIRE(appends.size() == 1);
-  CHECK(appends[0].entries.size() == 7);  // what waited goes together
+  CHECK(take_one<append_request>(node, 2).entries.size() == 7);  // what waited goes together
 }
 
 TEST_CASE("the window is bounded in bytes, and opens again with an acknowledgement") {
@@ -93,20 +90,17 @@ TEST_CASE("a lost append is found by the next heartbeat's answer, and sent again
   CHECK_FALSE(node.receive(2, 1, heartbeat_response{0}));  // may be slow
   CHECK_FALSE(node.receive(2, 1, heartbeat_response{0}));  // still no news
   node.work();
-  const auto verify = node.take<append_request>(2);
-  REQUIRE(verify.size() == 1);
-  CHECK(verify[0].entries.empty());
-  CHECK(verify[0].previous.index == log_index(2));
-  CHECK_FALSE(follower.receive(1, 1, verify[0]));
+  const auto verify = take_one<append_request>(node, 2);
+  CHECK(verify.entries.empty());
+  CHECK(verify.previous.index == log_index(2));
+  CHECK_FALSE(follower.receive(1, 1, verify));
   follower.work();
-  const auto rejects = follower.take<append_reject>(1);
-  REQUIRE(rejects.size() == 1);
-  CHECK_FALSE(node.receive(2, 1, rejects[0]));
+  const auto reject = take_one<append_reject>(follower, 1);
+  CHECK_FALSE(node.receive(2, 1, reject));
   node.work();
-  const auto again = node.take<append_request>(2);
-  REQUIRE(again.size() == 1);
-  CHECK(again[0].previous.index == log_index(1));
-  CHECK(again[0].entries.size() == 1);
+  const auto again = take_one<append_request>(node, 2);
+  CHECK(again.previous.index == log_index(1));
+  CHECK(again.entries.size() == 1);
 }
 
 TEST_CASE("a lost acknowledgement is found the same way, and nothing is sent twice") {
@@ -135,8 +129,7 @@ TEST_CASE("a full window whose appends were all lost opens again") {
 }
 
 TEST_CASE("a probe whose answer was lost is repeated after a heartbeat, not before") {
-  test_node node(1, bound_voters(3));
-  lead(node);
+  test_node node = elected_node(bound_voters(3));
   CHECK(node.take<append_request>(3).size() == 1);
   for (int i = 0; i < 5; ++i) node.work();
   CHECK(node.take<append_request>(3).empty());
@@ -171,8 +164,7 @@ TEST_CASE("a duplicated or late acknowledgement takes nothing back") {
 }
 
 TEST_CASE("an acknowledgement of an older term counts for nothing") {
-  test_node node(1, bound_voters(3), {}, disk_of(4, {1, 4}));
-  lead(node);
+  test_node node = elected_node(bound_voters(3), disk_of(4, {1, 4}));
   CHECK_FALSE(node.receive(2, 4, append_ok{log_index(3)}));
   CHECK_FALSE(node.receive(3, 4, append_ok{log_index(3)}));
   CHECK(node->commit() == log_index(0));
@@ -186,10 +178,9 @@ TEST_CASE("a peer that the transport lost is asked where it stands") {
   node->unreachable(node_id(2));
   CHECK(node->has_ready(true));
   node.work();
-  const auto appends = node.take<append_request>(2);
-  REQUIRE(appends.size() == 1);
-  CHECK(appends[0].previous.index == log_index(1));
-  CHECK(appends[0].entries.size() == 3);
+  const auto append = take_one<append_request>(node, 2);
+  CHECK(append.previous.index == log_index(1));
+  CHECK(append.entries.size() == 3);
   node->unreachable(node_id(2));
   node->unreachable(node_id(9));
   CHECK_FALSE(node->has_ready(true));  // no hot loop while it stays lost
@@ -201,9 +192,7 @@ TEST_CASE("a follower is told of a commit at once when no append is on its way t
   node.sent.clear();
   CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
   node.work();
-  const auto notices = node.take<commit_notice>(2);
-  REQUIRE(notices.size() == 1);
-  CHECK(notices[0].commit == log_index(2));
+  CHECK(take_one<commit_notice>(node, 2).commit == log_index(2));
   CHECK(node.take<commit_notice>(3).empty());  // not known to hold it
   node.work();
   CHECK(node.take<commit_notice>(2).empty());

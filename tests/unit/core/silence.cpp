@@ -6,7 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -33,8 +34,7 @@ void address_everybody(configuration& members) {
 }  // namespace
 
 TEST_CASE("idle followers are seldom asked for an answer, and hear their leader as often as ever") {
-  test_cluster_of cluster(3, as_delivered);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3, as_delivered);
   CHECK(cluster.tick_all(100));
   std::size_t beats = 0, asked = 0;
   for (int tick = 0; tick < 1000; ++tick) {
@@ -64,11 +64,10 @@ TEST_CASE("a member that knows nothing of quiet heartbeats answers them all, and
   (void)node.take<heartbeat>();
   node.tick(5);
   node.work();
-  const auto beats = node.take<heartbeat>(2);
-  REQUIRE(beats.size() == 1);
-  CHECK((beats[0].round & no_answer_needed) != 0);
-  CHECK_FALSE(node.receive(2, term, heartbeat_response{beats[0].round}));
-  CHECK(node.receive(2, term, heartbeat_response{beats[0].round + 1}) == errc::bad_command);
+  const auto beat = take_one<heartbeat>(node, 2);
+  CHECK((beat.round & no_answer_needed) != 0);
+  CHECK_FALSE(node.receive(2, term, heartbeat_response{beat.round}));
+  CHECK(node.receive(2, term, heartbeat_response{beat.round + 1}) == errc::bad_command);
 }
 
 TEST_CASE("a heartbeat is answered unless it says that it needs none: an older leader never does") {
@@ -76,15 +75,12 @@ TEST_CASE("a heartbeat is answered unless it says that it needs none: an older l
   CHECK_FALSE(node.receive(1, 1, heartbeat{log_index(0), 7}));
   CHECK_FALSE(node.receive(1, 1, heartbeat{log_index(0), 7 | no_answer_needed}));
   node.work();
-  const auto answers = node.take<heartbeat_response>(1);
-  REQUIRE(answers.size() == 1);
-  CHECK(answers[0].round == 7);
+  CHECK(take_one<heartbeat_response>(node, 1).round == 7);
 }
 
 TEST_CASE("an idle leader that loses its majority steps down in less than three election timeouts") {
   for (std::uint32_t later = 0; later < 45; ++later) {
-    test_cluster_of cluster(3, as_delivered);
-    REQUIRE(cluster.elect(1));
+    elected_cluster_of cluster(3, as_delivered);
     CHECK(cluster.tick_all(100 + later));
     cluster.isolate(1);
     std::uint32_t ticks = 0;
@@ -96,8 +92,7 @@ TEST_CASE("an idle leader that loses its majority steps down in less than three 
 }
 
 TEST_CASE("quiet ticks: nothing happens before they are over, and something does then") {
-  test_cluster_of cluster(3, as_delivered);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3, as_delivered);
   CHECK(cluster.tick_all(100));
   for (int i = 0; i < 20; ++i) {
     const std::uint32_t quiet = cluster[1]->quiet_ticks();
@@ -141,8 +136,7 @@ TEST_CASE("a change that leaves too few voters that answer is refused, and says 
 }
 
 TEST_CASE("whoever knows better forces it") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster[3].crash();
   CHECK(cluster.tick_all(5));
   const std::vector<member_change> changes{remove_member(2)};
@@ -157,8 +151,7 @@ TEST_CASE("whoever knows better forces it") {
 }
 
 TEST_CASE("a voter that died a moment ago isn't taken for alive: it is asked first") {
-  test_cluster_of cluster(3, as_delivered);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3, as_delivered);
   CHECK(cluster.tick_all(100));
   cluster[3].crash();
   CHECK(cluster.tick_all(6));
@@ -173,8 +166,7 @@ TEST_CASE("a voter that died a moment ago isn't taken for alive: it is asked fir
 }
 
 TEST_CASE("of two voters the dead one can be removed as long as the other one leads") {
-  test_cluster_of cluster(2);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(2);
   CHECK(cluster.settle());
   cluster[2].crash();
   CHECK_FALSE(ask(cluster, 1, {remove_member(2)}));

@@ -1,7 +1,8 @@
 // Snapshots that arrive, and restarts from one (paper, section 7 and figure 13).
 #include <doctest/doctest.h>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -124,9 +125,7 @@ TEST_CASE("an installed snapshot is acknowledged only when the log's reset is du
   CHECK(node.count<append_ok>() == 0);
   node.persist();
   node.pump();
-  const auto oks = node.take<append_ok>(2);
-  REQUIRE(oks.size() == 1);
-  CHECK(oks[0].match == log_index(3));
+  CHECK(take_one<append_ok>(node, 2).match == log_index(3));
   CHECK(node->stable() == log_index(3));
 }
 
@@ -168,9 +167,7 @@ TEST_CASE("trap: a snapshot that is a prefix of my log keeps the suffix") {
   node.work();
   CHECK(node.applied.size() == 3);  // the state machine gets there by the log
   CHECK(node.disk.entries.size() == 5);
-  const auto oks = node.take<append_ok>(2);
-  REQUIRE(oks.size() == 1);
-  CHECK(oks[0].match == log_index(3));
+  CHECK(take_one<append_ok>(node, 2).match == log_index(3));
 }
 
 TEST_CASE("trap: a prefix is acknowledged only when its entries are durable") {
@@ -194,9 +191,7 @@ TEST_CASE("trap: a snapshot older than commit is ignored and still answered") {
     CHECK(node->commit() == log_index(3));
     CHECK(node->log().last_index() == log_index(4));
     CHECK(node->snapshot() == before);
-    const auto oks = node.take<append_ok>(2);
-    REQUIRE(oks.size() == 1);
-    CHECK(oks[0].match == log_index(3));
+    CHECK(take_one<append_ok>(node, 2).match == log_index(3));
   }
 }
 
@@ -236,9 +231,7 @@ TEST_CASE("a snapshot that contradicts our hash, has no place or an absurd term 
 }
 
 TEST_CASE("a leader keeps its log whatever snapshot arrives") {
-  test_node node(1, bound_voters(3), {}, disk_of(1, {1}));
-  lead(node);
-  REQUIRE(node->role() == role::leader);
+  test_node node = elected_node(bound_voters(3), disk_of(1, {1}));
   const version last = node->log().last();
   CHECK_FALSE(node->install(snapshot_of({1, 1, 1, 1, 1}, 5)));
   CHECK(node->log().last() == last);

@@ -3,11 +3,12 @@
 
 #include <algorithm>
 #include <functional>
+#include <span>
 #include <string>
 #include <vector>
 
-#include "lib/core_harness.hpp"
 #include "lib/state_hash.hpp"
+#include "unit/core/elections.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -56,6 +57,20 @@ struct named_input {
   input apply;
 };
 
+// Checks that each input changes the hash of a new node, and that no two inputs lead to the same hash.
+void check_each_shows(std::span<const named_input> inputs, const std::function<test_node()>& make_node) {
+  std::vector<hash128> seen;
+  for (const named_input& i : inputs) {
+    CAPTURE(i.name);
+    CHECK(changes(make_node(), i.apply));
+    test_node node = make_node();
+    i.apply(node);
+    seen.push_back(hash_of_core(node.core()));
+  }
+  std::sort(seen.begin(), seen.end());
+  CHECK(std::adjacent_find(seen.begin(), seen.end()) == seen.end());
+}
+
 message_body some_append(std::uint64_t commit = 0) {
   return append_of({1}, 0, commit);
 }
@@ -63,8 +78,7 @@ message_body some_append(std::uint64_t commit = 0) {
 }  // namespace
 
 TEST_CASE("a copy of a core behaves like the original, and apart from it") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   for (int i = 0; i < 40; ++i) {
     test_node& node = cluster[1 + static_cast<std::uint64_t>(i) % 3];
     raft_core copy = node.core();
@@ -139,16 +153,7 @@ TEST_CASE("each part of a follower's state shows") {
          (void)n.receive(1, 0, pre_vote_request{term_t(1), {}});
        }},
   };
-  std::vector<hash128> seen;
-  for (const named_input& i : inputs) {
-    CAPTURE(i.name);
-    CHECK(changes(follower(), i.apply));
-    test_node node = follower();
-    i.apply(node);
-    seen.push_back(hash_of_core(node.core()));
-  }
-  std::sort(seen.begin(), seen.end());
-  CHECK(std::adjacent_find(seen.begin(), seen.end()) == seen.end());
+  check_each_shows(inputs, [] { return follower(); });
 }
 
 TEST_CASE("what of the log is committed, handed out, written, durable and applied shows") {
@@ -198,16 +203,7 @@ TEST_CASE("each part of a leader's state shows") {
       {"unreachable", [](test_node& n) { n->unreachable(node_id(2)); }},
       {"step-down", [](test_node& n) { n->resign(); }},
   };
-  std::vector<hash128> seen;
-  for (const named_input& i : inputs) {
-    CAPTURE(i.name);
-    CHECK(changes(leader(), i.apply));
-    test_node node = leader();
-    i.apply(node);
-    seen.push_back(hash_of_core(node.core()));
-  }
-  std::sort(seen.begin(), seen.end());
-  CHECK(std::adjacent_find(seen.begin(), seen.end()) == seen.end());
+  check_each_shows(inputs, [] { return leader(); });
 }
 
 TEST_CASE("candidates show who has answered, and how") {

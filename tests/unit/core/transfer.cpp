@@ -1,15 +1,15 @@
 // Handing leadership over (thesis, 3.10), and giving it up.
 #include <doctest/doctest.h>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("transfer: the target leads in the next term, without an election timeout") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   const term_t term = cluster[1]->term();
   CHECK_FALSE(cluster[1]->transfer_leadership(node_id(3)));
   CHECK(cluster[1]->transferring_to() == node_id(3));
@@ -21,8 +21,7 @@ TEST_CASE("transfer: the target leads in the next term, without an election time
 }
 
 TEST_CASE("transfer: refused to who is no voter and from who doesn't lead; to oneself nothing happens") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   CHECK(cluster[2]->transfer_leadership(node_id(3)) == errc::not_leader);
   CHECK(cluster[1]->transfer_leadership(node_id(9)) == errc::not_a_member);
   CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
@@ -38,8 +37,7 @@ TEST_CASE("transfer: refused to who is no voter and from who doesn't lead; to on
 }
 
 TEST_CASE("transfer: proposals and changes are refused meanwhile, reads are answered") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster.cut_one_way(1, 3);  // 3 never hears that it should stand
   CHECK_FALSE(cluster[1]->transfer_leadership(node_id(3)));
   CHECK(cluster[1]->propose(text("x")).code == errc::busy);
@@ -51,8 +49,7 @@ TEST_CASE("transfer: proposals and changes are refused meanwhile, reads are answ
 }
 
 TEST_CASE("transfer: given up after one election timeout, the leader leads on") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster[3].crash();
   CHECK_FALSE(cluster[1]->transfer_leadership(node_id(3)));
   CHECK(cluster.tick_all(cluster[1].options.election_ticks - 1));
@@ -68,8 +65,7 @@ TEST_CASE("transfer: given up after one election timeout, the leader leads on") 
 }
 
 TEST_CASE("transfer: another target replaces the first") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster[3].crash();
   CHECK_FALSE(cluster[1]->transfer_leadership(node_id(3)));
   CHECK(cluster.tick_all(5));
@@ -79,8 +75,7 @@ TEST_CASE("transfer: another target replaces the first") {
 }
 
 TEST_CASE("trap: a transfer aborted by step-down leaves no \"in progress\"") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster[3].crash();
   CHECK_FALSE(cluster[1]->transfer_leadership(node_id(3)));
   const std::uint64_t term = cluster[1]->term().value();
@@ -98,8 +93,7 @@ TEST_CASE("trap: a transfer aborted by step-down leaves no \"in progress\"") {
 }
 
 TEST_CASE("trap: a transfer to a lagging target first brings it up to date") {
-  test_cluster_of cluster(3, [](raft_options& o) { o.max_append_entries = 2; });
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3, [](raft_options& o) { o.max_append_entries = 2; });
   cluster.isolate(3);
   for (int i = 0; i < 20; ++i) CHECK_FALSE(cluster[1]->propose(text("x")).code);
   CHECK(cluster.settle());
@@ -115,8 +109,7 @@ TEST_CASE("trap: a transfer to a lagging target first brings it up to date") {
 }
 
 TEST_CASE("transfer: asked again with each heartbeat, since the first request may be lost") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   CHECK_FALSE(cluster[1]->transfer_leadership(node_id(3)));
   cluster[1].pump();
   CHECK(cluster[1].take<timeout_now>(3).size() == 1);  // and lost
@@ -131,15 +124,14 @@ TEST_CASE("timeout_now: skips pre-vote, and its votes are given by those who hea
   CHECK(target->role() == role::candidate);
   CHECK(target->term() == term_t(5));
   target.work();
-  const auto asked = target.take<vote_request>(3);
-  REQUIRE(asked.size() == 1);
-  CHECK(asked[0].transfer);
+  const auto asked = take_one<vote_request>(target, 3);
+  CHECK(asked.transfer);
   test_node voter(3, voters(3));
   CHECK_FALSE(voter.receive(1, 4, heartbeat{}));
-  CHECK_FALSE(voter.receive(2, 5, vote_request{asked[0].last, false}));
+  CHECK_FALSE(voter.receive(2, 5, vote_request{asked.last, false}));
   voter.work();
   CHECK(voter.count<vote_response>() == 0);  // without the leader's leave it is ignored
-  CHECK_FALSE(voter.receive(2, 5, asked[0]));
+  CHECK_FALSE(voter.receive(2, 5, asked));
   voter.work();
   CHECK(voter.take<vote_response>(2).at(0).granted);
 }
@@ -163,8 +155,7 @@ TEST_CASE("timeout_now: ignored from anyone but the leader of the term, and by l
 }
 
 TEST_CASE("transfer: a target whose log is behind after all doesn't win") {
-  test_cluster_of cluster(3);
-  REQUIRE(cluster.elect(1));
+  elected_cluster_of cluster(3);
   cluster.isolate(3);
   CHECK_FALSE(cluster[1]->propose(text("x")).code);
   CHECK(cluster.settle());
@@ -179,8 +170,7 @@ TEST_CASE("transfer: a target whose log is behind after all doesn't win") {
 
 TEST_CASE("resign: steps down at once in its term, and lets others go first") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
-    test_cluster_of cluster(3, [&](raft_options& o) { o.seed = seed * 7 + o.self.value(); });
-    REQUIRE(cluster.elect(1));
+    elected_cluster_of cluster(3, [&](raft_options& o) { o.seed = seed * 7 + o.self.value(); });
     const term_t term = cluster[1]->term();
     cluster[2]->resign();
     CHECK(cluster[2]->leader() == node_id(1));  // followers: nothing
