@@ -1,5 +1,6 @@
 // With options.auto_join, one list serves for the first start, restarts, scale-ups and lost disks.
 #include "unit/group/auto_join.hpp"
+#include "unit/group/operations.hpp"
 
 #include <doctest/doctest.h>
 
@@ -15,9 +16,7 @@ struct auto_joined : auto_joining_cluster {
     start_all(count);
     REQUIRE(becomes_whole(count));
     test_write write("/kept", "1");
-    (*this)[leader()]->submit(write);
-    tick(5);
-    REQUIRE(write.ended_with({}));
+    require_done(*this, leader(), write, 5);
   }
   void replace_disk(std::uint64_t id, const change_options& of_this = {}) {
     const std::uint64_t listed = wipe(id)->bootstrap.incoming.size();
@@ -26,9 +25,7 @@ struct auto_joined : auto_joining_cluster {
   void change(member_change::action what, std::uint64_t id, std::uint8_t priority = 1) {
     test_cluster_operation operation;
     operation.then(what, id).changes.back().who.priority = priority;
-    (*this)[leader()]->submit(operation);
-    tick(5);
-    REQUIRE(operation.ended_with({}));
+    require_done(*this, leader(), operation, 5);
   }
   const configuration& members() { return (*this)[leader()]->core().members(); }
   bool is_learner(std::uint64_t id) {

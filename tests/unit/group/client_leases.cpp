@@ -12,7 +12,9 @@
 #include <vector>
 
 #include "unit/group/mixed_cluster.hpp"
+#include "unit/group/operations.hpp"
 #include "unit/group/snapshots.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -41,10 +43,8 @@ lease_outcome finish_lease_call(Cluster& c, const lease_result& outcome) {
 }
 
 // Node 1 leads. The leases' clock advances with the ticks, which have 10 ms.
-struct leasing_cluster : driven_cluster {
-  explicit leasing_cluster(const std::function<void(group_options&)>& change = {})
-      : driven_cluster(3, change) {
-    elect(1);
+struct leasing_cluster : elected_cluster {
+  explicit leasing_cluster(const std::function<void(group_options&)>& change = {}) : elected_cluster(change) {
     tick(5);
   }
   void tick(int times = 1) {
@@ -142,9 +142,7 @@ TEST_CASE("client leases: members and clients cannot touch each other's leases")
   own.command = {};
   own.live = std::make_shared<lease_state>(1s);
   own.on_complete = [&] { own.live->opened(own.result.revision, 0); };
-  c[2]->submit(own);
-  c.tick(2);
-  REQUIRE(own.ended_with({}));
+  require_done(c, 2, own, 2);
   const lease_proof members{own.result.revision, incarnation};
   CHECK_FALSE(c.renews(3, members));
   CHECK(c.run(3, lease_call::close(members)).error.code == errc::not_allowed);
@@ -169,11 +167,10 @@ TEST_CASE("client leases: the first renewal goes out at once, and later ones sha
   const lease_proof lease = c.open(2);
   const lease_result first = begin_lease_call(c[2], lease_call::renew({lease}));
   c[2].settle();
-  const auto sent = c[2].take<lease_renewal_request>(1);
-  REQUIRE(sent.size() == 1);
+  const auto sent = take_one<lease_renewal_request>(c[2], 1);
   const lease_result second = begin_lease_call(c[2], lease_call::renew({lease}));
   const lease_result third = begin_lease_call(c[2], lease_call::renew({lease}));
-  REQUIRE_FALSE(c[1].receive(2, c[1]->core().term().value(), sent[0]));
+  REQUIRE_FALSE(c[1].receive(2, c[1]->core().term().value(), sent));
   c.settle();
   CHECK(first->has_value());
   CHECK_FALSE(second->has_value());
@@ -201,7 +198,7 @@ TEST_CASE("client leases: a lost batch is sent again, and a renewal without a le
   CHECK((*retried)->alive.size() == 1);
   CHECK(losses == 2);
 
-  c.lost = [](const message& m) { return touches(m, 2); };
+  c.isolate(2);
   c.tick(5);
   const lease_result early = begin_lease_call(c[2], lease_call::renew({lease}), 10);
   const lease_result late = begin_lease_call(c[2], lease_call::renew({{lease.id, 2}, lease}), 100);
@@ -222,7 +219,7 @@ TEST_CASE("client leases: a deposed leader confirms nothing, and its successor r
   leasing_cluster c;
   const lease_proof lease = c.open(3);
   c.tick(100);
-  c.lost = [](const message& m) { return touches(m, 1); };
+  c.isolate(1);
   const lease_result at_old_leader = begin_lease_call(c[1], lease_call::renew({lease}));
   c.elect(2);
   REQUIRE(c[2]->core().role() == role::leader);
@@ -240,7 +237,7 @@ TEST_CASE("client leases: an opening whose answer is lost in a failover opens on
   const lease_result outcome = begin_lease_call(c[2], lease_call::open(0x1234, 60'000, 100));
   c.settle();
   REQUIRE(c[1].observer.leases.rows().of_clients() == 1);
-  c.lost = [](const message& m) { return touches(m, 1); };
+  c.isolate(1);
   c.elect(3);
   (void)finish_lease_call(c, outcome);
   c.tick(20);
@@ -249,7 +246,7 @@ TEST_CASE("client leases: an opening whose answer is lost in a failover opens on
 
 TEST_CASE("client leases: a member that lags closes a lease, and closing it again is no error") {
   leasing_cluster c;
-  c.lost = [](const message& m) { return touches(m, 3); };
+  c.isolate(3);
   const lease_proof lease = c.open(2);
   CHECK(c.renews(2, lease));
   const lease_result closed = begin_lease_call(c[3], lease_call::close(lease));
@@ -284,12 +281,8 @@ TEST_CASE("client leases: a resent revocation does not deny the effect of its fi
   REQUIRE_FALSE(c.renews(1, lease));
   REQUIRE(c.ticks_until_gone(lease) < 1000);
   // Node 3 cannot learn the outcome from the new leader, whose snapshot replaces that part of the log.
-  c.lost = [](const message& m) { return m.to == node_id(3) || m.from == node_id(3); };
-  test_cluster_operation transfer(cluster_operation::action::transfer);
-  transfer.target = node_id(2);
-  c[1]->submit(transfer);
-  c.tick(5);
-  REQUIRE(transfer.ended_with({}));
+  c.isolate(3);
+  require_transfer(c, 1, 2, 5);
   put(c, 2, 0, 20);
   snapshot_of(c[2]);
   c.lost = nullptr;

@@ -10,6 +10,7 @@
 
 #include "confman/transaction.hpp"
 #include "unit/group/mixed_cluster.hpp"
+#include "unit/group/operations.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -22,14 +23,8 @@ class ordered_writer {
  public:
   template <class Cluster>
   ordered_writer(Cluster& c, std::uint64_t at) {
-    command_view open;
-    open.kind = command_kind::session_open;
-    open.time_to_live_ms = 60'000;
-    test_write w;
-    w.command = encode(open);
-    c[at]->submit(w);
-    c.tick(2);
-    REQUIRE(w.ended_with({}));
+    test_write w(session_opening());
+    require_done(c, at, w, 2);
     session_ = w.result.revision;
   }
   test_write& write(driven& at, std::uint64_t sequence, std::uint64_t after) {
@@ -65,8 +60,7 @@ void write_steadily(Cluster& c, std::uint64_t at, bool client, int every = 2, co
   if (command.kind == command_kind::put) command.key = "/load";
   command.author = node_id(at);
   for (int t = 0; t < 30; t += every) {
-    test_write w;
-    w.command = encode(command);
+    test_write w(command);
     w.client = client;
     c[at]->submit(w);
     c.tick(every);
@@ -86,8 +80,7 @@ int members_with_busy_hosts(Cluster& c) {
 TEST_CASE("ordered writes: a write needs its predecessor in the leader's log, applied or acknowledged") {
   for (const std::uint64_t at : {1u, 2u}) {
     CAPTURE(at);
-    driven_cluster c(3);
-    c.elect(1);
+    elected_cluster c;
     ordered_writer client(c, at);
     const log_index before = c[1]->core().log().last_index();
     const test_write& too_early = client.write(c[at], 2, 1);
@@ -114,8 +107,7 @@ TEST_CASE("ordered writes: a write needs its predecessor in the leader's log, ap
 }
 
 TEST_CASE("ordered writes: a write does not overtake a predecessor that was lost on the way") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   ordered_writer client(c, 2);
   const test_write& first = client.write(c[2], 1, 0);
   CHECK(c[2].take<extended_forward_request>(1).size() == 1);
@@ -131,8 +123,7 @@ TEST_CASE("ordered writes: a write does not overtake a predecessor that was lost
 }
 
 TEST_CASE("ordered writes: the group's own retries after a failover keep the order") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   ordered_writer client(c, 3);
   c.lost = [](const message& m) { return m.from == node_id(1); };
   std::vector<const test_write*> all;
@@ -146,8 +137,7 @@ TEST_CASE("ordered writes: the group's own retries after a failover keep the ord
 }
 
 TEST_CASE("ordered writes: a new leader decides only after it has applied an entry of its term") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   ordered_writer client(c, 1);
   c.lost = [](const message& m) { return m.to == node_id(1); };
   const test_write& first = client.write(c[1], 1, 0);
@@ -170,7 +160,7 @@ TEST_CASE("ordered writes: a write waits behind a predecessor that waits for a n
   for (const std::uint64_t at : {1u, 2u}) {
     CAPTURE(at);
     driven_cluster c(3);
-    c.lost = [](const message& m) { return touches(m, 3); };
+    c.isolate(3);
     c.elect(1);
     ordered_writer client(c, at);
     client.as_transaction = true;
@@ -226,8 +216,7 @@ TEST_CASE("ordered writes: a custom transport still sends them after it has lost
 TEST_CASE("host activity: a host's steady writes reach every member, and count for one second") {
   for (const std::uint64_t at : {1u, 2u}) {
     CAPTURE(at);
-    driven_cluster c(3);
-    c.elect(1);
+    elected_cluster c;
     write_steadily(c, at, true, 1);
     write_steadily(c, at, false, 5);
     CHECK(members_with_busy_hosts(c) == 0);
@@ -241,16 +230,15 @@ TEST_CASE("host activity: a host's steady writes reach every member, and count f
 }
 
 TEST_CASE("host activity: the upkeep of locks and leases does not count, but other transactions do") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.tick(5);
   transaction of_lock, of_application;
   const std::string lease = pack_numbers({99}), place = of_lock.owned_by(99).put("/lock/1", "").encoded();
   const std::string plain = of_application.put("/a", "").encoded();
   write_steadily(c, 2, false, 1, {command_kind::live_end, {}, lease, 0, 0, {}});
-  write_steadily(c, 2, false, 1, {command_kind::transaction, {}, place, 0, 0, {}});
+  write_steadily(c, 2, false, 1, transaction_command(place));
   CHECK(members_with_busy_hosts(c) == 0);
-  write_steadily(c, 2, false, 1, {command_kind::transaction, {}, plain, 0, 0, {}});
+  write_steadily(c, 2, false, 1, transaction_command(plain));
   CHECK(members_with_busy_hosts(c) == 3);
 }
 

@@ -25,11 +25,7 @@ struct clocked_cluster : driven_cluster {
     transaction t;  // so that the cluster writes format 2
     t.put("/first", "1");
     const std::string items = t.encoded();
-    command_view c;
-    c.kind = command_kind::transaction;
-    c.value = items;
-    test_write w;
-    w.command = encode(c);
+    test_write w(transaction_command(items));
     (*this)[1]->submit(w);
     for (int i = 0; i < 100 && w.waits(); ++i) pass(10'000);
     REQUIRE(w.ended_with({}));
@@ -45,8 +41,7 @@ struct clocked_cluster : driven_cluster {
   // Writes at one member, and returns the stamp that all give it.
   std::int64_t put(std::uint64_t at) {
     test_write w;
-    (*this)[at]->submit(w);
-    settle();
+    submit_and_settle(at, w);
     REQUIRE(w.ended_with({}));
     tick(5);
     const std::int64_t stamp = (*this)[1].map.get("/k")->timestamp();
@@ -98,8 +93,7 @@ TEST_CASE("an idle cluster writes no time, and a busy one little") {
   CHECK(last() == idle);
   for (int i = 0; i < 100; ++i) {
     test_write w;
-    c[1]->submit(w);
-    c.settle();
+    c.submit_and_settle(1, w);
   }
   CHECK(last() == idle + 101);
 }

@@ -24,11 +24,7 @@ constexpr auto custom_link = mixed_cluster::link::custom;
 std::error_code write_in_format_2(mixed_cluster& c) {
   transaction t;
   t.put("/a", "1").put("/b", "2");
-  const std::string items = t.encoded();
-  command_view command;
-  command.kind = command_kind::transaction;
-  command.value = items;
-  return c.write(c.leader(), command);
+  return c.write(c.leader(), transaction_command(t.encoded()));
 }
 
 // Checks that all members answer and accept writes, and that the leader does not change.

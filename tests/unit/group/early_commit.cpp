@@ -15,9 +15,7 @@ namespace {
 struct distant_cluster {
   explicit distant_cluster(std::chrono::microseconds delay,
                            const std::function<void(group_options&)>& change = {})
-      : c(3, change), one_way(delay) {
-    c.elect(1);
-  }
+      : c(change), one_way(delay) {}
 
   // Returns the number of one-way trips until the operation completes.
   template <class Operation>
@@ -36,9 +34,7 @@ struct distant_cluster {
   [[nodiscard]] test_write write(command_view command) {
     command.author = node_id(2);
     command.timestamp = ++writes;
-    test_write w;
-    w.command = encode(command);
-    return w;
+    return test_write(command);
   }
   [[nodiscard]] test_write put(std::string_view key, std::string_view value) {
     command_view command;
@@ -56,7 +52,7 @@ struct distant_cluster {
     for (unsigned i = 0; i < round_trip_meter::samples_needed; ++i) REQUIRE(hops_of_put() == 4);
   }
 
-  driven_cluster c;
+  elected_cluster c;
   std::chrono::microseconds one_way;
   std::int64_t writes = 0;
 };
@@ -82,8 +78,7 @@ TEST_CASE("early commit: over a long link, a follower's write takes one round tr
   d.c[3].transport.sent.clear();
   test_read r;
   r.deadline = d.c[1]->now() + 10;
-  d.c[1]->submit(r);
-  d.c.settle();
+  d.c.submit_and_settle(1, r);
   CHECK(r.waits());
   d.c.tick(4);  // The next heartbeat makes the leader ask again.
   CHECK(r.ended_with({}));
@@ -116,7 +111,7 @@ TEST_CASE("early commit: large writes do not make a link count as long") {
 
 TEST_CASE("early commit: writes and reads on a follower take one round trip while the third voter is down") {
   distant_cluster d(long_link);
-  d.c.lost = [](const message& m) { return touches(m, 3); };
+  d.c.isolate(3);
   test_read first, second;
   CHECK(d.hops_of(2, first) == 2);
   d.measure();
@@ -150,10 +145,7 @@ TEST_CASE("trap: a put finds the room that an erase has made, although the leade
 TEST_CASE("trap: a session that only followers have applied keeps the order of its writes") {
   distant_cluster d(long_link);
   d.measure();
-  command_view open;
-  open.kind = command_kind::session_open;
-  open.time_to_live_ms = 60'000;
-  test_write opened = d.write(open);
+  test_write opened = d.write(session_opening());
   REQUIRE(d.hops_of(2, opened) == 2);
   command_view command;
   command.key = "/k";
@@ -162,8 +154,7 @@ TEST_CASE("trap: a session that only followers have applied keeps the order of i
   command.acknowledged = 1;
   test_write second = d.write(command);
   second.after = 1;
-  d.c[1]->submit(second);
-  d.c.settle();
+  d.c.submit_and_settle(1, second);
   CHECK(second.ended_with(errc::busy));
 }
 

@@ -17,11 +17,7 @@ void restart_opted_in(mixed_cluster& c, std::uint64_t id, mixed_cluster::link ki
 }
 
 std::error_code ask_for_upgrade(mixed_cluster& c, std::uint64_t id) {
-  command_view raise;
-  raise.kind = command_kind::transaction;
-  const std::string items = format_raise().encoded();
-  raise.value = items;
-  return c.write(id, raise);
+  return c.write(id, transaction_command(format_raise().encoded()));
 }
 
 std::size_t count_control_messages(mixed_cluster& c, std::uint64_t from, std::uint64_t to) {

@@ -28,13 +28,10 @@ constexpr std::array endings{ending::deadline, ending::cancellation, ending::sto
 
 // Submits the write to a follower that gets the leader's answer but not the entry, and then ends the wait.
 void end_before_it_is_applied(test_write& write, ending how) {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   keep_in_the_dark(c);
   write.deadline = c[2]->now() + 5;
-  c[2]->submit(write);
-  c.settle();
+  c.submit_and_settle(2, write);
   REQUIRE(write.waits());
   if (how == ending::deadline) c[2].tick(8);
   if (how == ending::cancellation)
@@ -47,24 +44,19 @@ void end_before_it_is_applied(test_write& write, ending how) {
 }  // namespace
 
 TEST_CASE("a write on a follower completes when its own readers see it") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   for (int i = 0; i < 20; ++i) {
     test_write w("/a", std::to_string(i));
     std::optional<std::string> seen;
     w.on_complete = [&] { seen = c[2].value("/a"); };
-    c[2]->submit(w);
-    c.settle();
+    c.submit_and_settle(2, w);
     CHECK(w.ended_with({}));
     CHECK(seen == std::to_string(i));
   }
 }
 
 TEST_CASE("without a tick: the leader tells at once what is committed") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   test_write w("/a", "1");
   c[2]->submit(w);
   int rounds = 0;
@@ -74,9 +66,7 @@ TEST_CASE("without a tick: the leader tells at once what is committed") {
 }
 
 TEST_CASE("a comparison that failed completes when the write it lost against is visible") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   keep_in_the_dark(c);
   test_write first("/a", "1"), second;
   c[1]->submit(first);
@@ -86,8 +76,7 @@ TEST_CASE("a comparison that failed completes when the write it lost against is 
   compare.value = "2";
   compare.expected_revision = 0;
   second.command = encode(compare);
-  c[2]->submit(second);
-  c.settle();
+  c.submit_and_settle(2, second);
   CHECK(first.ended_with({}));
   CHECK(second.waits());
   CHECK(c[2]->waiting_writes() == 1);

@@ -1,7 +1,7 @@
 // A process of another timeline can neither lead a member nor give it that timeline.
 #include <doctest/doctest.h>
 
-#include "unit/group/group.hpp"
+#include "unit/group/operations.hpp"
 
 namespace confman::testing {
 namespace {
@@ -25,16 +25,13 @@ TEST_CASE("timeline: a leader of another timeline is refused, even if its term i
 }
 
 TEST_CASE("timeline: a cluster that has none does not take the timeline of a stranger") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   REQUIRE_FALSE(c[1]->metadata().timeline);
   (void)c[1].receive(9, 1, notice_of_other_timeline());
   CHECK_FALSE(c[1]->metadata().timeline);
   // A membership change makes the member read the stored notices again.
   test_cluster_operation addition;
-  c[1]->submit(addition.then(member_change::action::add_learner, 4));
-  c.tick(5);
-  REQUIRE(addition.ended_with({}));
+  require_done(c, 1, addition.then(member_change::action::add_learner, 4), 5);
   CHECK_FALSE(c[1]->metadata().timeline);
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "unit/group/group.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -78,8 +79,7 @@ TEST_CASE(
   CHECK(later.ended_with(errc::format_unsupported));
   CHECK(leader->g->core().log().last_index() == before);
 
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   test_write on_follower;
   on_follower.command = with_byte(32, 'x');
   c[2]->submit(on_follower);
@@ -89,16 +89,14 @@ TEST_CASE(
   const log_index last = c[1]->core().log().last_index();
   (void)c[1].receive(2, c[1]->core().term().value(),
                      forward_request{std::uint64_t{1} << 40, with_byte(32, 'x')});
-  const auto answers = c[1].take<forward_response>(2);
-  REQUIRE(answers.size() == 1);
-  CHECK(answers[0].status == forward_status::applied);
-  CHECK(decode_apply_result(answers[0].result)->code == errc::bad_command);
+  const auto answer = take_one<forward_response>(c[1], 2);
+  CHECK(answer.status == forward_status::applied);
+  CHECK(decode_apply_result(answer.result)->code == errc::bad_command);
   CHECK(c[1]->core().log().last_index() == last);
 }
 
 TEST_CASE("the format is raised when all members have lately said that they read it, and not before") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   const raft_core& core = c[1]->core();
   const format_number later = newest_format + 1;
   cluster_format formats(later, 10);
@@ -123,8 +121,7 @@ TEST_CASE("the format is raised when all members have lately said that they read
 }
 
 TEST_CASE("a cluster writes the first format until something needs a later one") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   const log_index before = c[1]->core().log().last_index();
   c.tick(100);
   CHECK(c[1]->core().log().last_index() == before);

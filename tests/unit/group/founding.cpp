@@ -21,7 +21,7 @@ void founds_by_majority(group_options& o) {
 // All nodes are founders. Node 1 is cut off until a test connects it.
 struct founders : driven_cluster {
   explicit founders(std::uint64_t n = 3) : driven_cluster(n, founds_by_majority, false), count(n) {
-    lost = [](const message& m) { return m.from == node_id(1) || m.to == node_id(1); };
+    isolate(1);
   }
   // Ticks while the transport reports each lost message, as TCP does for a peer that is down.
   void tick_with_reports(int ticks) {

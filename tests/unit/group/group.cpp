@@ -81,17 +81,14 @@ TEST_CASE("who is told that a write is done reads it at once, and all that was a
 TEST_CASE("a failed comparison completes with the current revision") {
   const auto d = lone_leader();
   test_write w("/a", "1");
-  d->g->submit(w);
-  d->settle();
-  test_write compare;
+  d->submit_and_settle(w);
   command_view c;
   c.kind = command_kind::compare_exchange;
   c.key = "/a";
   c.value = "2";
   c.expected_revision = 12345;
-  compare.command = encode(c);
-  d->g->submit(compare);
-  d->settle();
+  test_write compare(c);
+  d->submit_and_settle(compare);
   CHECK(compare.ended_with(errc::compare_failed));
   CHECK(compare.result.previous_revision == w.result.revision);
   CHECK(d->value("/a") == "1");
@@ -107,8 +104,7 @@ TEST_CASE("writes beyond the bound are busy at once, and room comes back") {
   d->settle();
   CHECK(a.ended_with({}));
   CHECK(b.ended_with({}));
-  d->g->submit(later);
-  d->settle();
+  d->submit_and_settle(later);
   CHECK(later.ended_with({}));
 }
 
@@ -211,10 +207,8 @@ TEST_CASE("a leader alone answers linearizable reads after what it had committed
   const auto d = lone_leader();
   test_write w("/a", "1");
   test_read r;
-  d->g->submit(w);
-  d->settle();
-  d->g->submit(r);
-  d->settle();
+  d->submit_and_settle(w);
+  d->submit_and_settle(r);
   CHECK(r.ended_with({}));
 }
 
@@ -344,8 +338,7 @@ TEST_CASE("a long replay is cut into pieces, so that a node that catches up stil
   const auto source = lone_leader();
   for (int i = 0; i < 300; ++i) {
     test_write w("/k/" + std::to_string(i), "v");
-    source->g->submit(w);
-    source->settle();
+    source->submit_and_settle(w);
   }
   disk.state = {source->g->core().term(), node_id(1), source->g->core().commit()};
   for (log_index i(1); i <= source->g->core().log().last_index(); ++i)

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <deque>
 #include <functional>
 #include <iterator>
@@ -31,6 +32,17 @@ using namespace confman::detail;
 }
 [[nodiscard]] inline bool touches(const message& m, std::uint64_t id) {
   return m.from == node_id(id) || m.to == node_id(id);
+}
+
+[[nodiscard]] inline command_view session_opening() {
+  command_view c;
+  c.kind = command_kind::session_open;
+  c.time_to_live_ms = 60'000;
+  return c;
+}
+// `items` is an encoded transaction, and must outlive the command.
+[[nodiscard]] inline command_view transaction_command(std::string_view items) {
+  return {command_kind::transaction, {}, items, 0, 0, {}};
 }
 
 struct fake_transport {
@@ -162,7 +174,25 @@ struct fake_owner final : recording_owner {
   fake_storage& storage;
 };
 
-struct test_write final : write_operation {
+// Counts how often the group has completed or abandoned an operation.
+template <class Operation>
+struct recording_operation : Operation {
+  void abandon() noexcept override { ++abandoned; }
+  [[nodiscard]] bool waits() const { return completions == 0 && abandoned == 0; }
+  [[nodiscard]] bool ended_with(std::error_code c) const {
+    return completions == 1 && abandoned == 0 && code == c;
+  }
+
+  int completions = 0;
+  int abandoned = 0;
+  std::error_code code;
+};
+
+struct test_write final : recording_operation<write_operation> {
+  explicit test_write(const command_view& c) {
+    command = encode(c);
+    deadline = 1'000'000;
+  }
   explicit test_write(std::string_view key = "/k", std::string_view value = "v", std::uint64_t number = 0) {
     command_view c;
     c.key = key;
@@ -177,20 +207,12 @@ struct test_write final : write_operation {
     result = r;
     if (on_complete) on_complete();
   }
-  void abandon() noexcept override { ++abandoned; }
-  [[nodiscard]] bool waits() const { return completions == 0 && abandoned == 0; }
-  [[nodiscard]] bool ended_with(std::error_code c) const {
-    return completions == 1 && abandoned == 0 && code == c;
-  }
 
-  int completions = 0;
-  int abandoned = 0;
-  std::error_code code;
   apply_result result;
   std::function<void()> on_complete;
 };
 
-struct test_read final : read_operation {
+struct test_read final : recording_operation<read_operation> {
   explicit test_read(read_mode m = read_mode::read_index, version t = {}, std::uint64_t number = 0) {
     mode = m;
     token = t;
@@ -201,18 +223,9 @@ struct test_read final : read_operation {
     ++completions;
     code = c;
   }
-  void abandon() noexcept override { ++abandoned; }
-  [[nodiscard]] bool waits() const { return completions == 0 && abandoned == 0; }
-  [[nodiscard]] bool ended_with(std::error_code c) const {
-    return completions == 1 && abandoned == 0 && code == c;
-  }
-
-  int completions = 0;
-  int abandoned = 0;
-  std::error_code code;
 };
 
-struct test_cluster_operation final : cluster_operation {
+struct test_cluster_operation final : recording_operation<cluster_operation> {
   explicit test_cluster_operation(action a = action::change_members, std::uint64_t number = 0) {
     what = a;
     id = number;
@@ -225,17 +238,11 @@ struct test_cluster_operation final : cluster_operation {
   }
   void complete(const failure& e, version v) override {
     ++completions;
+    code = e.code;
     error = e;
     at = v;
   }
-  void abandon() noexcept override { ++abandoned; }
-  [[nodiscard]] bool waits() const { return completions == 0 && abandoned == 0; }
-  [[nodiscard]] bool ended_with(std::error_code c) const {
-    return completions == 1 && abandoned == 0 && error.code == c;
-  }
 
-  int completions = 0;
-  int abandoned = 0;
   failure error;
   version at;
 };
@@ -340,6 +347,11 @@ class driven {
       }
     while (work());
   }
+  template <class Operation>
+  void submit_and_settle(Operation& operation) {
+    g->submit(operation);
+    settle();
+  }
   void tick(int times = 1) {
     for (int i = 0; i < times; ++i) {
       g->tick();
@@ -433,6 +445,15 @@ class driven_cluster {
       settle();
     }
   }
+  template <class Operation>
+  void submit_and_settle(std::uint64_t at, Operation& operation) {
+    (*this)[at]->submit(operation);
+    settle();
+  }
+  // Loses all messages from and to this node, and no others.
+  void isolate(std::uint64_t id) {
+    lost = [id](const message& m) { return touches(m, id); };
+  }
   // Ticks one node alone until it leads.
   void elect(std::uint64_t id) {
     for (auto& n : nodes_)
@@ -452,6 +473,43 @@ class driven_cluster {
 
  private:
   std::vector<std::unique_ptr<driven>> nodes_;
+};
+
+// Three voters that have just elected node 1.
+struct elected_cluster : driven_cluster {
+  explicit elected_cluster(const std::function<void(group_options&)>& change = {})
+      : driven_cluster(3, change) {
+    elect(1);
+  }
+};
+
+// Node 1 leads, and node 2 has heard so.
+struct led_by_one : elected_cluster {
+  explicit led_by_one(const std::function<void(group_options&)>& change = {}) : elected_cluster(change) {
+    tick(3);
+  }
+  // Node 1 is cut off, and node 3 leads.
+  void lose_leader() {
+    isolate(1);
+    elect(3);
+    tick(3);
+  }
+};
+
+inline constexpr std::chrono::milliseconds one_tick{10};
+
+// Ticks and clocks go together, but for those that stand still.
+struct timed_cluster : elected_cluster {
+  timed_cluster() : elected_cluster([](group_options& o) { o.live.tick = one_tick; }) {}
+  void pass(std::chrono::milliseconds time, const std::vector<std::uint64_t>& still = {}) {
+    for (std::chrono::milliseconds t{}; t < time; t += one_tick) {
+      for (std::uint64_t id = 1; id <= 3; ++id) {
+        (*this)[id].observer.time += one_tick;
+        if (std::find(still.begin(), still.end(), id) == still.end()) (*this)[id].tick();
+      }
+      settle();
+    }
+  }
 };
 
 inline bool is_voter(driven& d, std::uint64_t id) {

@@ -8,38 +8,22 @@
 #include <memory>
 #include <vector>
 
-#include "unit/group/group.hpp"
+#include "unit/group/operations.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
 using namespace confman::testing;
 
-namespace {
-
-// How many commands for this key are in a node's log.
-int commands_for(driven& d, std::string_view key) {
-  int count = 0;
-  const log_view& log = d->core().log();
-  for (log_index i = log.first_index(); i <= log.last_index(); ++i)
-    if (const auto c = decode(log.at(i).payload); log.at(i).type == entry_type::command && c && c->key == key)
-      ++count;
-  return count;
-}
-
-}  // namespace
-
 TEST_CASE("a write on a follower is forwarded to the leader, once, and answered with its version") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   int forwards = 0;
   c.lost = [&](const message& m) {
     forwards += is_forward(m) ? 1 : 0;
     return false;
   };
   test_write w("/f", "1");
-  c[2]->submit(w);
-  c.settle();
+  c.submit_and_settle(2, w);
   CHECK(w.ended_with({}));
   CHECK(forwards == 1);
   CHECK(commands_for(c[1], "/f") == 1);
@@ -50,50 +34,41 @@ TEST_CASE("a write on a follower is forwarded to the leader, once, and answered 
 }
 
 TEST_CASE("a forwarded comparison that fails says so") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   test_write w("/f", "1"), compare;
-  c[2]->submit(w);
-  c.settle();
+  c.submit_and_settle(2, w);
   command_view command;
   command.kind = command_kind::compare_exchange;
   command.key = "/f";
   command.expected_revision = 1;
   compare.command = encode(command);
-  c[3]->submit(compare);
-  c.settle();
+  c.submit_and_settle(3, compare);
   CHECK(compare.ended_with(errc::compare_failed));
   CHECK(compare.result.previous_revision == w.result.revision);
 }
 
 TEST_CASE("a forwarded write that the network repeats is applied once") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.repeated = is_forward;
   test_write w("/f", "1");
-  c[2]->submit(w);
-  c.settle();
+  c.submit_and_settle(2, w);
   c.tick(4);
   CHECK(w.ended_with({}));
   CHECK(commands_for(c[1], "/f") == 1);
 }
 
 TEST_CASE("a repeated answer is ignored") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.repeated = is_answer;
   test_write w("/f", "1"), next("/g", "2");
-  c[2]->submit(w);
-  c.settle();
-  c[2]->submit(next);
-  c.settle();
+  c.submit_and_settle(2, w);
+  c.submit_and_settle(2, next);
   CHECK(w.ended_with({}));
   CHECK(next.ended_with({}));
 }
 
 TEST_CASE("a lost forward is never sent again: the outcome is unknown at the deadline") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.tick(2);
   int forwards = 0;
   c.lost = [&](const message& m) {
@@ -110,8 +85,7 @@ TEST_CASE("a lost forward is never sent again: the outcome is unknown at the dea
 }
 
 TEST_CASE("a lost answer is an unknown outcome, and the write is there") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.lost = is_answer;
   test_write w("/f", "1");
   w.deadline = c[2]->now() + 20;
@@ -122,8 +96,7 @@ TEST_CASE("a lost answer is an unknown outcome, and the write is there") {
 }
 
 TEST_CASE("a forward from another term gets no answer and changes nothing") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.settle();
   const std::uint64_t term = c[1]->core().term().value();
   command_view command;
@@ -135,8 +108,7 @@ TEST_CASE("a forward from another term gets no answer and changes nothing") {
 }
 
 TEST_CASE("a forward to who doesn't lead gets no answer: only the sender knows what became of it") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   const std::uint64_t term = c[1]->core().term().value();
   command_view command;
   command.key = "/f";
@@ -147,8 +119,7 @@ TEST_CASE("a forward to who doesn't lead gets no answer: only the sender knows w
 }
 
 TEST_CASE("a leader without room says that a forward is certainly not applied") {
-  driven_cluster c(3, [](group_options& o) { o.max_waiting = 1; });
-  c.elect(1);
+  elected_cluster c([](group_options& o) { o.max_waiting = 1; });
   c.lost = [](const message& m) { return std::holds_alternative<append_request>(m.body); };
   test_write own("/own"), forwarded("/f");
   c[1]->submit(own);
@@ -186,24 +157,20 @@ TEST_CASE("a write that waits at a node that becomes leader is proposed there") 
 }
 
 TEST_CASE("a change of leader leaves forwarded writes unknown that the log can't tell") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.lost = [](const message& m) { return is_forward(m); };
   test_write w("/f", "1");
-  c[2]->submit(w);
-  c.settle();
+  c.submit_and_settle(2, w);
   CHECK(w.waits());
   c.elect(3);
   CHECK(w.ended_with(errc::outcome_unknown));
 }
 
 TEST_CASE("losing the connection to the leader leaves those writes unknown, others stay") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.lost = [](const message& m) { return is_forward(m); };
   test_write w("/f", "1");
-  c[2]->submit(w);
-  c.settle();
+  c.submit_and_settle(2, w);
   c[2]->unreachable(node_id(3));
   CHECK(w.waits());
   c[2]->unreachable(node_id(1));
@@ -211,15 +178,12 @@ TEST_CASE("losing the connection to the leader leaves those writes unknown, othe
 }
 
 TEST_CASE("a write sent to a new leader is not mistaken for one that the old leader has") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   const std::uint64_t term = c[2]->core().term().value();
   // The news of another leader and a write come together, before one pump.
   CHECK_FALSE(c[2].receive(3, term + 1, heartbeat{}));
   test_write w("/f", "1");
-  c[2]->submit(w);
-  c[2].settle();
+  c[2].submit_and_settle(w);
   CHECK(w.waits());
   CHECK(c[2].take<forward_request>(3).size() == 1);
   CHECK(c[2].take<forward_request>(1).empty());
@@ -227,16 +191,13 @@ TEST_CASE("a write sent to a new leader is not mistaken for one that the old lea
 }
 
 TEST_CASE("a proposal that survives under another leader completes as done") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   // The entry reaches the others, but no acknowledgement comes back.
   c.lost = [](const message& m) { return std::holds_alternative<append_ok>(m.body); };
   test_write w("/kept", "1");
-  c[1]->submit(w);
-  c.settle();
+  c.submit_and_settle(1, w);
   CHECK(w.waits());
-  c.lost = [](const message& m) { return m.from == node_id(1) || m.to == node_id(1); };
+  c.isolate(1);
   c.elect(2);
   c.lost = {};
   c.tick(10);
@@ -246,21 +207,17 @@ TEST_CASE("a proposal that survives under another leader completes as done") {
 }
 
 TEST_CASE("a linearizable read on a follower sees a write that completed before, elsewhere") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   c.lost = [](const message& m) {  // node 3 learns of nothing
     return m.to == node_id(3) && !std::holds_alternative<read_index_response>(m.body) &&
            !std::holds_alternative<heartbeat>(m.body);
   };
   test_write w("/r", "1");
-  c[1]->submit(w);
-  c.settle();
+  c.submit_and_settle(1, w);
   CHECK(w.ended_with({}));
   CHECK_FALSE(c[3].value("/r"));
   test_read r;
-  c[3]->submit(r);
-  c.settle();
+  c.submit_and_settle(3, r);
   CHECK(r.waits());  // the index is known, the state isn't that far
   c.lost = {};
   c.tick(10);
@@ -269,19 +226,15 @@ TEST_CASE("a linearizable read on a follower sees a write that completed before,
 }
 
 TEST_CASE("a read for a version waits until that version is applied here") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   c.lost = [](const message& m) { return m.to == node_id(3); };
   test_write w("/r", "1");
-  c[1]->submit(w);
-  c.settle();
+  c.submit_and_settle(1, w);
   REQUIRE(w.ended_with({}));
   test_read there(read_mode::applied_version, w.result.at), here(read_mode::applied_version, w.result.at);
   c[1]->submit(here);
   CHECK(here.ended_with({}));
-  c[3]->submit(there);
-  c.settle();
+  c.submit_and_settle(3, there);
   CHECK(there.waits());
   c.lost = {};
   c.tick(10);
@@ -290,18 +243,14 @@ TEST_CASE("a read for a version waits until that version is applied here") {
 }
 
 TEST_CASE("reads asked at a leader that is cut off are answered by the next one") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
-  c.lost = [](const message& m) { return m.from == node_id(1) || m.to == node_id(1); };
+  led_by_one c;
+  c.isolate(1);
   test_read r;
-  c[1]->submit(r);
-  c.settle();
+  c.submit_and_settle(1, r);
   CHECK(r.waits());
   c.elect(2);
   test_write w("/r", "1");
-  c[2]->submit(w);
-  c.settle();
+  c.submit_and_settle(2, w);
   CHECK(r.waits());
   c.lost = {};
   c.tick(20);
@@ -311,9 +260,7 @@ TEST_CASE("reads asked at a leader that is cut off are answered by the next one"
 
 TEST_CASE(
     "a follower sends no more than its bound at once, keeps the rest back, and loses none and no order") {
-  driven_cluster c(3, [](group_options& o) { o.max_forwarded = 4; });
-  c.elect(1);
-  c.tick(3);
+  led_by_one c([](group_options& o) { o.max_forwarded = 4; });
   std::vector<std::unique_ptr<test_write>> writes;
   for (int i = 0; i < 30; ++i) {
     writes.push_back(std::make_unique<test_write>("/k", std::to_string(i)));
@@ -337,9 +284,7 @@ TEST_CASE(
 }
 
 TEST_CASE("the bound on forwarded bytes keeps large writes back, but a single one always goes") {
-  driven_cluster c(3, [](group_options& o) { o.max_forwarded_bytes = 1000; });
-  c.elect(1);
-  c.tick(3);
+  led_by_one c([](group_options& o) { o.max_forwarded_bytes = 1000; });
   test_write a("/a", std::string(5000, 'x')), b("/b", std::string(5000, 'x')), small("/c", "1");
   for (test_write* w : {&a, &b, &small}) c[2]->submit(*w);
   c[2]->pump();
@@ -349,9 +294,7 @@ TEST_CASE("the bound on forwarded bytes keeps large writes back, but a single on
 }
 
 TEST_CASE("what a follower keeps back is certainly not applied when its time is over") {
-  driven_cluster c(3, [](group_options& o) { o.max_forwarded = 1; });
-  c.elect(1);
-  c.tick(3);
+  led_by_one c([](group_options& o) { o.max_forwarded = 1; });
   c.lost = is_forward;
   test_write sent("/sent"), kept("/kept");
   sent.deadline = kept.deadline = c[2]->now() + 8;
@@ -364,9 +307,7 @@ TEST_CASE("what a follower keeps back is certainly not applied when its time is 
 }
 
 TEST_CASE("writes kept back go to the next leader, or are proposed here when this node becomes it") {
-  driven_cluster c(3, [](group_options& o) { o.max_forwarded = 1; });
-  c.elect(1);
-  c.tick(3);
+  led_by_one c([](group_options& o) { o.max_forwarded = 1; });
   c.lost = is_forward;
   test_write sent("/sent"), kept("/kept", "1");
   c[2]->submit(sent);
@@ -380,23 +321,21 @@ TEST_CASE("writes kept back go to the next leader, or are proposed here when thi
 }
 
 TEST_CASE("a member with much to apply passes on the writes that it kept back meanwhile") {
-  driven_cluster c(3, [](group_options& o) {
+  elected_cluster c([](group_options& o) {
     o.raft.max_apply_entries = 1;
     o.max_forwarded = 1;
   });
-  c.elect(1);
   std::array<test_write, 40> backlog;
   test_write first, kept_back;
   c[2]->submit(first);
   c[2]->submit(kept_back);
-  const std::vector<forward_request> sent = c[2].take<forward_request>(1);
-  REQUIRE(sent.size() == 1);
+  const auto sent = take_one<forward_request>(c[2], 1);
   c.lost = [](const message& m) { return std::holds_alternative<commit_notice>(m.body); };
   for (test_write& w : backlog) c[1]->submit(w);
   c.settle();
   const std::uint64_t term = c[1]->core().term().value();
   REQUIRE_FALSE(c[2].receive(1, term, commit_notice{c[1]->core().commit()}));
-  REQUIRE_FALSE(c[2].receive(1, term, forward_response{sent[0].request, forward_status::busy, {}, {}}));
+  REQUIRE_FALSE(c[2].receive(1, term, forward_response{sent.request, forward_status::busy, {}, {}}));
   CHECK(c[2]->pump());
   CHECK(c[2]->core().applied() < c[2]->core().commit());
   CHECK(c[2].take<forward_request>(1).size() == 1);

@@ -3,7 +3,8 @@
 
 #include <string>
 
-#include "unit/group/group.hpp"
+#include "unit/group/operations.hpp"
+#include "unit/take_one.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -46,8 +47,7 @@ append_request removal(driven& d) {
 }  // namespace
 
 TEST_CASE("a change of one voter completes when it is committed, with its place in the log") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   asked_change remove(change_action::remove, 3);
   c[1]->submit(remove.operation);
   c[1]->pump();
@@ -59,8 +59,7 @@ TEST_CASE("a change of one voter completes when it is committed, with its place 
 }
 
 TEST_CASE("a change of several voters completes when the joint phase is over, not before") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.add(0);
   c.add(0);
   asked_change swap(change_action::remove, 3);
@@ -80,17 +79,13 @@ TEST_CASE("a change of several voters completes when the joint phase is over, no
 }
 
 TEST_CASE("a change whose entry another leader replaces is undone, certainly") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
-  c.lost = [](const message& m) { return touches(m, 1); };
+  led_by_one c;
+  c.isolate(1);
   asked_change remove(change_action::remove, 3);
-  c[1]->submit(remove.operation);
-  c.settle();
+  c.submit_and_settle(1, remove.operation);
   c.elect(2);
   test_write w("/a", "1");
-  c[2]->submit(w);
-  c.settle();
+  c.submit_and_settle(2, w);
   CHECK(remove.operation.waits());
   c.lost = nullptr;
   c.tick(20);
@@ -99,9 +94,8 @@ TEST_CASE("a change whose entry another leader replaces is undone, certainly") {
 }
 
 TEST_CASE("change issued on the minority side: its outcome is unknown at the deadline, and nothing is left") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.lost = [](const message& m) { return touches(m, 1); };
+  elected_cluster c;
+  c.isolate(1);
   asked_change remove(change_action::remove, 3);
   remove.operation.deadline = c[1]->now() + 6;
   c[1]->submit(remove.operation);
@@ -113,8 +107,7 @@ TEST_CASE("change issued on the minority side: its outcome is unknown at the dea
 }
 
 TEST_CASE("changes that can't be are refused with their reason, and nothing changes") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   const configuration before = c[1]->core().members();
   const auto refused = [&](asked_change wrong, std::uint64_t node = 1) {
     c[node]->submit(wrong.operation);
@@ -139,16 +132,14 @@ TEST_CASE("changes that can't be are refused with their reason, and nothing chan
 }
 
 TEST_CASE("members: a change that follows a leadership transfer waits for the new leader's first commit") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.add(0);
   c.tick(3);
   c.lost = [](const message& m) {
     return m.from == node_id(2) && std::holds_alternative<append_request>(m.body);
   };
   transfer to(2);
-  c[1]->submit(to.operation);
-  c.settle();
+  c.submit_and_settle(1, to.operation);
   REQUIRE(c[2]->core().role() == role::leader);
   REQUIRE_FALSE(c[2]->core().committed_in_term());
 
@@ -175,8 +166,7 @@ TEST_CASE("members: a change that follows a leadership transfer waits for the ne
 }
 
 TEST_CASE("a stopped or failed group ends what waits for changes: what was begun is unknown") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.lost = [](const message&) { return true; };
   asked_change remove(change_action::remove, 3);
   transfer to(2);
@@ -194,8 +184,7 @@ TEST_CASE("operations on the cluster are cancelled by their id, and abandoned wi
   asked_change remove(change_action::remove, 3, 17);
   transfer to(2);
   {
-    driven_cluster c(3);
-    c.elect(1);
+    elected_cluster c;
     c.lost = [](const message&) { return true; };
     c[1]->submit(remove.operation);
     c[1]->submit(to.operation);
@@ -208,9 +197,7 @@ TEST_CASE("operations on the cluster are cancelled by their id, and abandoned wi
 }
 
 TEST_CASE("the removed leader learns that its change is done, and another leads") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   asked_change self(change_action::remove, 1);
   c[1]->submit(self.operation);
   c.tick(30);
@@ -221,9 +208,7 @@ TEST_CASE("the removed leader learns that its change is done, and another leads"
 
 TEST_CASE("leadership is transferred to the one that was named, or to the best one") {
   for (const std::uint64_t target : {3u, 0u}) {
-    driven_cluster c(3);
-    c.elect(1);
-    c.tick(3);
+    led_by_one c;
     transfer to(target);
     c[1]->submit(to.operation);
     c.tick(2);
@@ -234,12 +219,10 @@ TEST_CASE("leadership is transferred to the one that was named, or to the best o
 }
 
 TEST_CASE("a transfer to whom nothing reaches fails after an election timeout, and the leader leads on") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.lost = [](const message& m) { return std::holds_alternative<timeout_now>(m.body); };
   transfer to(3);
-  c[1]->submit(to.operation);
-  c.settle();
+  c.submit_and_settle(1, to.operation);
   CHECK(c[1]->handing_over());
   CHECK(to.operation.waits());
   c.tick(12);
@@ -249,8 +232,7 @@ TEST_CASE("a transfer to whom nothing reaches fails after an election timeout, a
 }
 
 TEST_CASE("transfers that can't be are refused at once") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   transfer stranger(9), not_ours(3), self(1);
   c[1]->submit(stranger.operation);
   CHECK(stranger.operation.ended_with(errc::not_a_member));
@@ -261,12 +243,10 @@ TEST_CASE("transfers that can't be are refused at once") {
 }
 
 TEST_CASE("a transfer whose leader is deposed meanwhile ends by who leads then") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.lost = [](const message& m) { return touches(m, 1); };
+  elected_cluster c;
+  c.isolate(1);
   transfer to(2);
-  c[1]->submit(to.operation);
-  c.settle();
+  c.submit_and_settle(1, to.operation);
   c.elect(3);
   REQUIRE(c[3]->core().role() == role::leader);
   c.lost = nullptr;
@@ -275,16 +255,13 @@ TEST_CASE("a transfer whose leader is deposed meanwhile ends by who leads then")
 }
 
 TEST_CASE("while leadership is handed over writes are kept back, and none is lost") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   bool hold = true;
   c.lost = [&](const message& m) { return hold && std::holds_alternative<timeout_now>(m.body); };
   c[1]->hand_over();
   CHECK(c[1]->handing_over());
   test_write w("/a", "1");
-  c[1]->submit(w);
-  c.settle();
+  c.submit_and_settle(1, w);
   CHECK(w.waits());
   hold = false;
   c.tick(6);
@@ -296,8 +273,7 @@ TEST_CASE("while leadership is handed over writes are kept back, and none is los
 }
 
 TEST_CASE("a write kept back for a hand-over that fails goes into the same leader's log") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.lost = [](const message& m) { return std::holds_alternative<timeout_now>(m.body); };
   c[1]->hand_over();
   test_write w("/a", "1");
@@ -308,13 +284,11 @@ TEST_CASE("a write kept back for a hand-over that fails goes into the same leade
 }
 
 TEST_CASE("a forward that comes while leadership is handed over waits, and goes into the log if that fails") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.lost = [](const message& m) { return std::holds_alternative<timeout_now>(m.body); };
   c[1]->hand_over();
   test_write w("/a", "1");
-  c[2]->submit(w);
-  c.settle();
+  c.submit_and_settle(2, w);
   CHECK(w.waits());  // neither busy nor lost
   c.tick(12);
   CHECK(c[1]->core().role() == role::leader);
@@ -323,14 +297,12 @@ TEST_CASE("a forward that comes while leadership is handed over waits, and goes 
 }
 
 TEST_CASE("a forward that came while leadership was handed over is certainly not applied by who led") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   bool hold = true;
   c.lost = [&](const message& m) { return hold && std::holds_alternative<timeout_now>(m.body); };
   c[1]->hand_over();
   test_write w("/a", "1");
-  c[2]->submit(w);
-  c.settle();
+  c.submit_and_settle(2, w);
   CHECK(w.waits());
   hold = false;
   std::vector<forward_response> answers;
@@ -348,8 +320,7 @@ TEST_CASE("a forward that came while leadership was handed over is certainly not
 
 TEST_CASE("operations on the cluster beyond the bound are busy at once, and room comes back") {
   transfer first(3), second(3), third(3), again(3);  // the last one still waits at the end
-  driven_cluster c(3, [](group_options& o) { o.max_waiting = 2; });
-  c.elect(1);
+  elected_cluster c([](group_options& o) { o.max_waiting = 2; });
   c.lost = [](const message& m) { return std::holds_alternative<timeout_now>(m.body); };
   for (transfer* t : {&first, &second, &third}) c[1]->submit(t->operation);
   CHECK(first.operation.waits());
@@ -361,8 +332,7 @@ TEST_CASE("operations on the cluster beyond the bound are busy at once, and room
 }
 
 TEST_CASE("a new node joins through a member that doesn't lead, and becomes a voter when it has caught up") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   test_write w("/a", "1");
   c[1]->submit(w);
   driven& fresh = c.add(0, [](group_options& o) { asks(o, {3, 2}); });
@@ -387,8 +357,7 @@ TEST_CASE("a new node joins through a member that doesn't lead, and becomes a vo
 }
 
 TEST_CASE("joining: a member with options.join has joined only when it votes, and explains the wait") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   driven& fresh = c.add(0, [](group_options& o) { asks(o, {1}); });
   bool explained = false;
   for (int i = 0; i < 60 && !fresh->has_joined(); ++i) {
@@ -403,13 +372,10 @@ TEST_CASE("joining: a member with options.join has joined only when it votes, an
 }
 
 TEST_CASE("who is asked and doesn't lead names the leader and its address") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   test_cluster_operation update(action::change_members);
   update.changes.push_back({change_action::update, with_id(1)});
-  c[1]->submit(update);
-  c.tick(2);
-  REQUIRE(update.ended_with({}));
+  require_done(c, 1, update, 2);
   driven& fresh = c.add(0, [](group_options& o) { asks(o, {3}); });
   c.tick(2);
   REQUIRE(fresh.observer.contacts.size() == 1);
@@ -417,8 +383,7 @@ TEST_CASE("who is asked and doesn't lead names the leader and its address") {
 }
 
 TEST_CASE("a node that asks to be a learner stays one") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   driven& fresh = c.add(0, [](group_options& o) { asks(o, {1}, true); });
   c.tick(60);
   CHECK(is_member(c[1], 4));
@@ -430,8 +395,7 @@ TEST_CASE("a node that asks to be a learner stays one") {
 }
 
 TEST_CASE("a node that has joined and was demoted doesn't ask for its vote again") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.add(0, [](group_options& o) { asks(o, {1}); });
   c.tick(60);
   REQUIRE(is_voter(c[1], 4));
@@ -444,8 +408,7 @@ TEST_CASE("a node that has joined and was demoted doesn't ask for its vote again
 }
 
 TEST_CASE("another data directory under a used id is refused, and that is said once") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   driven other(3, 0, [](group_options& o) {
     o.raft.incarnation = incarnation_id(999);
     asks(o, {1});
@@ -463,8 +426,7 @@ TEST_CASE("another data directory under a used id is refused, and that is said o
 }
 
 TEST_CASE("requests to join of another cluster, or of nobody, are not answered") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c[1].transport.sent.clear();
   const raft_options& o = c[1]->core().options();
   const join_request r{"host:9", false, 1};
@@ -478,24 +440,21 @@ TEST_CASE("requests to join of another cluster, or of nobody, are not answered")
 }
 
 TEST_CASE("a request with an impossible address is refused, not taken into the log") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   const log_index last = c[1]->core().log().last_index();
   for (const std::string& address :
        {std::string(70'000, 'x'), std::string(513, 'x') + ":1", std::string("host"), std::string("host:0"),
         std::string("host:7x"), std::string("::1:7")}) {
     CHECK(c[1].receive(9, 1, join_request{address, false, 1}) == std::error_code{});
-    const auto answers = c[1].take<join_response>(9);
-    REQUIRE(answers.size() == 1);
-    CHECK(answers[0].status == join_status::refused);
-    CHECK(answers[0].code == static_cast<std::uint16_t>(errc::bad_address));
+    const auto answer = take_one<join_response>(c[1], 9);
+    CHECK(answer.status == join_status::refused);
+    CHECK(answer.code == static_cast<std::uint16_t>(errc::bad_address));
   }
   CHECK(c[1]->core().log().last_index() == last);
 }
 
 TEST_CASE("a change of members with an impossible address is refused before anything is proposed") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   const log_index last = c[1]->core().log().last_index();
   for (const change_action what : {change_action::add_voter, change_action::add_learner}) {
     asked_change change(what, 4);
@@ -513,15 +472,12 @@ TEST_CASE("a change of members with an impossible address is refused before anyt
 }
 
 TEST_CASE("a member that was removed doesn't ask to be one again, before a restart or after it") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.add(0, [](group_options& o) { asks(o, {1}); });
   c.tick(60);
   REQUIRE(is_voter(c[4], 4));
   asked_change remove(change_action::remove, 4);
-  c[1]->submit(remove.operation);
-  c.tick(3);
-  REQUIRE(remove.operation.ended_with({}));
+  require_done(c, 1, remove.operation, 3);
   // The leader sends it nothing any more, so it hears of it from whom it asks for a vote, or not at all.
   CHECK_FALSE(is_member(c[1], 4));
   const term_t term = c[1]->core().term();
@@ -537,11 +493,9 @@ TEST_CASE("a member that was removed doesn't ask to be one again, before a resta
 }
 
 TEST_CASE("a newcomer whose entry was lost with the leader that made it asks again") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   test_write w("/a", "1");
-  c[1]->submit(w);
-  c.settle();
+  c.submit_and_settle(1, w);
   c.add(0, [](group_options& o) { asks(o, {1, 2, 3}); });
   // Leader 1 takes node 4 in, which the other members don't hear. So it sends no entries yet.
   c.lost = [](const message& m) { return touches(m, 2) || touches(m, 3); };
@@ -551,7 +505,7 @@ TEST_CASE("a newcomer whose entry was lost with the leader that made it asks aga
   }
   REQUIRE(is_member(c[1], 4));
   CHECK_FALSE(c[4]->core().log().last_index());
-  c.lost = [](const message& m) { return touches(m, 1); };
+  c.isolate(1);
   c.elect(2);
   REQUIRE_FALSE(is_member(c[2], 4));
   for (int i = 0; i < 120 && !is_voter(c[2], 4); ++i) {

@@ -16,8 +16,7 @@ namespace {
 void put(driven& d, int from, int to) {
   for (int i = from; i < to; ++i) {
     test_write w("/k/" + std::to_string(i), "v");
-    d->submit(w);
-    d.settle();
+    d.submit_and_settle(w);
     REQUIRE(w.ended_with({}));
   }
 }
@@ -31,7 +30,7 @@ auto keeps_in_memory(std::size_t bytes) {
 }
 // Node 1 leads, node 3 doesn't hear of these keys, and comes back; what is read for it waits.
 void lack(driven_cluster& c, int from, int to) {
-  c.lost = [](const message& m) { return touches(m, 3); };
+  c.isolate(3);
   put(c, 1, from, to);
   c.lost = nullptr;
   c[1].keep_fetches = true;
@@ -120,8 +119,7 @@ TEST_CASE("snapshots come by the bytes of the log, and the tail is bounded in by
   });
   for (int i = 0; i < 12; ++i) {
     test_write w("/large", std::string(1000, 'x'));
-    d->g->submit(w);
-    d->settle();
+    d->submit_and_settle(w);
   }
   REQUIRE(d->g->core().snapshot());
   const log_view& log = d->g->core().log();
@@ -136,8 +134,7 @@ TEST_CASE("a snapshot that can't be written is reported; the node works on and t
   });
   d->storage.files->full = true;
   test_cluster_operation asked(action::snapshot);
-  d->g->submit(asked);
-  d->settle();
+  d->submit_and_settle(asked);
   CHECK(asked.ended_with(errc::storage_failed));
   put(*d, 0, 15);
   CHECK_FALSE(d->g->failed());
@@ -150,8 +147,7 @@ TEST_CASE("a snapshot that can't be written is reported; the node works on and t
 }
 
 TEST_CASE("a restart goes on from snapshot and log") {
-  driven_cluster c(3, manual);
-  c.elect(1);
+  elected_cluster c(manual);
   put(c, 1, 0, 30);
   (void)snapshot_of(c[1]);
   put(c, 1, 30, 35);
@@ -171,9 +167,8 @@ TEST_CASE("a follower behind the memory of the leader, not its disk, gets entrie
     manual(o);
     o.raft.max_cached_bytes = 500;
   };
-  driven_cluster c(3, small_cache);
-  c.elect(1);
-  c.lost = [](const message& m) { return touches(m, 3); };
+  elected_cluster c(small_cache);
+  c.isolate(3);
   put(c, 1, 0, 60);
   REQUIRE(c[1]->core().log().first_index() > log_index(20));
   int pieces = 0;
@@ -189,8 +184,7 @@ TEST_CASE("a follower behind the memory of the leader, not its disk, gets entrie
 }
 
 TEST_CASE("a fetch that fails is reported, and the follower gets on by a snapshot") {
-  driven_cluster c(3, keeps_in_memory(500));
-  c.elect(1);
+  elected_cluster c(keeps_in_memory(500));
   lack(c, 0, 60);
   for (int i = 0; i < 20 && c[1].storage.fetches.empty(); ++i) c.tick();
   REQUIRE_FALSE(c[1].storage.fetches.empty());
@@ -204,8 +198,7 @@ TEST_CASE("a fetch that fails is reported, and the follower gets on by a snapsho
 }
 
 TEST_CASE("who needs what the leader's log can't give any more gets a snapshot that is made for it") {
-  driven_cluster c(3, keeps_in_memory(500));
-  c.elect(1);
+  elected_cluster c(keeps_in_memory(500));
   lack(c, 0, 60);
   for (int i = 0; i < 100 && c[3].observer.installed.empty(); ++i) {
     c.tick();
@@ -220,8 +213,7 @@ TEST_CASE("who needs what the leader's log can't give any more gets a snapshot t
 
 // Seed 102532 of the simulation: a snapshot of everything that is applied helps there, too.
 TEST_CASE("so does who needs nothing but the last entry, and the log can't give that one") {
-  driven_cluster c(3, keeps_in_memory(1));
-  c.elect(1);
+  elected_cluster c(keeps_in_memory(1));
   put(c, 1, 0, 10);
   lack(c, 10, 11);
   const log_index last = c[1]->core().log().last_index();
@@ -295,8 +287,7 @@ TEST_CASE("the owner hears of a snapshot before whoever asked for it") {
   const auto d = lone_leader(manual);
   put(*d, 0, 5);
   asked o(d->observer);
-  d->g->submit(o);
-  d->settle();
+  d->submit_and_settle(o);
   CHECK(o.told);
 }
 
@@ -352,7 +343,7 @@ TEST_CASE("a new leader in the middle of a transfer serves the follower from its
   f.c[3].keep_pieces = true;
   f.bring_back();
   REQUIRE_FALSE(f.c[3].storage.pieces.empty());
-  f.c.lost = [](const message& m) { return touches(m, 1); };
+  f.c.isolate(1);
   f.c[3].keep_pieces = false;
   f.c.elect(2);
   f.c.tick(30);
@@ -458,12 +449,10 @@ TEST_CASE("a received snapshot that the log has reached meanwhile still lets the
 }
 
 TEST_CASE("install: what waited for entries that are in the snapshot is resolved") {
-  driven_cluster c(3, manual);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c(manual);
   put(c, 1, 0, 5);
   // Node 1 is cut off with proposals of its own; the others go on without it and cut their logs.
-  c.lost = [](const message& m) { return touches(m, 1); };
+  c.isolate(1);
   test_write plain("/plain", "1"), again("/again", "1");
   again.repeatable = true;
   test_cluster_operation change(action::change_members);

@@ -10,9 +10,7 @@ using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("leader's disk stalls while heartbeats go on: after an election timeout it resigns, not before") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   test_write w("/a", "1");
   c[1]->submit(w);
   c[1]->pump();
@@ -46,8 +44,7 @@ TEST_CASE("leader's disk stalls while heartbeats go on: after an election timeou
 }
 
 TEST_CASE("a leader whose disk is slow but ends each write in time leads on") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   const term_t term = c[1]->core().term();
   for (int round = 0; round < 20; ++round) {
     test_write w("/a", std::to_string(round));
@@ -62,12 +59,9 @@ TEST_CASE("a leader whose disk is slow but ends each write in time leads on") {
 }
 
 TEST_CASE("a follower's disk that stalls makes nobody resign, and a lone leader has nobody to resign to") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   test_write w("/a", "1");
-  c[1]->submit(w);
-  c[1].settle();
+  c[1].submit_and_settle(w);
   for (message& m : std::exchange(c[1].transport.sent, {}))
     if (m.to == node_id(2)) (void)c[2]->receive(std::move(m));
   c[2].tick(8);

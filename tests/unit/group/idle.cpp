@@ -20,8 +20,7 @@ void as_delivered(group_options& o) {
 // Members that sleep. Time is told to a group only when it wakes, before what woke it.
 class sleepers {
  public:
-  sleepers() : c_(3, as_delivered) {
-    c_.elect(1);
+  sleepers() : c_(as_delivered) {
     c_.tick(200);
     for (std::uint64_t id = 1; id <= 3; ++id) told_[id] = 0, sleep(id);
   }
@@ -58,7 +57,7 @@ class sleepers {
     return !wire.empty();
   }
 
-  driven_cluster c_;
+  elected_cluster c_;
   tick_count now_ = 0;
   std::array<tick_count, 4> told_{}, due_{};
 };

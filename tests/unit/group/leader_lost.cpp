@@ -8,11 +8,9 @@ using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a write offered while the leader can't be reached waits for the next leader") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   REQUIRE(c[2]->core().leader() == node_id(1));
-  c.lost = [](const message& m) { return m.from == node_id(1) || m.to == node_id(1); };
+  c.isolate(1);
   test_write sent("/a", "1"), kept("/b", "2");
   c[2]->submit(sent);
   c[2]->unreachable(node_id(1));
@@ -28,9 +26,7 @@ TEST_CASE("a write offered while the leader can't be reached waits for the next 
 }
 
 TEST_CASE("a write kept back is sent when the same leader is heard again") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   c[2]->unreachable(node_id(1));
   test_write w("/a", "1");
   c[2]->submit(w);

@@ -20,8 +20,6 @@ using confman::detail::lease_holder;
 
 namespace {
 
-constexpr auto one_tick = 10ms;
-
 // Opens a live session, as the runtime does.
 struct opening final : write_operation {
   explicit opening(std::chrono::milliseconds time_to_live, lease_holder holder = lease_holder::application)
@@ -41,18 +39,7 @@ struct opening final : write_operation {
   std::error_code ended = errc::timed_out;
 };
 
-// Ticks and clocks go together, but for those that stand still.
-struct live_cluster : driven_cluster {
-  live_cluster() : driven_cluster(3, [](group_options& o) { o.live.tick = one_tick; }) { elect(1); }
-  void pass(std::chrono::milliseconds time, const std::vector<std::uint64_t>& still = {}) {
-    for (std::chrono::milliseconds t{}; t < time; t += one_tick) {
-      for (std::uint64_t id = 1; id <= 3; ++id) {
-        (*this)[id].observer.time += one_tick;
-        if (std::find(still.begin(), still.end(), id) == still.end()) (*this)[id].tick();
-      }
-      settle();
-    }
-  }
+struct live_cluster : timed_cluster {
   std::unique_ptr<opening> open(std::uint64_t at, std::chrono::milliseconds time_to_live = 10s,
                                 lease_holder holder = lease_holder::application) {
     auto o = std::make_unique<opening>(time_to_live, holder);
@@ -74,17 +61,9 @@ struct live_cluster : driven_cluster {
   void put_owned(const opening& o, const std::string& key) {
     transaction t;
     const std::string items = t.owned_by(o.claim->id()).put(key, "").encoded();
-    command_view commit;
-    commit.kind = command_kind::transaction;
-    commit.value = items;
-    test_write w;
-    w.command = encode(commit);
-    (*this)[1]->submit(w);
-    settle();
+    test_write w(transaction_command(items));
+    submit_and_settle(1, w);
     REQUIRE(w.ended_with({}));
-  }
-  void cut(std::uint64_t id) {
-    lost = [id](const message& m) { return touches(m, id); };
   }
 };
 
@@ -111,7 +90,7 @@ TEST_CASE("a silent process stops believing before the cluster ends its session,
   live_cluster c;
   const auto o = c.open(3);
   c.pass(20s);
-  c.cut(3);
+  c.isolate(3);
   std::chrono::milliseconds believed{}, there{};
   for (std::chrono::milliseconds t{}; t < 30s; t += one_tick) {
     c.pass(one_tick);
@@ -169,7 +148,7 @@ TEST_CASE("a deposed leader that doesn't know it confirms nothing") {
   live_cluster c;
   const auto o = c.open(1);  // of the leader's own process
   c.pass(3s);
-  c.cut(1);
+  c.isolate(1);
   for (int i = 0; i < 200 && c[2]->core().role() != role::leader && c[3]->core().role() != role::leader; ++i)
     c.pass(one_tick);
   c.pass(9s);
@@ -213,10 +192,8 @@ TEST_CASE("a session that was revoked runs out, and no sooner than its owner sto
   revoke.kind = command_kind::live_revoke;
   const std::string value = confman::detail::pack_numbers({o->claim->id()});
   revoke.value = value;
-  test_write w;
-  w.command = encode(revoke);
-  c[1]->submit(w);
-  c.settle();
+  test_write w(revoke);
+  c.submit_and_settle(1, w);
   REQUIRE(w.ended_with({}));
   while (c.holds(3, *o)) {
     REQUIRE(c.in_state(1, *o));
@@ -233,7 +210,7 @@ TEST_CASE("an end that is in the log already is not contradicted by a confirmati
   const auto o = c.open(3);
   // The leader hears nothing of node 3, and then all of a sudden everything, while its own end of the session
   // reaches nobody yet.
-  c.cut(3);
+  c.isolate(3);
   while (last(c[1]) == c[1]->core().commit().value()) {
     REQUIRE(c.in_state(1, *o));
     c.lost = [&](const message& m) {
@@ -280,7 +257,7 @@ TEST_CASE("a leader that is a little late again and again ends the sessions of t
   live_cluster c;
   const auto o = c.open(3);
   c.pass(5s);
-  c.cut(3);
+  c.isolate(3);
   for (int i = 0; i < 375; ++i) {  // 15 s, of which it counts half
     c.pass(20ms);
     c.pass(20ms, {1, 2});
@@ -291,7 +268,7 @@ TEST_CASE("a leader that is a little late again and again ends the sessions of t
 TEST_CASE("a session whose opening took most of its time is renewed at once") {
   live_cluster c;
   (void)c.open(2);  // the first one of a cluster needs all members
-  c.cut(3);
+  c.isolate(3);
   c.pass(1s);
   opening slow(20s);
   c[3]->submit(slow);

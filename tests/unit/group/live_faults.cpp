@@ -16,8 +16,6 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr auto tick_length = 10ms;
-
 struct live_write final : write_operation {
   live_write(driven& at, command_kind kind, const std::vector<std::uint64_t>& numbers) {
     const std::string value = confman::detail::pack_numbers(numbers);
@@ -41,22 +39,12 @@ struct live_write final : write_operation {
   std::error_code ended = errc::timed_out;
 };
 
-struct changing_leaders : driven_cluster {
-  changing_leaders() : driven_cluster(3, [](group_options& o) { o.live.tick = tick_length; }) { elect(1); }
-  void pass(std::chrono::milliseconds time) {
-    for (std::chrono::milliseconds t{}; t < time; t += tick_length) {
-      for (std::uint64_t id = 1; id <= 3; ++id) {
-        (*this)[id].observer.time += tick_length;
-        (*this)[id].tick();
-      }
-      settle();
-    }
-  }
+struct changing_leaders : timed_cluster {
   std::unique_ptr<live_write> write(std::uint64_t at, command_kind kind,
                                     const std::vector<std::uint64_t>& numbers) {
     auto w = std::make_unique<live_write>((*this)[at], kind, numbers);
     (*this)[at]->submit(*w);
-    for (int i = 0; i < 100 && w->ended; ++i) pass(tick_length);
+    for (int i = 0; i < 100 && w->ended; ++i) pass(one_tick);
     REQUIRE_MESSAGE(!w->ended, w->ended.message());
     return w;
   }
@@ -71,7 +59,7 @@ TEST_CASE("a leader that was deposed meanwhile confirms no keep-alive, although 
   changing_leaders c;
   const auto o = c.open(3);
   // Nobody hears node 1 while node 2 is elected, and then a keep-alive comes to it.
-  c.lost = [](const message& m) { return touches(m, 1); };
+  c.isolate(1);
   c.elect(2);
   REQUIRE(c[1]->core().role() == role::leader);
   REQUIRE(c[2]->core().role() == role::leader);

@@ -11,19 +11,18 @@ using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a member that knows more than a snapshot it is sent stops, says so, and keeps its own history") {
-  driven_cluster c(3, manual);
-  c.elect(1);
+  elected_cluster c(manual);
   put(c, 1, 0, 5);
   c.tick(3);
   const memory_storage image = c[2].storage.log;
-  c.lost = [](const message& m) { return touches(m, 3); };
+  c.isolate(3);
   put(c, 1, 5, 10);
   c.tick(3);
   const version known = c[1]->core().log().last();
   REQUIRE(c[1]->core().commit() == known.index);
   // 2 gets its image back. With 3 it makes another history, of which no log is left where the first one
   // ended.
-  c.lost = [](const message& m) { return touches(m, 1); };
+  c.isolate(1);
   c[2].storage.log = image;
   c[2].restart();
   c.elect(2);

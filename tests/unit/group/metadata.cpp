@@ -53,13 +53,13 @@ void restore_at(driven& d, version at, const std::string& replaces = {}) {
 std::error_code first_transaction(mixed_cluster& c, std::uint64_t at) {
   transaction t;
   const std::string items = t.put("/a", "1").encoded();
-  return c.write(at, {command_kind::transaction, {}, items, 0, 0, {}});
+  return c.write(at, transaction_command(items));
 }
 
 // Node 1 has a cluster of its own. Nodes 2 and 3 have bootstrapped another one, which lists node 1.
 struct twin_clusters {
   twin_clusters() : twin(3, by_majority, false) {
-    twin.lost = [](const message& m) { return touches(m, 1); };
+    twin.isolate(1);
     twin.elect(2);
     put(twin, 2, 0, 30);
     (void)snapshot_of(twin[2]);
@@ -162,7 +162,7 @@ TEST_CASE("timeline: a leader that has lost its metadata learns it from its foll
   const timeline_id line = c[1]->metadata().timeline;
   c[2].storage.metadata = {};
   c[2].restart();
-  c.lost = [](const message& m) { return touches(m, 1); };
+  c.isolate(1);
   c.elect(2);
   REQUIRE(c[2]->core().role() == role::leader);
   CHECK(c[2]->metadata().timeline == line);

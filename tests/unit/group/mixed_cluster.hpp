@@ -89,8 +89,7 @@ class mixed_cluster {
   }
   // Asks member `id`, and waits for the outcome.
   std::error_code write(std::uint64_t id, const command_view& c) {
-    test_write w;
-    w.command = encode(c);
+    test_write w(c);
     (*this)[id]->submit(w);
     for (int i = 0; i < 500 && w.waits(); ++i) tick();
     REQUIRE(w.completions == 1);

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "unit/group/operations.hpp"
 #include "unit/group/snapshots.hpp"
 
 using namespace confman;
@@ -12,8 +13,7 @@ using namespace confman::testing;
 namespace {
 
 struct addressed {
-  addressed() : c(3, [](group_options& o) { o.snapshots.tail_entries = 0; }) {
-    c.elect(1);
+  addressed() : c([](group_options& o) { o.snapshots.tail_entries = 0; }) {
     set({{1, "host:1"}, {2, "host:2"}, {3, "host:3"}});
   }
   void set(const std::vector<std::pair<std::uint64_t, std::string>>& addresses) {
@@ -31,14 +31,12 @@ struct addressed {
   void apply(std::vector<member_change> changes) {
     test_cluster_operation o(cluster_operation::action::change_members);
     o.changes = std::move(changes);
-    c[1]->submit(o);
-    c.tick(3);
-    REQUIRE(o.ended_with({}));
+    require_done(c, 1, o, 3);
   }
   [[nodiscard]] std::string of(std::uint64_t id) {
     return c[1]->core().members().find_member(node_id(id))->address;
   }
-  driven_cluster c;
+  elected_cluster c;
 };
 
 }  // namespace
@@ -204,9 +202,7 @@ TEST_CASE("that the log says otherwise than a member's options is no replacement
   c.elect(1);
   test_cluster_operation first(cluster_operation::action::change_members);
   first.then(member_change::action::update, 2);
-  c[1]->submit(first);
-  c.tick(3);
-  REQUIRE(first.ended_with({}));
+  require_done(c, 1, first, 3);
   c.elect(3);
   c[3]->heard_at(node_id(2), "other:2");
   c.tick(5);
@@ -228,8 +224,7 @@ TEST_CASE("what was heard waits while another change is under way") {
   a.c.lost = [](const message&) { return true; };
   test_cluster_operation remove(cluster_operation::action::change_members);
   remove.changes.push_back({member_change::action::remove, {node_id(2), {}}});
-  a.c[1]->submit(remove);
-  a.c[1].settle();
+  a.c[1].submit_and_settle(remove);
   REQUIRE(a.c[1]->core().change_under_way());
   a.c[1]->heard_at(node_id(3), "other:3");
   a.c[1].tick(2);

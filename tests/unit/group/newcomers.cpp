@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "unit/group/group.hpp"
+#include "unit/group/operations.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -43,7 +43,7 @@ TEST_CASE("a newcomer that is never reached has no vote, harms nobody and can be
     CHECK(is_member(c[1], 9));
     CHECK_FALSE(is_voter(c[1], 9));
     if (members == 3) {  // one of the old ones down: two of three write on
-      c.lost = [](const message& m) { return touches(m, 3); };
+      c.isolate(3);
       c.tick(40);
       CHECK(writes(c, 1));
     }
@@ -57,8 +57,7 @@ TEST_CASE("a newcomer that is never reached has no vote, harms nobody and can be
 }
 
 TEST_CASE("the call completes when the newcomer is a voter, and not before") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   asked add;
   c[1]->submit(add.then(change_action::add_voter, 4));
   c.tick(20);
@@ -76,8 +75,7 @@ TEST_CASE("the call completes when the newcomer is a voter, and not before") {
 }
 
 TEST_CASE("a member is replaced in one call: the old one goes when the new one has caught up") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   asked replace;
   c[1]->submit(replace.then(change_action::add_voter, 4).then(change_action::remove, 3));
   c.tick(20);
@@ -91,8 +89,7 @@ TEST_CASE("a member is replaced in one call: the old one goes when the new one h
 }
 
 TEST_CASE("a newcomer that asks to join by itself meanwhile does no harm to the call") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   asked replace;
   c[1]->submit(replace.then(change_action::add_voter, 4).then(change_action::remove, 3));
   c.add(0, [](group_options& o) {
@@ -106,8 +103,7 @@ TEST_CASE("a newcomer that asks to join by itself meanwhile does no harm to the 
 }
 
 TEST_CASE("the leader changes while a newcomer catches up: the new one takes it from there") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   asked add, again;
   c[1]->submit(add.then(change_action::add_voter, 4));
   c.tick(5);
@@ -125,8 +121,7 @@ TEST_CASE("the leader changes while a newcomer catches up: the new one takes it 
 }
 
 TEST_CASE("somebody removes the newcomer while it catches up: the call says so, and adds no stranger") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   asked add, remove;
   c[1]->submit(add.then(change_action::add_voter, 4));
   c.tick(3);
@@ -140,8 +135,7 @@ TEST_CASE("somebody removes the newcomer while it catches up: the call says so, 
 // Seed 7002773 of the simulation: the learner was removed meanwhile, and became a voter as a stranger.
 TEST_CASE("a learner that is removed while its promotion waits doesn't come back as a voter, not by force") {
   for (const bool by_force : {false, true}) {
-    driven_cluster c(3);
-    c.elect(1);
+    elected_cluster c;
     asked learner, promote, remove;
     c[1]->submit(learner.then(change_action::add_learner, 4));
     c.tick(3);
@@ -158,8 +152,7 @@ TEST_CASE("a learner that is removed while its promotion waits doesn't come back
 }
 
 TEST_CASE("a learner that is to be promoted is waited for") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   asked learner, promote;
   c[1]->submit(learner.then(change_action::add_learner, 4));
   c.tick(3);
@@ -173,9 +166,8 @@ TEST_CASE("a learner that is to be promoted is waited for") {
 }
 
 TEST_CASE("the dead member of three can be removed, a living one can't, but by force") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.lost = [](const message& m) { return touches(m, 3); };
+  elected_cluster c;
+  c.isolate(3);
   c.tick(40);
   asked living, dead, against_advice;
   c[1]->submit(living.then(change_action::remove, 2));
@@ -216,7 +208,7 @@ TEST_CASE("two members, one dead: who asks for a change learns how the other one
 
 TEST_CASE("before the first election the members say whom they miss, once a while") {
   driven_cluster c(3, {}, false);
-  c.lost = [](const message& m) { return touches(m, 3); };
+  c.isolate(3);
   c.tick(400);
   for (const std::uint64_t id : {1u, 2u}) {
     REQUIRE(c[id].observer.events.size() == 1);
@@ -232,9 +224,8 @@ TEST_CASE("before the first election the members say whom they miss, once a whil
 }
 
 TEST_CASE("a member that the others refuse isn't told to start them, nor to recover what isn't lost") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.lost = [](const message& m) { return touches(m, 3); };
+  elected_cluster c;
+  c.isolate(3);
   c[3]->unknown_to(node_id(1));
   c.tick(400);
   REQUIRE_FALSE(c[3].observer.events.empty());
@@ -244,8 +235,7 @@ TEST_CASE("a member that the others refuse isn't told to start them, nor to reco
 }
 
 TEST_CASE("a member whose log contradicts the leader's stops, and says who contradicts whom and what to do") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   CHECK(writes(c, 1));
   c.tick(3);
   driven& knows = c[1];
@@ -268,8 +258,7 @@ TEST_CASE("a member whose log contradicts the leader's stops, and says who contr
 }
 
 TEST_CASE("a newcomer joins although the entry that added it was lost with its leader") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   bool restarts = false;
   SUBCASE("it restarts meanwhile") {
     restarts = true;
@@ -277,9 +266,7 @@ TEST_CASE("a newcomer joins although the entry that added it was lost with its l
   SUBCASE("the log names an earlier member of its id") {
     for (const change_action what : {change_action::add_learner, change_action::remove}) {
       asked change;
-      c[1]->submit(change.then(what, 4));
-      c.tick(3);
-      REQUIRE(change.ended_with({}));
+      require_done(c, 1, change.then(what, 4), 3);
     }
   }
   c.lost = [](const message& m) { return touches(m, 1) && !touches(m, 4); };
@@ -291,7 +278,7 @@ TEST_CASE("a newcomer joins although the entry that added it was lost with its l
   REQUIRE(is_member(c[1], 4));
   CHECK_FALSE(c[4]->core().log().last_index());
   if (restarts) c[4].restart();
-  c.lost = [](const message& m) { return touches(m, 1); };
+  c.isolate(1);
   c.tick(200);
   CHECK(is_voter(c[2], 4));
   CHECK(is_voter(c[4], 4));

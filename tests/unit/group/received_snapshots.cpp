@@ -50,20 +50,18 @@ struct foreign_file {
 };
 // Node 3 holds an entry of node 1 that isn't committed, and has a snapshot of its own.
 struct one_uncommitted {
-  one_uncommitted() : c(3, manual) {
-    c.elect(1);
+  one_uncommitted() : c(manual) {
     put(c, 1, 0, 5);
     c.tick(3);
     held = snapshot_of(c[3]);
     c.lost = [](const message& m) { return m.to == node_id(1); };
-    c[1]->submit(waits);
-    c.settle();
+    c.submit_and_settle(1, waits);
     last = c[3]->core().log().last();
     REQUIRE(last.index > c[3]->core().commit());
   }
   [[nodiscard]] version kept() { return c[3].storage.snapshots->store().newest()->meta.at; }
   test_write waits{"/late", "v"};
-  driven_cluster c;
+  elected_cluster c;
   version held, last;
 };
 
@@ -114,13 +112,11 @@ TEST_CASE("a received snapshot replaces the older one once it is the state") {
 TEST_CASE("a watch that has missed nothing continues across a received snapshot, and after a restart") {
   driven_cluster c(3, manual);
   const auto write = [&](command_kind kind, std::string_view key) {
-    test_write w;
     command_view command;
     command.kind = kind;
     command.key = key;
-    w.command = encode(command);
-    c[1]->submit(w);
-    c.settle();
+    test_write w(command);
+    c.submit_and_settle(1, w);
     REQUIRE(w.ended_with({}));
   };
   c.elect(1);
@@ -129,7 +125,7 @@ TEST_CASE("a watch that has missed nothing continues across a received snapshot,
   const std::uint64_t away_since = c[3].map.revision();
   const auto watch = [&](const char* prefix) { return c[3].map.watches().add(prefix, away_since, {}, {}); };
   const watch_id quiet = *watch("/quiet/"), brief = *watch("/brief/");
-  c.lost = [](const message& m) { return touches(m, 3); };
+  c.isolate(3);
   write(command_kind::put, "/brief/a");
   write(command_kind::erase, "/brief/a");
   put(c, 1, 0, 40);

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "confman/api/node/client_session.hpp"
-#include "unit/group/group.hpp"
+#include "unit/group/operations.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -13,13 +13,8 @@ using namespace confman::testing;
 namespace {
 
 std::uint64_t open_session(driven_cluster& c, std::uint64_t node) {
-  test_write open;
-  command_view command;
-  command.kind = command_kind::session_open;
-  command.time_to_live_ms = 60'000;
-  open.command = encode(command);
-  c[node]->submit(open);
-  c.settle();
+  test_write open(session_opening());
+  c.submit_and_settle(node, open);
   REQUIRE(open.ended_with({}));
   return open.result.revision;
 }
@@ -38,25 +33,18 @@ struct once_write {
   test_write operation;
 };
 // How many entries of a node's log carry this value.
-int entries_with(driven& d, std::string_view value) {
-  int count = 0;
-  const log_view& log = d->core().log();
-  for (log_index i = log.first_index(); i <= log.last_index(); ++i)
-    if (const auto c = decode(log.at(i).payload); log.at(i).type == entry_type::command && c)
-      count += c->value == value ? 1 : 0;
-  return count;
+std::ptrdiff_t entries_with(driven& d, std::string_view value) {
+  return std::ranges::count(commands_in(d), value, &command_view::value);
 }
 
 }  // namespace
 
 TEST_CASE("a repeatable write whose forward got lost with the connection is sent again, and has one effect") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   const std::uint64_t session = open_session(c, 1);
   c.lost = is_forward;
   once_write w(session, 1, "/a", "once");
-  c[2]->submit(w.operation);
-  c.settle();
+  c.submit_and_settle(2, w.operation);
   c[2]->unreachable(node_id(1));
   CHECK(w.operation.waits());
   c.lost = nullptr;
@@ -67,13 +55,11 @@ TEST_CASE("a repeatable write whose forward got lost with the connection is sent
 }
 
 TEST_CASE("a repeatable write whose answer got lost is answered as at first") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   const std::uint64_t session = open_session(c, 1);
   c.lost = is_answer;
   once_write w(session, 1, "/a", "once");
-  c[2]->submit(w.operation);
-  c.settle();
+  c.submit_and_settle(2, w.operation);
   const std::uint64_t revision = c[1].map.get("/a")->modify_revision();
   c[2]->unreachable(node_id(1));
   CHECK(w.operation.waits());
@@ -88,16 +74,13 @@ TEST_CASE("a repeatable write whose answer got lost is answered as at first") {
 TEST_CASE("retry duplicates: a repeatable write goes over to the next leader, with one effect") {
   for (const bool reached : {false, true}) {
     CAPTURE(reached);
-    driven_cluster c(3);
-    c.elect(1);
-    c.tick(3);
+    led_by_one c;
     const std::uint64_t session = open_session(c, 1);
     // It reaches the log of the others, or not; the answer never comes back.
     c.lost = [&](const message& m) { return (reached ? is_answer(m) : is_forward(m)); };
     once_write w(session, 1, "/a", "once");
-    c[2]->submit(w.operation);
-    c.settle();
-    c.lost = [](const message& m) { return touches(m, 1); };
+    c.submit_and_settle(2, w.operation);
+    c.isolate(1);
     c.elect(3);
     c.tick(3);
     CHECK(w.operation.ended_with({}));
@@ -110,18 +93,14 @@ TEST_CASE("retry duplicates: a repeatable write goes over to the next leader, wi
 }
 
 TEST_CASE("a repeatable write in the log of a deposed leader is passed on to the new one") {
-  driven_cluster c(3);
-  c.elect(1);
-  c.tick(3);
+  led_by_one c;
   const std::uint64_t session = open_session(c, 1);
-  c.lost = [](const message& m) { return touches(m, 1); };
+  c.isolate(1);
   once_write w(session, 1, "/a", "once");
-  c[1]->submit(w.operation);
-  c.settle();
+  c.submit_and_settle(1, w.operation);
   c.elect(2);
   test_write other("/b", "2");
-  c[2]->submit(other);
-  c.settle();
+  c.submit_and_settle(2, other);
   c.lost = nullptr;
   c.tick(20);
   CHECK(w.operation.ended_with({}));
@@ -130,14 +109,12 @@ TEST_CASE("a repeatable write in the log of a deposed leader is passed on to the
 }
 
 TEST_CASE("the deadline ends a repeatable write too: unknown if it was ever sent, no_leader if not") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   const std::uint64_t session = open_session(c, 1);
   c.lost = is_forward;
   once_write sent(session, 1, "/a", "1");
   sent.operation.deadline = c[2]->now() + 8;
-  c[2]->submit(sent.operation);
-  c.settle();
+  c.submit_and_settle(2, sent.operation);
   c[2]->unreachable(node_id(1));
   CHECK(sent.operation.waits());
   once_write kept(session, 2, "/b", "2");
@@ -150,11 +127,9 @@ TEST_CASE("the deadline ends a repeatable write too: unknown if it was ever sent
 }
 
 TEST_CASE("a write in doubt is never said to be certainly not applied: busy, not_leader or stop") {
-  driven_cluster c(3, [](group_options& o) {
+  led_by_one c([](group_options& o) {
     if (o.raft.self == node_id(3)) o.raft.max_uncommitted_bytes = 1;
   });
-  c.elect(1);
-  c.tick(3);
   const std::uint64_t session = open_session(c, 1);
   c.lost = is_answer;
   once_write for_busy(session, 1, "/a", "1"), for_stop(session, 2, "/b", "2");
@@ -177,15 +152,13 @@ TEST_CASE("a write in doubt is never said to be certainly not applied: busy, not
 }
 
 TEST_CASE("a leader without room answers busy, which ends a repeatable write that was never sent before") {
-  driven_cluster c(3, [](group_options& o) { o.raft.max_uncommitted_bytes = 300; });
-  c.elect(1);
+  elected_cluster c([](group_options& o) { o.raft.max_uncommitted_bytes = 300; });
   const std::uint64_t session = open_session(c, 1);
   test_write fills("/fills", std::string(400, 'x'));
   c.lost = [](const message& m) { return std::holds_alternative<append_request>(m.body); };
   c[1]->submit(fills);
   once_write w(session, 1, "/a", "1");
-  c[2]->submit(w.operation);
-  c.settle();
+  c.submit_and_settle(2, w.operation);
   CHECK(w.operation.ended_with(errc::busy));
   c.lost = nullptr;
   c.tick(6);
@@ -193,12 +166,10 @@ TEST_CASE("a leader without room answers busy, which ends a repeatable write tha
 }
 
 TEST_CASE("a write that neither a session nor the log can tell is sent once, whatever becomes of it") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   c.lost = is_forward;
   test_write w("/a", "1");
-  c[2]->submit(w);
-  c.settle();
+  c.submit_and_settle(2, w);
   CHECK(w.waits());
   c[2]->unreachable(node_id(1));
   CHECK(w.ended_with(errc::outcome_unknown));

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "unit/group/group.hpp"
+#include "unit/group/operations.hpp"
 #include "unit/group/snapshots.hpp"
 
 using namespace confman;
@@ -31,45 +31,13 @@ command_view command_of(std::uint64_t author, std::string_view key, std::string_
   c.timestamp = stamp != 0 ? stamp : ++now;
   return c;
 }
-std::unique_ptr<test_write> own_write(const command_view& c) {
-  auto w = std::make_unique<test_write>();
-  w->command = encode(c);
-  return w;
-}
 // A put by node `at`, under way there.
 std::unique_ptr<test_write> write_at(driven_cluster& c, std::uint64_t at, std::string_view key,
                                      std::string_view value) {
-  auto w = own_write(command_of(at, key, value));
+  auto w = std::make_unique<test_write>(command_of(at, key, value));
   c[at]->submit(*w);
   return w;
 }
-
-std::vector<command_view> commands_in(driven& d) {
-  std::vector<command_view> found;
-  const log_view& log = d->core().log();
-  for (log_index i = log.first_index(); i <= log.last_index(); ++i)
-    if (log.at(i).type == entry_type::command) found.push_back(*decode(log.at(i).payload));
-  return found;
-}
-std::size_t entries_for(driven& d, std::string_view key) {
-  const std::vector<command_view> all = commands_in(d);
-  return static_cast<std::size_t>(
-      std::count_if(all.begin(), all.end(), [&](const command_view& c) { return c.key == key; }));
-}
-
-// Node 1 leads, and node 2 has heard so.
-struct led_by_one : driven_cluster {
-  explicit led_by_one(const std::function<void(group_options&)>& change = {}) : driven_cluster(3, change) {
-    elect(1);
-    tick(3);
-  }
-  // Node 1 is cut off, and node 3 leads.
-  void lose_leader() {
-    lost = [](const message& m) { return touches(m, 1); };
-    elect(3);
-    tick(3);
-  }
-};
 
 }  // namespace
 
@@ -81,7 +49,7 @@ TEST_CASE_FIXTURE(led_by_one, "a put that the lost leader never had is sent to t
   lose_leader();
   CHECK(w->ended_with({}));
   CHECK((*this)[3].value("/a") == "1");
-  CHECK(entries_for((*this)[3], "/a") == 1);
+  CHECK(commands_for((*this)[3], "/a") == 1);
 }
 
 TEST_CASE_FIXTURE(led_by_one, "a put that the lost leader committed gets its answer from the log") {
@@ -93,7 +61,7 @@ TEST_CASE_FIXTURE(led_by_one, "a put that the lost leader committed gets its ans
   lose_leader();
   CHECK(w->ended_with({}));
   CHECK(w->result.revision == revision);
-  CHECK(entries_for((*this)[3], "/a") == 1);
+  CHECK(commands_for((*this)[3], "/a") == 1);
 }
 
 TEST_CASE_FIXTURE(led_by_one,
@@ -106,7 +74,7 @@ TEST_CASE_FIXTURE(led_by_one,
   lose_leader();
   CHECK(w->ended_with({}));
   CHECK((*this)[2].map.get("/a")->modify_revision() == w->result.revision);
-  CHECK(entries_for((*this)[3], "/a") == 1);
+  CHECK(commands_for((*this)[3], "/a") == 1);
 }
 
 TEST_CASE("a late answer of the old leader changes nothing, before or after the next one's") {
@@ -140,7 +108,7 @@ TEST_CASE("a late answer of the old leader changes nothing, before or after the 
 
 TEST_CASE_FIXTURE(led_by_one,
                   "a put of a deposed leader whose place another entry took goes to the next leader") {
-  lost = [](const message& m) { return touches(m, 1); };
+  isolate(1);
   const auto w = write_at(*this, 1, "/a", "1");
   settle();
   elect(2);
@@ -152,7 +120,7 @@ TEST_CASE_FIXTURE(led_by_one,
   tick(20);
   CHECK(w->ended_with({}));
   CHECK((*this)[3].value("/a") == "1");
-  CHECK(entries_for((*this)[2], "/a") == 1);
+  CHECK(commands_for((*this)[2], "/a") == 1);
 }
 
 TEST_CASE_FIXTURE(led_by_one, "a put lost with the connection goes to the same leader again") {
@@ -164,7 +132,7 @@ TEST_CASE_FIXTURE(led_by_one, "a put lost with the connection goes to the same l
   lost = nullptr;
   tick(5);
   CHECK(w->ended_with({}));
-  CHECK(entries_for((*this)[1], "/a") == 1);
+  CHECK(commands_for((*this)[1], "/a") == 1);
 }
 
 TEST_CASE("an answer lost with the connection comes by the log, applied before or after") {
@@ -183,7 +151,7 @@ TEST_CASE("an answer lost with the connection comes by the log, applied before o
     c.tick(8);
     CHECK(w->ended_with({}));
     CHECK(w->result.revision == c[2].map.get("/a")->modify_revision());
-    CHECK(entries_for(c[1], "/a") == 1);
+    CHECK(commands_for(c[1], "/a") == 1);
   }
 }
 
@@ -221,14 +189,10 @@ TEST_CASE_FIXTURE(led_by_one, "the older put goes first also if the next leader 
   lost = is_forward;
   const auto older = write_at(*this, 2, "/a", "old");
   settle();
-  lost = [](const message& m) { return touches(m, 2); };
+  isolate(2);
   (*this)[2]->unreachable(node_id(1));
   const auto newer = write_at(*this, 2, "/a", "new");
-  test_cluster_operation transfer(action::transfer);
-  transfer.target = node_id(3);
-  (*this)[1]->submit(transfer);
-  tick(3);
-  REQUIRE(transfer.ended_with({}));
+  require_transfer(*this, 1, 3, 3);
   lost = [](const message& m) {
     return m.to == node_id(2) && !std::holds_alternative<append_request>(m.body);
   };
@@ -271,7 +235,7 @@ TEST_CASE_FIXTURE(led_by_one, "a newer put waits until it is known what became o
   lost = is_forward;
   const auto older = write_at(*this, 2, "/a", "old");
   settle();
-  lost = [](const message& m) { return touches(m, 1); };
+  isolate(1);
   (*this)[2]->unreachable(node_id(1));
   const auto newer = write_at(*this, 2, "/a", "new");
   elect(3);
@@ -289,7 +253,7 @@ TEST_CASE_FIXTURE(led_by_one, "a comparison keeps the answer that it had, whoeve
   command_view won = command_of(2, "/a", "2"), lost_one = command_of(2, "/a", "3");
   won.kind = lost_one.kind = command_kind::compare_exchange;
   won.expected_revision = lost_one.expected_revision = first->result.revision;
-  const auto a = own_write(won), b = own_write(lost_one);
+  const auto a = std::make_unique<test_write>(won), b = std::make_unique<test_write>(lost_one);
   lost = is_answer;
   (*this)[2]->submit(*a);
   (*this)[2]->submit(*b);
@@ -325,14 +289,8 @@ TEST_CASE(
   const auto w = write_at(c, 2, "/a", "1");
   c.settle();
   CHECK(c[1].value("/a") == "1");
-  c.lost = [](const message& m) { return touches(m, 2); };
-  if (another_leads) {
-    test_cluster_operation transfer(action::transfer);
-    transfer.target = node_id(3);
-    c[1]->submit(transfer);
-    c.tick(3);
-    REQUIRE(transfer.ended_with({}));
-  }
+  c.isolate(2);
+  if (another_leads) require_transfer(c, 1, 3, 3);
   const std::uint64_t leader = another_leads ? 3 : 1;
   put(c, leader, 0, 40);
   (void)snapshot_of(c[leader]);
@@ -354,16 +312,11 @@ TEST_CASE(
 TEST_CASE("a put in a session that a snapshot leaves in doubt goes before a newer one") {
   led_by_one c(manual);
   c.lost = is_forward;
-  const auto older = own_write(command_of(2, "/a", "old"));
+  const auto older = std::make_unique<test_write>(command_of(2, "/a", "old"));
   older->repeatable = true;
-  c[2]->submit(*older);
-  c.settle();
-  c.lost = [](const message& m) { return touches(m, 2); };
-  test_cluster_operation transfer(action::transfer);
-  transfer.target = node_id(3);
-  c[1]->submit(transfer);
-  c.tick(3);
-  REQUIRE(transfer.ended_with({}));
+  c.submit_and_settle(2, *older);
+  c.isolate(2);
+  require_transfer(c, 1, 3, 3);
   put(c, 3, 0, 40);
   (void)snapshot_of(c[3]);
   c[2]->unreachable(node_id(1));
@@ -537,7 +490,7 @@ struct sent_by_two {
 
 TEST_CASE("of writes that are equal to the microsecond each gets an entry of its own") {
   const command_view same = command_of(2, "/lock", "mine", 77);
-  const auto a = own_write(same), b = own_write(same);
+  const auto a = std::make_unique<test_write>(same), b = std::make_unique<test_write>(same);
   sent_by_two s;
   const std::uint64_t first = s.send(*a), second = s.send(*b);
   SUBCASE("the oldest the oldest") {
@@ -575,7 +528,8 @@ TEST_CASE("of writes that are equal to the microsecond each gets an entry of its
 }
 
 TEST_CASE("an entry is that of a write only if it can be") {
-  const auto a = own_write(command_of(2, "/a", "1", 77)), other = own_write(command_of(2, "/a", "1", 78));
+  const auto a = std::make_unique<test_write>(command_of(2, "/a", "1", 77)),
+             other = std::make_unique<test_write>(command_of(2, "/a", "1", 78));
   sent_by_two s;
   (void)s.send(*other);
   CHECK(s.apply(*a, 11) == nullptr);  // of a write that was given up
@@ -587,7 +541,8 @@ TEST_CASE("an entry is that of a write only if it can be") {
 }
 
 TEST_CASE("what was sent before entries were skipped may have happened, later writes certainly not") {
-  const auto a = own_write(command_of(2, "/a", "1")), b = own_write(command_of(2, "/a", "2"));
+  const auto a = std::make_unique<test_write>(command_of(2, "/a", "1")),
+             b = std::make_unique<test_write>(command_of(2, "/a", "2"));
   sent_by_two s;
   (void)s.send(*a);
   s.writes.skipped(log_index(20));

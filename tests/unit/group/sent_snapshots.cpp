@@ -116,8 +116,7 @@ TEST_CASE("a leader whose snapshot was damaged after it was made finds it out an
   const char turned = static_cast<char>(byte ^ 4);
   const std::string_view bad(&turned, 1);
   REQUIRE_FALSE(files.write(*file, 200, {&bad, 1}));
-  f.c.lost = nullptr;
-  f.c.tick(100);
+  f.bring_back(100);
   CHECK(f.c[3].value("/k/39") == "v");
   // The new one has the same name, so a read that was under way may speak against it once more.
   CHECK_FALSE(f.c[1].observer.events.empty());

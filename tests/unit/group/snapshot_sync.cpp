@@ -22,35 +22,19 @@ void check_ended(driven& d) {
   CHECK(d.observer.failures[0].code == errc::sync_failed);
   CHECK(d.observer.events.empty());
   test_write late("/late", "v");
-  d->submit(late);
-  d.settle();
+  d.submit_and_settle(late);
   CHECK(late.ended_with(errc::stopped));
 }
 
 // Node 1 leads; node 3 was away while 40 keys were written and the log was cut. Node 3 has an older snapshot.
-struct one_behind {
-  one_behind() : c(3, manual) {
-    c.elect(1);
-    c.tick(3);
-    put(c, 1, 0, 5);
-    (void)snapshot_of(c[3]);
-    c.lost = [](const message& m) { return m.from == node_id(3) || m.to == node_id(3); };
-    put(c, 1, 5, 40);
-    c.tick(3);
-    (void)snapshot_of(c[1]);
-    REQUIRE(c[1]->core().log().first_index() > c[3]->core().log().last_index() + 1);
-  }
-  void bring_back(int ticks = 12) {
-    c.lost = nullptr;
-    c.tick(ticks);
-  }
+struct one_behind : one_far_behind {
+  one_behind() : one_far_behind(/*with_older_snapshot=*/true) {}
   // The others don't miss it.
   void check_others() {
     CHECK_FALSE(c[1]->failed());
     put(c, 1, 40, 42);
     CHECK(c[2].value("/k/41") == "v");
   }
-  driven_cluster c;
 };
 
 }  // namespace
@@ -69,8 +53,7 @@ TEST_CASE("a removal of older snapshots that may not be durable ends the node") 
   const auto d = lone_leader(manual);
   (void)snapshot_of(*d);
   test_write w("/k", "v");
-  d->g->submit(w);
-  d->settle();
+  d->submit_and_settle(w);
   test_cluster_operation asked(action::snapshot);
   d->storage.files->good_directory_syncs = 1;
   d->g->submit(asked);
@@ -119,8 +102,7 @@ TEST_CASE("a failed sync of a snapshot's own file is an event: the node goes on 
   f.c[1].storage.files->failing_syncs = 1;
   put(f.c, 1, 40, 41);
   test_cluster_operation asked(action::snapshot);
-  f.c[1]->submit(asked);
-  f.c[1].settle();
+  f.c[1].submit_and_settle(asked);
   CHECK(asked.ended_with(errc::storage_failed));
   CHECK_FALSE(f.c[1]->failed());
   CHECK(snapshot_of(f.c[1]).index == f.c[1]->core().applied());

@@ -25,36 +25,33 @@ inline void manual(group_options& o) {
 inline void put(driven_cluster& c, std::uint64_t node, int from, int to, const std::string& value = "v") {
   for (int i = from; i < to; ++i) {
     test_write w("/k/" + std::to_string(i), value);
-    c[node]->submit(w);
-    c.settle();
+    c.submit_and_settle(node, w);
     REQUIRE(w.ended_with({}));
   }
 }
 inline version snapshot_of(driven& d) {
   test_cluster_operation o(action::snapshot);
-  d->submit(o);
-  d.settle();
+  d.submit_and_settle(o);
   REQUIRE(o.ended_with({}));
   return o.at;
 }
 
 // Node 1 leads; node 3 was away while 40 keys were written and the log was cut.
 struct one_far_behind {
-  one_far_behind() : c(3, manual) {
-    c.elect(1);
-    c.tick(3);
+  explicit one_far_behind(bool with_older_snapshot = false) : c(manual) {
     put(c, 1, 0, 5);
-    c.lost = [](const message& m) { return touches(m, 3); };
+    if (with_older_snapshot) (void)snapshot_of(c[3]);
+    c.isolate(3);
     put(c, 1, 5, 40);
     c.tick(3);
     at = snapshot_of(c[1]);
     REQUIRE(c[1]->core().log().first_index() > c[3]->core().log().last_index() + 1);
   }
-  void bring_back() {
+  void bring_back(int ticks = 12) {
     c.lost = nullptr;
-    c.tick(12);
+    c.tick(ticks);
   }
-  driven_cluster c;
+  led_by_one c;
   version at;
 };
 

@@ -21,16 +21,9 @@ std::unique_ptr<driven> bounded_leader() {
   return lone_leader([](group_options& o) { o.max_state_bytes = bound; });
 }
 
-test_write write_of(const command_view& c) {
-  test_write w;
-  w.command = encode(c);
-  return w;
-}
-
 std::error_code put(driven& d, const std::string& key, std::size_t bytes) {
   test_write w(key, std::string(bytes, 'v'));
-  d->submit(w);
-  d.settle();
+  d.submit_and_settle(w);
   REQUIRE(w.completions == 1);
   return w.code;
 }
@@ -64,23 +57,18 @@ TEST_CASE("near its bound the map refuses puts and goes on erasing; a person is 
   compare.key = "/new";
   const std::string value(1500, 'v');
   compare.value = value;
-  test_write exchange = write_of(compare);
+  test_write exchange(compare);
   d->g->submit(exchange);
   CHECK(exchange.ended_with(errc::state_full));
 
-  command_view open;
-  open.kind = command_kind::session_open;
-  open.time_to_live_ms = 60'000;
-  test_write opened = write_of(open);
-  d->g->submit(opened);
-  d->settle();
+  test_write opened(session_opening());
+  d->submit_and_settle(opened);
   REQUIRE(opened.ended_with({}));
   command_view alive;
   alive.kind = command_kind::session_keep_alive;
   alive.session = opened.result.revision;
-  test_write kept = write_of(alive);
-  d->g->submit(kept);
-  d->settle();
+  test_write kept(alive);
+  d->submit_and_settle(kept);
   CHECK(kept.ended_with({}));
 
   for (int i = 0; i < keys / 2; ++i) {
@@ -88,9 +76,8 @@ TEST_CASE("near its bound the map refuses puts and goes on erasing; a person is 
     erase.kind = command_kind::erase;
     const std::string key = "/" + std::to_string(i);
     erase.key = key;
-    test_write erased = write_of(erase);
-    d->g->submit(erased);
-    d->settle();
+    test_write erased(erase);
+    d->submit_and_settle(erased);
     CHECK(erased.ended_with({}));
   }
   d->tick();
@@ -127,9 +114,8 @@ TEST_CASE("a large value counts whole with its first piece, and isn't stopped ha
     c.upload = upload;
     c.total_bytes = total;
     c.offset = offset;
-    test_write w = write_of(c);
-    d->g->submit(w);
-    d->settle();
+    test_write w(c);
+    d->submit_and_settle(w);
     return w.code;
   };
   CHECK(piece(1, 120'000, 0, 1000) == errc::state_full);
@@ -140,18 +126,15 @@ TEST_CASE("a large value counts whole with its first piece, and isn't stopped ha
   command_view last;
   last.key = "/large";
   last.upload = 2;
-  test_write w = write_of(last);
-  d->g->submit(w);
-  d->settle();
+  test_write w(last);
+  d->submit_and_settle(w);
   CHECK(w.ended_with({}));
   CHECK(d->value("/large")->size() == 60'000);
   CHECK(d->map.state_bytes() <= bound);
 }
 
 TEST_CASE("members with other bounds stay equal: only who is asked and who leads refuse") {
-  driven_cluster strict(3,
-                        [](group_options& o) { o.max_state_bytes = o.raft.self == node_id(2) ? 2000 : 0; });
-  strict.elect(1);
+  elected_cluster strict([](group_options& o) { o.max_state_bytes = o.raft.self == node_id(2) ? 2000 : 0; });
   test_write through_leader("/a", std::string(3000, 'v')), through_follower("/b", std::string(3000, 'v'));
   strict[1]->submit(through_leader);
   strict[2]->submit(through_follower);
@@ -165,9 +148,8 @@ TEST_CASE("members with other bounds stay equal: only who is asked and who leads
 
 TEST_CASE("what a leader had in flight doesn't fill the map for it once another leads") {
   std::vector<std::unique_ptr<test_write>> lost;
-  driven_cluster c(3, [](group_options& o) { o.max_state_bytes = bound; });
-  c.elect(1);
-  c.lost = [](const message& m) { return touches(m, 1); };
+  elected_cluster c([](group_options& o) { o.max_state_bytes = bound; });
+  c.isolate(1);
   while (lost.empty() || lost.back()->waits()) {
     lost.push_back(std::make_unique<test_write>("/" + std::to_string(lost.size()), std::string(1000, 'v')));
     lost.back()->deadline = c[1]->now() + 5;  // else they would go to the next leader
@@ -182,8 +164,7 @@ TEST_CASE("what a leader had in flight doesn't fill the map for it once another 
   c.tick(10);
   REQUIRE(c[1]->core().leader() == node_id(2));
   test_write next("/next", std::string(5000, 'v'));
-  c[1]->submit(next);
-  c.settle();
+  c.submit_and_settle(1, next);
   c.tick(5);
   CHECK(next.ended_with({}));
 }

@@ -19,11 +19,7 @@ std::string changing(const std::string& key) {
   return t.encoded();
 }
 std::error_code commit(mixed_cluster& c, std::uint64_t on, const std::string& key) {
-  const std::string items = changing(key);
-  command_view command;
-  command.kind = command_kind::transaction;
-  command.value = items;
-  return c.write(on, command);
+  return c.write(on, transaction_command(changing(key)));
 }
 bool says(const mixed_cluster& c, const char* text) {
   return c.why.find(text) != std::string::npos;

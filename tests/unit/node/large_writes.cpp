@@ -105,8 +105,7 @@ bool is_piece_number(const command_view& command, std::size_t number) {
 TEST_CASE("large writes: a value within the window takes as many round trips as a small one") {
   for (const std::uint64_t through : {1u, 2u}) {
     CAPTURE(through);
-    driven_cluster c(3);
-    c.elect(1);
+    elected_cluster c;
     uploading_node node(c[through]);
     const std::string value = value_in_pieces(initial_upload_window - 1);
     const test_write& put = node.put(value);
@@ -119,8 +118,7 @@ TEST_CASE("large writes: a value within the window takes as many round trips as 
 }
 
 TEST_CASE("large writes: no append has two pieces, so a heartbeat never waits for more") {
-  driven_cluster c(3);
-  c.elect(1);
+  elected_cluster c;
   std::size_t largest = 0;
   c.lost = [&](const message& m) {
     if (const auto* const append = std::get_if<append_request>(&m.body))
@@ -141,8 +139,7 @@ TEST_CASE("large writes: all writes share one window, and take turns in it") {
   node.deliver();
   CHECK(node.submitted == initial_upload_window);
   test_write small("/small", "v");
-  d->g->submit(small);
-  d->settle();
+  d->submit_and_settle(small);
   CHECK((small.ended_with({}) && modest.ended_with({}) && huge.waits()));
   CHECK_FALSE(d->value("/huge"));
   node.run_alone();
@@ -175,8 +172,7 @@ TEST_CASE("large writes: they leave room in small quotas, and are refused beyond
   const test_write &first = node.put(value), &second = node.put(value), &third = node.put(value);
   while (node.deliver()) {
     test_write small("/small", "v");
-    d->g->submit(small);
-    d->settle();
+    d->submit_and_settle(small);
     CHECK(small.ended_with({}));
   }
   CHECK((first.ended_with({}) && second.ended_with({}) && third.ended_with(errc::busy)));
@@ -204,10 +200,9 @@ TEST_CASE("large writes: the bytes that are sent at once, and those that wait, a
 }
 
 TEST_CASE("large writes: a leader with little room slows a follower's window down") {
-  driven_cluster c(3, [](group_options& o) {
+  elected_cluster c([](group_options& o) {
     if (o.raft.self == node_id(1)) o.raft.max_uncommitted_bytes = max_piece_bytes;
   });
-  c.elect(1);
   uploading_node node(c[2]);
   const std::string value = value_in_pieces(8);
   const test_write& put = node.put(value);
@@ -230,14 +225,12 @@ TEST_CASE("large writes: an upload continues under a new leader, wherever the ol
   const std::string value = value_in_pieces(4);
   for (int trips = 0; trips < 4; ++trips) {
     CAPTURE(trips);
-    driven_cluster c(3);
-    c.elect(1);
-    c.tick(3);
+    led_by_one c;
     uploading_node node(c[2]);
     const test_write& put = node.put(value);
     node.deliver();
     for (int i = 0; i < trips; ++i) c.round();
-    c.lost = [](const message& m) { return touches(m, 1); };
+    c.isolate(1);
     c.elect(3);
     c.tick(3);
     node.run(c, put);
@@ -254,8 +247,7 @@ TEST_CASE("large writes: one in a session restarts after an eviction, and has on
   command.kind = command_kind::session_open;
   command.time_to_live_ms = 60'000;
   open.command = encode(command);
-  d->g->submit(open);
-  d->settle();
+  d->submit_and_settle(open);
   prepared_write once;
   once.last.session = open.result.revision;
   once.last.sequence = once.last.acknowledged = 1;
