@@ -33,6 +33,14 @@ inline command_view command(command_kind kind, std::string_view key, std::string
   return c;
 }
 
+// What a build that reads `format` writes to raise the cluster to it.
+inline command_view raising_command(format_number format) {
+  command_view c;
+  c.kind = command_kind::raise_format;
+  c.format = format;
+  return c;
+}
+
 // Applies one command at the next index, unpublished.
 inline apply_result apply(map_state& map, command_kind kind, std::string_view key,
                           std::string_view value = {}, std::uint64_t expected = 0) {

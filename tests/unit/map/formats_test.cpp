@@ -15,14 +15,6 @@ using namespace map_test;
 
 namespace {
 
-// What a build that reads `format` writes to raise the cluster to it.
-entry raising_entry(std::uint64_t index, format_number format) {
-  command_view c;
-  c.kind = command_kind::raise_format;
-  c.format = format;
-  return make_entry(index, c);
-}
-
 entry changed(std::uint64_t index, std::size_t place, char byte) {
   entry e = make_entry(index, command(command_kind::put, "/later", "v"));
   std::string bytes(e.payload.view());
@@ -58,7 +50,7 @@ TEST_CASE("a command of a later format, or of a kind that isn't known, is not ap
 }
 
 TEST_CASE("a raise of the format has nothing but the format") {
-  const entry good = raising_entry(1, 2);
+  const entry good = make_entry(1, raising_command(2));
   CHECK(encode(*decode(good.payload)) == good.payload);
   for (const std::size_t place : {1u, 2u, 4u, 8u, 15u}) {  // flags, key, value, argument
     std::string bytes(good.payload.view());
@@ -89,7 +81,7 @@ TEST_CASE("a map that reads a later format follows it, and its snapshot says so"
   CHECK(map.format() == oldest_format);
   map.publish();
   const std::uint64_t before = map.read().replica_hash();
-  CHECK_FALSE(map.apply(raising_entry(2, later)).code);
+  CHECK_FALSE(map.apply(make_entry(2, raising_command(later))).code);
   CHECK(map.format() == later);
   map.publish();
   CHECK(map.read().replica_hash() != before);  // replicas that differ in it are found out

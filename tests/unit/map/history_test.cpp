@@ -18,16 +18,8 @@ using namespace map_test;
 
 namespace {
 
-constexpr std::size_t plenty = 64 << 20;
-
 std::string contents(const result<map_snapshot>& version) {
-  if (!version) return version.error().code.message();
-  std::string all;
-  version->for_each_prefix("", [&](const record& r) {
-    all += std::string(r.key()) + "=" + std::string(r.value()) + " ";
-    return true;
-  });
-  return all;
+  return version ? listing_of(*version, "") : version.error().code.message();
 }
 
 std::string story(const map_state& map, std::string_view key) {

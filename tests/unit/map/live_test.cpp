@@ -18,8 +18,6 @@ using namespace map_test;
 
 namespace {
 
-constexpr std::size_t plenty = 64 << 20;
-
 apply_result apply_numbers(map_state& map, command_kind kind, const std::vector<std::uint64_t>& numbers,
                            std::int64_t timestamp = 1000) {
   const std::string value = confman::detail::pack_numbers(numbers);

@@ -14,8 +14,6 @@ using namespace map_test;
 
 namespace {
 
-constexpr std::size_t plenty = 64 << 20;
-
 template <class Change>
 std::string told(const Change& c) {
   return std::string(c.key()) + " by " + std::string(c.actor()) + " at " + std::to_string(c.timestamp()) +

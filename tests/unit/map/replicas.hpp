@@ -19,6 +19,19 @@ namespace map_test {
 
 using blocks = std::vector<std::string>;
 
+// A history with this many bytes forgets nothing in a test.
+inline constexpr std::size_t plenty = 64 << 20;
+
+// Lists the keys with this prefix as "key=value ".
+inline std::string listing_of(const map_view& view, std::string_view prefix) {
+  std::string all;
+  view.for_each_prefix(prefix, [&](const record& r) {
+    all += std::string(r.key()) + "=" + std::string(r.value()) + " ";
+    return true;
+  });
+  return all;
+}
+
 inline blocks save(const map_state& map) {
   state_encoder encoder(map.capture());
   blocks all;

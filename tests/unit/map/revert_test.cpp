@@ -15,8 +15,6 @@ using namespace map_test;
 
 namespace {
 
-constexpr std::size_t plenty = 64 << 20;
-
 apply_result commit(map_state& map, const transaction& t) {
   REQUIRE_MESSAGE(!t.problem(), t.problem().what);
   const std::string items = t.encoded();
@@ -28,15 +26,6 @@ apply_result commit(map_state& map, const transaction& t) {
 result<transaction> revert(const map_state& map, std::string_view directory, std::uint64_t to) {
   return confman::detail::make_revert(*map.at(to), map.snapshot(), directory);
 }
-std::string contents(const map_view& version, std::string_view prefix) {
-  std::string all;
-  version.for_each_prefix(prefix, [&](const record& r) {
-    all += std::string(r.key()) + "=" + std::string(r.value()) + " ";
-    return true;
-  });
-  return all;
-}
-
 }  // namespace
 
 TEST_CASE("a directory gets back its values, its erased keys, and loses new ones") {
@@ -59,7 +48,7 @@ TEST_CASE("a directory gets back its values, its erased keys, and loses new ones
         "expect '/d/new' at revision 9\nerase '/d/new'\n");
   CHECK_FALSE(commit(map, *back).code);
   map.publish();
-  CHECK(contents(map.read(), "/d/") == contents(*map.at(then), "/d/"));
+  CHECK(listing_of(map.read(), "/d/") == listing_of(*map.at(then), "/d/"));
   CHECK(value_of(map, "/d2/x") == "2");
   CHECK(value_of(map, "/d") == "2");
   CHECK(map.get("/d/rewritten")->modify_revision() == 10);  // its value was the same
@@ -146,7 +135,7 @@ TEST_CASE("after any history a revert gives what was there, and touches nothing 
         random() % 3 == 0 ? erase(map, key()) : put(map, key(), std::to_string(random() % 3));
       map.publish();
       const std::uint64_t to = random() % (map.revision() + 1);
-      const std::string wanted = contents(*map.at(to), "/a/"), beside = contents(map.read(), "/b/");
+      const std::string wanted = listing_of(*map.at(to), "/a/"), beside = listing_of(map.read(), "/b/");
       const result<transaction> back = revert(map, "/a/", to);
       REQUIRE(back);
       if (back->size() != 0) {
@@ -154,8 +143,8 @@ TEST_CASE("after any history a revert gives what was there, and touches nothing 
         map.publish();
         ++reverted;
       }
-      REQUIRE(contents(map.read(), "/a/") == wanted);
-      REQUIRE(contents(map.read(), "/b/") == beside);
+      REQUIRE(listing_of(map.read(), "/a/") == wanted);
+      REQUIRE(listing_of(map.read(), "/b/") == beside);
     }
   }
   CHECK(reverted > confman_test::effort(1000u));

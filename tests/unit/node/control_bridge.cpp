@@ -21,10 +21,7 @@ struct unanswering_control final : control_listener {
 TEST_CASE("control bridge: a member waits longer for its goodbye while a rollout runs") {
   for (const bool rollout : {false, true}) {
     map_state map;
-    command_view raise;
-    raise.kind = command_kind::raise_format;
-    raise.format = system_keys_format;
-    REQUIRE_FALSE(map.apply(map_test::make_entry(1, raise)).code);
+    REQUIRE_FALSE(map.apply(map_test::make_entry(1, map_test::raising_command(system_keys_format))).code);
     transaction t;
     put_system(t, system_key(key_tag::candidate, "/a"), "2");
     if (rollout) REQUIRE_FALSE(map_test::apply(map, command_kind::transaction, "", t.encoded()).code);

@@ -26,8 +26,7 @@ TEST_CASE("rollout cohort: harm counts in a process that the table lacked when t
   w.add(0, billing, {{"zone", "eu"}}).immune = true;
   process& late = w.add(0, billing, {{"zone", "eu"}});
   late.forgotten = true;
-  const std::uint64_t id = w.begin("/a", "harm", plan_of("zone=eu"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "harm", plan_of("zone=eu"));
   late.forgotten = false;
   const status ended = w.finish(id);
   CHECK((ended.state == phase::rolled_back && ended.stage_index == 1));
@@ -101,8 +100,7 @@ TEST_CASE("rollout trial: a setting whose program is not running is accepted wit
 
 TEST_CASE("rollout trial: trials run beside a rollout and each other on one key") {
   world w(3, 1);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1"));
   const std::uint64_t good = w.begin("/a", "3", trial_plan()), bad = w.begin("/a", "bad", trial_plan());
   CHECK(w.finish(good).state == phase::accepted);
   CHECK(w.finish(bad).state == phase::refused);
@@ -130,8 +128,7 @@ TEST_CASE("rollout cohorts: counts, labels and shares only grow") {
 
 TEST_CASE("rollout cohorts: a small share has a canary, and a stage that adds nobody takes no bake") {
   world w(3, 1);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("0.01%,0.02%,1", 10s));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("0.01%,0.02%,1", 10s));
   CHECK(w.users(id).size() == 1);
   CHECK(w.finish(id, 22s).state == phase::promoted);
 
@@ -142,8 +139,7 @@ TEST_CASE("rollout cohorts: a small share has a canary, and a stage that adds no
 TEST_CASE("rollout cohorts: before 100%, only spare voters take part, and never the leader") {
   world w(5, 0);
   w.add(6);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1000,99.99%"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1000,99.99%"));
   CHECK(members_using(w, id).size() == 3);
   CHECK(members_using(w, id).contains(6));
   CHECK_FALSE(members_using(w, id).contains(1));
@@ -178,8 +174,7 @@ TEST_CASE("rollout cohorts: rollouts side by side share the spare voters") {
 
 TEST_CASE("rollout cohorts: a canary that becomes the leader gives the candidate up") {
   world w(3, 0);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1"));
   w.elect(w.only_user(id).row.member);
   w.step();
   CHECK(w.users(id).empty());
@@ -190,8 +185,7 @@ TEST_CASE("rollout cohorts: a canary that becomes the leader gives the candidate
 
 TEST_CASE("rollout cohorts: a membership change that makes a canary indispensable ends the rollout") {
   world w(3, 0);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1"));
   w.cluster.voters = {1, w.only_user(id).row.member};
   CHECK(w.finish(id, 1s).state == phase::rolled_back);
 }
@@ -207,8 +201,7 @@ TEST_CASE("rollout cohorts: only a binding, live, healthy process that follows t
   w.add(0, search);
   w.run(11s);
   for (int round = 0; round < 5; ++round) {
-    const std::uint64_t id = w.begin("/b", std::to_string(round), plan_of("1"));
-    w.reach(id, 1);
+    const std::uint64_t id = w.begin_first_cohort("/b", std::to_string(round), plan_of("1"));
     CHECK(&w.only_user(id) == &w.all[6]);
     CHECK(w.finish(id).state == phase::promoted);
   }
@@ -224,8 +217,7 @@ TEST_CASE("rollout cohorts: a canary whose row omits its environment variable is
 
 TEST_CASE("rollout cohorts: a stage waits for processes that are reconnecting") {
   world w(3, 10);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1"));
   for (process& p : w.all) p.cut = p.row.member == 0 && p.uses.empty();
   w.run(5s);
   CHECK(w.of(id).stage_index == 1);
@@ -240,8 +232,7 @@ TEST_CASE("rollout cohorts: a stage waits for processes that are reconnecting") 
 
 TEST_CASE("rollout canary: a process that starts in mid-stage or from a saved state waits") {
   world w(3, 20);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("99.99%"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("99.99%"));
   const process& started = w.add(0);
   process& saved = w.add(0);
   saved.row.first_revision = 0;
@@ -254,8 +245,7 @@ TEST_CASE("rollout canary: a process that starts in mid-stage or from a saved st
 
 TEST_CASE("rollout canary: the lease ends a candidate until the next stage") {
   world w(1, 1);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1", 40s));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1", 40s));
   process& p = w.only_user(id);
   p.cut = p.orphan = true;
   w.run(29s);
@@ -282,8 +272,7 @@ TEST_CASE("rollout canary: a plain put makes a process drop all keys of the cand
 
 TEST_CASE("rollout canary: neither a new stage nor the promotion makes the value flap") {
   world w(3, 5);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1,3"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1,3"));
   const process& first = w.only_user(id);
   for (int i = 0; i < 100 && w.value("/a") != "2"; ++i) {
     REQUIRE(first.uses.contains(id));
@@ -297,8 +286,7 @@ TEST_CASE("rollout canary: neither a new stage nor the promotion makes the value
 
 TEST_CASE("rollout canary: a bake ends with a health call that began after it") {
   world w(1, 1);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1"));
   process_facts facts{w.only_user(id).row.id};
   facts.first_revision = 1;
   facts.use_of = [](std::string_view) { return key_use::followed; };
@@ -321,8 +309,7 @@ TEST_CASE("rollout cohort: a death counts although the leader lacks the catalog 
   world w(3, 4);
   for (process& p : w.all) p.immune = true;
   process& stranger = w.add(0, 3);
-  const std::uint64_t id = w.begin("/a", "abort", plan_of("100%"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "abort", plan_of("100%"));
   SUBCASE("it dies without a report") {
     world::crash(stranger);
     const status ended = w.finish(id);
@@ -343,8 +330,7 @@ TEST_CASE("rollout cohort: a death outside the groups is ignored if the candidat
   world::crash(w.add(0, 3));
   w.run(11s);
   process& unrelated = w.add(0, search);
-  const std::uint64_t id = w.begin("/b", "good", plan_of("100%"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/b", "good", plan_of("100%"));
   world::crash(unrelated);
   world::crash(w.add(0, 3));
   CHECK(w.finish(id, 5s).state == phase::promoted);
@@ -378,8 +364,7 @@ TEST_CASE("rollout cohort: the tolerated failure of an unlisted process does not
   late.forgotten = true;
   plan lenient = plan_of("100%");
   lenient.tolerance = whole_fleet * 2 / 5;
-  const std::uint64_t id = w.begin("/a", "2", lenient);
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", lenient);
   REQUIRE(late.uses.contains(id));
   w.leave(listed);
   late.illness = "over 5% errors";

@@ -13,8 +13,7 @@ TEST_CASE("rollout controller: a harmful value stops at the first cohort, even i
       CAPTURE(std::string(one.first));
       world w(3, 4);
       for (process& p : w.all) p.quiet_end = true;
-      const std::uint64_t id = w.begin("/a", one.first, plan_of("1,50%"));
-      w.reach(id, 1);
+      const std::uint64_t id = w.begin_first_cohort("/a", one.first, plan_of("1,50%"));
       if (leader_dies) {
         world::crash(w.member(1));
         w.elect(2);
@@ -32,8 +31,7 @@ TEST_CASE("rollout controller: a harmful value stops at the first cohort, even i
 
 TEST_CASE("rollout controller: a process that crashes and restarts at once does not pass a short bake") {
   world w(3, 4);
-  const std::uint64_t id = w.begin("/a", "late", plan_of("1"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "late", plan_of("1"));
   process& victim = w.only_user(id);
   victim.quiet_end = true;
   w.run(1s);
@@ -47,8 +45,7 @@ TEST_CASE("rollout controller: a tolerated death is not replaced if all other ca
   world w(1, 6);
   plan lenient = plan_of("3", 20s);
   lenient.tolerance = whole_fleet / 2;
-  const std::uint64_t id = w.begin("/a", "late", lenient);
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "late", lenient);
   const std::vector<process*> canaries = w.users(id);
   REQUIRE(canaries.size() == 3);
   w.leave(*canaries[0]);
@@ -126,8 +123,7 @@ TEST_CASE("rollout controller: only a process that was healthy before can fail b
 
 TEST_CASE("rollout controller: harm counts even if the process then recovers and leaves") {
   world w(3, 4);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1"));
   process& p = w.only_user(id);
   for (const char* illness : {"slow", "", ""}) {
     p.illness = illness;
@@ -141,8 +137,7 @@ TEST_CASE("rollout controller: harm counts even if the process then recovers and
 TEST_CASE("rollout controller: a canary that leaves is replaced, but not while another may be dead") {
   for (const bool other_dies : {false, true}) {
     world w(3, 6);
-    const std::uint64_t id = w.begin("/a", "2", plan_of("2"));
-    w.reach(id, 1);
+    const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("2"));
     const std::vector<process*> first = w.users(id);
     w.leave(*first.at(0));
     first.at(1)->quiet_end = true;
@@ -167,8 +162,7 @@ TEST_CASE("rollout controller: it gives up when every canary leaves") {
 
 TEST_CASE("rollout controller: it holds while processes are unknown, and resumes when they return") {
   world w(3, 25);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("100%", 30s));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("100%", 30s));
   for (process& p : w.all) p.cut = p.orphan = p.row.member == 0;
   w.run(12s);
   CHECK(w.of(id).state == phase::holding);
@@ -182,8 +176,7 @@ TEST_CASE("rollout controller: it holds while processes are unknown, and resumes
 
 TEST_CASE("rollout controller: a hold says that the canary's source is gone, and takes no other canary") {
   world w(3, 6);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1", 5min));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1", 5min));
   process& canary_process = w.only_user(id);
   canary_process.orphan = true;
   world::crash(canary_process);
@@ -222,8 +215,7 @@ TEST_CASE("rollout controller: only binding rows that had no room prevent a roll
 TEST_CASE("rollout controller: a forgotten row is no evidence, unless its departure was recorded") {
   for (const bool orderly : {false, true}) {
     world w(3, 6);
-    const std::uint64_t id = w.begin("/a", "2", plan_of("3"));
-    w.reach(id, 1);
+    const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("3"));
     process& p = *w.users(id).at(0);
     orderly ? w.leave(p) : world::crash(p);
     w.run(1s);
@@ -236,8 +228,7 @@ TEST_CASE("rollout controller: a forgotten row is no evidence, unless its depart
 TEST_CASE("rollout controller: it records departures before a quick rolling restart erases the tables") {
   for (const bool leader_first : {false, true}) {
     world w(3, 6);
-    const std::uint64_t id = w.begin("/a", "2", plan_of("100%"));
-    w.reach(id, 1);
+    const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("100%"));
     w.tick = 50ms;
     w.elect(1);
     w.step();  // The controller has just written, so departures would normally wait.
@@ -260,8 +251,7 @@ TEST_CASE("rollout controller: a reader's former relay cannot declare it lost to
     for (const bool returns : {false, true}) {
       world w(3, 4);
       process& reader = listed ? w.all.back() : w.add(0, 3);  // The leader lacks the third catalog.
-      const std::uint64_t id = w.begin("/a", "2", plan_of("100%"));
-      w.reach(id, 1);
+      const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("100%"));
       w.cluster.complete = false;
       reader.cut = true;
       reader.known.state = presence::lost;
@@ -295,8 +285,7 @@ TEST_CASE("rollout controller: members that the last stage has killed roll it ba
 
 TEST_CASE("rollout controller: a new leader fences the old one, and starts the bake again") {
   world w(3, 4);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1", 5s));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1", 5s));
   std::vector<rollout::proposal> stale;
   for (int i = 0; i < 40 && stale.empty(); ++i) {
     w.step_processes();
@@ -318,8 +307,7 @@ TEST_CASE("rollout controller: a new leader fences the old one, and starts the b
 TEST_CASE("rollout controller: a deposed leader does not even abort a rollout") {
   world w(3, 4);
   w.elect(2);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1"));
   w.put("/a", "3");
   --w.cluster.term;
   CHECK(controller().step(w.at()).empty());
@@ -338,8 +326,7 @@ TEST_CASE("rollout controller: a rollout of another cluster id or timeline is ab
   for (const auto field : {&cluster_facts::cluster, &cluster_facts::timeline}) {
     world w(3, 1);
     w.cluster.term = 9;
-    const std::uint64_t id = w.begin("/a", "2", plan_of("1"));
-    w.reach(id, 1);
+    const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1"));
     ++(w.cluster.*field);
     w.cluster.term = 1;
     CHECK(w.finish(id, 250ms).state == phase::aborted);

@@ -81,8 +81,7 @@ TEST_CASE("rollout store: a promotion never overwrites a later write") {
 
 TEST_CASE("rollout store: an abort ends the candidates, and says who has asked") {
   world w(3, 2);
-  const std::uint64_t id = w.begin("/a", "2", plan_of("1"));
-  w.reach(id, 1);
+  const std::uint64_t id = w.begin_first_cohort("/a", "2", plan_of("1"));
   CHECK(w.of(id).cohort.in_use == 1);
   REQUIRE_FALSE(w.commit_some(abort_rollout(w.at(), id, "bob")));
   w.step();

@@ -85,10 +85,7 @@ class world {
  public:
   // Member 1 leads.
   world(std::uint64_t members, std::size_t readers) {
-    command_view raise;
-    raise.kind = command_kind::raise_format;
-    raise.format = system_keys_format;
-    REQUIRE_FALSE(map.apply(map_test::make_entry(1, raise)).code);
+    REQUIRE_FALSE(map.apply(map_test::make_entry(1, map_test::raising_command(system_keys_format))).code);
     map.publish();
     for (std::uint64_t id = 1; id <= members; ++id) {
       cluster.voters.push_back(id);
@@ -206,6 +203,12 @@ class world {
     for (int i = 0; i < 200 && of(id).stage_index < stage_index; ++i) step();
     REQUIRE(of(id).stage_index == stage_index);
     step();
+  }
+  // Begins a rollout, and runs it until its first cohort has taken the candidate.
+  std::uint64_t begin_first_cohort(std::string_view key, std::string_view text, const plan& planned) {
+    const std::uint64_t id = begin(key, text, planned);
+    reach(id, 1);
+    return id;
   }
   status finish(std::uint64_t id, fleet::duration limit = 60s) {
     const fleet::instant until = now + limit;

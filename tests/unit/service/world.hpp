@@ -200,12 +200,7 @@ class fake_member final : public service::served_map {
     open.time_to_live_ms = 60'000;
     return apply(open).revision;
   }
-  void raise_to_system_keys() {
-    command_view raise;
-    raise.kind = command_kind::raise_format;
-    raise.format = system_keys_format;
-    (void)apply(raise);
-  }
+  void raise_to_system_keys() { (void)apply(map_test::raising_command(system_keys_format)); }
   apply_result apply_live(command_kind kind, const std::vector<std::uint64_t>& numbers,
                           std::chrono::milliseconds time_to_live = {}) {
     const std::string value = pack_numbers(numbers);

@@ -45,10 +45,6 @@ std::string check_burst(const limits& l) {
   return l.burst < l.rate ? "burst is below rate" : "";
 }
 
-bool has(const std::string& text, const char* part) {
-  return text.find(part) != std::string::npos;
-}
-
 struct quota_source : settings_with_source {
   const setting<limits> quota{all, "/quota", {}, {.check = check_burst}};
 };

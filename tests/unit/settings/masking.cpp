@@ -2,7 +2,6 @@
 #include <doctest/doctest.h>
 
 #include <cereal/cereal.hpp>
-#include <cstdlib>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -14,10 +13,6 @@ namespace {
 
 using confman::setting;
 using confman::settings;
-
-bool has(const std::string& text, const char* part) {
-  return text.find(part) != std::string::npos;
-}
 
 std::string joined(const std::vector<std::string>& lines) {
   std::string all;
@@ -38,15 +33,6 @@ std::string refuse_bad(const std::string& value) {
 std::string refuse_and_quote(const std::string& value) {
   if (has(value, "throw")) throw std::runtime_error(value);
   return has(value, "bad") ? value + " is not allowed" : "";
-}
-
-// An empty value is never used, because it removes the variable on Windows.
-void put_variable(const char* name, const char* value) {
-#if defined(_WIN32)
-  ::_putenv_s(name, value);
-#else
-  (void)::setenv(name, value, 1);
-#endif
 }
 
 struct attached {
@@ -75,7 +61,7 @@ struct account {
 }  // namespace
 
 TEST_CASE_FIXTURE(attached, "no event quotes a value, a default or a variable of an ordinary setting") {
-  put_variable("CONFMAN_TEST_MASKING", "tiger bad variable");
+  set_variable("CONFMAN_TEST_MASKING", "tiger bad variable");
   const setting<std::string> one{
       all, "/key", "tiger bad default", {.check = refuse_bad, .environment = "CONFMAN_TEST_MASKING"}};
   const setting<std::string> other{all, "/key", "tiger other default"};
@@ -102,7 +88,7 @@ TEST_CASE_FIXTURE(attached, "the problems of an ordinary setting are escaped and
 }
 
 TEST_CASE_FIXTURE(attached, "a secret setting hides its values and every text that may quote them") {
-  put_variable("CONFMAN_TEST_MASKING", "tiger bad variable");
+  set_variable("CONFMAN_TEST_MASKING", "tiger bad variable");
   const setting<std::string> secret{
       all,
       "/key",

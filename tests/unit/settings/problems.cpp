@@ -23,10 +23,6 @@ struct limits {
   }
 };
 
-bool has(const std::string& text, const char* part) {
-  return text.find(part) != std::string::npos;
-}
-
 struct tenants : settings_with_source {
   tenants() { map.keeps_history = false; }
   int request(const std::string& key = "/limit") { return *setting<int>(all, setting_key::dynamic(key), 1); }

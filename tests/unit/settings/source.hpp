@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <cstdlib>
 #include <map>
 #include <memory>
 #include <string>
@@ -104,6 +105,19 @@ struct test_source final : confman::detail::settings_source {
 
   mutable std::map<std::uint64_t, key_map> versions_;
 };
+
+inline bool has(const std::string& text, const char* part) {
+  return text.find(part) != std::string::npos;
+}
+
+// nullptr removes the variable. An empty value also does on Windows.
+inline void set_variable(const char* name, const char* value) {
+#if defined(_WIN32)
+  ::_putenv_s(name, value ? value : "");
+#else
+  (void)(value ? ::setenv(name, value, 1) : ::unsetenv(name));
+#endif
+}
 
 // These settings are attached to a test_source, and take each of its changes at once.
 struct settings_with_source {

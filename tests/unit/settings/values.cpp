@@ -20,15 +20,6 @@
 
 namespace {
 
-// nullptr removes the variable.
-void set_variable(const char* name, const char* value) {
-#if defined(_WIN32)
-  ::_putenv_s(name, value ? value : "");
-#else
-  (void)(value ? ::setenv(name, value, 1) : ::unsetenv(name));
-#endif
-}
-
 using namespace std::chrono_literals;
 using confman::errc;
 using confman::setting;
