@@ -27,8 +27,9 @@ entry changed(std::uint64_t index, std::size_t place, char byte) {
 
 TEST_CASE("a command of a later format, or of a kind that isn't known, is not applied, nor is what follows") {
   const char later = static_cast<char>(newest_format + 1);
-  for (const entry& unknown : {changed(2, 0, later), changed(2, 1, 63), changed(2, 1, 16),
-                               raising_entry(2, static_cast<format_number>(newest_format + 1))}) {
+  for (const entry& unknown :
+       {changed(2, 0, later), changed(2, 1, 63), changed(2, 1, 16),
+        make_entry(2, raising_command(static_cast<format_number>(newest_format + 1)))}) {
     map_state map;
     const std::vector<entry> log = {make_entry(1, command(command_kind::put, "/a", "1")), unknown,
                                     make_entry(3, command(command_kind::put, "/b", "2"))};
