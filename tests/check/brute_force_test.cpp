@@ -25,25 +25,12 @@ struct all_orders {
   std::vector<bool> done = std::vector<bool>(all.size());
 
   bool search(const state& now, std::uint64_t last) {
-    std::int64_t first_end = never;
-    bool over = true;
-    for (std::size_t i = 0; i < all.size(); ++i) {
-      if (done[i]) continue;
-      first_end = std::min(first_end, all[i].returned);
-      over = false;
-    }
-    if (over) return true;
-    for (std::size_t i = 0; i < all.size(); ++i) {
-      if (done[i] || all[i].called > first_end) continue;
-      done[i] = true;
+    return confman_test::try_each_next(all, done, [&](const operation& op) {
       state next = now;
-      const std::uint64_t at = all[i].version.index;
-      const bool fits =
-          all[i].is_write() ? at > last && written(next, all[i]) : at >= last && read(next, all[i]);
-      if (fits && search(next, at)) return true;
-      done[i] = false;
-    }
-    return false;
+      const std::uint64_t at = op.version.index;
+      const bool fits = op.is_write() ? at > last && written(next, op) : at >= last && read(next, op);
+      return fits && search(next, at);
+    });
   }
 
   static bool written(state& now, const operation& op) {
@@ -155,7 +142,7 @@ TEST_CASE("small histories of a whole map: the witness agrees with brute force")
     }
     CAPTURE(text);
     const report seen = check_witness(all);
-    const std::string why = seen.findings.empty() ? "" : seen.findings[0].rule + ": " + seen.findings[0].text;
+    const std::string why = confman_test::why_of(seen);
     CAPTURE(why);
     const bool possible = all_orders{all}.search({}, 0);
     if (round % 3 == 0) REQUIRE(possible);

@@ -4,13 +4,12 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
-#include <random>
 #include <string>
 #include <vector>
 
 #include "check/judged.hpp"
+#include "check/recorded_map.hpp"
 #include "confman/check/linearizability.hpp"
 #include "confman/check/witness.hpp"
 
@@ -18,7 +17,8 @@ using namespace confman::check;
 
 namespace {
 
-using dice = std::mt19937_64;
+using confman_test::dice;
+using confman_test::held;
 
 bool chance(dice& d, unsigned percent) {
   return d() % 100 < percent;
@@ -26,11 +26,7 @@ bool chance(dice& d, unsigned percent) {
 
 // What a right map answers: operation k takes effect at time 10 k, somewhere between its call and its return.
 history right_history(dice& d, std::size_t count, unsigned keys, unsigned unknown, std::int64_t spread) {
-  struct there {
-    std::uint64_t revision = 0;
-    std::string value;
-  };
-  std::map<std::string, there> state;
+  confman_test::state state;
   history all;
   std::uint64_t index = 5;
   for (std::size_t k = 1; k <= count; ++k) {
@@ -42,7 +38,7 @@ history right_history(dice& d, std::size_t count, unsigned keys, unsigned unknow
     op.called = static_cast<std::int64_t>(k * 10 - d() % span);
     op.returned = static_cast<std::int64_t>(k * 10 + 1 + d() % span);
     op.kind = static_cast<operation_kind>(d() % 4);
-    there& now = state[op.key];
+    held& now = state[op.key];
     if (op.kind != operation_kind::get) {
       op.end = outcome::answered;
       op.value = op.kind == operation_kind::erase ? "" : "v" + std::to_string(k);
@@ -54,15 +50,9 @@ history right_history(dice& d, std::size_t count, unsigned keys, unsigned unknow
         op.failed = op.kind == operation_kind::cas && op.expect != now.revision;
         op.revision = op.failed ? now.revision : index;
         op.previous_revision = op.failed ? 0 : now.revision;
-        if (!op.failed) now = op.kind == operation_kind::erase ? there{} : there{index, op.value};
+        if (!op.failed) now = op.kind == operation_kind::erase ? held{} : held{index, op.value};
       }
-      if (lost) {
-        op.end = outcome::unknown;
-        op.returned = never;
-        op.failed = false;
-        op.revision = op.previous_revision = 0;
-        op.version = {};
-      }
+      if (lost) confman_test::forget_outcome(op);
     } else {
       op.end = outcome::answered;
       op.revision = now.revision;
@@ -105,21 +95,8 @@ struct brute_force {
   std::vector<bool> done = std::vector<bool>(all.size());
 
   bool search(bool there, std::uint64_t revision, const std::string& value, std::uint64_t last) {
-    std::int64_t first_end = never;
-    bool over = true;
-    for (std::size_t i = 0; i < all.size(); ++i) {
-      if (done[i]) continue;
-      first_end = std::min(first_end, all[i].returned);
-      over = over && all[i].end != outcome::answered;
-    }
-    if (over) return true;
-    for (std::size_t i = 0; i < all.size(); ++i) {
-      if (done[i] || all[i].called > first_end) continue;
-      done[i] = true;
-      if (step(all[i], there, revision, value, last)) return true;
-      done[i] = false;
-    }
-    return false;
+    return confman_test::try_each_next(
+        all, done, [&](const operation& op) { return step(op, there, revision, value, last); });
   }
 
   bool step(const operation& op, bool there, std::uint64_t revision, const std::string& value,
@@ -192,8 +169,7 @@ TEST_CASE("small histories: the searches agree with brute force, the witness wit
     const bool some_unknown = round % 3 == 0;
     history all = right_history(d, 2 + d() % 5, 1, some_unknown ? 30 : 0, 40);
     if (round % 2 == 1) disturb(d, all);
-    std::string text;
-    for (const operation& op : all) text += describe(op) + '\n';
+    const std::string text = confman_test::text_of(all);
     CAPTURE(text);
     const bool by_value = check_linearizability(all, register_model::value).end == verdict::good;
     const bool by_revision = check_linearizability(all, register_model::revision).end == verdict::good;

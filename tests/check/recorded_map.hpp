@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "confman/check/operation.hpp"
+#include "confman/check/witness.hpp"
 
 namespace confman_test {
 
@@ -22,6 +23,46 @@ struct held {
   std::string value;
 };
 using state = std::map<std::string, held>;
+
+inline std::string text_of(const history& all) {
+  std::string text;
+  for (const operation& op : all) text += '\n' + describe(op);
+  return text;
+}
+
+inline std::string why_of(const report& seen) {
+  return seen.findings.empty() ? "" : seen.findings[0].rule + ": " + seen.findings[0].text;
+}
+
+// Makes it an operation whose client never got an answer.
+inline void forget_outcome(operation& op) {
+  op.end = outcome::unknown;
+  op.returned = never;
+  op.failed = false;
+  op.revision = op.previous_revision = op.applied = op.unmet = 0;
+  op.version = {};
+}
+
+// One level of a brute-force search through all orders that agree with real time. Tries each operation that
+// may come next, until `goes_on` accepts one. The search has succeeded if no answered operation is left.
+template <class GoesOn>
+bool try_each_next(const history& all, std::vector<bool>& done, const GoesOn& goes_on) {
+  std::int64_t first_end = never;
+  bool over = true;
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (done[i]) continue;
+    first_end = std::min(first_end, all[i].returned);
+    over = over && all[i].end != outcome::answered;
+  }
+  if (over) return true;
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (done[i] || all[i].called > first_end) continue;
+    done[i] = true;
+    if (goes_on(all[i])) return true;
+    done[i] = false;
+  }
+  return false;
+}
 
 // A right map, that writes down what it was asked. Every third index of its log is never used.
 class recorded_map {

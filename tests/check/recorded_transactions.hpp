@@ -55,13 +55,7 @@ class recorded_transactions {
       op.end = outcome::answered;
       const bool lost = op.is_write() && !connects && dice_() % 100 < how_.unknown;
       if (!lost || dice_() % 2 == 0) execute(op);
-      if (lost) {
-        op.end = outcome::unknown;
-        op.returned = never;
-        op.failed = false;
-        op.revision = op.previous_revision = op.applied = op.unmet = 0;
-        op.version = {};
-      }
+      if (lost) forget_outcome(op);
       all.push_back(std::move(op));
     }
     return all;
@@ -177,21 +171,7 @@ class orders_of_transactions {
       : all_(all), by_revision_(by_revision), done_(all.size()) {}
 
   [[nodiscard]] bool search(const state& now = {}, std::uint64_t last = 0) {
-    std::int64_t first_end = never;
-    bool over = true;
-    for (std::size_t i = 0; i < all_.size(); ++i) {
-      if (done_[i]) continue;
-      first_end = std::min(first_end, all_[i].returned);
-      over = over && all_[i].end != outcome::answered;
-    }
-    if (over) return true;
-    for (std::size_t i = 0; i < all_.size(); ++i) {
-      if (done_[i] || all_[i].called > first_end) continue;
-      done_[i] = true;
-      if (step(all_[i], now, last)) return true;
-      done_[i] = false;
-    }
-    return false;
+    return try_each_next(all_, done_, [&](const operation& op) { return step(op, now, last); });
   }
 
  private:

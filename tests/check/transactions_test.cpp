@@ -19,18 +19,10 @@ using namespace confman::check;
 using confman_test::dice;
 using confman_test::orders_of_transactions;
 using confman_test::recorded_transactions;
+using confman_test::text_of;
+using confman_test::why_of;
 
 namespace {
-
-std::string text_of(const history& all) {
-  std::string text;
-  for (const operation& op : all) text += '\n' + describe(op);
-  return text;
-}
-
-std::string why_of(const report& seen) {
-  return seen.findings.empty() ? "" : seen.findings[0].rule + ": " + seen.findings[0].text;
-}
 
 void disturb_transaction(dice& d, operation& op) {
   switch (d() % 4) {
@@ -244,9 +236,7 @@ TEST_CASE("two transactions that overlap in a cycle are refused, whatever revisi
 
 TEST_CASE("a transaction of unknown outcome is seen as a whole, at one revision, or not at all") {
   operation lost = commit(0, 10, {put("/a", "x"), put("/b", "x")});
-  lost.end = outcome::unknown;
-  lost.returned = never;
-  lost.version = {};
+  confman_test::forget_outcome(lost);
   const auto judge = [&](const operation& a, const operation& b) {
     const history all{lost, a, b};
     const verdict seen = check_witness(all).end;
@@ -263,11 +253,7 @@ TEST_CASE("a transaction may expect what two of unknown outcome have put, each t
   history all{commit(0, 10, {put("/a", "x")}), commit(0, 10, {put("/b", "y")}),
               commit(4, 20, {put("/c", "z")},
                      {{expectation::kind::value, "/a", 0, "x"}, {expectation::kind::value, "/b", 0, "y"}})};
-  for (operation* lost : {&all[0], &all[1]}) {
-    lost->end = outcome::unknown;
-    lost->returned = never;
-    lost->version = {};
-  }
+  for (operation* lost : {&all[0], &all[1]}) confman_test::forget_outcome(*lost);
   CHECK(check_linearizability(all, register_model::value).end == verdict::good);
   CHECK(check_linearizability(all, register_model::revision).end == verdict::good);
   all[1].called = 30;

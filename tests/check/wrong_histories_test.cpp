@@ -21,6 +21,8 @@ namespace {
 
 using confman_test::dice;
 using confman_test::recorded_map;
+using confman_test::text_of;
+using confman_test::why_of;
 
 bool is_put(const operation& op) {
   return op.end == outcome::answered && op.is_write() && !op.failed && op.kind != operation_kind::erase;
@@ -61,6 +63,12 @@ bool pick(dice& d, history& all, const std::function<bool(const operation&)>& fi
   return true;
 }
 
+// Returns a function that spoils a history by pick().
+template <class Fits, class Spoil>
+auto at_random(Fits fits, Spoil spoil) {
+  return [=](dice& d, history& h) { return pick(d, h, fits, spoil); };
+}
+
 struct wrong {
   std::string name;
   std::function<bool(dice&, history&)> spoil;  // false: this history has no place for it
@@ -90,94 +98,67 @@ std::vector<wrong> wrong_answers() {
        {"stale_read"},
        true},
       {"lost write",
-       [](dice& d, history& h) {
-         return pick(
-             d, h,
-             [](const operation& w, const operation& x) {
-               return is_put(w) && plain_write(x) && x.key == w.key && x.previous_revision == w.revision;
-             },
-             [](const operation& w, operation& x) { x.previous_revision = w.previous_revision; });
-       },
+       at_random(
+           [](const operation& w, const operation& x) {
+             return is_put(w) && plain_write(x) && x.key == w.key && x.previous_revision == w.revision;
+           },
+           [](const operation& w, operation& x) { x.previous_revision = w.previous_revision; }),
        {"state", "cas"},
        true},
       {"duplicate effect",
-       [](dice& d, history& h) {
-         return pick(
-             d, h,
-             [](const operation& w, const operation& r) {
-               return is_put(w) && is_get(r) && w.key == r.key && w.revision < r.version.index;
-             },
-             [](const operation& w, operation& r) {
-               r.found = w.value;
-               r.revision = r.version.index = free_index(r);
-             });
-       },
+       at_random(
+           [](const operation& w, const operation& r) {
+             return is_put(w) && is_get(r) && w.key == r.key && w.revision < r.version.index;
+           },
+           [](const operation& w, operation& r) {
+             r.found = w.value;
+             r.revision = r.version.index = free_index(r);
+           }),
        {"nowhere"}},
       {"phantom",
-       [](dice& d, history& h) {
-         return pick(d, h, is_get, [](operation& r) {
-           r.found = "nobody";
-           r.revision = r.version.index = free_index(r);
-         });
-       },
+       at_random(is_get,
+                 [](operation& r) {
+                   r.found = "nobody";
+                   r.revision = r.version.index = free_index(r);
+                 }),
        {"nowhere"},
        true},
   };
 }
 
 std::vector<wrong> wrong_orders() {
+  const auto swap_places = [](operation& a, operation& b) {
+    std::swap(a.revision, b.revision);
+    std::swap(a.version, b.version);
+  };
+  const auto is_read_by = [](const operation& w, const operation& r) {
+    return plain_write(w) && is_get(r) && r.revision != 0 && r.revision == w.revision;
+  };
   return {
       {"reordered",
-       [](dice& d, history& h) {
-         return pick(
-             d, h,
-             [](const operation& a, const operation& b) {
-               return plain_write(a) && plain_write(b) && a.returned < b.called;
-             },
-             [](operation& a, operation& b) {
-               std::swap(a.revision, b.revision);
-               std::swap(a.version, b.version);
-             });
-       },
+       at_random([](const operation& a,
+                    const operation& b) { return plain_write(a) && plain_write(b) && a.returned < b.called; },
+                 swap_places),
        {"real_time"}},
       {"reordered on one key",
-       [](dice& d, history& h) {
-         return pick(
-             d, h,
-             [](const operation& a, const operation& b) {
-               return plain_write(a) && plain_write(b) && a.key == b.key && a.returned < b.called;
-             },
-             [](operation& a, operation& b) {
-               std::swap(a.revision, b.revision);
-               std::swap(a.version, b.version);
-             });
-       },
+       at_random(
+           [](const operation& a, const operation& b) {
+             return plain_write(a) && plain_write(b) && a.key == b.key && a.returned < b.called;
+           },
+           swap_places),
        {"real_time"},
        true},
       {"read before the write was called",
-       [](dice& d, history& h) {
-         return pick(
-             d, h,
-             [](const operation& w, const operation& r) {
-               return plain_write(w) && is_get(r) && r.revision != 0 && r.revision == w.revision;
-             },
-             [](const operation& w, operation& r) { r.called = r.returned = w.called - 1; });
-       },
+       at_random(is_read_by, [](const operation& w, operation& r) { r.called = r.returned = w.called - 1; }),
        {"real_time"},
        true},
       {"refused write seen",
-       [](dice& d, history& h) {
-         return pick(
-             d, h,
-             [](const operation& w, const operation& r) {
-               return plain_write(w) && is_get(r) && r.revision != 0 && r.revision == w.revision;
-             },
-             [](operation& w, const operation&) {
-               w.end = outcome::refused;
-               w.revision = w.previous_revision = 0;
-               w.version = {};
-             });
-       },
+       at_random(is_read_by,
+                 [](operation& w, const operation&) {
+                   w.end = outcome::refused;
+                   w.revision = w.previous_revision = 0;
+                   w.version = {};
+                 }),
        {"nowhere"},
        true},
   };
@@ -186,21 +167,15 @@ std::vector<wrong> wrong_orders() {
 std::vector<wrong> wrong_places() {
   return {
       {"older than asked for",
-       [](dice& d, history& h) {
-         return pick(
-             d, h, [](const operation& op) { return !op.is_write() && op.mode == read_mode::at_least; },
-             [](operation& op) { op.at_least = op.version.index + 1; });
-       },
+       at_random([](const operation& op) { return !op.is_write() && op.mode == read_mode::at_least; },
+                 [](operation& op) { op.at_least = op.version.index + 1; }),
        {"stale_read"}},
       {"a term goes back",
-       [](dice& d, history& h) {
-         return pick(
-             d, h,
-             [](const operation& a, const operation& b) {
-               return plain_write(a) && plain_write(b) && a.version.term < b.version.term;
-             },
-             [](operation& a, const operation& b) { a.version.term = b.version.term + 1; });
-       },
+       at_random(
+           [](const operation& a, const operation& b) {
+             return plain_write(a) && plain_write(b) && a.version.term < b.version.term;
+           },
+           [](operation& a, const operation& b) { a.version.term = b.version.term + 1; }),
        {"log"}},
   };
 }
@@ -209,37 +184,26 @@ std::vector<wrong> wrong_compare_exchanges() {
   const auto succeeded = [](const operation& op) {
     return op.kind == operation_kind::cas && op.end == outcome::answered && !op.failed;
   };
+  const auto replaced_before = [=](const operation& w, const operation& c) {
+    return is_put(w) && succeeded(c) && w.key == c.key && w.revision < c.previous_revision;
+  };
   return {
       {"cas by a stale revision",
-       [=](dice& d, history& h) {
-         return pick(
-             d, h,
-             [=](const operation& w, const operation& c) {
-               return is_put(w) && succeeded(c) && w.key == c.key && w.revision < c.previous_revision;
-             },
-             [](const operation& w, operation& c) { c.expect = w.revision; });
-       },
+       at_random(replaced_before, [](const operation& w, operation& c) { c.expect = w.revision; }),
        {"cas"},
        true},
       {"cas that takes a stale revision for the current one",
-       [=](dice& d, history& h) {
-         return pick(
-             d, h,
-             [=](const operation& w, const operation& c) {
-               return is_put(w) && succeeded(c) && w.key == c.key && w.revision < c.previous_revision;
-             },
-             [](const operation& w, operation& c) { c.expect = c.previous_revision = w.revision; });
-       },
+       at_random(replaced_before,
+                 [](const operation& w, operation& c) { c.expect = c.previous_revision = w.revision; }),
        {"state"},
        true},
       {"cas that fails at the expected revision",
-       [=](dice& d, history& h) {
-         return pick(d, h, succeeded, [](operation& c) {
-           c.failed = true;
-           c.revision = c.previous_revision;
-           c.previous_revision = 0;
-         });
-       },
+       at_random(succeeded,
+                 [](operation& c) {
+                   c.failed = true;
+                   c.revision = c.previous_revision;
+                   c.previous_revision = 0;
+                 }),
        {"cas"},
        true},
   };
@@ -258,30 +222,22 @@ std::vector<wrong> wrong_lists() {
        },
        {"state"}},
       {"list with a phantom",
-       [](dice& d, history& h) {
-         return pick(
-             d, h, [](const operation& op) { return op.kind == operation_kind::list; },
-             [](operation& op) {
-               op.entries.push_back({op.key + "/w", op.version.index, "nobody"});
-             });
-       },
+       at_random([](const operation& op) { return op.kind == operation_kind::list; },
+                 [](operation& op) {
+                   op.entries.push_back({op.key + "/w", op.version.index, "nobody"});
+                 }),
        {"nowhere", "revision"}},
       {"list with a key twice",
-       [=](dice& d, history& h) {
-         return pick(d, h, some, [](operation& op) { op.entries.push_back(op.entries.front()); });
-       },
+       at_random(some, [](operation& op) { op.entries.push_back(op.entries.front()); }),
        {"list"}},
       {"list with a key of elsewhere",
-       [](dice& d, history& h) {
-         return pick(
-             d, h,
-             [](const operation& w, const operation& op) {
-               return is_put(w) && op.kind == operation_kind::list && !w.key.starts_with(op.key);
-             },
-             [](const operation& w, operation& op) {
-               op.entries.push_back({w.key, w.revision, w.value});
-             });
-       },
+       at_random(
+           [](const operation& w, const operation& op) {
+             return is_put(w) && op.kind == operation_kind::list && !w.key.starts_with(op.key);
+           },
+           [](const operation& w, operation& op) {
+             op.entries.push_back({w.key, w.revision, w.value});
+           }),
        {"list"}},
   };
 }
@@ -308,17 +264,14 @@ std::vector<wrong> old_lists() {
        },
        {"state", "revision"}},
       {"stale list",
-       [](dice& d, history& h) {
-         return pick(
-             d, h,
-             [](const operation& w, const operation& op) {
-               return plain_write(w) && op.kind == operation_kind::list && w.returned < op.called &&
-                      op.mode == read_mode::linearizable;
-             },
-             [](const operation& w, operation& op) {
-               op.version = {1 + (w.revision - 1) / 50, w.revision - 1};
-             });
-       },
+       at_random(
+           [](const operation& w, const operation& op) {
+             return plain_write(w) && op.kind == operation_kind::list && w.returned < op.called &&
+                    op.mode == read_mode::linearizable;
+           },
+           [](const operation& w, operation& op) {
+             op.version = {1 + (w.revision - 1) / 50, w.revision - 1};
+           }),
        {"stale_read"}},
   };
 }
@@ -337,49 +290,35 @@ std::vector<wrong> wrong_watches() {
        // Who knows of the write only by this watch can but miss its effect.
        {"watch_gap", "state", "nowhere", ""}},
       {"compacted watch that doesn't say so",
-       [](dice& d, history& h) {
-         return pick(
-             d, h, [](const operation& op) { return op.kind == operation_kind::watch && op.compacted; },
-             [](operation& op) { op.compacted = false; });
-       },
+       at_random([](const operation& op) { return op.kind == operation_kind::watch && op.compacted; },
+                 [](operation& op) { op.compacted = false; }),
        {"watch_gap", "state", "nowhere", ""}},
       {"watch with an event twice",
-       [=](dice& d, history& h) {
-         return pick(d, h, some,
-                     [](operation& op) { op.events.insert(op.events.begin(), op.events.front()); });
-       },
+       at_random(some, [](operation& op) { op.events.insert(op.events.begin(), op.events.front()); }),
        {"watch"}},
       {"watch out of order",
-       [=](dice& d, history& h) {
-         return pick(d, h, some, [](operation& op) { std::swap(op.events.front(), op.events.back()); });
-       },
+       at_random(some, [](operation& op) { std::swap(op.events.front(), op.events.back()); }),
        {"watch"}},
       {"watch that goes back",
-       [=](dice& d, history& h) {
-         return pick(d, h, some, [](operation& op) { op.after = op.events.front().revision; });
-       },
+       at_random(some, [](operation& op) { op.after = op.events.front().revision; }),
        {"watch"}},
       {"watch with a phantom",
-       [=](dice& d, history& h) {
-         return pick(d, h, some, [](operation& op) {
-           op.events.push_back({false, op.key + "/w", op.until + 2 - op.until % 3, "nobody"});
-         });
-       },
+       at_random(some,
+                 [](operation& op) {
+                   op.events.push_back({false, op.key + "/w", op.until + 2 - op.until % 3, "nobody"});
+                 }),
        {"nowhere"}},
       {"watch with another value",
-       [](dice& d, history& h) {
-         return pick(
-             d, h,
-             [](const operation& w, const operation& op) {
-               return is_put(w) && op.kind == operation_kind::watch &&
-                      std::any_of(op.events.begin(), op.events.end(),
-                                  [&w](const watched& e) { return e.revision == w.revision; });
-             },
-             [](const operation& w, operation& op) {
-               for (watched& e : op.events)
-                 if (e.revision == w.revision) e.value += "x";
-             });
-       },
+       at_random(
+           [](const operation& w, const operation& op) {
+             return is_put(w) && op.kind == operation_kind::watch &&
+                    std::any_of(op.events.begin(), op.events.end(),
+                                [&w](const watched& e) { return e.revision == w.revision; });
+           },
+           [](const operation& w, operation& op) {
+             for (watched& e : op.events)
+               if (e.revision == w.revision) e.value += "x";
+           }),
        {"revision"}},
   };
 }
@@ -388,16 +327,15 @@ std::vector<wrong> wrong_sessions() {
   const auto retried = [](const operation& op) { return op.session != 0 && op.end == outcome::answered; };
   return {
       {"retry that takes effect again",
-       [=](dice& d, history& h) {
-         return pick(d, h, retried, [](operation& op) {
-           op.previous_revision = op.revision;
-           op.revision = op.version.index = free_index(op);
-         });
-       },
+       at_random(retried,
+                 [](operation& op) {
+                   op.previous_revision = op.revision;
+                   op.revision = op.version.index = free_index(op);
+                 }),
        {"session"},
        true},
       {"one sequence for two requests",
-       [=](dice& d, history& h) { return pick(d, h, retried, [](operation& op) { op.value = "other"; }); },
+       at_random(retried, [](operation& op) { op.value = "other"; }),
        {"session"},
        true},
   };
@@ -407,12 +345,6 @@ bool names_one_of(const report& seen, const std::vector<std::string>& rules) {
   return std::any_of(seen.findings.begin(), seen.findings.end(), [&](const finding& f) {
     return std::find(rules.begin(), rules.end(), f.rule) != rules.end();
   });
-}
-
-std::string text_of(const history& all) {
-  std::string text;
-  for (const operation& op : all) text += '\n' + describe(op);
-  return text;
 }
 
 // Each wrong thing in 200 histories, after each of which the checkers must say so.
@@ -456,7 +388,7 @@ TEST_CASE("right histories of everything are accepted by all checkers") {
     const std::string text = text_of(all);
     CAPTURE(text);
     const report seen = check_witness(all);
-    const std::string why = seen.findings.empty() ? "" : seen.findings[0].rule + ": " + seen.findings[0].text;
+    const std::string why = why_of(seen);
     CAPTURE(why);
     REQUIRE(seen.end == verdict::good);
     REQUIRE(check_linearizability(all, register_model::value).end == verdict::good);
