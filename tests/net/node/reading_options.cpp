@@ -420,6 +420,20 @@ TEST_CASE_FIXTURE(option_reading, "options: a program shares a file with confman
   check_says(read(saved("[[[")).error().what, "The file must be TOML");
   check_says(read({{"CONFMAN_CONFIG", place / "none"}}).error().what, "CONFMAN_CONFIG ");
 }
+
+TEST_CASE("options: a file that confmand does not use must ask for no protection") {
+  const temporary_directory place;
+  const auto read_with = [&place](const std::string& text) {
+    std::ofstream(*to_path(place / "a.toml")) << text;
+    return startup::given_options({.flags = {"--id=1", "--members=a", "--directory=d", "--http=a:2"},
+                                   .environment = variables{{"CONFMAN_CONFIG", place / "a.toml"}}},
+                                  startup::program_kind::confmand);
+  };
+  CHECK_THROWS_AS(read_with("tls-certificate = 'a.crt'\n"), failure_exception);
+  CHECK_THROWS_AS(read_with("read-only = true\n"), failure_exception);
+  CHECK(read_with("read-only = false\ncluster = 'other'\n").find("cluster") == nullptr);
+  CHECK_NOTHROW(read_with("This file is not TOML."));
+}
 #endif
 
 }  // namespace
