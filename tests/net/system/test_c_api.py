@@ -55,6 +55,11 @@ def test_c(c):
     follows_setting(c, built(c.build, 'follow_c'))
 
 
+def test_a_misspelt_security_variable_stops_the_start(build):
+    refused = run('env', 'CONFMAN_TLS=true', built(build, 'follow_c'), *DEVELOPMENT)
+    assert refused.returncode == 1 and 'CONFMAN_TLS_CERTIFICATE' in refused.stderr, refused
+
+
 def test_python(c):
     follows_setting(c, sys.executable, 'examples/c/follow.py')
 

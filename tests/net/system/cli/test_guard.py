@@ -3,7 +3,7 @@
 import base64
 import os
 
-from harness import equal, require
+from harness import Unavailable, equal, require
 
 from .fleets import BILLING, wait_for_fleet
 from .roles import require_tls, variables_of
@@ -40,7 +40,7 @@ def test_a_purge_covers_rollouts_and_trials(c):
 
 def test_a_link_of_another_user_redirects_no_write(c):
     if os.getuid() != 0:
-        return
+        raise Unavailable("only root can make another user's link")
 
     def link_of_service(target, name):
         os.symlink(target, c.path("link"))
