@@ -238,10 +238,10 @@ TEST_CASE("shared log: damage that the copying meets is not copied") {
   REQUIRE_FALSE(t.fs.write(
       *file, t.fs.image().at("data/" + log_format::numbered_name("log-", 1)).find("precious"), {&rot, 1}));
   CHECK(t.log->read(t.model.id(two), log_index(1), log_index(1), 100).error().code == errc::log_damaged);
-  failure f;
-  for (int i = 0; i < 200 && !f; ++i) f = t.log->append({t.model.append(one, std::string(300, 'b'), 1)});
-  CHECK(f.code == errc::storage_failed);
-  CHECK(says(f, "log damaged"));
+  for (int i = 0; i < 200; ++i) t.write({t.model.append(one, std::string(300, 'b'), 1)});
+  CHECK(t.log->read(t.model.id(two), log_index(1), log_index(1), 100).error().code == errc::log_damaged);
+  crash_file_system restarted(t.fs.image());
+  CHECK(open_log(restarted, 4096).error().code == errc::log_damaged);
 }
 
 // The error of a start on a log that is sound itself, and has this block.
