@@ -135,5 +135,5 @@ def network(cleanup, directory):
 
 @pytest.fixture
 def machine(network):
-    """machine(name, disk_mib) adds a Machine. It needs root."""
+    """machine(name, disk_mib, private) adds a Machine. It needs root."""
     return network.machine

@@ -14,12 +14,20 @@ def test_a_machine_has_its_own_name_address_and_resolution(machine):
     a, b = machine("a"), machine("b")
     assert (a.run("hostname"), socket.gethostbyname("b")) == ("a\n", b.address)
     assert f"{a.address}/24" in a.run("ip", "address")
-    a.resolve("b", "10.77.0.99")
-    assert [m.run("getent", "hosts", "b").split()[0] for m in (a, b)] == ["10.77.0.99", b.address]
+    a.resolve("b", "10.0.0.99")
+    assert [m.run("getent", "hosts", "b").split()[0] for m in (a, b)] == ["10.0.0.99", b.address]
     assert socket.gethostbyname("b") == b.address
     a.resolve("b", None)
     with pytest.raises(OSError, match="ended with 2"):
         a.run("getent", "hosts", "b")
+
+
+def test_a_machine_has_private_directories(machine):
+    own = "/etc/confman-harness"
+    a, b = machine("a", private=[own]), machine("b", private=[own])
+    a.run("touch", f"{own}/file")
+    assert Path(a.path(own), "file").exists() and b.run("ls", own) == "" and not Path(own).exists()
+    assert a.run("getent", "hosts", "b").split()[0] == b.address
 
 
 def test_a_disk_fills_up(machine):

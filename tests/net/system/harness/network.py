@@ -1,4 +1,4 @@
-"""Machines with their own address, host name, name resolution and disk, on a private network."""
+"""Machines with their own address, host name, name resolution, disk and directories, on a private network."""
 
 import ctypes
 import os
@@ -13,26 +13,48 @@ LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 class Machine:
-    """A command runs on it if `prefix` comes first. Its data belongs into the folder `home`."""
+    """A command runs on it if `prefix` comes first. Its data belongs into the folder `home`.
 
-    def __init__(self, network, name, disk_mib):
+    The n-th machine has the address 10.0.0.n, as in the guides.
+    """
+
+    def __init__(self, network, name, disk_mib, private):
         number = len(network.machines) + 1
-        self.network, self.name, self.address = network, name, f"10.77.0.{number}"
-        self.home, self.hosts, self.names = network.path(f"disk{number}"), f"hosts{number}", {}
+        self.network, self.name, self.address = network, name, f"10.0.0.{number}"
+        self.home, self.hosts, self.names = network.path(name), f"hosts{number}", {}
         os.mkdir(self.home)
         self.disk = Tmpfs(self.home, disk_mib) if disk_mib else None
-        script = 'hostname "$0" && mount --bind "$1" /etc/hosts && echo booted && exec sleep infinity'
         # The machine's mounts follow those of the test, so a disk can be replaced later.
         namespaces = ["unshare", "--net", "--uts", "--mount", "--propagation=slave"]
-        holder = network.launch(
-            *namespaces, "sh", "-c", script, name, network.path(network.file(self.hosts, ""))
-        )
+        holder = network.launch(*namespaces, "sh", "-c", "echo booted && exec sleep infinity")
         holder.wait_for("booted")
         self.prefix = ["nsenter", f"--target={holder.pid}", "--net", "--uts", "--mount", "--wd", "--"]
+        self.run("hostname", name)
+        self.mount(private)
         port = f"link add port{number} type veth peer name eth0 netns {holder.pid}\n"
         run("ip", "-batch", "-", text=f"{port}link set port{number} master hub up\n")
         setup = f"link set lo up\naddress add {self.address}/24 dev eth0\nlink set eth0 up\n"
         run(*self.prefix, "ip", "-batch", "-", text=setup)
+
+    def mount(self, private):
+        """Gives the machine its name resolution, and these directories, which are empty at first."""
+        for directory in private:
+            os.makedirs(self.path(directory))
+        # A read-only overlay supplies the mount points, so that none is made in the real directories.
+        for parent in sorted({os.path.dirname(directory) for directory in private}):
+            try:
+                self.run(
+                    "mount", "-t", "overlay", "-o", f"lowerdir={self.path(parent)}:{parent}", "none", parent
+                )
+            except OSError as error:
+                raise Unavailable(f"private directories need overlayfs: {error}") from None
+        files = {"/etc/hosts": self.network.file(self.hosts, ""), "/etc/nsswitch.conf": "nsswitch.conf"}
+        for target, source in (files | {directory: self.path(directory) for directory in private}).items():
+            self.run("mount", "--bind", self.network.path(source), target)
+
+    def path(self, absolute):
+        """Returns where the test finds a file of the machine's private directories."""
+        return self.home + absolute
 
     def run(self, *command):
         return run(*self.prefix, *command)
@@ -56,7 +78,7 @@ class Network(Processes):
             raise Unavailable(f"there are no network namespaces: {os.strerror(ctypes.get_errno())}")
         for name, content in ("hosts", ""), ("nsswitch.conf", "hosts: files\n"):
             run("mount", "--bind", self.path(self.file(name, content)), f"/etc/{name}")
-        hub = "link add hub address 02:00:00:00:00:fe up type bridge\naddress add 10.77.0.254/24 dev hub\n"
+        hub = "link add hub address 02:00:00:00:00:fe up type bridge\naddress add 10.0.0.254/24 dev hub\n"
         try:
             run("ip", "-batch", "-", text="link set lo up\n" + hub)
         except OSError as error:
@@ -73,9 +95,9 @@ class Network(Processes):
             if machine.disk:
                 machine.disk.close()
 
-    def machine(self, name, disk_mib=0):
+    def machine(self, name, disk_mib=0, private=()):
         """Adds a machine, to which its name then resolves everywhere."""
-        self.machines.append(Machine(self, name, disk_mib))
+        self.machines.append(Machine(self, name, disk_mib, private))
         self.resolve(name, self.machines[-1].address)
         return self.machines[-1]
 
