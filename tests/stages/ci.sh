@@ -174,6 +174,7 @@ run_releases() {  # version...
 
 stage_build_releases() { build_releases "${releases[0]}"; }
 
+# The runbook's machines need root. For other users, pytest reports the test as skipped and says why.
 run_upgrade_runbook() {  # version
   OLD_CONFMAND=$PWD/$build/releases/$1/confmand run_pytest test runbooks -k upgrade
 }

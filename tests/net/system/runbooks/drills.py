@@ -3,10 +3,9 @@
 from harness import ROOT, equal, eventually, require
 
 from . import guide
-from .hosts import HostSite, HostWriter
-from .machines import PATIENCE, Site
 from .operator_on_call import Operator
-from .writer import Writer
+from .sites import PATIENCE, HostSite, Site
+from .writer import HostWriter, Writer
 
 GUIDE = ROOT / "docs/operate/runbooks.md"
 FIRST, FOUNDERS = (1, 2, 3), (1, 2, 3, 4, 5)
@@ -17,9 +16,9 @@ class Drill(Operator):
 
     site_type, writer_type = Site, Writer
 
-    def __init__(self, build, directory, cleanup):
-        super().__init__(self.site_type(build, directory))
-        self.cleanup, self.nodes, self.writer = cleanup, self.site.nodes, self.writer_type(self.site)
+    def __init__(self, build, directory, network, cleanup):
+        super().__init__(self.site_type(build, directory, network))
+        self.cleanup, self.writer = cleanup, self.writer_type(self.site)
         self.sections = guide.read(GUIDE)
         self.voters = FIRST  # in the end
 
@@ -30,8 +29,8 @@ class Drill(Operator):
             runbook(self, *steps)
             equal([step.text for step in steps if not step.used], [], "the steps that were not followed")
             kept = self.end()
-            for node in self.site.running():
-                node.stop()
+            for n in self.site.up():
+                self.site.stop(n)
             print("; ".join([kept, *sorted(self.remarks)]))
 
     def begin(self, leader=None, tls=False, speaks_to_clients=True):
@@ -41,9 +40,9 @@ class Drill(Operator):
             self.follow(make, clients)
             for n in FIRST:
                 self.follow(copy, accept, dial, only, node=n)
-        self.start_together(FIRST)
+        self.site.serve(*FIRST)
         eventually(
-            lambda: self.nodes[1].ask("PUT", "/v1/kv/billing/rate", "5")[0] in (200, 201),
+            lambda: self.site.request(1, "PUT", "/v1/kv/billing/rate", "5")[0] in (200, 201),
             "the first write",
             PATIENCE,
         )
@@ -57,20 +56,11 @@ class Drill(Operator):
             self.site.let_lead(leader)
         self.all_is_well(with_metrics=speaks_to_clients)
 
-    def start_together(self, numbers):
-        for n in numbers:
-            self.nodes[n].launch()
-        for n in numbers:
-            self.nodes[n].start()
-
-    def restart(self, number):
-        self.nodes[number].stop()
-        self.nodes[number].start()
-
     def end(self):
-        equal(tuple(node.number for node in self.site.running()), self.voters, "the members that run")
+        equal(self.site.up(), self.voters, "the members that run")
         kept = self.writer.nothing_is_lost()
-        equal(self.site.leader().metrics()['confman_members{kind="voter"}'], len(self.voters), "voters")
+        voters = self.site.metrics(self.site.leader())['confman_members{kind="voter"}']
+        equal(voters, len(self.voters), "voters")
         return kept
 
 
@@ -82,7 +72,7 @@ class HostDrill(Drill):
 
     def begin(self, founders=FOUNDERS):
         self.hosts = self.site.founders = founders
-        self.start_together(founders)
+        self.site.serve(*founders)
         self.follow(*self.sections[guide.HOSTS_BEGINNING])
         self.writer.start()
         self.writer.goes_on()
@@ -90,17 +80,17 @@ class HostDrill(Drill):
 
     def run(self, line):
         """Runs a command that is not in the guide, and must succeed."""
-        status, output = self.site.workstation.run(line)
+        status, output = self.site.shell(line)
         require(status == 0, line[:100], "has failed:", output)
         return output
 
     def end(self):
-        equal(tuple(node.number for node in self.site.running()), self.hosts, "the hosts that run")
+        equal(self.site.up(), self.hosts, "the hosts that run")
         kept = self.writer.nothing_is_lost()
-        for node in self.site.running():
+        for n in self.site.up():
             eventually(
-                lambda node=node: node.metrics().get('confman_partitions{kind="healthy"}') == 8,
-                f"{node.name} sees only healthy partitions",
+                lambda n=n: self.site.metrics(n).get('confman_partitions{kind="healthy"}') == 8,
+                f"node{n} sees only healthy partitions",
                 PATIENCE,
             )
         return kept

@@ -1,11 +1,12 @@
 """Follows the guide: looks for its signs, types its commands, and edits its files."""
 import shutil
 import time
+from pathlib import Path
 
 from harness import alerts, require, until
 
 from . import guide
-from .machines import CONFIG, PATIENCE
+from .sites import CONFIG, PATIENCE, number_of
 
 
 def insist(look, what, seconds=PATIENCE):
@@ -37,7 +38,8 @@ class Operator:
                 first, *changes = text.splitlines()
                 name, _, path = first.removeprefix("--- ").partition(":")
                 require(path == CONFIG, "the test can't edit", path)
-                self.site.machine(name).edit(changes)
+                file = Path(self.site.named[name].path(CONFIG))
+                file.write_text(guide.edited(file.read_text(), changes))
             else:
                 require(step.kind == "console", "the test can't follow a block of", step.kind)
                 for command in guide.commands(text):
@@ -46,7 +48,7 @@ class Operator:
 
     def type(self, command):
         def attempt():
-            status, output = self.site.machine(command.machine).run(command.line)
+            status, output = self.site.shell(command.line, command.machine)
             good = status == command.status and all(guide.shows(output, line) for line in command.prints)
             return good, output + (f"(exit code {status})" if status else "")
         self.say(f"{time.strftime('%T')} {command.machine}$ {command.line}")
@@ -55,24 +57,27 @@ class Operator:
 
     def all_is_well(self, with_metrics):
         """Only later lines of the logs, and later rises of counters, are signs."""
-        self.logs_before = {node: len(node.log()) for node in self.site.nodes.values()}
-        self.metrics_before = {node: node.metrics() for node in self.site.running() if with_metrics}
+        self.logs_before = {node: len(self.site.journal(node)) for node in self.site.nodes}
+        self.metrics_before = {node: self.site.metrics(node) for node in self.site.up() if with_metrics}
+
+    def news(self, node):
+        return self.site.journal(node)[self.logs_before[node]:]
 
     def see(self, where, sign, remark):
         def look():
             if where == "confman status":
-                seen = self.site.workstation.run(where)[1]
+                seen = self.site.shell(where)[1]
                 return guide.shows(seen, sign), seen
             if where == "alert":
                 return self.alert_fires(sign)
             source, _, whose = where.partition(" of ")
-            node = self.site.leader() if whose == "the leader" else self.site.machine(whose)
+            node = self.site.leader() if whose == "the leader" else number_of(whose)
             if source == "log":
-                seen = node.log()[self.logs_before[node]:]
+                seen = self.news(node)
                 return guide.shows(seen, sign), seen
             require(source == "metrics", "the test can't look at", where)
             series, _, value = sign.partition(" ")
-            now, before = node.metrics()[series], self.metrics_before[node].get(series)
+            now, before = self.site.metrics(node)[series], self.metrics_before[node].get(series)
             return now > before if remark == "rises" else now == float(value), f"{before}, then {now}"
         self.say(f"-- {where}: {sign} {remark}")
         self.say(insist(look, f"{where} should show: {sign} {remark}"))
@@ -84,8 +89,8 @@ class Operator:
             self.remarks.add("alerts skipped: promtool is missing (Debian: prometheus)")
             return True, ""
         rules, samples = alerts.RULES.read_text(), []
-        for node in self.site.running():
-            for key, value in node.metrics().items():
+        for node in self.site.up():
+            for key, value in self.site.metrics(node).items():
                 metric = key.partition("{")[0]
                 if metric not in rules:
                     continue
@@ -93,7 +98,7 @@ class Operator:
                 rise = value - self.metrics_before[node].get(key, 0) if counts else 0
                 if metric.endswith("_timestamp_seconds"):
                     value -= time.time()  # promtool's clock begins at 0
-                samples.append((node.name, key, f"{value:f}+{rise:f}x20"))
+                samples.append((f"node{node}", key, f"{value:f}+{rise:f}x20"))
         firing = {"expr": f'group(ALERTS{{alertname="{name}",alertstate="firing"}})', "eval_time": "20m",
                   "exp_samples": [{"labels": "{}", "value": 1}]}
         done = alerts.evaluate(self.site, "billing", samples, firing, PATIENCE)

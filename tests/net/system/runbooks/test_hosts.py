@@ -7,21 +7,21 @@ import pytest
 from harness import equal, eventually, require
 
 from .drills import FOUNDERS, HostDrill
-from .machines import PATIENCE
-from .troubles import Relays, SlowDisk
+from .sites import PATIENCE
+from .troubles import SlowDisk
 
 HANGS = 1_000_000  # milliseconds
 
 
 def host_down(drill, signs, restart, all_clear):
     drill.begin()
-    drill.nodes[3].freeze()
+    drill.site.freeze(3)
     drill.writer.goes_on()
     drill.follow(signs, restart, all_clear)
 
 
 def host_lags(drill, signs, look, check):
-    disk = SlowDisk(drill.nodes[3])
+    disk = SlowDisk(drill.site, 3)
     drill.begin()
     disk.takes(HANGS)
     drill.follow(signs, look)
@@ -31,27 +31,26 @@ def host_lags(drill, signs, look, check):
 
 
 def host_cut_off(drill, signs, check):
-    relays = Relays(drill, FOUNDERS)
     drill.begin()
-    alone = relays.cut_off = drill.nodes[3]
+    drill.site.cut(3, FOUNDERS)
     drill.follow(signs)
-    require("has been silent" not in alone.log()[drill.logs_before[alone] :], "node3 blames the others")
-    require(not any(name.startswith("confman_host_up") for name in alone.metrics()), "its metrics blame them")
-    relays.cut_off = None
+    require("has been silent" not in drill.news(3), "node3 blames the others")
+    metrics = drill.site.metrics(3)
+    require(not any(name.startswith("confman_host_up") for name in metrics), "its metrics blame them")
+    drill.site.network.heal()
     drill.follow(check)
 
 
 def under_replicated_partitions(drill, signs, remove, replace):
     drill.begin()
-    drill.nodes[5].wipe()
+    drill.site.wipe(5)
     drill.follow(signs, remove, replace)
     drill.hosts = (1, 2, 3, 4, 6)
 
 
 def partitions_unavailable(drill, signs, start):
     drill.begin()
-    drill.nodes[4].kill()
-    drill.nodes[5].kill()
+    drill.site.kill(4, 5)
     drill.writer.goes_on(2)
     drill.follow(signs, start)
 
@@ -60,25 +59,23 @@ def recover_partitions(drill, plan, recover):
     drill.begin()
     with drill.writer.writing:  # The survivors get every write, so none may be lost.
         for n in (1, 3):
-            eventually(lambda n=n: not drill.writer.missing_on(drill.nodes[n], "--stale"), "a copy", PATIENCE)
-        drill.nodes[4].wipe()
-        drill.nodes[5].wipe()
+            eventually(lambda n=n: not drill.writer.missing_on(n, "--stale"), "a copy", PATIENCE)
+        drill.site.wipe(4, 5)
     drill.follow(plan, recover)
     drill.hosts = (1, 2, 3)
 
 
 def stalled_move(drill, signs, wait, remove):
-    relays = Relays(drill, FOUNDERS)
     drill.begin()
-    relays.broken_link = {drill.nodes[1], drill.nodes[4]}  # Host 1 leads partition 0.
+    drill.site.cut(1, [4])  # Host 1 leads partition 0.
     drill.run("confman hosts move 0 1 4 --detach")
     drill.follow(signs)
-    relays.broken_link = set()
+    drill.site.network.heal()
     drill.follow(wait)
     drill.run("confman check --wait 1m")
-    relays.broken_link = {drill.nodes[5], drill.nodes[4]}
+    drill.site.cut(5, [4])
     drill.run("confman hosts move 4 5 4 --detach")
-    drill.nodes[4].freeze()
+    drill.site.freeze(4)
     drill.follow(remove)
     drill.hosts = (1, 2, 3, 5)
 
@@ -87,7 +84,7 @@ def config_space_full(drill, signs, erase):
     drill.begin()
     drill.run(f"confman put /billing/report {'x' * 60_000} --space config")
     drill.follow(signs)
-    status, _ = drill.site.workstation.run(f"confman put /billing/more {'x' * 9000} --space config")
+    status, _ = drill.site.shell(f"confman put /billing/more {'x' * 9000} --space config")
     require(status != 0, "no limit")
     drill.writer.goes_on()
     drill.follow(erase)
@@ -95,7 +92,7 @@ def config_space_full(drill, signs, erase):
 
 
 def mistaken_removal(drill, cancel, check, join):
-    disk = SlowDisk(drill.nodes[4])
+    disk = SlowDisk(drill.site, 4)
     drill.begin(founders=(1, 2, 3, 4))
     with drill.writer.writing:  # Partition 0 must move to host 4, so the removal can't finish.
         disk.takes(HANGS)
@@ -113,8 +110,8 @@ def rolling_restart(drill, restart, check):
     for n in FOUNDERS:
         drill.follow(restart, node=n)
     drill.follow(check)
-    for node in drill.site.running():
-        log = node.log()[drill.logs_before[node] :]
+    for node in drill.site.up():
+        log = drill.news(node)
         equal([word for word in ("no majority", "no leader", "cut off") if word in log], [], log)
 
 
@@ -133,5 +130,5 @@ ALL = [
 
 
 @pytest.mark.parametrize("runbook", ALL)
-def test_runbook(runbook, options, directory, cleanup):
-    HostDrill(options.build, directory, cleanup).perform(runbook)
+def test_runbook(runbook, options, directory, network, cleanup):
+    HostDrill(options.build, directory, network, cleanup).perform(runbook)

@@ -1,39 +1,24 @@
-"""What brings failures about, beside a signal: a cut network, a slow disk, an old certificate."""
-import functools
+"""What brings failures about, beside a signal or a cut network: a slow disk, an old certificate."""
+
 import os
-import subprocess
 import time
+from pathlib import Path
 
-from harness import Proxy, run
+from harness import run
 
-from .machines import PEER_PORT
-
-BEHIND_RELAY = 7402
-
-
-class Relays:
-    """In front of each member's port. On loopback all connections come from one address, so a relay tells a
-    member by the address in its hello, and the workstation by the lack of one."""
-
-    def __init__(self, drill, numbers):
-        self.nodes, self.cut_off = [drill.nodes[n] for n in numbers], None
-        self.broken_link = set()  # two nodes
-        for node in self.nodes:
-            behind, blocks = f"{node.host}:{BEHIND_RELAY}", functools.partial(self.blocks, node)
-            node.flags += ["--listen", behind]
-            drill.cleanup.enter_context(Proxy(behind, f"{node.host}:{PEER_PORT}", blocks=blocks))
-
-    def blocks(self, callee, hello):
-        callers = [node for node in self.nodes if f"{node.host}:{PEER_PORT}".encode() in hello]
-        return callers and (self.cut_off in (callee, *callers) or self.broken_link == {callee, *callers})
+YEAR = 365 * 86400
+CA = """[ca]\ndefault_ca=old
+[old]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=sha256\ncopy_extensions=copy\npolicy=any
+[any]\nCN=supplied
+"""
 
 
 class SlowDisk:
-    def __init__(self, node):
-        library, self.path = node.path("/slow_sync.so"), node.path("/slow_sync")
+    def __init__(self, site, node):
+        library, self.path = site.path("slow_sync.so"), site.path(f"slow_sync{node}")
         source = os.path.join(os.path.dirname(__file__), "slow_sync.cpp")
         run("g++", "-shared", "-fPIC", "-o", library, source)
-        node.preload = {"LD_PRELOAD": library, "SLOW_SYNC": self.path}
+        site.preload[node] = [f"LD_PRELOAD={library}", f"SLOW_SYNC={self.path}"]
 
     def takes(self, milliseconds):
         with open(self.path, "ab") as file:
@@ -42,21 +27,13 @@ class SlowDisk:
 
 def age_certificate(site, node, seconds_left):
     """The member's certificate becomes one that was made a year ago. Only `openssl ca` can set both dates."""
-    def date(from_now):
-        return time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + from_now))
-
-    def openssl(*arguments):
-        subprocess.run(["openssl", *arguments], cwd=certs, capture_output=True, check=True)
-
-    certs, stem = site.workstation.path("/certs"), f"member-{node.number}"
-    files = {"index": "", "ca.cnf": "[ca]\ndefault_ca=old\n[old]\ndatabase=index\nnew_certs_dir=.\n"
-             "rand_serial=yes\ndefault_md=sha256\ncopy_extensions=copy\npolicy=any\n[any]\nCN=supplied\n"}
-    for name, text in files.items():
-        with open(os.path.join(certs, name), "w", encoding="ascii") as file:
-            file.write(text)
-    openssl("x509", "-x509toreq", "-in", stem + ".crt", "-key", stem + ".key", "-copy_extensions", "copy",
-            "-ext", "subjectAltName,keyUsage,extendedKeyUsage", "-out", "old.csr")
-    openssl("ca", "-batch", "-notext", "-config", "ca.cnf", "-cert", "ca.crt", "-keyfile", "ca.key",
-            "-in", "old.csr", "-startdate", date(-365 * 86400), "-enddate", date(seconds_left),
-            "-out", node.path(f"/etc/confmand/{stem}.crt"))
-    node.reload()
+    start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + s)) for s in (-YEAR, seconds_left))
+    certs, stem = Path(site.workstation.path("/certs")), f"member-{node}"
+    (certs / "index").write_text("")
+    (certs / "ca.cnf").write_text(CA)
+    request = f"x509 -x509toreq -in {stem}.crt -key {stem}.key -copy_extensions copy -out old.csr"
+    run("env", "-C", certs, "openssl", *request.split(), "-ext", "subjectAltName,keyUsage,extendedKeyUsage")
+    sign = f"ca -batch -notext -config ca.cnf -cert ca.crt -keyfile ca.key -startdate {start} -enddate {end}"
+    target = site.machines[node].path(f"/etc/confmand/{stem}.crt")
+    run("env", "-C", certs, "openssl", *sign.split(), "-in", "old.csr", "-out", target)
+    site.reload(node)

@@ -4,7 +4,7 @@ import json
 import threading
 
 from harness import eventually, require
-from .machines import PATIENCE
+from .sites import PATIENCE, PEER_PORT
 
 
 class Writer:
@@ -13,18 +13,18 @@ class Writer:
         self.ended = threading.Event()
         self.numbers = itertools.count()
         # One for each member: a write that waits on one of them must not hold up the others.
-        self.threads = [threading.Thread(target=self.write_through, args=(node,), daemon=True)
-                        for node in site.nodes.values()]
+        self.threads = [threading.Thread(target=self.write_through, args=(site, node), daemon=True)
+                        for node in site.nodes]
 
     def start(self):
         for thread in self.threads:
             thread.start()
 
-    def write_through(self, node):
+    def write_through(self, site, node):
         while not self.ended.wait(0.1):
             key = f"/written/{next(self.numbers)}"
             try:
-                if node.runs() and node.ask("PUT", "/v1/kv" + key, key)[0] in (200, 201):
+                if site.running(node) and site.request(node, "PUT", "/v1/kv" + key, key)[0] in (200, 201):
                     self.acknowledged.append(key)
             except OSError:
                 pass
@@ -48,15 +48,39 @@ class Writer:
     def nothing_is_lost(self):
         self.goes_on()
         self.close()
-        for node in self.site.running():
-            missing = set(self.acknowledged) - keys_of(node)
-            require(not missing, node.name, "lacks acknowledged writes:", sorted(missing))
-        return f"{len(self.acknowledged)} acknowledged writes are on each of {len(self.site.running())}"
+        for node in self.site.up():
+            require(not (missing := self.missing_on(node)), f"node{node} lacks writes:", missing)
+        return f"{len(self.acknowledged)} acknowledged writes are on each of {len(self.site.up())}"
+
+    def missing_on(self, node):
+        return sorted(set(self.acknowledged) - keys_of(self.site, node))
 
 
-def keys_of(node, consistency="linearizable"):
+class HostWriter(Writer):
+    """Writes partitioned keys with the command line."""
+
+    def __init__(self, site):
+        super().__init__(site)
+        self.writing = threading.Lock()
+        self.threads = [threading.Thread(target=self.write, daemon=True)]
+
+    def write(self):
+        while not self.ended.wait(0.2):
+            key = f"/written/{next(self.numbers)}"
+            with self.writing:
+                if self.site.shell(f"confman put '{key}' x --timeout 2s")[0] == 0:
+                    self.acknowledged.append(key)
+
+    def missing_on(self, node, flags=""):
+        address = f"{self.site.machines[node].address}:{PEER_PORT}"
+        status, listed = self.site.shell(f"confman ls '/written/' -a {address} {flags}")
+        require(status == 0, "node", node, "does not list the keys:", listed)
+        return sorted(set(self.acknowledged) - set(listed.split()))
+
+
+def keys_of(site, node):
     """Those that have the value which the writer gave them."""
-    target = f"/v1/kv?prefix=/written/&limit=10000&consistency={consistency}"
-    listed = json.loads(eventually(lambda: node.get(target), f"{node.name} lists its keys", PATIENCE))
+    target = "/v1/kv?prefix=/written/&limit=10000&consistency=linearizable"
+    listed = json.loads(eventually(lambda: site.get(node, target), f"node{node} lists its keys", PATIENCE))
     require(not listed["more"], "more keys than one page holds")
     return {entry["key"] for entry in listed["entries"] if entry["value"] == entry["key"]}
