@@ -211,9 +211,8 @@ volume() { mkdir -p "$1"; mount -t tmpfs -o size=$2 tmpfs "$1"; }
 
 def on_own_machine(c, script):
     """Runs a bash script with a network, mounts and processes of its own."""
-    isolated = ["unshare", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child"]
-    if not shutil.which("ip") or run(*isolated, "mount", "-t", "tmpfs", "tmpfs", c.directory).returncode != 0:
-        raise Unavailable("no namespaces here: the case is not checked")
+    probe = "sh", "-c", 'ip link && mount -t tmpfs tmpfs "$0"', c.directory
+    isolated = unshared("--net", "--mount", "--pid", "--fork", "--kill-child", probe=probe)
     said = run(*isolated, "bash", "-c", MACHINE + script, "-", tempfile.mkdtemp(dir=c.directory),
                os.path.abspath(c.confmand))
     require(said.returncode == 0, said.stderr[-500:])

@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 from .clients import PREFIX, Cut, NotSent, Wire, list_answer
-from harness import Wrong, attempt
+from harness import Wrong, attempt, require, until
 
 FIRST_READER = 1000  # number of the client that reads node 1 in the end
 VIOLATION = 1  # exit status of confman_check
@@ -14,21 +14,18 @@ VIOLATION = 1  # exit status of confman_check
 
 def wait_equal(cluster, seconds=60):
     """All nodes have applied the same entries and have the same state."""
-    deadline = time.monotonic() + seconds
-    while True:
+    def observe():
         cluster.require_running()
         said = [cluster.status(i) for i in cluster.nodes]
-        if all(said):
-            ends = {(s["applied"], s["state_hash"]) for s in said}
-            if len(ends) == 1:
-                return ends.pop()
-            hashes = {}
-            for s in said:
-                if hashes.setdefault(s["applied"], s["state_hash"]) != s["state_hash"]:
-                    raise Wrong(f"the nodes have applied the same entries and differ: {sorted(ends)}")
-        if time.monotonic() > deadline:
-            raise Wrong(f"the nodes are not equal after {seconds} s: {said}")
-        time.sleep(0.1)
+        ends = {(s["applied"], s["state_hash"]) for s in said if s}
+        require(len(dict(ends)) == len(ends), "the nodes have applied the same entries and differ:", ends)
+        return said, ends
+
+    def judge(seen):
+        said, ends = seen
+        require(all(said) and len(ends) == 1, f"the nodes are not equal after {seconds} s:", said)
+        return ends.pop()
+    return until(observe, judge, seconds, pause=0.1)
 
 
 def read_all(cluster, path, nodes=None, seconds=60):

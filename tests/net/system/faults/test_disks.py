@@ -5,7 +5,7 @@ import signal
 import threading
 import time
 
-from harness import Wrong, eventually, in_parallel, run
+from harness import Wrong, eventually, in_parallel, require, run, until
 from harness.disks import Image, Tmpfs, fill
 
 from .judge import read_all
@@ -83,11 +83,7 @@ class Filler:
 
     def until(self, done, what, seconds=90):
         """Writes until done()."""
-        deadline = time.monotonic() + seconds
-        while not done():
-            self.put()
-            if time.monotonic() > deadline:
-                raise Wrong(f"not within {seconds} s: {what}")
+        until(self.put, lambda _: require(done(), f"not within {seconds} s:", what), seconds, pause=0)
 
 
 def wait_failed(cluster, filler, node, words):
