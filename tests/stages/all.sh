@@ -86,7 +86,10 @@ stage_coverage() {
   configure coverage
   build_targets coverage all
   rm -rf "$folder/profiles"
-  LLVM_PROFILE_FILE=$folder/profiles/%m.profraw run_ctest coverage -L '^ci$' || status=1
+  # With %c the counters are always in the file, so a killed process counts too. Concurrent processes then
+  # share them, which would slow the simulations down.
+  LLVM_PROFILE_FILE=$folder/profiles/live-%c%m.profraw run_ctest coverage -L '^ci$' -LE compute || status=1
+  LLVM_PROFILE_FILE=$folder/profiles/%m.profraw run_ctest coverage -L '^ci$' -L compute || status=1
   llvm-profdata merge -sparse -failure-mode=all "$folder"/profiles/*.profraw -o "$folder/merged"
   mapfile -t inputs < <(find "$folder"/{tests,tools} -type f -executable -printf '-object=%p\n')
   inputs+=("-object=$folder/libconfman-c.so")
