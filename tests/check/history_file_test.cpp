@@ -118,15 +118,16 @@ TEST_CASE("a bad line is told by its number, and what to do") {
     CHECK(why.find("line 1: ") == 0);
     CHECK(why.find('"') != std::string::npos);
   }
-  CHECK(complaint(replaced(good_lines[4], "at_least\"", "newest\"")).find("\"mode\" must be") !=
-        std::string::npos);
-  CHECK(complaint(replaced(good_lines[7], "\"present\"", "\"absent\"")).find("expectation's kind") !=
-        std::string::npos);
-  CHECK(complaint(replaced(good_lines[7], "\"erase\"", "\"forget\"")).find("an action in") !=
-        std::string::npos);
-  CHECK(complaint(replaced(good_lines[7], "\"branch\":1", "\"branch\":2")).find("\"branch\" must be") !=
-        std::string::npos);
-  CHECK(complaint(replaced(good_lines[5], "3,\"x\"", "3")).find("\"entries\" must be") != std::string::npos);
-  CHECK(complaint(replaced(good_lines[6], "[\"erase\"", "[\"era\"")).find("event's kind") !=
-        std::string::npos);
+  const auto says = [](std::size_t line, const char* from, const char* to, const char* words) {
+    const std::string why = complaint(replaced(good_lines[line], from, to));
+    CHECK_MESSAGE(why.find(words) != std::string::npos, why);
+  };
+  says(4, "at_least\"", "newest\"", "\"mode\" must be");
+  says(5, "3,\"x\"", "3", "\"entries\" must be");
+  says(6, "[\"erase\"", "[\"era\"", "event's kind");
+  says(6, "false", "0", "\"compacted\" must be true or false");
+  says(7, "\"present\"", "\"absent\"", "expectation's kind");
+  says(7, "\"erase\"", "\"forget\"", "an action in");
+  says(7, "\"branch\":1", "\"branch\":2", "\"branch\" must be");
+  says(8, R"({"expect":[["revision","/a",0]],"do":[]})", "", "\"branches\" must be a list of at least one");
 }

@@ -4,9 +4,14 @@
 #include <unistd.h>
 #endif
 #if defined(__linux__)
+#include <fcntl.h>
 #include <sys/syscall.h>
+#include <sys/xattr.h>
 #endif
 
+#include <array>
+#include <cerrno>
+#include <cstdio>
 #include <filesystem>
 #include <map>
 #include <set>
@@ -20,11 +25,37 @@
 using namespace files_test;
 namespace fs = std::filesystem;
 
+namespace {
+
+void fails_with(const confman::failure& error, std::error_code code, std::string_view words) {
+  CHECK(error.code == code);
+  says(error.what, words);
+}
+void fails_with(const confman::failure& error, std::errc code, std::string_view words) {
+  fails_with(error, std::make_error_code(code), words);
+}
+
+}  // namespace
+
 #if defined(__linux__)
 namespace {
 
 std::set<ino_t> synced_directories;
 std::map<ino_t, off_t> synced_files;  // and their sizes then
+const char* mount_point = "";
+
+// Writes a key with only these of the thread's capabilities, so that root is refused like other users.
+confman::failure write_unprivileged(const std::string& path, std::uint32_t capabilities = 0) {
+  std::array<std::uint32_t, 2> header{0x20080522, 0};  // See capget(2).
+  std::array<std::uint32_t, 6> usual{};
+  REQUIRE(::syscall(SYS_capget, header.data(), usual.data()) == 0);
+  std::array<std::uint32_t, 6> fewer = usual;
+  fewer[0] &= capabilities;
+  REQUIRE(::syscall(SYS_capset, header.data(), fewer.data()) == 0);
+  confman::failure outcome = write_file(path, {{{"/A", "new"}}});
+  REQUIRE(::syscall(SYS_capset, header.data(), usual.data()) == 0);
+  return outcome;
+}
 
 }  // namespace
 
@@ -34,6 +65,12 @@ extern "C" int fsync(int file) {
   if (::fstat(file, &of) == 0 && S_ISDIR(of.st_mode)) synced_directories.insert(of.st_ino);
   if (S_ISREG(of.st_mode)) synced_files[of.st_ino] = of.st_size;
   return static_cast<int>(::syscall(SYS_fsync, file));
+}
+
+extern "C" int rename(const char* from, const char* to) noexcept(noexcept(::rename("", ""))) {
+  if (fs::path(to).filename() != mount_point) return ::renameat(AT_FDCWD, from, AT_FDCWD, to);
+  errno = EBUSY;
+  return -1;
 }
 #endif
 
@@ -55,6 +92,13 @@ TEST_CASE("the name tells the format, or an option does") {
 #endif
   options.max_bytes = 3;
   CHECK(read_file(dir / "app.conf", options).error().code == std::errc::file_too_large);
+  const std::error_code bad = confman::errc::bad_option;
+  fails_with(read_file(dir / ".", options).error(), bad, "this is a directory, but the option `format`");
+  options.format = file_format::directory;
+  fails_with(read_file(dir / "a.YML", options).error(), bad, "this is a file, but the option `format`");
+  fails_with(from_text("a", file_format::directory).error(), bad, "from text: use read_file()");
+  for (const file_format store : {file_format::etcd, file_format::consul})
+    fails_with(to_text({{{"/a", "1"}}}, store).error(), bad, "can't write the format");
 }
 
 TEST_CASE("a directory has a file for each key") {
@@ -90,7 +134,7 @@ TEST_CASE("a directory is refused as a whole for one file that can't be a key, o
   const scratch dir;
   dir.put("d/a", "12345");
   dir.put("d/b", "12345");
-#if !defined(_WIN32)  // which has none of these three
+#if !defined(_WIN32)  // which has no such files or long paths
   const auto refused_for = [&](const std::string& name, const char* cause) {
     const std::string said = shown(read_file(dir / "d"));
     says(said, cause);
@@ -100,6 +144,13 @@ TEST_CASE("a directory is refused as a whole for one file that can't be a key, o
   refused_for("link", "d/link: No such file");
   REQUIRE(::mkfifo((dir / "d/pipe").c_str(), 0600) == 0);
   refused_for("pipe", "d/pipe: neither a file nor a directory");
+  const std::string part = std::string(200, 'k') + '/';
+  dir.put("long/" + part + part + part + "a", "1");
+  fails_with(read_file(dir / "long").error(), confman::errc::key_too_long, "k/a: ");
+  std::string deep = "deep/";
+  for (std::size_t i = 0; i <= max_file_depth; ++i) deep += "a/";
+  dir.put(deep + "a", "1");
+  fails_with(read_file(dir / "deep").error(), std::errc::value_too_large, "more than 100 levels deep");
 #endif
 #if defined(__linux__)  // macOS makes no such file
   dir.put("d/gr\xfcn", "1");
@@ -181,6 +232,8 @@ TEST_CASE("a file keeps its owner, and only a file is replaced") {
   CHECK_FALSE(write_file(dir / "link.env", {{{"/A", "x"}}}));
   CHECK(fs::is_symlink(dir / "link.env"));
   CHECK(dir.get("later.env") == "A=x\n");
+  fs::create_symlink("loop", dir / "loop");
+  fails_with(replace_file(dir / "loop", "x"), std::errc::too_many_symbolic_link_levels, "loop: too many");
   write_options options;
   options.format = file_format::env;
   CHECK(write_file(dir / "b/", {{{"/A", "x"}}}, options).code == std::errc::is_a_directory);
@@ -196,7 +249,7 @@ TEST_CASE("what other processes are writing stays") {
 }
 #endif
 
-#if defined(__linux__)  // where the test can stand in for fsync()
+#if defined(__linux__)  // where the test can stand in for fsync() and rename()
 TEST_CASE("the disk has the file and its name when writing ends") {
   const scratch dir;
   synced_directories.clear();
@@ -205,6 +258,29 @@ TEST_CASE("the disk has the file and its name when writing ends") {
   synced_directories.clear();
   REQUIRE_FALSE(write_file(dir / "new/", {{{"/a/b/c", "x"}}}));
   CHECK(synced_directories.size() == 4);  // new, a, b, and the one that new is in
+}
+
+TEST_CASE("write_file: if the system refuses a step, the error says why and the old file stays") {
+  const scratch dir;
+  const std::string path = dir / "a.env";
+  dir.put("a.env", "A=old\n");
+  mount_point = "a.env";
+  fails_with(replace_file(path, "x"), std::errc::device_or_resource_busy, "mount the directory above it");
+  mount_point = "";
+  fs::permissions(dir.path(), fs::perms::owner_read | fs::perms::owner_exec);
+  fails_with(write_unprivileged(path), std::errc::permission_denied, "its directory has to be writable");
+  fs::permissions(dir.path(), fs::perms::owner_write | fs::perms::owner_exec);
+  fails_with(write_unprivileged(dir.path()), std::errc::permission_denied, ": Permission denied");
+  fs::permissions(dir.path(), fs::perms::owner_all);
+  if (::geteuid() == 0) {
+    REQUIRE(::chown(path.c_str(), 12, 34) == 0);
+    fails_with(write_unprivileged(path), std::errc::operation_not_permitted, "to user 12 and group 34");
+    // With CAP_CHOWN alone, the process gives the new file away and may then no longer change it.
+    if (::getxattr(path.c_str(), "system.posix_acl_access", nullptr, 0) >= 0 || errno != ENOTSUP)
+      fails_with(write_unprivileged(path, 1), std::errc::operation_not_permitted, "list can't be copied");
+  }
+  CHECK(dir.get("a.env") == "A=old\n");
+  CHECK(dir.count() == 1);
 }
 
 TEST_CASE("the disk has all bytes of each file when writing ends") {
@@ -271,6 +347,7 @@ TEST_CASE("a tree goes into a new directory and comes back") {
   for (const file_tree& bad : {file_tree{{{"/.a", "x"}}}, file_tree{{{"/a/.b", "x"}}},
                                file_tree{{{"/a", "x\r"}}}, file_tree{{{"/a", "x"}, {"/a/b", "x"}}}})
     CHECK(write_file(dir / "bad", bad, options).code == std::errc::not_supported);
+  fails_with(write_file(dir / "bad", {}, options), std::errc::not_supported, "there are no keys to write");
   CHECK(dir.count() == 2);
 }
 

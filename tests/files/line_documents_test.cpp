@@ -279,6 +279,21 @@ TEST_CASE("line formats count repeated names and sections against max_keys") {
     REQUIRE_FALSE(read);
     CHECK(read.error().code == std::errc::value_too_large);
   }
+  const confman::failure references = parse_document("A=$B$C$D$E", env, options).error();
+  CHECK(references.code == std::errc::value_too_large);
+  says(references.what, "more than 3 keys");
+}
+
+TEST_CASE("line formats: an export is refused if the whole file would not be read back") {
+  const confman::failure fenced = export_document({{{"/```", "1"}}}, {}, properties).error();
+  CHECK(fenced.code == std::errc::not_supported);
+  says(fenced.what, "choose another one. The file would not be readable");
+  // In this stored layout, the list of programs is a comment.
+  const file_layout stored =
+      *layout_from_text(R"({"version":1,"format":"gflags","entries":[{"path":"#x/v","as":"bare"}]})");
+  const confman::failure moved = export_document({{{"/#x/v", "1"}}}, stored, gflags).error();
+  CHECK(moved.code == std::errc::not_supported);
+  says(moved.what, "'/#x/v': it would be read back as a different key");
 }
 
 }  // namespace
