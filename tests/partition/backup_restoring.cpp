@@ -183,6 +183,18 @@ TEST_CASE("restore: an open transaction follows its decision, and gets new revis
   }
 }
 
+TEST_CASE("restore: it refuses a key that two partitions have, and revisions that JSON can't hold") {
+  old_cluster old{std::make_shared<map_state>(), {}, {}};
+  for (int i = 0; i < 2; ++i)
+    commit_offline(*old.partitions.emplace_back(std::make_shared<map_state>()), puts_of("/a", "v"));
+  restore_plan plan = plan_for(0, 1, 1);
+  const failure twice = restore_states(old, plan).error();
+  CHECK((twice.code == errc::snapshot_damaged && mentions(twice, "a key that can't be there")));
+  plan.above = std::uint64_t{1} << 52;
+  const failure high = restore_states(old, plan).error();
+  CHECK((high.code == errc::bad_option && mentions(high, "Lower restore_options.revisions_above")));
+}
+
 TEST_CASE("restore: a founder that falls behind accepts a snapshot with a key of a completed transaction") {
   backed_cluster c(3, 1, 3, 1, testing::short_logs);
   const std::string key = key_in(1, 2);
@@ -374,6 +386,13 @@ TEST_CASE("offline recovery: the empty target of a move is not named as a holder
   const survived_cluster found = choose_survivors(c, {2, 3});
   CHECK(!found.partitions[0].from);
   CHECK(found.partitions[0].missing == std::vector{node_id(1)});
+}
+
+TEST_CASE("offline recovery: it refuses survivors without a shard map") {
+  survivor_choice choice;
+  REQUIRE(!choice.add(node_id(1), {}));
+  const failure error = choice.finish().error();
+  CHECK((error.code == errc::bad_option && mentions(error, "never ran in a working cluster")));
 }
 
 TEST_CASE("offline recovery: half of a group's voters do not prove that it is complete") {

@@ -254,6 +254,18 @@ TEST_CASE("backup: the error names a partition without a majority") {
   CHECK(c.hosts.run_until([&] { return c.pinned() == 0; }, 5));
 }
 
+TEST_CASE("backup: the error says if the host can't read the config space, or has no shard map") {
+  backed_cluster c;
+  const std::uint64_t id = c.hosts.leader(meta_group).value() % 4 + 1;
+  c.hosts.loses = [id](const message& m) { return m.to == node_id(id) && group_of(m) == meta_group; };
+  const failure cut_off = c.finish(c.begin_backup(id));
+  CHECK((cut_off.code == errc::no_leader && mentions(cut_off, "directory group has no leader")));
+  c.hosts.wipe(id);
+  c.hosts.start(id);
+  const failure early = c.finish(c.begin_backup(id));
+  CHECK((early.code == errc::no_leader && mentions(early, "does not know the shard map yet")));
+}
+
 TEST_CASE("backup: a caller's timeout shortens the wait for a partition") {
   backed_cluster c(5, 5);
   const auto hurried = [&c]() -> auto& {

@@ -400,6 +400,9 @@ TEST_CASE("recovery: a survivor's revisions count more than its term, and are ne
   REQUIRE(begin_recovery(survey.map, change, survey, report));
   CHECK(report.partitions.at(0).from == node_id(5));
   CHECK(report.partitions.at(0).first_revision > skipped.index.value() + least_restore_skip);
+  survey.answers[node_id(5)].replicas[0].last.index = log_index(restart_revision(max_generation));
+  const failure exhausted = begin_recovery(survey.map, change, survey, report).error();
+  CHECK((exhausted.code == errc::bad_change && mentions(exhausted.what, "can't skip any more revisions")));
 }
 
 TEST_CASE("recovery: a second call at the same time does not restart the partitions that the first moves") {
@@ -513,6 +516,20 @@ TEST_CASE("recovery: if the chosen survivor is lost during the restart, the next
   const noted_change& call = must_succeed(c, 7, recovery_of({1, 2, 3}));
   CHECK(call.report.partitions.at(0).from == node_id(4));
   check_recovered_cluster(c);
+}
+
+TEST_CASE("recovery: a host stops if it can't sync the snapshot of a restarted partition") {
+  calm_cluster c({.partitions = 1, .replicas = 2});
+  c.crash(1);
+  c[2].snapshots_fail = true;
+  REQUIRE(!c.ask(3, recovery_of({1})));
+  c.step(20);
+  c[2].disk_stalls = true;
+  REQUIRE(c.run_until([&] { return !c[2].snapshot_jobs.empty(); }));
+  const failure unsynced(errc::sync_failed, "the disk is broken");
+  c.at(2).done(snapshot_answer{c[2].snapshot_jobs.front().replica, snapshot_answer::taken{unsynced}});
+  c.step();
+  CHECK((c[2].failed.code == errc::sync_failed && mentions(c[2].failed.what, unsynced.what)));
 }
 
 TEST_CASE("recovery: a host ignores a malformed survey") {

@@ -7,9 +7,12 @@
 
 #include "confman/api/partition/shard_map.hpp"
 #include "confman/detail/core/random.hpp"
+#include "confman/detail/partition/host/config_space.hpp"
+#include "partition/host_callers.hpp"
 
 using namespace confman;
 using namespace confman::detail;
+using namespace confman::testing;
 
 namespace {
 
@@ -36,6 +39,19 @@ std::pair<int, int> widest_gaps(const shard_map& map) {
     return *std::max_element(all.begin(), all.end()) - *std::min_element(all.begin(), all.end());
   };
   return {gap(replicas), gap(leaders)};
+}
+
+// Bypasses the checks, as only a bug could.
+void overwrite_shard_map(called_cluster& c, const shard_map& map) {
+  const std::string bytes = encode_shard_map(map);
+  command_view command;
+  command.key = reserved_config_key;
+  command.value = bytes;
+  noted_write& write = c.writes.emplace_back();
+  write.command = encode(command);
+  write.deadline = c.at(1).now() + 500;
+  c.at(1).wake_directory().submit(write);
+  c.step(50);
 }
 
 }  // namespace
@@ -117,6 +133,11 @@ TEST_CASE("shard map: changes that can't be made are refused") {
   CHECK(refusal(removing, action::resume, 0, 5) == errc::bad_change);
   CHECK(refusal(map_of(3, 2, 3), action::drain, 0, 1) == errc::bad_change);
   CHECK(refusal(map_of(1, 2, 3), action::remove, 0, 1) == errc::last_voter);
+  CHECK(mentions(begin_change(map, {action::recover}).error().what, "a recovery needs the hosts' answers"));
+  shard_map worn = map;
+  worn.shards[0].generations = max_generation;
+  const failure last = begin_change(worn, move_of(0, 1, 4)).error();
+  CHECK((last.code == errc::bad_change && mentions(last.what, "the maximum number of moves")));
 }
 
 TEST_CASE("shard map: after any changes it keeps its rules, and a rebalance evens it out") {
@@ -217,5 +238,51 @@ TEST_CASE("shard map: with hosts of release 0.2.0, cancellations never lead back
       REQUIRE(std::find(seen.begin(), seen.end(), map.shards[0].replicas) == seen.end());
       seen.push_back(map.shards[0].replicas);
     }
+  }
+}
+
+TEST_CASE("shard map: a host does not follow one that contradicts its earlier map or its disk") {
+  calm_cluster c({.hosts = 2, .partitions = 2, .replicas = 1});
+  const auto is = [](const failure& f, errc code, const char* words) {
+    return mentions(f.what, words) && f.code == code;
+  };
+  shard_map map = c[1]->shards();
+  SUBCASE("another number of partitions") {
+    map.shards.pop_back();
+    overwrite_shard_map(c, map);
+    CHECK(is(c[1].failed, errc::bad_command, "its number of partitions has changed"));
+  }
+  SUBCASE("a restart at a used revision") {
+    map.shards[1] = {{{node_id(1), 0}}, node_id(1), 0, true, true};
+    overwrite_shard_map(c, map);
+    CHECK(is(c[1].events.at(0), errc::bad_command, "a revision that is already in use"));
+    CHECK(!c[1]->serves(1));
+  }
+  SUBCASE("an unknown replica") {
+    (void)c[1].disk->run(disk_job(host_write{{replica_write::action::create, {group_of(1), 7}, {}}}));
+    c.restart(1);
+    c.step(50);
+    CHECK(is(c[1].failed, errc::log_damaged, "the shard map has no record of that replica"));
+  }
+}
+
+TEST_CASE("shard map: a move whose answer is lost succeeds only if the map still shows it") {
+  for (const bool moves_on : {false, true}) {
+    CAPTURE(moves_on);
+    calm_cluster c({.hosts = 5, .partitions = 1, .replicas = 1});
+    const node_id asker(c.leader(meta_group) == node_id(5) ? 4 : 5);
+    bool sent = false;
+    c.loses = [&](const message& m) {
+      sent = sent || (m.from == asker && (std::holds_alternative<forward_request>(m.body) ||
+                                          std::holds_alternative<extended_forward_request>(m.body)));
+      return sent && m.to == asker && group_of(m) == meta_group;
+    };
+    noted_change& call = c.begin(asker.value(), move_of(0, 1, 2));
+    c.step(300);
+    if (moves_on) REQUIRE(c.await(c.begin(2, move_of(0, 2, 3))).what == "");
+    c.loses = nullptr;
+    const failure outcome = c.await(call);
+    CHECK(outcome.code == (moves_on ? make_error_code(errc::outcome_unknown) : std::error_code()));
+    if (moves_on) CHECK(mentions(outcome.what, "may or may not be applied"));
   }
 }

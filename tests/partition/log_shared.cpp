@@ -244,6 +244,28 @@ TEST_CASE("shared log: damage that the copying meets is not copied") {
   CHECK(open_log(restarted, 4096).error().code == errc::log_damaged);
 }
 
+TEST_CASE("shared log: it stops if the copying can't read old entries") {
+  fresh_log t(2);
+  t.write({t.model.append(two, "precious")});
+  t.fs.unreadable = "data/" + log_format::numbered_name("log-", 1);
+  failure error;
+  for (int i = 0; i < 200 && !error; ++i) {
+    error = t.log->append({t.model.append(one, std::string(300, 'b'), 1)});
+    if (!error) error = t.log->sync();
+  }
+  CHECK((error.code == errc::storage_failed && says(error, "log space can't be reclaimed")));
+}
+
+TEST_CASE("shared log: it accepts no write after one has thrown") {
+  fresh_log t(1);
+  t.fs.dies_at = t.fs.effects + 1;
+  t.fs.dying_write_lands = []() -> bool { throw std::bad_alloc(); };
+  CHECK_THROWS_AS(t.write({host_model(t.model).append(one, "a")}), std::bad_alloc);
+  const failure error = t.log->append({});
+  CHECK((error.code == errc::storage_failed && says(error, "an earlier write threw an exception")));
+  t.restart_and_compare();
+}
+
 // The error of a start on a log that is sound itself, and has this block.
 failure opening_with(const std::string& block) {
   crash_file_system fs;
