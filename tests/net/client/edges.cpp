@@ -11,10 +11,14 @@
 #include <cstdlib>
 #include <new>
 
+#include "confman/detail/client/command_line.hpp"
+#include "confman/detail/platform/this_thread.hpp"
 #include "confman/detail/protocol/protocol.hpp"
 #include "confman/detail/transport/stream.hpp"
 #include "confman/lock.hpp"
+#include "confman/partitioned_client.hpp"
 #include "confman/setting.hpp"
+#include "lib/no_threads_left.hpp"
 
 // The sanitizers have an operator new of their own. Linux tells the name of a thread without memory.
 #if !CONFMAN_SLOWED_DOWN && defined(__linux__)
@@ -233,53 +237,98 @@ TEST_CASE("client: with nothing but a quiet watch it isn't taken for idle") {
   CHECK((next.get().changes.size() == 1 && relay.connections() == 1));
 }
 
-// Takes one connection, and gives each request but a ping the same answer. If that is a pong, only pings
-// are answered.
-void answer_always(asio::ip::tcp::acceptor entrance, const protocol::answer_body& same) {
-  asio::ip::tcp::socket socket = entrance.accept();
-  entrance.close();
-  std::error_code ended;
-  std::array<char, detail::client_preamble.size()> preamble{};
-  asio::read(socket, asio::buffer(preamble), ended);
-  frame_reader reader(4096, 4096);
-  for (int answers = 0; !ended && answers < 100;) {
-    const std::array<std::span<char>, 2> room = reader.prepare();
-    reader.commit(socket.read_some(std::array{asio::buffer(room[0].data(), room[0].size()),
-                                              asio::buffer(room[1].data(), room[1].size())},
-                                   ended));
-    for (frame f; reader.next(f); ++answers) {
-      const protocol::request asked = *protocol::decode_request(f);
-      protocol::answer answer{asked.id, false, {}, same};
-      if (asked.id == 0 && !std::holds_alternative<protocol::welcome>(same))
-        answer.body = protocol::welcome{.member = node_id(1),
-                                        .leader = node_id(1),
-                                        .ready = true,
-                                        .max_value_bytes = 100,
-                                        .idle_timeout_ms = 60'000};
-      if (std::holds_alternative<protocol::ping>(asked.body))
-        answer.body = protocol::pong{node_id(1), 0, true};
-      else if (std::holds_alternative<protocol::pong>(answer.body))
-        continue;
-      std::string bytes;
-      protocol::append_answer(bytes, answer);
-      asio::write(socket, asio::buffer(bytes), ended);
-    }
-  }
+void check_client_error(const failure& why, std::error_code code, const std::string& words) {
+  CHECK_ENDS(why, code);
+  CHECK_HAS(why.what, words);
 }
+
+protocol::welcome welcome_in(std::uint16_t speaks = 2, std::uint64_t timeline = 0,
+                             std::uint32_t partitions = 0) {
+  return {.version = speaks,
+          .member = node_id(1),
+          .leader = node_id(1),
+          .ready = true,
+          .max_value_bytes = 100,
+          .max_requests = 100,
+          .max_request_bytes = 1 << 20,
+          .idle_timeout_ms = 60'000,
+          .timeline = timeline_id(timeline),
+          .partitioned = partitions != 0,
+          .partitions = partitions};
+}
+
+// It answers pings, and gives the other requests the script's answers in turn, of which the last repeats. A
+// pong stands for no answer. Each welcome begins a new connection, which is a bulk one if two are adjacent.
+class scripted_member {
+ public:
+  explicit scripted_member(std::vector<protocol::answer_body> script) : script_(std::move(script)) {
+    o.learn_members = false;
+    o.close_timeout = 1ms;
+    o.addresses = {"127.0.0.1:" + std::to_string(entrance_.local_endpoint().port())};
+    thread_ = std::jthread([this] {
+      while (serve()) continue;
+      entrance_.close();
+    });
+  }
+  void join() { thread_.join(); }
+
+  client_options o = patient({});
+
+ private:
+  // Returns whether the script continues on another connection.
+  bool serve() {
+    asio::ip::tcp::socket socket = entrance_.accept();
+    const protocol::pong pong{.leader = node_id(1),
+                              .ready = true,
+                              .partitions = std::get<protocol::welcome>(script_[next_]).partitions};
+    const auto welcomes = [this] { return std::holds_alternative<protocol::welcome>(script_[next_]); };
+    std::error_code ended;
+    std::array<char, detail::client_preamble.size()> preamble{};
+    asio::read(socket, asio::buffer(preamble), ended);
+    frame_reader reader(4096, 4096);
+    for (int answers = 0; !ended && answers < 100;) {
+      const std::array<std::span<char>, 2> room = reader.prepare();
+      reader.commit(socket.read_some(std::array{asio::buffer(room[0].data(), room[0].size()),
+                                                asio::buffer(room[1].data(), room[1].size())},
+                                     ended));
+      for (frame f; reader.next(f); ++answers) {
+        const protocol::request asked = *protocol::decode_request(f);
+        protocol::answer answer{asked.id, false, {}, pong};
+        if (!std::holds_alternative<protocol::ping>(asked.body)) {
+          answer.body = script_[next_];
+          if (asked.id != 0 && welcomes()) return true;
+          next_ = std::min(next_ + 1, script_.size() - 1);
+          if (std::holds_alternative<protocol::pong>(answer.body)) continue;
+        }
+        std::string bytes;
+        protocol::append_answer(bytes, answer);
+        asio::write(socket, asio::buffer(bytes), ended);
+        if (asked.id == 0 && welcomes()) {
+          ordinary_ = std::move(socket);
+          return true;
+        }
+      }
+    }
+    return false;
+  }
+
+  const std::vector<protocol::answer_body> script_;
+  std::size_t next_ = 0;
+  asio::io_context io_;
+  asio::ip::tcp::acceptor entrance_{io_, {asio::ip::address_v4::loopback(), 0}};
+  asio::ip::tcp::socket ordinary_{io_};  // It stays open beside the bulk connection.
+  std::jthread thread_;
+};
 
 TEST_CASE("client: what a broken member sends again and again is told once") {
   served_cluster cluster(1);
   cluster[1].put("/k", "1");
-  asio::io_context io;
-  asio::ip::tcp::acceptor entrance(io, {asio::ip::address_v4::loopback(), 0});
-  client_options o = patient({"127.0.0.1:" + std::to_string(entrance.local_endpoint().port())});
-  o.learn_members = false;
-  o.breaker_failures = 1;
   std::atomic<int> told{0};
   SUBCASE("a page of a list") {
-    const std::jthread member(answer_always, std::move(entrance), protocol::list_page{cluster[1].list("/")});
+    scripted_member member({welcome_in(), protocol::list_page{cluster[1].list("/")}});
+    member.o.breaker_failures = 1;
     failure why;
-    client(o).list_pages(
+    client(member.o).list_pages(
         {}, [&](const listing&) { return ++told != 0; }, why);
     CHECK_ENDS(why, errc::unreachable);
   }
@@ -288,8 +337,8 @@ TEST_CASE("client: what a broken member sends again and again is told once") {
     same.batch.changes = *cluster[1].history("/k");
     same.batch.before.resize(1);
     same.batch.through = same.batch.changes.at(0).revision();
-    std::thread member(answer_always, std::move(entrance), same);
-    client c(o);
+    scripted_member member({welcome_in(), same});
+    client c(member.o);
     const client_watch watch = c.watch("/k", 0, [&](const change_batch& b) { told += b.error ? 0 : 1; });
     member.join();
     CHECK(eventually([&] { return told != 0; }));
@@ -298,21 +347,96 @@ TEST_CASE("client: what a broken member sends again and again is told once") {
 }
 
 TEST_CASE("client: it names a member that opens no session, or speaks a later protocol") {
-  const auto put_at = [](const protocol::answer_body& same, std::chrono::milliseconds time) {
-    asio::io_context io;
-    asio::ip::tcp::acceptor entrance(io, {asio::ip::address_v4::loopback(), 0});
-    client_options o = patient({"127.0.0.1:" + std::to_string(entrance.local_endpoint().port())});
-    o.request_timeout = time;
-    o.backoff_max = 1h;
-    o.close_timeout = 1ms;
-    const std::jthread member(answer_always, std::move(entrance), same);
+  const auto put_at = [](std::uint16_t speaks, std::chrono::milliseconds time) {
+    scripted_member member({welcome_in(speaks), protocol::pong{}});
+    member.o.request_timeout = time;
+    member.o.backoff_max = 1h;
     failure why;
-    client(o).put("/k", "1", why);
+    client(member.o).put("/k", "1", why);
     return why;
   };
-  const failure mute = put_at(protocol::pong{}, 1900ms);
-  CHECK_HAS(mute.what, "could not open a session");
-  CHECK_ENDS(put_at(protocol::welcome{.version = 9}, 40s), errc::protocol_mismatch);
+  CHECK_HAS(put_at(2, 1900ms).what, "could not open a session");
+  CHECK_ENDS(put_at(9, 40s), errc::protocol_mismatch);
+}
+
+TEST_CASE("client: a call fails if its answer is malformed, or its member is too old") {
+  const scripted_member reverts({welcome_in(), protocol::revert_answer{"nonsense"}});
+  check_client_error(client(reverts.o).revert("/k", 1).error(), errc::bad_command, "not a valid transaction");
+
+  const scripted_member skips({welcome_in(), welcome_in(), protocol::backup_piece{{}, 10, 5, "later"}});
+  temporary_directory files;
+  check_client_error(client(skips.o).backup(files / "backup"), errc::snapshot_damaged, "are inconsistent");
+  CHECK(std::filesystem::is_empty(files.path()));
+
+  const scripted_member host({welcome_in(2, 1, 4), protocol::many_values{}}),
+      old({welcome_in(1), protocol::pong{}});
+  client of_host(host.o), of_old(old.o);
+  failure why;
+  (void)partitioned_client(of_host).get_many({"/k"}, why);
+  check_client_error(why, errc::bad_frame, "wrong number of entries");
+  check_client_error(command_line::ask(of_old, control::list_catalogs{}).error(), errc::format_unsupported,
+                     "too old for catalogs");
+}
+
+map_entry entry_named(std::string_view key) {
+  return map_entry::adopt(record::create(key, "v", {1, {term_t(1), log_index(1)}, 1, 0, node_id(1)}, 1));
+}
+
+TEST_CASE("client: a list of leases starts over on another timeline, and has a limit") {
+  const protocol::lease_page part{{{entry_named("/old")}}, {}, true}, whole{{{entry_named("/new")}}};
+  const scripted_member restored({welcome_in(2, 1), part, welcome_in(2, 2), whole});
+  const std::vector<lease_info> found = *client(restored.o).leases();
+  CHECK((found.size() == 1 && found[0].entry.key() == "/new"));
+  scripted_member member({welcome_in(), whole});
+  member.o.max_result_bytes = 1;
+  check_client_error(client(member.o).leases().error(), errc::value_too_large, "pass a longer prefix");
+}
+
+TEST_CASE("client: the wait for a release that has no effect ends after request_timeout") {
+  // On a loaded machine, a single read may time out first.
+  CHECK(eventually([] {
+    scripted_member member({welcome_in(1), protocol::lock_answer{1020, "/l/place", 20, 3'600'000},
+                            protocol::lease_answer{3'600'000},
+                            protocol::value_answer{entry_named("/l/place")}});
+    member.o.request_timeout = 200ms;
+    client c(member.o);
+    failure why;
+    client_lock lock = c.lock("/l", {}, why);
+    why = lock.release_and_wait();
+    return why.code == errc::timed_out && why.what.find("hasn't confirmed the release") != std::string::npos;
+  }));
+}
+
+TEST_CASE("client: invalid arguments and options are refused before anything is sent") {
+  client_options o = patient({free_address()});
+  client c(o);
+  check_client_error(c.backup(""), errc::bad_option, "specify a file name");
+  failure why;
+  (void)partitioned_client(c).get_many(std::vector<std::string>(4001, "/k"), why);
+  check_client_error(why, errc::bad_option, "exceeds the limit of 4000");
+  version_vector foreign;
+  foreign.raise(max_partitions, 1);
+  (void)partitioned_client(c).get("/k", at_least(foreign), why);
+  check_client_error(why, errc::bad_option, "names partition 1024, which no cluster has");
+  o.members_file = std::string("a\0b", 3);
+  check_client_error(validate(o), errc::bad_option, "members_file contains a NUL");
+  o.learn_members = false;
+  check_client_error(validate(o), errc::bad_option, "members_file is set, but learn_members is false");
+}
+
+#if defined(CONFMAN_TESTS_LIMIT_THREADS)
+TEST_CASE("client: an election that cannot start the client's thread throws") {
+  client c(patient({free_address()}));
+  const confman_test::no_threads_left now;
+  CHECK_THROWS_WITH_AS((void)elected(c, "/job", 10s, [](const term_of_office&) {}),
+                       doctest::Contains("can create no more threads"), failure_exception);
+}
+#endif
+
+TEST_CASE("client: a call that is dropped without an answer reports that") {
+  const auto call = make_blocking<blocking_completion<completion<version>>>();
+  (void)owned_reply<version>(*call);
+  check_client_error(call->wait().error, errc::stopped, "the client abandoned the call");
 }
 
 TEST_CASE("client: its end doesn't wait until a backup is verified") {
@@ -348,6 +472,16 @@ TEST_CASE_FIXTURE(
     CHECK_MESSAGE((!why || why.code == std::errc::not_enough_memory), why.what);
   }
   c.put("/k", "3");
+}
+
+TEST_CASE("client: a call that is dropped without memory for the message still ends") {
+  const auto call = make_blocking<blocking_completion<completion<version>>>();
+  std::thread([&] {
+    name_this_thread("confman client");
+    const owned_reply<version> dropped(*call);
+    allocations_to_fail = 1;
+  }).join();
+  check_client_error(call->wait().error, errc::stopped, "out of memory");
 }
 #endif
 

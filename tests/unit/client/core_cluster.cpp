@@ -245,6 +245,62 @@ TEST_CASE_FIXTURE(fixture, "client core: a running watch continues if the client
   CHECK(changes->take_all().at(0).timeline == timeline_id(1));
 }
 
+TEST_CASE_FIXTURE(fixture,
+                  "client core: it reconnects if a member changes its timeline or welcomes it twice") {
+  o.learn_members = false;
+  status();
+  a.welcome.timeline = timeline_id(2);
+  net.pass(1min);
+  CHECK(events_with("it has reported another timeline") == 1);
+  get("/k");
+  CHECK(core().timeline() == timeline_id(2));
+  net.answer(a.take(), protocol::value_answer{});
+  get("/k");
+  net.answer(a.take(), a.welcome);
+  net.pass(1s);
+  CHECK((events_with("the server sent an unexpected response") == 1 && a.dials == 3 && a.asked.size() == 1));
+}
+
+TEST_CASE_FIXTURE(fixture, "client core: it asks for no session in a partition that the new cluster lacks") {
+  const auto set_partitions = [this](std::uint32_t count) {
+    for (auto& [host, m] : net.members)
+      m.welcome.partitioned = true, m.welcome.partitions = m.partitions = count, m.opens_sessions = false;
+  };
+  set_partitions(1024);
+  put("/k", "v");
+  REQUIRE(only_request().as<protocol::open_session>().partition != 0u);
+  found("shop", 2, {"a", "b", "c"});
+  set_partitions(1);
+  cut_all();
+  net.pass(1s);
+  CHECK(only_request().as<protocol::open_session>().partition == 0u);
+}
+
+TEST_CASE_FIXTURE(fixture, "client core: it drops a bulk connection to another member that has no leader") {
+  o.learn_members = false;
+  status();
+  net.names["a"] = {"b"};
+  b.welcome.leader = {};
+  put("/large", std::string(protocol::bulk_bytes + 1, 'v'));
+  const received misled = b.take();
+  net.pass(2s);
+  CHECK_FALSE(misled.on->open);
+  CHECK(core().main_link()->bulk_failure.code == errc::unreachable);
+  CHECK(core().main_link()->bulk_failure.what.ends_with("has reached a member without a leader"));
+}
+
+TEST_CASE_FIXTURE(fixture, "client core: a write that times out behind another of its key says so") {
+  const started_call &large = put("/k", std::string(1 << 20, 'v')), &small = put("/k", "v");
+  net.pass(o.request_timeout);
+  CHECK((!large.result && small.failed_with(errc::busy) && a.asked.size() == 1));
+  CHECK(small.result.value().error.what.find("an earlier write of this client") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(fixture, "client core: a watch of nothing is refused") {
+  const failure why = watch({})->take_all().at(0).error;
+  CHECK((why.code == errc::bad_option && why.what.find("at least one key or prefix") != std::string::npos));
+}
+
 TEST_CASE_FIXTURE(fixture, "client core: an idle client wakes rarely") {
   status();
   net.pass(1min);

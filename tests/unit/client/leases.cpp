@@ -13,6 +13,10 @@ struct with_leases : fixture {
     std::optional<failure> result{};
     lock_grant grant{};
     int warnings = 0;
+
+    [[nodiscard]] bool failed_with(errc code, std::string_view words = {}) const {
+      return result && result->code == code && result->what.find(words) != std::string::npos;
+    }
   };
 
   ~with_leases() override { crash(); }
@@ -241,7 +245,7 @@ TEST_CASE_FIXTURE(with_leases, "client leases: a cluster that has no room for a 
   const asked_lock& one = ask("/l", {.wait = 1s});
   for (int i = 0; i < 400; ++i, net.pass(10ms))
     while (!is_quiet()) refuse(only_request(), errc::busy);
-  CHECK((one.result && one.result->code == errc::busy));
+  CHECK(one.failed_with(errc::busy));
   CHECK(events.empty());
 }
 
@@ -290,8 +294,11 @@ TEST_CASE_FIXTURE(with_leases, "client leases: no request of an old lease reache
   open_lease();
   REQUIRE(opened.at(1)->id() == opened.at(0)->id());
   port->close_lease(*opened.at(0));
+  port->commit(*opened.at(0), transaction(), [&](const failure& why, std::uint64_t) { ended = why; });
+  ended = {};
   net.run();
   CHECK(is_quiet());
+  CHECK((ended.code == errc::session_expired && ended.what.ends_with("restored or bootstrapped again")));
   CHECK(serve(10s).size() == 4);
 }
 
@@ -338,7 +345,38 @@ TEST_CASE_FIXTURE(with_leases, "client leases: a single attempt is repeated if a
   refuse(only_request(), errc::session_expired);
   REQUIRE_FALSE(one.result);
   refuse(only_request(), errc::lock_taken);
-  CHECK((one.result && one.result->code == errc::lock_taken));
+  CHECK(one.failed_with(errc::lock_taken));
+}
+
+TEST_CASE_FIXTURE(with_leases, "client leases: an attempt is not repeated after request_timeout") {
+  use_release_0_2();
+  const asked_lock& one = ask("/l", {.wait = o.request_timeout});
+  net.pass(o.request_timeout);
+  net.answer(only_request(), {}, {errc::session_expired, "the member's lease has ended"});
+  CHECK((one.failed_with(errc::timed_out, "the member's lease has ended") && is_quiet()));
+}
+
+TEST_CASE_FIXTURE(with_leases, "client leases: a lock that an old member loses is asked for again, or ends") {
+  use_release_0_2();
+  const asked_lock& one = ask("/l");
+  const protocol::lock_answer granted{1020, "/l/place", 20, 10'000};
+  net.answer(only_request(), granted);
+  refuse(only_request(), errc::session_expired);
+  REQUIRE_FALSE(one.result);
+  net.answer(only_request(), granted);
+  net.answer(only_request(), protocol::lease_answer{8000});
+  net.pass(2s);
+  REQUIRE(holds(one));
+  refuse(only_request(), errc::session_expired);
+  CHECK((!holds(one) && one.warnings == 1));
+}
+
+TEST_CASE_FIXTURE(with_leases,
+                  "client leases: a lock is refused if `who` is too long, or too many are held") {
+  o.max_pending_requests = 1;
+  CHECK(ask("/l", {.who = std::string(32'769, 'w')}).failed_with(errc::value_too_large, "at most 32768"));
+  hold("/1");
+  CHECK((ask("/2").failed_with(errc::busy, "raise client_options.max_pending_requests") && is_quiet()));
 }
 
 TEST_CASE_FIXTURE(with_leases, "client leases: a waiter from before the upgrade gets a lease after it") {
@@ -428,7 +466,7 @@ TEST_CASE_FIXTURE(with_leases, "reader's locks: a replica that lags lets the nex
   net.answer(only_request(), protocol::turn_answer{turn::first});
   net.pass(1s);
   end_barrier(errc::timed_out);
-  CHECK((one.result && one.result->code == errc::timed_out));
+  CHECK(one.failed_with(errc::timed_out));
   CHECK(std::holds_alternative<protocol::commit>(only_request().body));
 }
 
