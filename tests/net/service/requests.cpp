@@ -239,6 +239,15 @@ TEST_CASE("a value larger than all bounds of bytes passes alone, and a backup co
   REQUIRE_FALSE(restored.start_ready(1, 30s));
   CHECK((restored[1].get("/large").value().value() == value));
   CHECK(second.must(p::take_snapshot{}).at.index);
+#if defined(__linux__)  // where a file without a name can be reached through its descriptor
+  REQUIRE(eventually([&] { return !(got = second.ask(p::backup{})).error; }));
+  for (const auto& descriptor : std::filesystem::directory_iterator("/proc/self/fd"))
+    if (std::error_code closed;
+        read_symlink(descriptor, closed).string().find("/client-backup/") != std::string::npos)
+      resize_file(descriptor, 0);
+  second.send(got.id, p::more{});
+  CHECK(says(second.next(), errc::storage_failed, "was truncated while it was being sent"));
+#endif
 }
 
 TEST_CASE("nobody gets a client's lock before its lease is over, whatever becomes of connection and member") {

@@ -81,7 +81,7 @@ class two_members {
     [[nodiscard]] bool sends_rows(node_id) const override { return true; }
     void commit(const transaction& t, completion done) override {
       all_.later.emplace_back([this, t, done] {
-        if (++all_.commits > all_.commits_fail_after) return done(failure(errc::storage_failed), 0);
+        if (++all_.commits > all_.commits_fail_after) return done(failure(all_.commit_error), 0);
         const apply_result answer = map_test::commit_published(all_.map, t);
         for (member& each : all_.members) each.control.on_change();
         done(answer.code ? failure(answer.code, "the commit failed") : failure(), answer.revision);
@@ -157,6 +157,7 @@ class two_members {
   instant time = 1h;
   int commits = 0;
   int commits_fail_after = std::numeric_limits<int>::max();
+  errc commit_error = errc::storage_failed;
   std::deque<std::function<void()>> later;
   std::vector<std::string> events;
   std::deque<member> members;
@@ -261,6 +262,19 @@ TEST_CASE("control: a request that fails after its first commit does not say tha
   CHECK(c.ask(forget_catalogs{"vault"}).error().code == errc::outcome_unknown);
   CHECK(c.ask(list_catalogs{})->catalogs.size() == 2);
   CHECK(c.ask(forget_catalogs{"vault"}).error().code == errc::storage_failed);
+  c.commit_error = errc::compare_failed;
+  const failure contended = c.ask(forget_catalogs{"vault"}).error();
+  CHECK((contended.code == errc::busy && has(contended.what, "other changes kept interfering")));
+}
+
+TEST_CASE("control: a process's malformed catalog is reported, and not stored") {
+  two_members c;
+  c.at(1).on_own_row({.id = 1, .sequence = 1, .member = 1, .catalog = 99},
+                     std::make_shared<const std::string>("{"));
+  c.pass(5s);
+  CHECK(has(c.events.at(0), "catalog is not stored, so its settings are not validated"));
+  const failure absent = c.ask(get_catalog{99}).error();
+  CHECK((absent.code == errc::bad_option && has(absent.what, "list them again")));
 }
 
 TEST_CASE("control: a verdict depends on no value that the caller may not read") {
@@ -428,6 +442,8 @@ TEST_CASE("control: a truncated or extended request is refused, and an extended 
   CHECK_FALSE(decode_request(bytes + "x"));
   CHECK_FALSE(decode_request("\x7f"));
   CHECK(std::get<done>(*decode_answer(encode(answer(done{5})) + "x")).revision == 5);
+  const failure other = answer_to<list_catalogs>(answer(done{5})).error();
+  CHECK((other.code == errc::bad_frame && has(other.what, "another kind of request")));
 }
 
 }  // namespace control_test

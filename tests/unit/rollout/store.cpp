@@ -1,4 +1,5 @@
 // Rollouts are started, read, aborted and promoted by transactions.
+#include "confman/detail/map/lock_queue.hpp"
 #include "unit/rollout/world.hpp"
 
 namespace rollout_test {
@@ -121,6 +122,17 @@ TEST_CASE("rollout store: a start is refused with its cause") {
   transaction revert;
   revert.erase("/a");  // The key is absent already, but the first rollout would create it.
   CHECK(mentions(refusal_of(w, revert), "confman rollout abort 1"));
+}
+
+TEST_CASE("rollout store: a rollout cannot change a lease's key") {
+  world w(3, 2);
+  const std::string verifier_and_cluster = pack_numbers({5, 7});
+  command_view open = map_test::command(command_kind::live_open, {}, verifier_and_cluster);
+  open.time_to_live_ms = 10'000;
+  transaction owned;
+  REQUIRE_FALSE(w.commit(owned.owned_by(map_test::apply(w.map, open).revision).put("/a", "1")));
+  const failure why = w.try_start(put_of("/a", "2"), plan_of("1")).error();
+  CHECK((why.code == errc::key_owned && mentions(why.what, "'/a' belongs to a lease")));
 }
 
 TEST_CASE("rollout store: without a safe canary, only a forced rollout starts, at 100%") {

@@ -95,16 +95,18 @@ struct host_world {
   ~host_world() { host->pending.clear(); }
 };
 
+void check_host_refusal(const std::optional<p::answer>& got, errc code, std::string_view words) {
+  const failure why = got.value_or(p::answer()).error;
+  CHECK_MESSAGE((why.code == code && why.what.find(words) != std::string::npos), why.what);
+}
+
 TEST_CASE_FIXTURE(host_world,
                   "service: a host refuses the key requests of protocol 1, but serves its locks") {
   test_peer& old = world.connect(old_hello);
   for (const p::request_body& asked :
        {p::request_body(p::get{"/a"}), p::request_body(p::list{}), p::request_body(p::open_session{1000}),
-        p::request_body(p::watch{{{"/a"}}}), p::request_body(p::backup{})}) {
-    const failure refused = old.ask(asked).error;
-    CHECK(refused.code == errc::protocol_mismatch);
-    CHECK(refused.what.find("upgrade") != std::string::npos);
-  }
+        p::request_body(p::watch{{{"/a"}}}), p::request_body(p::backup{})})
+    check_host_refusal(old.ask(asked), errc::protocol_mismatch, "upgrade");
   CHECK_FALSE(old.ask(p::lock{"/job"}).error);
   CHECK_FALSE(old.ask(p::status{}).error);
 }
@@ -150,6 +152,33 @@ TEST_CASE_FIXTURE(host_world, "service: a host that lags does not refuse a key o
     CHECK_FALSE(peer.ask(asked).error);
   }
   CHECK(host->requests == 2);
+}
+
+TEST_CASE_FIXTURE(host_world, "service: a host refuses requests beyond its limits, and ends a stalled list") {
+  world.settings.max_value_bytes = 4;
+  world.settings.clients.max_watch_combinations = 1;
+  test_peer& peer = world.connect(bulk_hello);
+  transaction t;
+  check_host_refusal(peer.ask(p::commit{.items = t.put("/a", "12345").encoded(), .partitioned = true}),
+                     errc::value_too_large, "'/a'");
+  check_host_refusal(peer.ask(p::change_hosts{{.lost = std::vector<node_id>(max_hosts + 1)}}),
+                     errc::bad_change, "at most 256 hosts");
+  CHECK(host->requests == 0);
+  (void)peer.must(p::watch_partitions{{.keys = {"/a", "/b"}}});
+  check_host_refusal(peer.ask(p::watch_partitions{{.keys = {"/a", "/c"}}}), errc::busy,
+                     "max_watch_combinations (1)");
+  host->keys = 3000;
+  (void)peer.must(p::list{.partitioned = version_vector()});
+  check_host_refusal(peer.await(peer.last_id, 35s), errc::timed_out, "not requested within 30000 ms");
+}
+
+TEST_CASE_FIXTURE(host_world, "service: a host reports a write that is too large to record its actor") {
+  p::write large = put_of("/a", max_transaction_bytes);
+  large.partitioned = true;
+  (void)world.connect(bulk_hello, "writer").must(large);
+  CHECK(host->last.kind == route_kind::put);
+  const event& told = world.backend.events.at(0);
+  CHECK((told.code == errc::value_too_large && told.what.find("less than 16 MiB") != std::string::npos));
 }
 
 TEST_CASE_FIXTURE(host_world, "service: a host without the shard map is not ready") {
@@ -285,11 +314,8 @@ TEST_CASE_FIXTURE(host_world, "service: large reads of partitioned keys share a 
   peer.send(large);
   world.loop.pass(100ms);
   for (const p::request_body& asked :
-       {p::request_body(large), p::request_body(p::list{.partitioned = version_vector()})}) {
-    const failure refused = other.ask(asked).error;
-    CHECK(refused.code == errc::busy);
-    CHECK(refused.what.find("max_answer_bytes") != std::string::npos);
-  }
+       {p::request_body(large), p::request_body(p::list{.partitioned = version_vector()})})
+    check_host_refusal(other.ask(asked), errc::busy, "max_answer_bytes");
   CHECK(host->pending.size() == 1);
   CHECK(other.must(p::get_many{{"/a"}}).entries.size() == 1);
   CHECK(other.ask(p::get_many{std::vector<std::string>(7000, "/a")}).error.code == errc::value_too_large);

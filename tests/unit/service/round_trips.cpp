@@ -8,6 +8,11 @@ namespace {
 
 constexpr std::chrono::milliseconds one_way{50}, round_trip = 2 * one_way;
 
+void check_service_error(const std::optional<p::answer>& got, errc code, std::string_view words) {
+  const failure why = got.value_or(p::answer()).error;
+  CHECK_MESSAGE((why.code == code && why.what.find(words) != std::string::npos), why.what);
+}
+
 // This is a client's end of a distant connection to the world's member.
 class distant_stream final : public confman_test::client_stream {
  public:
@@ -201,14 +206,49 @@ TEST_CASE_FIXTURE(distant_world,
 
   const std::uint64_t id = peer.send(p::feed{encode(request)});
   CHECK_FALSE(peer.await(id, 50ms));
+  check_service_error(peer.ask(p::feed{encode(request)}), errc::busy, "send one at a time");
   peer.send(id, p::feed{encode(amendment)});
   const p::answer answer = peer.await(id, 5ms).value();
   CHECK(readers::decode_answer(std::get<p::carried_answer>(answer.body).bytes)->page.proved == 3);
   w.loop.pass(1s);
   CHECK(peer.answers.empty());
+  check_service_error(peer.await(0, 10s), errc::timed_out, "the reader stopped requesting changes");
 }
 
 }  // namespace
+
+TEST_CASE("service: it refuses a prefix that is no path, a backup without a directory, and a relay's reads") {
+  served_world w;
+  check_service_error(w.connect().ask(p::list_leases{"locks"}), errc::key_not_a_path, "'locks'");
+  check_service_error(w.connect().ask(p::backup{}), errc::storage_failed, "no directory for a backup");
+  w.front->end(), w.front->finish(), w.loop.pass(1s);
+  w.front.emplace(w.loop, w.backend, std::shared_ptr<service::feed_server>(), w.settings, w.counters);
+  check_service_error(w.connect().ask(p::get{"/a"}), errc::not_allowed, "this is a relay");
+}
+
+TEST_CASE("service: a watch ends if its client stalls in the middle of a diff") {
+  served_world w;
+  for (const char* const key : {"/a", "/b"}) (void)w.backend.put(key, std::string(60'000, 'v'));
+  test_peer& peer = w.connect();
+  (void)peer.must(p::watch{{{}, {"/"}, 1, false, timeline_id(3)}});
+  peer.send(peer.last_id, p::more{});
+  REQUIRE(peer.next<p::watch_answer>(peer.last_id).batch.through == 0);
+  check_service_error(peer.await(peer.last_id, 35s), errc::watch_lagged, "the client was too slow");
+}
+
+TEST_CASE("service: a watch ends at a revision that is too large for an answer") {
+  served_world w([](options& o) { o.watch_buffer_bytes = std::size_t{1} << 30; });
+  const std::string value(1 << 20, 'v');
+  for (std::size_t i = 0; i < p::max_answer_bytes >> 20; ++i)
+    (void)w.backend.put("/d/" + std::to_string(i), value);
+  test_peer& peer = w.connect();
+  (void)peer.must(p::watch{{{}, {"/d/"}}});
+  peer.send(peer.last_id, p::more{});
+  transaction t;
+  REQUIRE_FALSE(w.backend.apply_items(t.erase_below("/d/")).code);
+  check_service_error(peer.await(peer.last_id), errc::compacted, "exceed the maximum response size");
+}
+
 TEST_CASE("service: a client whose member stops is told to use another one") {
   served_world w;
   test_peer& peer = w.connect();
@@ -216,10 +256,8 @@ TEST_CASE("service: a client whose member stops is told to use another one") {
   (void)peer.next<p::watch_answer>(id);
   peer.send(id, p::more{});
   w.backend.map.watches().close();
-  const auto last = peer.await(id);
-  REQUIRE(last);
-  CHECK(last->error.code == errc::stopped);
-  CHECK(last->error.what == "this member has stopped: use another member");
+  const failure why = peer.await(id).value().error;
+  CHECK((why.code == errc::stopped && why.what == "this member has stopped: use another member"));
 }
 
 }  // namespace service_test
