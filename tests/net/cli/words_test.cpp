@@ -108,7 +108,8 @@ TEST_CASE("cli: exit codes tell what a script may do next") {
   const auto code = [](errc e) { return static_cast<int>(exit_code_of(e)); };
   CHECK(exit_code_of({}) == exit_code::done);
   for (const errc e : {errc::compare_failed, errc::lock_taken, errc::compacted}) CHECK(code(e) == 1);
-  for (const errc e : {errc::key_too_long, errc::bad_frame, errc::wrong_cluster}) CHECK(code(e) == 2);
+  for (const errc e : {errc::key_empty, errc::key_not_a_path, errc::key_too_long}) CHECK(code(e) == 2);
+  for (const errc e : {errc::bad_frame, errc::wrong_cluster}) CHECK(code(e) == 2);
   for (const errc e : {errc::no_leader, errc::unreachable, errc::busy, errc::timed_out}) CHECK(code(e) == 3);
   CHECK(code(errc::outcome_unknown) == 4);
   for (const errc e : {errc::not_allowed, errc::bad_certificate, errc::tls_mismatch}) CHECK(code(e) == 5);
