@@ -7,9 +7,13 @@
 #include <filesystem>
 #include <fstream>
 #include <future>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
+#include "confman/detail/protocol/protocol.hpp"
+#include "confman/detail/transport/event_loop.hpp"
+#include "lib/no_threads_left.hpp"
 #include "net_harness.hpp"
 
 using namespace confman;
@@ -82,6 +86,21 @@ std::pair<std::string, std::size_t> flip_value(const std::string& directory, con
   return {segment, at};
 }
 
+// The member answers no call until a test lets this storage open.
+struct gated_storage : memory_storage_for<gated_storage> {
+  static inline std::atomic<bool> may_open{false};
+  static result<std::unique_ptr<gated_storage>> open(const std::string& directory, const log_options& o,
+                                                     recovered_log& found) {
+    (void)eventually([] { return may_open.load(); });
+    return memory_storage_for::open(directory, o, found);
+  }
+};
+
+void check_failure(const failure& f, errc code, const std::string& words) {
+  CHECK(f.code == code);
+  CHECK_HAS(f.what, words);
+}
+
 }  // namespace
 
 TEST_CASE("each bad option ends the start with its name, and nothing is touched") {
@@ -90,9 +109,7 @@ TEST_CASE("each bad option ends the start with its name, and nothing is touched"
     CAPTURE(name);
     options o = p.o;
     spoil(o);
-    const failure f = p.refused(o);
-    CHECK(f.code == code);
-    CHECK(contains(f.what, name));
+    check_failure(p.refused(o), code, name);
   };
   bad([](options& o) { o.members.clear(); }, errc::bad_option, "options.members");
   bad([](options& o) { o.self = 7; }, errc::bad_option, "options.self is 7");
@@ -138,8 +155,7 @@ TEST_CASE("a port in use is named, before the directory is made") {
   options o = p.o;
   o.members[1] = "127.0.0.1:" + std::to_string(p.spare_port);
   const failure f = p.refused(o);
-  CHECK(f.code == errc::address_in_use);
-  CHECK(contains(f.what, o.members[1]));
+  check_failure(f, errc::address_in_use, o.members[1]);
   CHECK(contains(f.what, "choose another port"));
   o.directory = p.directory / "new";
   CHECK(p.refused(o).code == errc::address_in_use);
@@ -150,9 +166,7 @@ TEST_CASE("an address that is not of this machine is named") {
   prepared p;
   options o = p.o;
   o.members[1] = "192.0.2.1:7401";
-  const failure f = p.refused(o);
-  CHECK(f.code == errc::bad_address);
-  CHECK(contains(f.what, "192.0.2.1:7401"));
+  check_failure(p.refused(o), errc::bad_address, "192.0.2.1:7401");
   p.still_works();
 }
 
@@ -161,8 +175,7 @@ TEST_CASE("a directory of another cluster or another node is refused") {
   options o = p.o;
   o.cluster = "another";
   failure f = p.refused(o);
-  CHECK(f.code == errc::wrong_cluster);
-  CHECK(contains(f.what, o.directory));
+  check_failure(f, errc::wrong_cluster, o.directory);
   CHECK(contains(f.what, "options.cluster"));
   CHECK(contains(f.what, "options.members"));
   CHECK(contains(f.what, "hoose another directory"));
@@ -170,8 +183,7 @@ TEST_CASE("a directory of another cluster or another node is refused") {
   o.members[2] = "127.0.0.1:" + std::to_string(p.spare_port);
   o.self = 2;
   f = p.refused(o);
-  CHECK(f.code == errc::wrong_node);
-  CHECK(contains(f.what, o.directory));
+  check_failure(f, errc::wrong_node, o.directory);
   CHECK(contains(f.what, "node 1"));
   CHECK(contains(f.what, "node 2"));
   CHECK(contains(f.what, "options.self"));
@@ -185,8 +197,7 @@ TEST_CASE("a directory that holds something else is refused") {
   std::filesystem::create_directory(o.directory);
   std::ofstream(o.directory + "/letter.txt") << "dear";
   const failure f = p.refused(o);
-  CHECK(f.code == errc::bad_option);
-  CHECK(contains(f.what, o.directory));
+  check_failure(f, errc::bad_option, o.directory);
   CHECK(contains(f.what, "letter.txt"));
   p.still_works();
 }
@@ -199,9 +210,7 @@ TEST_CASE("a directory in use by another map of this process is refused, and tha
   options o = p.o;
   o.members[1] = "127.0.0.1:" + std::to_string(p.spare_port);
   config_map second(o);
-  const failure f = second.start();
-  CHECK(f.code == errc::directory_in_use);
-  CHECK(contains(f.what, o.directory));
+  check_failure(second.start(), errc::directory_in_use, o.directory);
   CHECK(first.put("/first", "2").existed);
 }
 
@@ -225,8 +234,7 @@ TEST_CASE("a directory in use by another process is refused, and free once that 
   o.members[1] = "127.0.0.1:" + std::to_string(p.spare_port);
   config_map second(o);
   const failure f = second.start();
-  CHECK(f.code == errc::directory_in_use);
-  CHECK(contains(f.what, "another process"));
+  check_failure(f, errc::directory_in_use, "another process");
   CHECK(contains(f.what, o.directory));
   ::kill(child, SIGKILL);
   ::waitpid(child, nullptr, 0);
@@ -239,8 +247,7 @@ TEST_CASE("a flipped byte in an acknowledged part of the log is refused with fil
   prepared p;
   const auto [segment, at] = flip_value(p.o.directory, "value 20");
   const failure f = p.refused(p.o);
-  CHECK(f.code == errc::log_damaged);
-  CHECK(contains(f.what, segment));
+  check_failure(f, errc::log_damaged, segment);
   CHECK(contains(f.what, "offset"));
   // The byte comes back: so does everything else.
   std::fstream repair(segment, std::ios::in | std::ios::out | std::ios::binary);
@@ -253,9 +260,7 @@ TEST_CASE("a flipped byte in an acknowledged part of the log is refused with fil
 TEST_CASE("damage to the very last acknowledged write is refused after an orderly stop") {
   prepared p;
   const std::string segment = flip_value(p.o.directory, "value 49").first;
-  const failure f = p.refused(p.o);
-  CHECK(f.code == errc::log_damaged);
-  CHECK(contains(f.what, segment));
+  check_failure(p.refused(p.o), errc::log_damaged, segment);
 }
 
 TEST_CASE("damage to the very last acknowledged write is refused after a crash, if the log was idle before") {
@@ -289,15 +294,13 @@ TEST_CASE("a missing segment or a damaged identity is refused") {
   REQUIRE_FALSE(segment.empty());
   std::filesystem::rename(segment, p.directory / "kept");
   failure f = p.refused(p.o);
-  CHECK(f.code == errc::log_damaged);
-  CHECK(contains(f.what, p.o.directory));
+  check_failure(f, errc::log_damaged, p.o.directory);
   std::filesystem::rename(p.directory / "kept", segment);
   REQUIRE_FALSE(identity.empty());
   std::filesystem::copy_file(identity, p.directory / "identity-kept");
   std::filesystem::resize_file(identity, 5);
   f = p.refused(p.o);
-  CHECK(f.code == errc::log_damaged);
-  CHECK(contains(f.what, identity));
+  check_failure(f, errc::log_damaged, identity);
   std::filesystem::remove(identity);
   std::filesystem::rename(p.directory / "identity-kept", identity);
   p.still_works();
@@ -309,8 +312,7 @@ TEST_CASE("a directory that can't be read or made is named with the system's rea
   std::ofstream(p.directory / "file") << "in the way";
   o.directory = p.directory / "file/data";
   failure f = p.refused(o);
-  CHECK(f.code == errc::storage_failed);
-  CHECK(contains(f.what, p.directory / "file"));
+  check_failure(f, errc::storage_failed, p.directory / "file");
   o.directory = p.directory / "file";
   f = p.refused(o);
   CHECK(f.code == errc::storage_failed);
@@ -321,8 +323,7 @@ TEST_CASE("a directory that can't be read or made is named with the system's rea
     std::filesystem::permissions(p.o.directory, std::filesystem::perms::none);
     config_map map(p.o);
     f = map.start();
-    CHECK(f.code == errc::storage_failed);
-    CHECK(contains(f.what, p.o.directory));
+    check_failure(f, errc::storage_failed, p.o.directory);
     std::filesystem::permissions(p.o.directory, std::filesystem::perms::owner_all);
   }
 #endif
@@ -483,3 +484,98 @@ TEST_CASE("bad keys and values are refused with exact codes, in every form, and 
   CHECK(map.put(longest, std::string(100, 'v')).revision == revision + 1);
   CHECK(map.get(longest)->value().size() == 100);
 }
+
+TEST_CASE("config_map: misplaced calls and a throwing election are explained") {
+  collected<failure> events;
+  started_cluster c(1, [&](options& o) { o.on_event = events.sink(); });
+  config_map& map = c[1];
+  map.put("/a", "1");
+  failure error;
+  CHECK(map.list("/", linearizable, error).size() == 1);
+  std::promise<failure> restarted;
+  map.async_revoke_live(0, [&](std::error_code code, const write_result&) {
+    CHECK(code == errc::bad_option);
+    restarted.set_value(map.start());
+  });
+  check_failure(restarted.get_future().get(), errc::would_deadlock, "call it from another thread");
+  {
+    const elected candidate(map, "/job", 10min,
+                            [](const term_of_office&) { throw std::runtime_error("oops"); });
+    CHECK(events.gets([](const failure& f) {
+      return f.code == errc::bad_value && contains(f.what, "'/job' threw an exception") &&
+             contains(f.what, "oops");
+    }));
+  }
+  map.stop();
+  CHECK(map.list("/", linearizable, error).empty());
+  check_failure(error, errc::stopped, "prefix '/': ");
+  std::error_code code;
+  (void)map.open_live(10s, code);
+  CHECK(code == errc::stopped);
+}
+
+TEST_CASE("config_map: a change that the member doesn't answer in time has an unknown outcome") {
+  const temporary_directory directory;
+  options o = lone_options(directory / "1", 2ms);
+  o.request_timeout = 1ms;
+  loopback_network network;
+  running_context host;
+  basic_config_map<loopback_transport, gated_storage> map(host.io().get_executor(), o, network);
+  map.async_run([](std::error_code) {});
+  check_failure(map.transfer_leadership(2), errc::outcome_unknown,
+                make_error_code(errc::outcome_unknown).message());
+  gated_storage::may_open = true;
+}
+
+TEST_CASE("config_map: a member that can't join says why") {
+  collected<event> log;
+  options o = quick_options(1, loopback_members(2), "unused");
+  o.heartbeat_interval = 2ms;
+  o.election_timeout = 6ms;
+  o.join = true;
+  o.on_log = log.sink();
+  loopback_network network, another;
+  running_context host;
+  memory_map ignored(host.io().get_executor(), o, network);
+  REQUIRE_FALSE(ignored.start());
+  CHECK(log.gets([](const event& e) {
+    return e.code == errc::no_leader &&
+           contains(e.what, "no cluster has accepted this member's request to join");
+  }));
+  o.cluster.clear();
+  memory_map unnamed(host.io().get_executor(), o, another);
+  check_failure(unnamed.start(), errc::bad_option, "this transport can't discover the name");
+}
+
+TEST_CASE("settings: a catalog above the limit is refused") {
+  settings all;
+  process_options process{.program = "billing"};
+  for (int i = 0; i < 600; ++i)
+    process.closed.push_back('/' + std::to_string(i) + std::string(500, 'd') + '/');
+  check_failure(thrown_by([&] { (void)all.catalog(process); }), errc::value_too_large,
+                "the limit is 256 KiB");
+}
+
+#if defined(CONFMAN_TESTS_LIMIT_THREADS)
+TEST_CASE(
+    "config_map: a client for which there is no thread is refused as busy, and the next one is served") {
+  started_cluster c(1);
+  c[1].put("/a", "1");
+  asio::io_context io;
+  const auto is_answered = [&] {
+    asio::ip::tcp::socket socket(io);
+    socket.connect({asio::ip::address_v4::loopback(), parse_address(c.address(1))->port});
+    std::string bytes(client_preamble);
+    protocol::append_request(bytes, 0, protocol::hello{});
+    socket.send(asio::buffer(bytes));
+    std::error_code closed;
+    return socket.read_some(asio::buffer(bytes), closed) != 0;
+  };
+  {
+    const confman_test::no_threads_left now;
+    CHECK_FALSE(is_answered());
+  }
+  CHECK(std::ranges::count(c[1].metrics().connections_refused, refused_connections{"busy", 1}) == 1);
+  CHECK(is_answered());
+}
+#endif

@@ -149,6 +149,10 @@ TEST_CASE("the feed's messages have their documented bytes, and damaged ones are
     CHECK(decode_request(bytes.substr(0, size)).error().code == errc::bad_frame);
   request.prefix = "a";
   CHECK(!decode_request(encode(request)));
+  request.prefix = "/a";
+  request.cluster.name.assign(max_cluster_name + 1, 'n');
+  const failure long_name = decode_request(encode(request)).error();
+  CHECK((long_name.code == errc::bad_frame && long_name.what.find("name is too long") != std::string::npos));
 
   feed_answer answer;
   answer.others = {{"relay:1", "/", 1, 2}};
@@ -217,7 +221,7 @@ TEST_CASE("a mirror refuses pages that are out of place") {
   write_key(map, "/a", "1");
   write_key(map, "/b", "1");
   feed_page page = page_of(map, 0, delivery_kind::everything, page_writer(std::nullopt, map.snapshot(), "/"));
-  std::string prefix = "/";
+  std::string prefix = "/", reason;
   SUBCASE("a key outside the prefix") {
     prefix = "/a";
   }
@@ -233,8 +237,19 @@ TEST_CASE("a mirror refuses pages that are out of place") {
   SUBCASE("with a key twice") {
     page.items += page.items, page.hash *= 2;
   }
+  SUBCASE("with an older change after a newer one") {
+    page.kind = delivery_kind::changes, page.items += page.items, reason = "the changes are out of order";
+  }
+  SUBCASE("with a long actor") {
+    bounded_writer out(page.items);
+    out(change_kind::erase, std::string("/c"), page.through, std::int64_t{0}, node_id(),
+        std::string(max_actor_bytes + 1, 'a'), std::string());
+    reason = "an actor or comment is too long";
+  }
   mirror copy(prefix, {}, 1 << 20);
-  CHECK(copy.take(page).code == errc::bad_frame);
+  const failure refused = copy.take(page);
+  CHECK(refused.code == errc::bad_frame);
+  CHECK_MESSAGE(refused.what.find(reason) != std::string::npos, refused.what);
   CHECK(copy.revision() == 0);
 }
 
@@ -301,6 +316,14 @@ TEST_CASE("a save that fails leaves the file before it") {
   CHECK(save_state(fs, "/d", {{}, "/", map.snapshot()}).code == errc::storage_failed);
   CHECK(fs.list_directory("/d")->size() == 1);
   CHECK((*load_state(fs, "/d", "/", 1 << 20))->state.size() == 2);
+  for (const int failing_write : {1, 2, 3}) {
+    int writes = 0;
+    const auto sink = [&](std::string_view) {
+      return ++writes == failing_write ? failure(errc::storage_failed) : failure();
+    };
+    CHECK(write_state({{}, "/", map.snapshot()}, sink).code == errc::storage_failed);
+    CHECK(writes == failing_write);
+  }
 }
 
 }  // namespace

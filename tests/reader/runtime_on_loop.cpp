@@ -67,6 +67,7 @@ class member_loop final : public confman_test::manual_loop, private readers::mem
   instant way_back = 1ms;
   bool clock_is_fast = false;  // The member overstates by a fifth how long it has held a request.
   bool old_release = false;    // Like release 0.2.0, the member proves no tickets.
+  bool no_feed = false;        // The member's answers have another type than the reader expects.
 
  private:
   class stream final : public confman_test::client_stream {
@@ -152,6 +153,7 @@ class member_loop final : public confman_test::manual_loop, private readers::mem
       what.page.proved = 0;
     }
     stream& to = *connections_.at(reader);
+    if (no_feed) return to.send({to.feed_request, true, {}, protocol::nothing{}});
     to.send({to.feed_request, true, {}, protocol::carried_answer{encode(what)}});
   }
   void hang_up(link_id reader) override { connections_.extract(reader).mapped()->end(); }
@@ -211,7 +213,8 @@ struct looped_reader final : reader_runtime::owner {
 };
 
 struct pending_put final : write_operation {
-  explicit pending_put(looped_reader& at) {
+  explicit pending_put(looped_reader& at, std::shared_ptr<lease_state> lease = nullptr) {
+    live = std::move(lease);
     command = encode(map_test::command(command_kind::put, "/rate", "x"));
     at.runtime.accept(*this);
     at.runtime.settle();
@@ -271,6 +274,28 @@ TEST_CASE("runtime: a reader lives through a restore and a restart on a virtual 
   const std::string first = live_through_restore();
   CHECK(first.size() > 1000);
   CHECK((first == live_through_restore()));
+}
+
+TEST_CASE(
+    "runtime: a reader explains an unexpected response, a refused lease, and a write that never arrives") {
+  member_loop loop;
+  loop.no_feed = true;
+  loop.start_member({"shop", cluster_id(1), timeline_id(1)}, 1, "1");
+  looped_reader r(loop);
+  loop.run(300ms);
+  CHECK(r.status.problem.code == errc::bad_frame);
+  CHECK_MESSAGE(r.status.problem.what.find("matches no request") != std::string::npos, r.status.problem.what);
+  loop.no_feed = false;
+  loop.run(5s);
+  pending_put lease(r, std::make_shared<lease_state>(10s)), missing(r);
+  CHECK((lease.outcome == make_error_code(errc::not_a_member)));
+  CHECK(lease.why.starts_with("a reader doesn't support leases, locks or ephemeral keys; nothing was done"));
+  REQUIRE(r.sent.size() == 1);
+  r.sent[0]({}, committed_at(2));
+  loop.run(reader_options().request_timeout + 1s);
+  CHECK((missing.outcome == make_error_code(errc::outcome_unknown)));
+  CHECK(missing.why.starts_with("the write was committed as revision 2, but this reader didn't receive"));
+  r.runtime.close();
 }
 
 struct pending_read final : read_operation {

@@ -322,6 +322,13 @@ TEST_CASE("C API: flags override the program's defaults, and a failed start says
   confman_options_free(options);
 }
 
+TEST_CASE("C API: a client warns that it does not supply the settings of the process") {
+  const owned_setting flag(confman_declare_bool("/flag", 0, nullptr, nullptr));
+  subject it(CONFMAN_KIND_CLIENT);
+  it.start();
+  CHECK(it.own.logs("a client does not supply them: they keep their defaults until confman_start()"));
+}
+
 TEST_CASE("C API: a reader refuses keys outside its prefix instead of missing them") {
   subject it(CONFMAN_KIND_READER);
   it.start({{"prefix", "/in/"}});

@@ -151,6 +151,8 @@ TEST_CASE_FIXTURE(option_reading, "options: an error names its source, its cause
   check_says(refusal({{"CONFMAN_MEMBERS", "a,,c"}}), "one of its entries is empty");
   check_says(refusal({{"CONFMAN_MEMBERS", "1=a,1=b"}}), "list each id once");
   check_says(refusal({{"CONFMAN_MEMBERS", "first=a"}}), "a number as its id");
+  check_says(refusal({{"CONFMAN_PRIORITY", "1=2,1=3"}}), "its id is already listed: list each id once");
+  check_says(refusal({{"CONFMAN_LEARNER", "1"}}), "CONFMAN_LEARNER requires CONFMAN_JOIN: add CONFMAN_JOIN");
   for (const char* const wildcard : {"0.0.0.0:7401", "a,[::]"})
     check_says(refusal({{"CONFMAN_MEMBERS", wildcard}}), "put the wildcard into CONFMAN_LISTEN");
   check_says(refusal({}, {"--confman-members", "billing-1,"}), "remove the spaces from the list");
@@ -418,6 +420,9 @@ TEST_CASE_FIXTURE(option_reading, "options: a program shares a file with confman
   check_says(read(saved("members = 'billing-1'\n[role]\ndirectory = 'data'\n")).error().what,
              "put it above the first [table] heading");
   check_says(read(saved("[[[")).error().what, "The file must be TOML");
+  std::string entries;
+  for (int i = 0; i < 1002; ++i) entries += "key" + std::to_string(i) + " = 1\n";
+  check_says(read(saved(entries)).error().what, "the file has more entries than there are options");
   check_says(read({{"CONFMAN_CONFIG", place / "none"}}).error().what, "CONFMAN_CONFIG ");
 }
 

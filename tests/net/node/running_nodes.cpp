@@ -37,6 +37,11 @@ TEST_CASE("node: both forms report a failure in the terms of the options") {
   settings own;
   check_says(node::start(read_node_config(log.sources({})), own).error().what, "CONFMAN_DEV=1");
   CHECK_THROWS_AS(node(log.sources({})), failure_exception);
+  node_config at_default_port = *read_node_config(log.sources({{"CONFMAN_DEV", "1"}}));
+  at_default_port.settings_prefix = "prod";  // The node refuses this before it listens.
+  const failure bad_prefix = node::start(at_default_port, own).error();
+  CHECK(bad_prefix.code == errc::bad_option);
+  check_says(bad_prefix.what, "'prod' is not a valid prefix");
   const temporary_directory place;
   variables alone{{"CONFMAN_MEMBERS", free_address()},
                   {"CONFMAN_DIRECTORY", place / "data"},

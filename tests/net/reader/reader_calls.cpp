@@ -178,6 +178,8 @@ TEST_CASE("reader: a mistake in its options fails the start, and names the optio
       {[](auto& o) { o.prefix = "/billing/*"; }, "not a wildcard"},
       {[](auto& o) { o.request_timeout = 0ms; }, "reader_options.request_timeout"},
       {[](auto& o) { o.history_bytes = 100; }, "reader_options.history_bytes"},
+      {[](auto& o) { o.max_state_bytes = 0; }, "reader_options.max_state_bytes is 0"},
+      {[](auto& o) { o.listen = "127.0.0.1:0", o.advertise = "a,b:7402"; }, "specify only host:port"},
       {[](auto& o) { o.listen = "7402"; }, "reader_options.listen"},
       {[](auto& o) { o.listen = "0.0.0.0:0"; }, "reader_options.advertise"},
       {[](auto& o) { o.listen = o.addresses[0]; }, "could only connect to itself"},
@@ -196,6 +198,9 @@ TEST_CASE("reader: a mistake in its options fails the start, and names the optio
   REQUIRE_GOOD(first.start());
   CHECK_ENDS(start_with([&](auto& own) { own.directory = o.directory; }), errc::directory_in_use);
   CHECK_ENDS(start_with([&](auto& own) { own.listen = first.status().address; }), errc::address_in_use);
+  const failure foreign = start_with([](auto& own) { own.listen = "192.0.2.1:7402"; });
+  CHECK_ENDS(foreign, errc::bad_address);
+  CHECK_HAS(foreign.what, "no interface of this machine has that address; listen on 0.0.0.0");
   CHECK_ENDS(first.start(), errc::stopped);
   first.stop();
   REQUIRE_GOOD(first.wait());

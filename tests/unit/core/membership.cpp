@@ -374,13 +374,17 @@ TEST_CASE("a learner that falls behind under steady writes is not promoted for i
   }
 }
 
-TEST_CASE("a data directory is not replaced while another change is under way") {
+TEST_CASE(
+    "a data directory is not replaced while another change is under way, or if it is the only voter's") {
   elected_cluster_of cluster(3);
   const member successor{node_id(3), incarnation_id(999)};
   CHECK_FALSE(try_change(cluster[1].core(), {add_learner(4)}));
   CHECK(cluster[1]->propose_replacement(successor).error.code == errc::change_in_flight);
   CHECK(cluster.settle());
   CHECK_FALSE(cluster[1]->propose_replacement(successor).error);
+  elected_cluster_of alone(1);
+  CHECK(alone[1]->propose_replacement({node_id(1), incarnation_id(999)}).error.code == errc::last_voter);
+  CHECK(alone[1]->members().is_voter(node_id(1)));
 }
 
 TEST_CASE("a learner is sent what is committed, and no more") {

@@ -305,6 +305,12 @@ TEST_CASE("client leases: the limit holds when all members open leases at once, 
   CHECK(c.run(2, lease_call::open(2, max_live_ttl_ms + 1, 100)).error.code == errc::bad_option);
   CHECK(c.run(2, lease_call::renew(std::vector<lease_proof>(max_renewed_together + 1))).error.code ==
         errc::bad_option);
+  const lease_call most = lease_call::renew(std::vector<lease_proof>(max_renewed_together));
+  for (std::size_t i = 0; i < max_live_sessions / max_renewed_together; ++i)
+    CHECK_FALSE(begin_lease_call(c[2], most)->has_value());
+  const failure crowded = finish_lease_call(c, begin_lease_call(c[2], most)).error;
+  CHECK(crowded.code == errc::busy);
+  CHECK(crowded.what == "too many lease renewals wait for the leader: retry at another member");
 }
 
 TEST_CASE("client leases: 10,000 leases are renewed in few batches of limited size, and expire together") {

@@ -453,6 +453,17 @@ TEST_CASE("a request with an impossible address is refused, not taken into the l
   CHECK(c[1]->core().log().last_index() == last);
 }
 
+TEST_CASE("group: a request to join with another member's address is refused") {
+  elected_cluster c;
+  CHECK_FALSE(c[1].receive(9, 1, join_request{"host:9", true, 1}));
+  c.tick(3);
+  CHECK_FALSE(c[1].receive(8, 1, join_request{"host:9", true, 1}));
+  const auto answer = take_one<join_response>(c[1], 8);
+  CHECK(answer.status == join_status::refused);
+  CHECK(answer.code == static_cast<std::uint16_t>(errc::bad_address));
+  CHECK((is_member(c[1], 9) && !is_member(c[1], 8)));
+}
+
 TEST_CASE("a change of members with an impossible address is refused before anything is proposed") {
   elected_cluster c;
   const log_index last = c[1]->core().log().last_index();

@@ -7,6 +7,8 @@
 
 #include "confman/api/map/command.hpp"
 #include "confman/api/map/limits.hpp"
+#include "confman/detail/map/system_state.hpp"
+#include "confman/transaction.hpp"
 
 namespace {
 
@@ -78,6 +80,16 @@ TEST_CASE("every truncation and every extension of a command is refused") {
     CHECK_FALSE(decoded.error().what.empty());
   }
   CHECK_FALSE(decode(shared_bytes::copy(std::string(bytes.view()) + "x")));
+}
+
+TEST_CASE("command: a value above the limit is refused, although the header has its size") {
+  std::string bytes(encoded_example().view());
+  bytes[7] = static_cast<char>(confman::max_large_value_bytes >>
+                               24);  // This is the highest byte of the value's size.
+  bytes.append(confman::max_large_value_bytes, 'v');
+  const confman::failure refused = decode(shared_bytes::copy(bytes)).error();
+  CHECK(refused.code == errc::bad_command);
+  CHECK(refused.what.find("a value of 134217731 bytes is too large") != std::string::npos);
 }
 
 TEST_CASE("any change of one byte gives a command or bad_command, and a command encodes to the same bytes") {
@@ -196,4 +208,11 @@ TEST_CASE("a value over the limit is refused with both sizes") {
   const confman::failure refused = confman::validate_value("/a", 11, 10);
   CHECK(refused.code == errc::value_too_large);
   CHECK(refused.what.find("11 bytes: at most 10") != std::string::npos);
+}
+
+TEST_CASE("keys: a purge of history refuses an invalid key") {
+  confman::transaction t;
+  const confman::failure refused = confman::detail::purge_history(t, "billing").problem();
+  CHECK(refused.code == errc::key_not_a_path);
+  CHECK(refused.what == confman::validate_key("billing").what);
 }

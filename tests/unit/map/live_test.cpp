@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "confman/api/locks/held_lock.hpp"
 #include "confman/detail/map/lock_queue.hpp"
 #include "confman/transaction.hpp"
 #include "unit/map/commit.hpp"
@@ -118,6 +119,23 @@ TEST_CASE("a live session owns no more keys than one entry may erase") {
   REQUIRE_FALSE(commit(map, all).code);
   CHECK(put_owned(map, id, "/one/more").code == errc::bad_option);
   CHECK_FALSE(put_owned(map, id, "/k/7").code);
+}
+
+TEST_CASE("live sessions: a full table refuses another one until one has ended") {
+  map_state map;
+  for (std::size_t i = 0; i < max_live_sessions; ++i) open(map);
+  CHECK(open(map).code == errc::busy);
+  CHECK(map.live().size() == max_live_sessions);
+  end(map, {1});
+  CHECK_FALSE(open(map).code);
+}
+
+TEST_CASE("live sessions: a transaction refuses a lease that was never opened, and a lock that is not held") {
+  transaction owned, guarded;
+  const failure lease = owned.owned_by(0).problem(), lock = guarded.expect(held_lock()).problem();
+  CHECK((lease.code == errc::session_expired && lock.code == errc::session_expired));
+  CHECK(lease.what.ends_with("was never opened: open it first"));
+  CHECK(lock.what.ends_with("was released, or never acquired: acquire it again"));
 }
 
 TEST_CASE("fencing tokens never go back, whatever cluster a state is restored into") {

@@ -3,7 +3,9 @@
 
 #include "confman/config.hpp"
 
+#include <algorithm>
 #include <asio/any_io_executor.hpp>
+#include <asio/executor_work_guard.hpp>
 #include <asio/io_context.hpp>
 #include <chrono>
 #include <functional>
@@ -26,21 +28,26 @@
 #include "confman/storage/memory_storage.hpp"
 #include "lib/in_child.hpp"
 #include "lib/no_threads_left.hpp"
+#include "unit/group/group.hpp"
 
 using namespace confman;
 using namespace confman::detail;
 
 namespace {
 
-// Of a cluster of one: nobody listens.
+// It reaches no peer. A test may play the peers through the handlers.
 struct no_transport {
-  void start(const transport_handlers&) {}
+  transport_handlers* handlers = nullptr;
+  void start(const transport_handlers& given) const {
+    if (handlers) *handlers = given;
+  }
+  static failure add_peer(node_id, const std::string& address) { return {errc::bad_address, address}; }
   void stop() {}
   void send(message&&) {}
 };
 using lone_node = member_node<no_transport, any_storage>;
 
-std::shared_ptr<lone_node> make_node(const asio::any_io_executor& host, const failure& invalid = {}) {
+node_options lone_node_options(const failure& invalid = {}) {
   node_options o;
   o.invalid = invalid;
   o.group.raft.cluster = o.log.cluster = cluster_id(7);
@@ -52,9 +59,19 @@ std::shared_ptr<lone_node> make_node(const asio::any_io_executor& host, const fa
   o.members.incoming.push_back({node_id(1), {}, "host:1"});
   o.directory = "/data";
   o.tick = std::chrono::milliseconds(1);
+  return o;
+}
+
+std::shared_ptr<lone_node> make_node(
+    const asio::any_io_executor& host, node_options o = lone_node_options(),
+    const storage_traits<any_storage>& storage = any_traits_of<memory_storage>(),
+    transport_handlers* handlers = nullptr) {
   return std::make_shared<lone_node>(
-      host, std::move(o), [](const asio::any_io_executor&) { return std::make_unique<no_transport>(); },
-      any_traits_of<memory_storage>());
+      host, std::move(o),
+      [handlers](const asio::any_io_executor&) {
+        return std::make_unique<no_transport>(no_transport{handlers});
+      },
+      storage);
 }
 
 std::error_code put_into(detail::any_node& member, std::string_view key) {
@@ -102,6 +119,56 @@ struct test_letter final : node_request {
   bool discarded = false;
 };
 
+struct unreadable_log : memory_storage {
+  static result<std::vector<entry>> read(log_index, log_index, std::size_t) {
+    return failure(errc::storage_failed, "input/output error");
+  }
+};
+
+// A test changes this member's options and disk before it calls start().
+struct troubled_member {
+  troubled_member() {
+    o.on_event = [this](const failure& one) { events.push_back(one); };
+    storage.blocks = true;
+    storage.make_file_system = [this] {
+      return std::make_shared<file_system_behind<testing::small_file_system>>(files);
+    };
+  }
+  ~troubled_member() {
+    if (member && !member->closing()) member->close();
+  }
+
+  void start() {
+    member = make_node(host.get_executor(), o, storage, &peers);
+    member->run(ended);
+    member->begin();
+  }
+  void check_stops(errc code, const std::string& words) {
+    CHECK(ended.answer.wait_for(std::chrono::seconds(60), make_error_code(errc::timed_out)) == code);
+    const std::string what = member->last_failure().what;
+    CHECK_MESSAGE(what.find(words) != std::string::npos, what);
+  }
+  // Waits for such an event, and returns how many there have been.
+  std::ptrdiff_t reports(errc code, const std::string& words) {
+    const auto matches = [&](const failure& f) {
+      return f.code == code && f.what.find(words) != std::string::npos;
+    };
+    const auto work = asio::make_work_guard(host);
+    while (std::ranges::none_of(events, matches)) REQUIRE(host.run_one_for(std::chrono::seconds(60)) == 1);
+    host.poll();
+    return std::ranges::count_if(events, matches);
+  }
+
+  node_options o = lone_node_options();
+  std::shared_ptr<testing::small_file_system> files = std::make_shared<testing::small_file_system>();
+  storage_traits<any_storage> storage = any_traits_of<memory_storage>();
+  transport_handlers peers;
+  std::vector<failure> events;
+  asio::io_context host;
+  blocking_read ended;
+  std::shared_ptr<any_node> member;
+};
+
 }  // namespace
 
 TEST_CASE("a host's executor that refuses work costs the member nothing") {
@@ -138,7 +205,7 @@ TEST_CASE("events wait for an executor that has refused one") {
 
 TEST_CASE("a member that ends tells everybody, although one answer fails") {
   asio::io_context host;
-  const auto member = make_node(host.get_executor(), failure(errc::bad_option));
+  const auto member = make_node(host.get_executor(), lone_node_options(failure(errc::bad_option)));
   bool delivered = false;
   test_letter bad([] { throw std::bad_alloc(); }), good([&] { delivered = true; });
   member->send_always(bad);
@@ -149,6 +216,100 @@ TEST_CASE("a member that ends tells everybody, although one answer fails") {
   CHECK(ended.answer.wait() == errc::bad_option);
   CHECK(delivered);
   member->close();
+}
+
+TEST_CASE_FIXTURE(troubled_member, "node: it reports a peer that its transport refuses, and two leaders") {
+  o.members.incoming.clear();
+  for (const std::uint64_t id : {1U, 2U, 3U})
+    o.members.incoming.push_back({node_id(id), incarnation_id(9), "host:" + std::to_string(id)});
+  o.group.raft.election_ticks = 10'000;
+  test_letter from_peers([this] {
+    const auto receive = [this](std::uint64_t from, const message_body& body) {
+      peers.on_message(
+          {cluster_id(7), group_id(1), node_id(from), node_id(1), incarnation_id(9), term_t(5), body});
+    };
+    for (const std::uint64_t from : {2U, 3U, 3U}) receive(from, heartbeat{});
+    receive(2, append_request{{}, chain_hash(1), {}, {}});
+    peers.on_batch_end();
+  });
+  start();
+  member->send_always(from_peers);
+  check_stops(errc::log_diverged, "its log differs from that of leader 2");
+  CHECK(reports(errc::bad_address, "host:3") >= 1);
+  CHECK(reports(errc::two_leaders, "two members claim to be leader") == 1);
+}
+
+TEST_CASE_FIXTURE(troubled_member,
+                  "node: it continues if its metadata can't be written, but not if a sync fails") {
+  SUBCASE("a write") {
+    files->full = true;
+    start();
+    CHECK(reports(errc::storage_failed, "formats were not stored: write: no space left") >= 1);
+    CHECK_FALSE(put_into(*member, "/a"));
+  }
+  SUBCASE("a sync") {
+    files->failing_syncs = 1;
+    start();
+    check_stops(errc::sync_failed, "formats were not stored: sync: input/output error");
+  }
+}
+
+TEST_CASE_FIXTURE(troubled_member, "node: it names the snapshot or the log from which it can't restart") {
+  const version fifth{term_t(1), log_index(5)};
+  recovered_log found;
+  found.state.term = fifth.term;
+  storage.open = [&found](const std::string&, const log_options&, recovered_log& into) {
+    into = found;
+    return result<std::unique_ptr<any_storage>>(
+        std::make_unique<storage_behind<unreadable_log>>(std::make_unique<unreadable_log>()));
+  };
+  SUBCASE("a damaged snapshot of compacted entries") {
+    found.base = fifth;
+    const std::string path = "/data/" + snapshot_format::file_name(fifth);
+    REQUIRE_FALSE(detail::replace_file(*files, path, "nonsense"));
+    start();
+    check_stops(errc::snapshot_damaged, path);
+  }
+  SUBCASE("committed entries that can't be read") {
+    found.left = left_entries{{fifth, {}}, {}, {}};
+    start();
+    check_stops(errc::storage_failed, "input/output error (directory '/data')");
+  }
+}
+
+TEST_CASE_FIXTURE(troubled_member, "node: a backup that begins after the shutdown is refused") {
+  start();
+  REQUIRE_FALSE(put_into(*member, "/a"));
+  member->close();
+  failure refused;
+  member->copy_snapshot({}, "/backup", [&](const result<version>& copied) { refused = copied.error(); });
+  CHECK(refused.code == errc::stopped);
+  CHECK(refused.what == "the map is shutting down: the backup was not written");
+}
+
+TEST_CASE("node: dropped calls wake their threads, and only a submitted write may have taken effect") {
+  blocking_write queued, submitted;
+  blocking_cluster change;
+  blocking_read queued_read, submitted_read;
+  queued.discard(), queued_read.discard();
+  submitted.abandon(), change.abandon(), submitted_read.abandon();
+  CHECK(submitted.wait().error.code == errc::outcome_unknown);
+  for (const std::error_code code : {queued.wait().error.code, change.wait().error.code,
+                                     queued_read.answer.wait(), submitted_read.answer.wait()})
+    CHECK(code == errc::stopped);
+}
+
+TEST_CASE("node: one that is no member refuses a client's lease") {
+  struct no_member final : request_receiver {
+    void accept(write_operation&) override {}
+    void accept(read_operation&) override {}
+    void accept(cluster_operation&) override {}
+    void accept_cancel(std::uint64_t) override {}
+  } receiver;
+  failure refused;
+  receiver.accept_lease_call(lease_call::revoke(1), [&](const lease_outcome& done) { refused = done.error; });
+  CHECK(refused.code == errc::not_a_member);
+  CHECK(refused.what == "only a member serves clients' leases: connect to one");
 }
 
 #if defined(CONFMAN_TESTS_LIMIT_THREADS)

@@ -31,6 +31,14 @@ struct retry_rule {
   }
 };
 
+struct retry_plan {
+  std::vector<retry_rule> rules{};
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(CEREAL_NVP(rules));
+  }
+};
+
 struct limits {
   int rate = 3, burst = 9;
   retry_rule retry{};
@@ -163,6 +171,12 @@ TEST_CASE("an update writes only the changed fields, and a put writes all of the
         R"(retry={"count": 6, "newer": 1};)");
   CHECK(edits_of<limits>({}, {{"rate", "fast"}, {"newer", "x"}}, {}, true) ==
         "burst=9;ports=[];rate=3;retry/count=1;retry/pause=100ms;");
+}
+
+TEST_CASE("field keys: an update fails if it would lose the unknown fields of a list") {
+  const key_texts stored{{"rules", R"([{"count": 1, "newer": 1}, {"count": 2}])"}};
+  const std::string refused = edits_of<retry_plan>({}, stored, {{{.count = 2}, {.count = 3}}}, false);
+  CHECK_MESSAGE(refused.find("Remove and add elements in separate updates") != std::string::npos, refused);
 }
 
 #if __has_include(<nlohmann/json.hpp>)
