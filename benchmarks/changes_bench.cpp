@@ -24,22 +24,14 @@
 #include "lib/temporary_directory.hpp"
 #include "members.hpp"
 #include "puts.hpp"
+#include "require.hpp"
 #include "usage.hpp"
 
 namespace {
 
 using namespace std::chrono_literals;
+using bench::require;
 using words = std::vector<std::string>;
-
-void need(const confman::failure& outcome) {
-  if (outcome) throw std::runtime_error(outcome.what);
-}
-
-template <class Done>
-void await(const std::string& what, Done done) {
-  for (const auto begin = bench::clock::now(); !done(); std::this_thread::sleep_for(50ms))
-    if (bench::clock::now() - begin > 120s) throw std::runtime_error("timed out before " + what);
-}
 
 // --- the program
 
@@ -68,29 +60,17 @@ confman::process_options opt_in() {
   return {.program = "shop", .version = "1.0", .closed = {"/shop/"}, .health = [] { return ""; }};
 }
 
-// Returns the writes per second and their number.
-template <class Store>
-std::pair<double, double> write_for(Store& store, double seconds) {
-  double done = 0, failed = 0;
-  const auto begin = bench::clock::now();
-  bench::in_flight<Store>(store, {.clients = writes_in_flight, .seconds = seconds}, [&](bool good, double) {
-    ++(good ? done : failed);
-  }).wait();
-  if (failed != 0) throw std::runtime_error("a write has failed");
-  return {done * 1e6 / bench::microseconds_since(begin), done};
-}
-
 // member ID FIRST_PORT DIRECTORY in|out
 void be_member(const words& given) {
   const auto settings = declare_all(std::make_index_sequence<setting_count>());
-  confman::options o = bench::member_options("bench", std::stoull(given[1]), std::stoi(given[2]), given[3]);
+  confman::options o = bench::member_options("bench", given);
   o.election_timeout = 2s;  // Other processes share the processors.
   // Throttling would make the clients' batches, and so the cost of a write, depend on the recent past.
   o.clients.time_percent = o.clients.busy_time_percent = 100;
   o.clients.max_requests_per_connection = writes_in_flight;
   if (given[4] == "in") o.process = opt_in();
   confman::config_map map(o);
-  need(map.attach(confman::settings::of_process()));
+  require(map.attach(confman::settings::of_process()));
   if (!bench::start(map)) return;
   for (std::string order; std::getline(std::cin, order); std::fflush(stdout)) {
     if (order == "leads") {
@@ -107,7 +87,8 @@ void be_member(const words& given) {
       }
       fmt::print("{}\n", map.metrics().format);
     } else {
-      const auto [rate, count] = write_for(map, std::stod(order));
+      const auto [rate, count] =
+          bench::write_for(map, {.clients = writes_in_flight, .seconds = std::stod(order)});
       fmt::print("{} {}\n", rate, count);
     }
   }
@@ -121,11 +102,10 @@ void be_reader(const words& given) {
   confman::reader map({.addresses = {given.begin() + 1, given.end()},
                        .listen = given[0] == "relay" ? "127.0.0.1:0" : "",
                        .process = opt_in()});
-  need(map.attach(confman::settings::of_process()));
-  need(map.start());
-  need(map.wait_until_ready(120s));
-  for (std::string order; std::getline(std::cin, order); std::fflush(stdout))
-    fmt::print("{}\n", *settings.front());
+  require(map.attach(confman::settings::of_process()));
+  require(map.start());
+  require(map.wait_until_ready(120s));
+  bench::answer_lines([&](const std::string&) { return *settings.front(); });
 }
 
 // --- plain writes
@@ -139,8 +119,8 @@ class cluster {
   }
 
   void await_processes(std::size_t count) {
-    await("all processes had reported",
-          [&] { return std::stoul(members.leader().ask("processes")) == count; });
+    bench::require_within(120s, 50ms, "timed out before all processes had reported",
+                          [&] { return std::stoul(members.leader().ask("processes")) == count; });
   }
 
   // Returns the writes per second, and the three members' CPU time for a write in microseconds.
@@ -148,7 +128,7 @@ class cluster {
     const double before = cpu_time();
     double rate = 0, count = 0;
     if (client)
-      std::tie(rate, count) = write_for(*client, seconds);
+      std::tie(rate, count) = bench::write_for(*client, {.clients = writes_in_flight, .seconds = seconds});
     else
       std::istringstream(members.leader().ask(std::to_string(seconds))) >> rate >> count;
     std::this_thread::sleep_for(20ms);  // The followers apply the last writes.
@@ -243,7 +223,7 @@ double put_and_wait(const words& addresses, int value, std::size_t processes) {
   std::erase(said, ',');  // It groups digits.
   if (said != fmt::format("{} processes use it", processes))
     throw std::runtime_error("the command line says: " + said);
-  return bench::microseconds_since(begin) / 1e6;
+  return bench::seconds_since(begin);
 }
 
 void measure_wait(const std::string& directory, std::size_t count, int rounds) {

@@ -8,6 +8,7 @@
 
 #include <array>
 #include <cstdio>
+#include <iostream>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -22,6 +23,7 @@ class child {
     std::array<int, 2> to{}, from{};
     if (::pipe2(to.data(), O_CLOEXEC) != 0 || ::pipe2(from.data(), O_CLOEXEC) != 0)
       throw std::runtime_error("pipe");
+    ::signal(SIGPIPE, SIG_IGN);  // If the child ends early, answer() must be able to say so.
     pid_ = ::fork();
     if (pid_ < 0) throw std::runtime_error("fork");
     if (pid_ == 0) {
@@ -41,24 +43,23 @@ class child {
   child(const child&) = delete;
   child& operator=(const child&) = delete;
   ~child() {
-    if (pid_ < 0) {
-      std::fclose(out_);
-      std::fclose(in_);
-      return;
-    }
     std::fclose(out_);  // the end of its input ends the member
     std::fclose(in_);
+    if (pid_ < 0) return;
     for (int i = 0; i < 3000; ++i) {
       if (::waitpid(pid_, nullptr, WNOHANG) == pid_) return;
       ::usleep(10'000);
     }
-    ::kill(pid_, SIGKILL);
-    ::waitpid(pid_, nullptr, 0);
+    kill_now();
   }
 
   std::string ask(const std::string& line) {
     tell(line);
     return answer();
+  }
+  // For commands that answer "ok"; throws if the answer is another.
+  void demand(const std::string& line) {
+    if (const std::string said = ask(line); said != "ok") throw std::runtime_error(line + ": " + said);
   }
   // The answer is to be fetched later.
   void tell(const std::string& line) {
@@ -86,5 +87,11 @@ class child {
   std::FILE* in_ = nullptr;
   std::FILE* out_ = nullptr;
 };
+
+// This is the child's side. It prints `answer(line)` for each line, until its input ends.
+template <class Answer>
+void answer_lines(Answer answer) {
+  for (std::string line; std::getline(std::cin, line);) std::cout << answer(line) << '\n' << std::flush;
+}
 
 }  // namespace bench

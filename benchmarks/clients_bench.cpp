@@ -3,7 +3,6 @@
 #include "clients_bench.hpp"
 #include "lib/temporary_directory.hpp"
 
-#include <signal.h>
 #include <sys/resource.h>
 
 #include <cstdio>
@@ -18,25 +17,22 @@
 #include "confman/config_map.hpp"
 #include "goal.hpp"
 #include "members.hpp"
+#include "require.hpp"
 #include "usage.hpp"
 
 namespace {
 
 using namespace std::chrono_literals;
-using steady = std::chrono::steady_clock;
+using bench::seconds_since;
 
 constexpr const char* usage_text =
     "usage: confman_clients_bench DIRECTORY [SECONDS_PER_LOAD [ROUNDS [CONNECTIONS [CROWD...]]]]\n"
     "  (2, 3, 10000 and all crowds unless said)";
 constexpr std::uint16_t first_port = 7650;
 
-double seconds_since(steady::time_point begin) {
-  return std::chrono::duration<double>(steady::now() - begin).count();
-}
-
 // The host's own load: 64 small puts in flight. Returns how many succeed in a second.
 double write_for(confman::config_map& map, double seconds) {
-  const steady::time_point begin = steady::now();
+  const auto begin = bench::clock::now();
   const std::string value(100, 'v');
   std::size_t next = 0, good = 0, open = 64;
   std::promise<void> ended;
@@ -57,14 +53,13 @@ double write_for(confman::config_map& map, double seconds) {
   return static_cast<double>(good) / seconds_since(begin);
 }
 
-int run_member(std::uint64_t id, const std::string& directory) {
-  confman::options o = bench::member_options("clients", id, first_port, directory);
+int run_member(const std::vector<std::string>& words) {
+  confman::options o = bench::member_options("clients", words);
   o.priorities[1] = 2;
   confman::config_map map(o);
-  confman::failure error = map.start();
-  if (!error) error = map.wait_until_ready(30s);
-  if (error) throw std::runtime_error(error.what);
-  if (id == 1) map.put("/large", std::string(100'000, 'v'));
+  bench::require(map.start());
+  bench::require(map.wait_until_ready(30s));
+  if (o.self == 1) map.put("/large", std::string(100'000, 'v'));
   for (std::string line; std::getline(std::cin, line);) {
     if (line == "leads")
       std::cout << (map.status().role == confman::role::leader);
@@ -98,8 +93,8 @@ class stage {
   stage(const std::string& directory, double seconds, const std::string& connections)
       : seconds_(seconds), crowds_({"confman_clients_bench", "--crowds", connections}) {
     for (const std::string id : {"1", "2", "3"})
-      members_.push_back(std::make_unique<bench::child>(
-          std::vector<std::string>{"confman_clients_bench", "--member", id, directory + "/" + id}));
+      members_.push_back(std::make_unique<bench::child>(std::vector<std::string>{
+          "confman_clients_bench", "--member", id, std::to_string(first_port), directory + "/" + id}));
     until("leads", "1");
   }
 
@@ -141,7 +136,7 @@ class stage {
     crowds_.ask(kind);
     std::this_thread::sleep_for(1500ms);  // the member notices that its host has stopped
     const double begun = count();
-    const steady::time_point begin = steady::now();
+    const auto begin = bench::clock::now();
     std::this_thread::sleep_for(std::chrono::duration<double>(seconds_));
     const double done = count() - begun;
     std::printf("clients alone: %-18s %8.0f/s\n", kind.c_str(), done / seconds_since(begin));
@@ -157,10 +152,8 @@ class stage {
     return done;
   }
   void until(const std::string& question, const std::string& answer) {
-    for (const steady::time_point begin = steady::now(); members_[0]->ask(question) != answer;) {
-      if (seconds_since(begin) > 60) throw std::runtime_error("'" + question + "' is never " + answer);
-      std::this_thread::sleep_for(20ms);
-    }
+    bench::require_within(60s, 20ms, "'" + question + "' is never " + answer,
+                          [&] { return members_[0]->ask(question) == answer; });
   }
   void send_away() {
     crowds_.ask("none");
@@ -174,7 +167,7 @@ class stage {
 };
 
 int run(std::vector<std::string> words) {
-  if (words.size() == 3 && words[0] == "--member") return run_member(std::stoull(words[1]), words[2]);
+  if (words.size() == 4 && words[0] == "--member") return run_member(words);
   if (words.size() == 2 && words[0] == "--crowds") return run_crowds(std::stoull(words[1]));
   if (words.empty() || words[0].starts_with('-')) throw std::invalid_argument("");
   const std::vector<std::string> usual{"", "2", "3", "10000"};
@@ -197,7 +190,6 @@ int run(std::vector<std::string> words) {
 }  // namespace
 
 int main(int count, char** words) {
-  ::signal(SIGPIPE, SIG_IGN);
   bench::raise_file_limit();
   try {
     return run({words + 1, words + count});

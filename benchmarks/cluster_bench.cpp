@@ -1,6 +1,5 @@
 // Measures real processes: against the limits of their machine, against etcd and other peers, with delayed
 // links and syncs, and while one thing grows. See benchmarks/README.md.
-#include <signal.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -127,12 +126,9 @@ int main(int count, char** arguments) try {
   if (count > 2 && (words[1] == "member" || words[1] == "client" || words[1] == "reader"))
     words.erase(words.begin());
   if (words.size() == 6 && words[0] == "member")
-    return bench::run_member(bench::member_options("bench", std::stoull(words[1]), std::stoi(words[2]),
-                                                   words[3], std::stoull(words[4])),
-                             words[5]);
+    return bench::run_member(bench::member_options("bench", words, std::stoull(words[4])), words[5]);
   if (words.size() == 2 && words[0] == "client") return bench::run_client(words[1]);
   if (words.size() == 2 && words[0] == "reader") return bench::run_reader(words[1]);
-  ::signal(SIGPIPE, SIG_IGN);
   return measure(words) ? 0 : 1;
 } catch (const std::exception& error) {
   std::cerr << "confman_cluster_bench: " << error.what() << '\n';

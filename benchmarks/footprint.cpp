@@ -29,7 +29,7 @@ struct footprint {
   void inspect_idle(cluster& c) {
     std::this_thread::sleep_for(std::chrono::seconds(2));  // A member prepares log files in the background.
     const std::string process = std::to_string(c.leader().pid());
-    disk.push_back(mebibytes_on_disk(c.directory() + "/" + c.id(0)));
+    disk.push_back(mebibytes_on_disk(c.directory(0)));
     memory.push_back(resident_mebibytes(process));
     threads.push_back(status_field(process, "Threads:"));
   }

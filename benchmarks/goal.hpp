@@ -11,6 +11,8 @@
 #include <string>
 #include <vector>
 
+#include "samples.hpp"
+
 namespace bench {
 
 struct limit {
@@ -31,7 +33,7 @@ inline void goal(std::string name, std::vector<double> figures, limit wanted) {
   if (figures.empty() || !std::ranges::all_of(figures, [](double each) { return std::isfinite(each); }))
     figures.assign(1, std::nan(""));
   std::ranges::sort(figures);
-  const double median = (figures[(figures.size() - 1) / 2] + figures[figures.size() / 2]) / 2;
+  const double median = bench::median(figures);
   const bool ok = wanted.upper ? median <= wanted.value : median >= wanted.value;
   const int decimals = median >= 1000 ? 0 : median >= 10 ? 1 : 3;
   std::printf("goal %s %.*f %s%.10g %s  [%.*f..%.*f]\n", name.c_str(), decimals, median,

@@ -17,6 +17,7 @@
 #include "confman/detail/map/state_encoder.hpp"
 #include "confman/detail/map/state_loader.hpp"
 #include "puts.hpp"
+#include "require.hpp"
 #include "samples.hpp"
 
 namespace {
@@ -26,13 +27,6 @@ using namespace confman::detail;
 
 constexpr std::size_t history_bytes = std::size_t{16} << 20;
 const std::string value(64, 'v');
-
-// Microseconds.
-double time_of(const std::function<void()>& work) {
-  const double start = bench::cpu_ns();
-  work();
-  return (bench::cpu_ns() - start) / 1e3;
-}
 
 std::string key_of(std::uint64_t i) {
   const std::uint64_t h = (i + 1) * 0x9E3779B97F4A7C15u;
@@ -56,16 +50,7 @@ class subject {
     std::vector<entry> entries;
     for (std::size_t i = 0; i < count; ++i)
       entries.push_back(bench::make_put(++index_, key_of(random_() % keys_), value));
-    return time_of([&] {
-             for (std::size_t i = 0; i < count; i += 10) {
-               map.apply_all(
-                   std::min<std::size_t>(10, count - i),
-                   [&](std::size_t k) -> const entry& { return entries[i + k]; },
-                   [](const entry&, const apply_result&) {});
-               map.publish();
-             }
-           }) /
-           static_cast<double>(count);
+    return bench::apply_in_batches(map, entries, 10) / 1e3;
   }
 
   map_state map;
@@ -76,9 +61,14 @@ class subject {
   std::mt19937_64 random_{1};
 };
 
-double best(int rounds, const std::function<double()>& measure) {
+// Returns the microseconds of the fastest round.
+double best(int rounds, const std::function<void()>& work) {
   double least = std::numeric_limits<double>::max();
-  for (int i = 0; i < rounds; ++i) least = std::min(least, measure());
+  for (int i = 0; i < rounds; ++i) {
+    const double start = bench::cpu_ns();
+    work();
+    least = std::min(least, (bench::cpu_ns() - start) / 1e3);
+  }
   return least;
 }
 
@@ -101,20 +91,15 @@ bool measure_writes(std::size_t keys, std::size_t updates, int rounds) {
 void load_into(map_state& to, const map_state& from) {
   state_encoder encoder(from.capture());
   state_loader loader;
-  for (std::string block; encoder.next(block);)
-    if (loader.append(block)) std::abort();
-  auto loaded = loader.finish();
-  if (!loaded) std::abort();
-  to.adopt(std::move(*loaded));
+  for (std::string block; encoder.next(block);) bench::require(loader.append(block));
+  to.adopt(*loader.finish());
 }
 
 bool measure_differences(std::size_t keys, int rounds) {
   subject s(keys, history_bytes);
   std::size_t seen = 0;
   const double scan = best(rounds, [&] {
-    return time_of([&] {
-      s.map.read().for_each_prefix("", [&](const record& r) { return seen += r.value().size(), true; });
-    });
+    s.map.read().for_each_prefix("", [&](const record& r) { return seen += r.value().size(), true; });
   });
   bench::figure("a scan of all keys", scan, "us");
   bool kept = seen != 0;
@@ -124,25 +109,21 @@ bool measure_differences(std::size_t keys, int rounds) {
     map_state loaded;
     load_into(loaded, s.map);
     const auto times_faster = [&](const map_state& after) {
-      return scan / best(rounds, [&] { return time_of([&] { (void)diff(before, after.read()); }); });
+      return scan / best(rounds, [&] { (void)diff(before, after.read()); });
     };
     const bool few = changes == 10;
-    kept = bench::ratio(fmt::format("scan / difference of {} changes", changes), times_faster(s.map),
-                        few ? 100 : 4, false) &&
-           kept;
-    kept = bench::ratio("  the same after a snapshot was installed", times_faster(loaded), few ? 30 : 1,
-                        false) &&
-           kept;
+    kept &= bench::ratio(fmt::format("scan / difference of {} changes", changes), times_faster(s.map),
+                         few ? 100 : 4, false);
+    kept &=
+        bench::ratio("  the same after a snapshot was installed", times_faster(loaded), few ? 30 : 1, false);
   }
   for (const std::size_t back : {std::size_t{10}, std::size_t{10'000}}) {
     s.write(back);
-    const double took =
-        best(rounds, [&] { return time_of([&] { (void)s.map.at(s.map.revision() - back); }); });
+    const double took = best(rounds, [&] { (void)s.map.at(s.map.revision() - back); });
     bench::figure(fmt::format("the map as it was {} changes ago", back), took, "us");
   }
   const std::string key(s.map.snapshot().get(key_of(1))->key());
-  bench::figure("the history of one key",
-                best(rounds, [&] { return time_of([&] { (void)s.map.history(key); }); }), "us");
+  bench::figure("the history of one key", best(rounds, [&] { (void)s.map.history(key); }), "us");
   return kept;
 }
 

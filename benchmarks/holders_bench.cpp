@@ -49,9 +49,7 @@ constexpr unsigned watchdog_seconds = 300;
 // --- the child processes, which answer each line with a line ---
 
 std::shared_ptr<confman::security> load_certificate(const std::string& stem) {
-  const auto tls = confman::load_tls({stem + ".crt", stem + ".key", stem + ".ca"});
-  if (!tls) throw std::runtime_error(tls.error().what);
-  return *tls;
+  return *confman::load_tls({stem + ".crt", stem + ".key", stem + ".ca"});
 }
 
 std::string said(const confman::failure& error) {
@@ -60,7 +58,7 @@ std::string said(const confman::failure& error) {
 
 // The arguments are `member ID FIRST_PORT DIRECTORY TLS_DIRECTORY MODE`.
 int be_member(const std::vector<std::string>& words) {
-  confman::options o = bench::member_options("bench", std::stoull(words[1]), std::stoi(words[2]), words[3]);
+  confman::options o = bench::member_options("bench", words);
   o.tls = load_certificate(words[4] + "/member-" + words[1]);
   o.clients.roles["holder"] = {{"/"}, {"/"}};
   confman::config_map map(o);
@@ -85,8 +83,7 @@ int be_member(const std::vector<std::string>& words) {
       return entry.create_revision() <= revision;
     });
   }
-  map.stop();
-  return map.wait() ? 1 : 0;
+  return bench::stop(map);
 }
 
 // The arguments are `holders TLS_DIRECTORY MODE ADDRESS...`.
@@ -113,11 +110,6 @@ int be_member(const std::vector<std::string>& words) {
 }
 
 // --- the process that measures ---
-
-void demand(bench::child& of, const std::string& command) {
-  if (const std::string answer = of.ask(command); answer != "ok")
-    throw std::runtime_error(command + ": " + answer);
-}
 
 std::size_t sum_of(const std::vector<std::unique_ptr<bench::child>>& all, const std::string& question) {
   std::size_t sum = 0;
@@ -175,7 +167,7 @@ class fleet {
     members_.find_leader();
     for (std::size_t place = 3; place-- > 0;) {
       members_.all()[place].reset();
-      demand(members_.revive(place), "ready");
+      members_.revive(place).demand("ready");
       std::this_thread::sleep_for(pause);
       progress("member " + members_.id(place) + " was restarted");
     }
@@ -185,7 +177,7 @@ class fleet {
     members_.find_leader();
     members_.leader().kill_now();
     std::this_thread::sleep_for(pause);
-    demand(members_.revive(0), "ready");
+    members_.revive(0).demand("ready");
     progress("the leader was killed, and is back");
   }
 
@@ -194,8 +186,8 @@ class fleet {
     const std::set<std::string> before = client_sockets();
     const auto install = [&](const std::string& issuer, const std::vector<std::string>& trusted) {
       for (const char* const who : run_directory::everyone) files_.install(who, issuer, trusted);
-      for (auto& member : members_.all()) demand(*member, "reload");
-      for (auto& process : processes_) demand(*process, "reload");
+      for (auto& member : members_.all()) member->demand("reload");
+      for (auto& process : processes_) process->demand("reload");
     };
     install("old", {"old", "new"});
     install("new", {"old", "new"});
@@ -209,7 +201,7 @@ class fleet {
   }
 
   void upload() {
-    demand(*processes_[0], "upload");
+    processes_[0]->demand("upload");
     progress("100 MiB were uploaded");
   }
 
@@ -228,7 +220,7 @@ class fleet {
       std::this_thread::sleep_for(round);
       for (std::size_t m = 0; m < 3; ++m)
         percent[m].back() = 100 * (std::stod(members_.all()[m]->ask("cpu")) - percent[m].back()) /
-                            seconds(bench::clock::now() - begin).count();
+                            bench::seconds_since(begin);
       progress(fmt::format("round {} has ended", i));
     }
     const char* const names[] = {"leader", "follower 1", "follower 2"};
@@ -286,7 +278,7 @@ class fleet {
   }
 
   void progress(const std::string& what) {
-    fmt::print("{:5.1f} s  {}: {}\n", seconds(bench::clock::now() - begin_).count(), what, state());
+    fmt::print("{:5.1f} s  {}: {}\n", bench::seconds_since(begin_), what, state());
     std::fflush(stdout);
     ::alarm(watchdog_seconds);
   }
@@ -352,7 +344,6 @@ bool measure(const std::vector<std::string>& words) {
 
 int main(int count, char** arguments) try {
   const std::vector<std::string> words(arguments, arguments + count);
-  ::signal(SIGPIPE, SIG_IGN);
   bench::raise_file_limit();
   if (count != 6 || (words[0] != "member" && words[0] != "holders")) return measure(words) ? 0 : 1;
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <functional>
 #include <future>
+#include <stdexcept>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -52,5 +53,15 @@ class in_flight {
   std::promise<void> end_;
   const std::future<void> ended_ = end_.get_future();
 };
+
+// Runs the job to its end, and returns the writes per second and their number. It throws if one has failed.
+template <class Store>
+std::pair<double, double> write_for(Store& store, const job& j) {
+  double done = 0, failed = 0;
+  const auto begin = clock::now();
+  in_flight<Store>(store, j, [&](bool good, double) { ++(good ? done : failed); }).wait();
+  if (failed != 0) throw std::runtime_error("a write has failed");
+  return {done / seconds_since(begin), done};
+}
 
 }  // namespace bench

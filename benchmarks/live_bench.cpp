@@ -1,7 +1,5 @@
 // What 10,000 live sessions cost while nothing happens and when their process dies, and what a lock costs:
 // three real processes on loopback, beside etcd's leases if there is an etcd. See benchmarks/README.md.
-#include <signal.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -63,7 +61,7 @@ std::string open(confman::any_config_map& map, int count, std::vector<confman::l
     });
   }
   while (under_way != 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
-  return fmt::format("{} {}", failed.load(), bench::microseconds_since(begin) / 1e6);
+  return fmt::format("{} {}", failed.load(), bench::seconds_since(begin));
 }
 
 // Threads that take one lock again and again; when each had it: from and until.
@@ -73,7 +71,7 @@ std::string take_turns(confman::any_config_map& map, int threads, double seconds
   std::vector<std::thread> all;
   for (std::string& mine : said)
     all.emplace_back([&] {
-      while (bench::microseconds_since(begin) < seconds * 1e6) {
+      while (bench::seconds_since(begin) < seconds) {
         confman::held_lock lock = map.lock("/lock");
         const std::int64_t from = shared_microseconds();
         lock.release();
@@ -95,7 +93,7 @@ std::string see_them_end(confman::any_config_map& map, int count) {
   std::atomic<bool> ended{false};
   const confman::watch_handle watch = map.watch("/live/", [&](const confman::change_batch& batch) {
     if (batch.error) ended = true;
-    last = bench::microseconds_since(begin) / 1e6;
+    last = bench::seconds_since(begin);
     if (gone == 0) first = last.load();
     gone += static_cast<int>(batch.changes.size());
   });
@@ -110,19 +108,13 @@ std::string see_them_end(confman::any_config_map& map, int count) {
   return fmt::format("{} {} {}", first.load(), last.load(), slowest);
 }
 
-std::string p50_of_puts(confman::any_config_map& map, double seconds) {
-  bench::samples all;
-  for (const auto begin = bench::clock::now(); bench::microseconds_since(begin) < seconds * 1e6;) {
-    const auto start = bench::clock::now();
-    map.put("/beside", "v");
-    all.values.push_back(bench::microseconds_since(start));
-  }
-  return fmt::format("{}", all.percentile(0.5));
+double p50_of_puts(confman::any_config_map& map, double seconds) {
+  return bench::latencies_of(seconds, [&] { map.put("/beside", "v"); }).percentile(0.5);
 }
 
-int serve(std::uint64_t id, int first_port, const std::string& directory) {
+int serve(const std::vector<std::string>& arguments) {
   confman::basic_config_map<counted_transport, confman::file_storage> map(
-      bench::member_options("live", id, first_port, directory));
+      bench::member_options("live", arguments));
   if (!bench::start(map)) return 1;
   std::vector<confman::live_session> held;
   for (std::string line; std::getline(std::cin, line);) {
@@ -134,7 +126,7 @@ int serve(std::uint64_t id, int first_port, const std::string& directory) {
     if (command == "open") answer = open(map, count, held);
     if (command == "turns") answer = take_turns(map, count, seconds);
     if (command == "ends") answer = see_them_end(map, count);
-    if (command == "puts") answer = p50_of_puts(map, seconds);
+    if (command == "puts") answer = fmt::format("{}", p50_of_puts(map, seconds));
     if (command == "usage")
       answer =
           fmt::format("{} {} {}", bench::own_usage().processor, messages.load(), map.status().last.value());
@@ -142,8 +134,7 @@ int serve(std::uint64_t id, int first_port, const std::string& directory) {
     std::cout << answer << std::endl;
   }
   held.clear();
-  map.stop();
-  return map.wait() ? 1 : 0;
+  return bench::stop(map);
 }
 
 // --- the measurement ------------------------------------------------------------------------------------
@@ -253,13 +244,11 @@ bool measure_locks(const std::string& directory, double seconds) {
 
 int main(int count, char** arguments) try {
   const std::string role = count > 0 ? arguments[0] : "";
-  if (role == "member" && count == 4)
-    return serve(std::stoull(arguments[1]), std::stoi(arguments[2]), arguments[3]);
+  if (role == "member" && count == 4) return serve({arguments, arguments + count});
   if (count != 3 && count != 4) {
     std::cerr << "usage: confman_live_bench DIRECTORY SECONDS_PER_FIGURE [benchmarks/etcd_leases.py]\n";
     return 2;
   }
-  ::signal(SIGPIPE, SIG_IGN);
   const std::string directory = arguments[1];
   std::unique_ptr<child> etcd;
   if (count == 4) {

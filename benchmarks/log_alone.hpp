@@ -1,10 +1,7 @@
 // A member's log without the member: the most that a cluster could write.
 #pragma once
 
-#include <unistd.h>
-
 #include <memory>
-#include <stdexcept>
 #include <string>
 
 #include "confman/options.hpp"
@@ -12,6 +9,7 @@
 #include "job.hpp"
 #include "lib/temporary_directory.hpp"
 #include "puts.hpp"
+#include "require.hpp"
 #include "samples.hpp"
 
 namespace bench {
@@ -27,9 +25,7 @@ class log_alone {
     o.fresh_incarnation = confman::incarnation_id(1);
     o.segment_bytes = of_member.segment_bytes;
     confman::recovered_log found;
-    auto opened = confman::file_storage::open(directory_.path(), o, found);
-    if (!opened) check(opened.error());
-    log_ = std::move(*opened);
+    log_ = *confman::file_storage::open(directory_.path(), o, found);
     hash_ = found.before().hash;
   }
 
@@ -40,27 +36,17 @@ class log_alone {
     for (const auto begin = clock::now(); microseconds_since(begin) < j.seconds * 1e6;) {
       const confman::write_batch batch = next_batch(j);
       const auto start = clock::now();
-      check(log_->append(batch));
-      check(log_->sync());
+      require(log_->append(batch));
+      require(log_->sync());
       microseconds += microseconds_since(start);
       entries += static_cast<double>(j.clients);
-      while (maintain()) {
+      while (*log_->maintain()) {
       }
     }
     return entries / microseconds * 1e6;
   }
 
  private:
-  static void check(const confman::failure& error) {
-    if (error) throw std::runtime_error(error.what);
-  }
-
-  bool maintain() {
-    const confman::result<bool> more = log_->maintain();
-    if (!more) check(more.error());
-    return *more;
-  }
-
   confman::write_batch next_batch(const job& j) {
     const std::string value(j.bytes, 'v');
     confman::write_batch batch;

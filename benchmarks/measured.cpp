@@ -7,8 +7,6 @@
 #include <stdexcept>
 #include <thread>
 
-#include "samples.hpp"
-
 namespace bench {
 namespace {
 
@@ -64,11 +62,6 @@ outcome outcome_of(const load_report& r, usage before, const std::function<usage
 
 }  // namespace
 
-double median(std::vector<double> figures) {
-  std::ranges::sort(figures);
-  return (figures.at((figures.size() - 1) / 2) + figures.at(figures.size() / 2)) / 2;
-}
-
 outcome medians(const outcomes& all) {
   outcome middle;
   for (const auto which : {&outcome::operations, &outcome::per_second, &outcome::p50, &outcome::p99,
@@ -81,11 +74,6 @@ std::vector<double> column(const outcomes& all, double outcome::*which) {
   std::vector<double> figures;
   for (const outcome& o : all) figures.push_back(o.*which);
   return figures;
-}
-
-std::vector<double> ratios(std::vector<double> above, const std::vector<double>& below, double factor) {
-  for (std::size_t i = 0; i < above.size(); ++i) above[i] *= factor / below.at(i);
-  return above;
 }
 
 void print_medians(const std::string& name, const outcomes& all) {
@@ -110,11 +98,6 @@ std::vector<std::size_t> turns(std::size_t count, int round) {
 
 double failed_operations() {
   return failures_so_far;
-}
-
-void demand(child& of, const job& j) {
-  if (const std::string said = of.ask(j.line()); said != "ok")
-    throw std::runtime_error(j.command + ": " + said);
 }
 
 usage ask_usage(child& of) {

@@ -10,6 +10,7 @@
 #include "job.hpp"
 #include "lib/temporary_directory.hpp"
 #include "members.hpp"
+#include "samples.hpp"
 #include "usage.hpp"
 
 namespace bench {
@@ -26,12 +27,8 @@ struct outcome {
 // One outcome for each round.
 using outcomes = std::vector<outcome>;
 
-[[nodiscard]] double median(std::vector<double> figures);
 [[nodiscard]] outcome medians(const outcomes& all);
 [[nodiscard]] std::vector<double> column(const outcomes& all, double outcome::*which);
-// Round by round, so that what the machine did to both in that round cancels out.
-[[nodiscard]] std::vector<double> ratios(std::vector<double> above, const std::vector<double>& below,
-                                         double factor = 1);
 
 void print_medians(const std::string& name, const outcomes& all);
 void print_spread(const std::string& name, const std::vector<double>& figures, const std::string& unit);
@@ -42,8 +39,9 @@ void print_spread(const std::string& name, const std::vector<double>& figures, c
 // How many operations have failed in all jobs so far.
 [[nodiscard]] double failed_operations();
 
-// For commands that answer "ok"; throws if the answer is another.
-void demand(child& of, const job& j);
+inline void demand(child& of, const job& j) {
+  of.demand(j.line());
+}
 [[nodiscard]] usage ask_usage(child& of);
 // Has `clients` do a load. `servers` tells what the cluster has used so far.
 outcome run_load(child& clients, const job& j, const std::function<usage()>& servers);
@@ -67,7 +65,6 @@ class cluster : private confman::testing::temporary_directory, public members {
   ~cluster();
 
   [[nodiscard]] child& follower() { return *all().back(); }
-  [[nodiscard]] std::string directory() const { return path(); }
   // A build of confman obeys all commands, and another system only those that README.md lists.
   [[nodiscard]] bool is_confman() { return leader().ask("system") == "confman"; }
   outcome run(const job& j, side on = side::leader);

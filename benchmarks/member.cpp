@@ -1,7 +1,6 @@
 #include "member.hpp"
 
 #include <cstdint>
-#include <iostream>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -171,10 +170,8 @@ class obedient_member : caller<confman::any_config_map> {
 int serve(confman::any_config_map& map) {
   if (!start(map)) return 1;
   obedient_member member(map);
-  for (std::string line; std::getline(std::cin, line);)
-    std::cout << member.answer(job::parse(line)) << '\n' << std::flush;
-  map.stop();
-  return map.wait() ? 1 : 0;
+  answer_lines([&](const std::string& line) { return member.answer(job::parse(line)); });
+  return stop(map);
 }
 
 // The cluster has one partition, so that one host leads for every key.
@@ -187,8 +184,7 @@ int serve_as_host(const confman::options& options) {
     const confman::partitioned_status now = map.status();
     return !now.partitions.empty() && now.partitions[0].role == confman::role::leader ? "1" : "0";
   };
-  for (std::string line; std::getline(std::cin, line);)
-    std::cout << answer(job::parse(line)) << '\n' << std::flush;
+  answer_lines([&](const std::string& line) { return answer(job::parse(line)); });
   return 0;
 }
 
@@ -216,8 +212,7 @@ int run_reader(const std::string& address) {
 int run_client(const std::string& address) {
   confman::client client({.addresses = {address}, .learn_members = false});
   caller<confman::client> loads(client);
-  for (std::string line; std::getline(std::cin, line);)
-    std::cout << loads.run(job::parse(line)) << '\n' << std::flush;
+  answer_lines([&](const std::string& line) { return loads.run(job::parse(line)); });
   return 0;
 }
 

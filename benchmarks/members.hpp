@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <iostream>
@@ -17,22 +18,25 @@
 #include "child.hpp"
 #include "confman/api/monitor/node_status.hpp"
 #include "confman/options.hpp"
+#include "require.hpp"
 #include "route.hpp"
 
 namespace bench {
 
 // --- in a member's process ---
 
-inline confman::options member_options(const std::string& cluster, std::uint64_t id, int first_port,
-                                       const std::string& directory, std::uint64_t size = 3) {
+// `words` begin with `member ID FIRST_PORT DIRECTORY`.
+inline confman::options member_options(const std::string& cluster, const std::vector<std::string>& words,
+                                       std::uint64_t size = 3) {
+  const int first_port = std::stoi(words.at(2));
   confman::options o;
-  o.self = id;
+  o.self = std::stoull(words.at(1));
   o.cluster = cluster;
   for (std::uint64_t m = 1; m <= size; ++m)
     o.members[m] = fmt::format("{}:{}", dial_host(), first_port + static_cast<int>(m));
   if (listen_host() != dial_host())
-    o.listen = fmt::format("{}:{}", listen_host(), first_port + static_cast<int>(id));
-  o.directory = directory;
+    o.listen = fmt::format("{}:{}", listen_host(), first_port + static_cast<int>(o.self));
+  o.directory = words.at(3);
   return o;
 }
 
@@ -42,6 +46,13 @@ bool start(Map& map) {
   const confman::failure error = map.start();
   std::cout << (error ? "failed " + error.what : "started") << std::endl;
   return !error;
+}
+
+// Stops the map, and returns the process's exit code.
+template <class Map>
+int stop(Map& map) {
+  map.stop();
+  return map.wait() ? 1 : 0;
 }
 
 // It leads, and has applied what the log has.
@@ -92,6 +103,7 @@ class members {
   [[nodiscard]] std::vector<std::unique_ptr<child>>& all() { return all_; }  // the leader first
 
   [[nodiscard]] std::string id(std::size_t place) const { return arguments_[place][1]; }
+  [[nodiscard]] std::string directory(std::size_t place) const { return arguments_[place][3]; }
   [[nodiscard]] std::vector<std::string> addresses() const {
     std::vector<std::string> found;
     found.reserve(arguments_.size());
@@ -107,19 +119,23 @@ class members {
 
   // Waits for a leader and moves it to the front.
   void find_leader() {
-    for (int tries = 0; tries < 5000; ++tries, ::usleep(2000))
+    const auto found = [this] {
       for (std::size_t i = 0; i < all_.size(); ++i) {
         if (all_[i]->ask("leads") != "1") continue;
         std::swap(all_[0], all_[i]);
         std::swap(arguments_[0], arguments_[i]);
-        return;
+        return true;
       }
-    throw std::runtime_error("no leader within ten seconds");
+      return false;
+    };
+    require_within(std::chrono::minutes(1), std::chrono::milliseconds(2), "no leader within a minute", found);
   }
 
-  // Starts all()[place] again, on its old directory, after it has ended.
-  child& revive(std::size_t place) {
-    all_[place] = spawn(arguments_[place], program_);
+  // Starts all()[place] again, on its old directory, after it has ended. Only this start gets `more`.
+  child& revive(std::size_t place, const std::vector<std::string>& more = {}) {
+    std::vector<std::string> arguments = arguments_[place];
+    arguments.insert(arguments.end(), more.begin(), more.end());
+    all_[place] = spawn(arguments, program_);
     await_start(*all_[place]);
     return *all_[place];
   }

@@ -26,11 +26,14 @@
 #include "confman/partitioned_map.hpp"
 #include "goal.hpp"
 #include "lib/temporary_directory.hpp"
+#include "require.hpp"
 #include "usage.hpp"
 
 namespace {
 
 using namespace std::chrono_literals;
+using bench::require;
+using bench::seconds_since;
 using confman::config_map;
 using confman::partitioned_map;
 using steady = std::chrono::steady_clock;
@@ -42,10 +45,6 @@ const std::vector<std::string> keys = [] {
   for (int i = 0; i < 10'000; ++i) all.push_back("/service/" + std::to_string(i) + "/limit");
   return all;
 }();
-
-void check(const confman::failure& failed) {
-  if (failed) throw confman::failure_exception(failed);
-}
 
 confman::options options_of(const std::string& directory, std::uint64_t id, std::uint64_t founders) {
   confman::options o;
@@ -63,11 +62,11 @@ class cluster {
  public:
   explicit cluster(const std::string& below) : directory_(below) {
     for (std::uint64_t id = 1; id <= founders; ++id) start(id);
-    for (const auto& map : maps_) check(map->wait_until_ready(60s));
+    for (const auto& map : maps_) require(map->wait_until_ready(60s));
   }
 
   void start(std::uint64_t id) {
-    check(maps_.emplace_back(std::make_unique<Map>(options_of(directory_.path(), id, founders)))->start());
+    require(maps_.emplace_back(std::make_unique<Map>(options_of(directory_.path(), id, founders)))->start());
   }
   Map& operator[](std::uint64_t id) { return *maps_[id - 1]; }
   [[nodiscard]] std::vector<Map*> all() const {
@@ -111,7 +110,7 @@ double with_callers(Map& map, tally& writes, Meanwhile meanwhile) {
       }));
     meanwhile();
   }
-  return static_cast<double>(writes.good) / seconds(steady::now() - begin).count();
+  return static_cast<double>(writes.good) / seconds_since(begin);
 }
 
 // Each completion submits the next write, until the time is over.
@@ -123,7 +122,7 @@ class flight {
     flight load(at_once, time);
     for (std::size_t i = 0; i < at_once; ++i) load.submit(*maps[i % maps.size()]);
     while (load.open_ != 0) std::this_thread::sleep_for(1ms);
-    return static_cast<double>(load.writes_.good) / seconds(steady::now() - load.begin_).count();
+    return static_cast<double>(load.writes_.good) / seconds_since(load.begin_);
   }
 
  private:
@@ -153,7 +152,7 @@ double nanoseconds_of_a_read(Map& map) {
   const steady::time_point begin = steady::now();
   for (std::size_t round = 0; round < rounds; ++round)
     for (const std::string& key : present) bytes += map.get(key)->value().size();
-  return seconds(steady::now() - begin).count() * 1e9 / static_cast<double>(bytes / value.size());
+  return seconds_since(begin) * 1e9 / static_cast<double>(bytes / value.size());
 }
 
 // `run` returns the writes of a second, and so does this function.
@@ -163,7 +162,7 @@ double measure_load(const char* name, const char* load, Run run) {
   const double allocated = bench::allocations();
   const steady::time_point begin = steady::now();
   const double speed = run();
-  const double writes = speed * seconds(steady::now() - begin).count();
+  const double writes = speed * seconds_since(begin);
   const bench::usage used = bench::own_usage() - before;
   std::printf("%-14s %-27s %7.0f writes/s; each %6.1f us, %4.1f allocations, %.2f switches\n", name, load,
               speed, used.processor * 1e6 / writes, (bench::allocations() - allocated) / writes,
@@ -217,14 +216,13 @@ figures measure(const char* name, const std::string& directory, seconds time) {
 template <class Map>
 int serve_as_host(const std::string& directory, std::uint64_t id, std::uint64_t hosts) {
   Map map(options_of(directory, id, hosts));
-  check(map.start());
-  check(map.wait_until_ready(120s));
+  require(map.start());
+  require(map.wait_until_ready(120s));
   for (double time = 0; std::cin >> time; std::fflush(stdout)) {
     const steady::time_point begin = steady::now();
     const double speed =
         time == 0 ? 0 : flight<Map>::writes_per_second({&map}, saturating / hosts, seconds(time));
-    std::printf("%f\n",
-                time == 0 ? bench::own_usage().processor : speed * seconds(steady::now() - begin).count());
+    std::printf("%f\n", time == 0 ? bench::own_usage().processor : speed * seconds_since(begin));
   }
   return 0;
 }
@@ -268,9 +266,9 @@ double failed_writes_during_moves(const std::string& directory) {
   tally writes;
   const double speed = with_callers(hosts[1], writes, [&] {
     hosts.start(4);
-    check(hosts[4].wait_until_ready(60s));
-    check(hosts[4].rebalance());
-    check(hosts[2].drain(1));
+    require(hosts[4].wait_until_ready(60s));
+    require(hosts[4].rebalance());
+    require(hosts[2].drain(1));
   });
   std::printf("during moves     %8.0f writes/s by 64 callers: %zu in all, %zu failed\n", speed,
               writes.good.load(), writes.failed.load());

@@ -10,6 +10,8 @@
 
 #include "confman/api/core/entry.hpp"
 #include "confman/api/map/command.hpp"
+#include "confman/detail/map/map_state.hpp"
+#include "samples.hpp"
 
 namespace bench {
 
@@ -25,17 +27,8 @@ struct repeated {
   std::vector<double> values;
 
   void add(double value) { values.push_back(value); }
-  [[nodiscard]] double median() const {
-    std::vector<double> sorted = values;
-    std::ranges::sort(sorted);
-    return (sorted[(sorted.size() - 1) / 2] + sorted[sorted.size() / 2]) / 2;
-  }
-  // Divides each figure by the other side's of the same repetition, so that a slow moment affects both.
-  [[nodiscard]] std::vector<double> over(const repeated& other) const {
-    std::vector<double> ratios = values;
-    for (std::size_t i = 0; i < ratios.size(); ++i) ratios[i] /= other.values[i];
-    return ratios;
-  }
+  [[nodiscard]] double median() const { return bench::median(values); }
+  [[nodiscard]] std::vector<double> over(const repeated& other) const { return ratios(values, other.values); }
 };
 
 inline confman::entry make_put(std::uint64_t index, std::string_view key, std::string_view value) {
@@ -50,6 +43,19 @@ inline confman::entry make_put(std::uint64_t index, std::string_view key, std::s
   e.type = confman::entry_type::command;
   e.payload = confman::detail::encode(command);
   return e;
+}
+
+// Publishes after each batch. Returns the CPU nanoseconds for each entry.
+inline double apply_in_batches(confman::detail::map_state& map, const std::vector<confman::entry>& entries,
+                               std::size_t batch) {
+  const double start = cpu_ns();
+  for (std::size_t i = 0; i < entries.size(); i += batch) {
+    map.apply_all(
+        std::min(batch, entries.size() - i), [&](std::size_t k) -> const auto& { return entries[i + k]; },
+        [](const auto&, const auto&) {});
+    map.publish();
+  }
+  return (cpu_ns() - start) / static_cast<double>(entries.size());
 }
 
 }  // namespace bench

@@ -181,13 +181,7 @@ double synced_bytes_per_second(const std::string& directory, std::size_t bytes, 
 
 samples tcp_round_trips(std::size_t bytes, double seconds) {
   raw_connection connection(bytes, bytes);
-  samples result;
-  for (const auto begin = clock::now(); microseconds_since(begin) < seconds * 1e6;) {
-    const auto start = clock::now();
-    connection.exchange();
-    result.values.push_back(microseconds_since(start));
-  }
-  return result;
+  return latencies_of(seconds, [&] { connection.exchange(); });
 }
 
 std::vector<double> tcp_transfers(std::size_t bytes, int count) {

@@ -32,6 +32,7 @@ namespace {
 
 using namespace confman;
 using namespace confman::detail;
+using bench::apply_in_batches;
 using bench::at_least;
 using bench::at_most;
 using bench::cpu_ns;
@@ -244,18 +245,6 @@ std::vector<double> measure_some(world& w, const std::string& name, std::size_t 
   w.queries.swap(some);
   print_both(name, base, map);
   return map.over(base);
-}
-
-// Nanoseconds for each entry.
-double apply_in_batches(map_state& map, const std::vector<entry>& entries, std::size_t batch) {
-  const double start = cpu_ns();
-  for (std::size_t i = 0; i < entries.size(); i += batch) {
-    map.apply_all(
-        std::min(batch, entries.size() - i), [&](std::size_t k) -> const entry& { return entries[i + k]; },
-        [](const entry&, const apply_result&) {});
-    map.publish();
-  }
-  return (cpu_ns() - start) / static_cast<double>(entries.size());
 }
 
 // Both sides are fed the same log entries and decode them.

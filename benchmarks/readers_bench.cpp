@@ -11,7 +11,6 @@
 #include <sys/prctl.h>
 
 #include <asio/executor_work_guard.hpp>
-#include <asio/ip/tcp.hpp>
 #include <atomic>
 #include <filesystem>
 #include <iostream>
@@ -21,22 +20,20 @@
 #include <sstream>
 #include <thread>
 
-#include "child.hpp"
 #include "goal.hpp"
+#include "members.hpp"
+#include "require.hpp"
 #include "usage.hpp"
 
 namespace {
 
 using namespace std::chrono_literals;
+using bench::require;
 using words = std::vector<std::string>;
 
 // The same in all processes of a machine.
 double now() {
   return std::chrono::duration<double>(std::chrono::steady_clock::now().time_since_epoch()).count();
-}
-
-void need(const confman::failure& outcome) {
-  if (outcome) throw std::runtime_error(outcome.what);
 }
 
 std::vector<double> numbers_in(const std::string& line) {
@@ -46,18 +43,14 @@ std::vector<double> numbers_in(const std::string& line) {
 
 // --- the children
 
-// member ID DIRECTORY ADDRESS...
+// member ID FIRST_PORT DIRECTORY
 void be_member(const words& given) {
-  confman::options o;
-  o.cluster = "bench";
-  o.self = std::stoull(given[2]);
-  o.directory = given[3];
-  for (std::size_t i = 4; i < given.size(); ++i) o.members[i - 3] = given[i];
+  confman::options o = bench::member_options("bench", given);
   o.election_timeout = 2s;  // the readers share the processors
   o.segment_bytes = 1 << 20;
   confman::config_map map(o);
-  need(map.start());
-  need(map.wait_until_ready(60s));
+  if (!bench::start(map)) return;
+  require(map.wait_until_ready(60s));
   for (std::string order; std::getline(std::cin, order);) {
     const double began = now();
     const bench::usage before = bench::own_usage();
@@ -76,9 +69,11 @@ void be_member(const words& given) {
 }
 
 struct observed_reader {
-  observed_reader(asio::io_context& io, const confman::reader_options& o) : map(io, o) { need(map.start()); }
+  observed_reader(asio::io_context& io, const confman::reader_options& o) : map(io, o) {
+    require(map.start());
+  }
   void observe() {
-    need(map.wait_until_ready(120s));
+    require(map.wait_until_ready(120s));
     watch = map.watch("/change", confman::across_snapshots, [this](const confman::change_batch& batch) {
       if (batch.error) return void(std::fprintf(stderr, "%s\n", batch.error.what.c_str()));
       told_at = now();
@@ -121,17 +116,8 @@ void be_readers(const words& given) {
 
 class tree {
  public:
-  explicit tree(const std::string& directory) {
-    asio::io_context io;
-    {
-      std::list<asio::ip::tcp::acceptor> free;
-      for (int i = 0; i < 3; ++i) {
-        free.emplace_back(io, asio::ip::tcp::endpoint(asio::ip::address_v4::loopback(), 0));
-        addresses_.push_back("127.0.0.1:" + std::to_string(free.back().local_endpoint().port()));
-      }
-    }
-    for (const std::string id : {"1", "2", "3"}) start(members_, {"member", id, directory + "/" + id});
-    (void)leader();
+  explicit tree(const std::string& directory) : members_(directory), addresses_(members_.addresses()) {
+    std::ranges::sort(addresses_);  // The order must not tell the readers which member leads.
   }
 
   // Starts what is missing to so many readers, and gives the tree time to settle.
@@ -199,10 +185,8 @@ class tree {
     return among.emplace_back(arguments);
   }
   bench::child& leader() {
-    for (int tries = 0; tries < 600; ++tries, std::this_thread::sleep_for(100ms))
-      for (bench::child& each : members_)
-        if (each.ask("leads") == "1") return each;
-    throw std::runtime_error("no member leads");
+    members_.find_leader();
+    return members_.leader();
   }
   std::vector<double> ask_readers(const std::string& order) {
     std::string answers;
@@ -211,8 +195,9 @@ class tree {
     return numbers_in(answers);
   }
 
+  bench::members members_;
   words addresses_;
-  std::list<bench::child> members_, relays_, groups_;
+  std::list<bench::child> relays_, groups_;
   std::size_t leaves_ = 0;
 };
 
@@ -243,7 +228,7 @@ int main(int argc, char** argv) {
   try {
     if (argc > 3) {
       ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // a stopped relay wouldn't notice the end of its input
-      return given[1] == "member" ? be_member(given) : be_readers(given), 0;
+      return given[0] == "member" ? be_member(given) : be_readers(given), 0;
     }
     const int readers = argc > 1 ? std::stoi(given[1]) : 500, rounds = argc > 2 ? std::stoi(given[2]) : 5;
     if (readers < 20 || rounds < 1) throw std::runtime_error("give at least 20 readers, and 1 round");

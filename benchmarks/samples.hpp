@@ -17,6 +17,10 @@ inline double microseconds_since(clock::time_point start) {
   return std::chrono::duration<double, std::micro>(clock::now() - start).count();
 }
 
+inline double seconds_since(clock::time_point start) {
+  return microseconds_since(start) / 1e6;
+}
+
 // The same clock in all processes of a machine.
 inline std::int64_t shared_microseconds() {
   return std::chrono::duration_cast<std::chrono::microseconds>(clock::now().time_since_epoch()).count();
@@ -35,6 +39,30 @@ struct samples {
     return values[at];
   }
 };
+
+// Calls `operation` again and again for so many seconds.
+template <class Operation>
+samples latencies_of(double seconds, Operation operation) {
+  samples all;
+  for (const auto begin = clock::now(); seconds_since(begin) < seconds;) {
+    const auto start = clock::now();
+    operation();
+    all.values.push_back(microseconds_since(start));
+  }
+  return all;
+}
+
+[[nodiscard]] inline double median(std::vector<double> figures) {
+  std::ranges::sort(figures);
+  return (figures.at((figures.size() - 1) / 2) + figures.at(figures.size() / 2)) / 2;
+}
+
+// Round by round, so that what the machine did to both in that round cancels out.
+[[nodiscard]] inline std::vector<double> ratios(std::vector<double> above, const std::vector<double>& below,
+                                                double factor = 1) {
+  for (std::size_t i = 0; i < above.size(); ++i) above[i] *= factor / below.at(i);
+  return above;
+}
 
 inline void figure(std::string_view name, double value, std::string_view unit) {
   fmt::print("{:<58} {:>14.2f} {}\n", name, value, unit);

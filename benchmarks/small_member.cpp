@@ -12,11 +12,10 @@
 #include "members.hpp"
 
 int main(int count, char** arguments) try {
-  const std::vector<std::string> words(arguments, arguments + count);
+  const std::vector<std::string> words(arguments + 1, arguments + count);
   if (count != 7) throw std::invalid_argument("this program is started by benchmarks/deployments.sh");
   asio::io_context io;
-  confman::config_map map(io, bench::member_options("bench", std::stoull(words[2]), std::stoi(words[3]),
-                                                    words[4], std::stoull(words[5])));
+  confman::config_map map(io, bench::member_options("bench", words, std::stoull(words[4])));
   if (!bench::start(map)) return 1;
   bench::writer<confman::config_map> loads(map);
   for (std::string line; std::getline(std::cin, line); io.restart(), io.poll()) {

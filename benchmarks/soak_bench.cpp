@@ -1,14 +1,13 @@
 // Three real processes under steady load for minutes: does the leader stay, does every write succeed, does
 // memory stay level, and is there a half second in which writes are slow though the disk isn't? See
 // benchmarks/README.md.
-#include <signal.h>
 
 #include <algorithm>
 #include <atomic>
 #include <cmath>
+#include <functional>
 #include <iostream>
 #include <map>
-#include <memory>
 #include <numeric>
 #include <optional>
 #include <sstream>
@@ -96,9 +95,10 @@ std::string load(config_map& map, double seconds, std::size_t in_flight, std::si
   return said;
 }
 
-int serve(std::uint64_t id, int first_port, const std::string& directory, bool mixed) {
-  confman::options o = bench::member_options("soak", id, first_port, directory);
-  if (mixed) o.history_bytes = 32 << 20;
+// member ID FIRST_PORT DIRECTORY plain|mixed
+int serve(const std::vector<std::string>& arguments) {
+  confman::options o = bench::member_options("soak", arguments);
+  if (arguments[4] == "mixed") o.history_bytes = 32 << 20;
   std::atomic<bool> loaded{false};
   o.on_event = [&loaded](const confman::failure& e) {  // says why leadership was given up
     if (loaded) std::cerr << fmt::format("  the leader: {}\n", e.what);
@@ -117,7 +117,7 @@ int serve(std::uint64_t id, int first_port, const std::string& directory, bool m
       std::cout << load(map, seconds, in_flight, upload_bytes) << std::endl;
       loaded = false;
     } else if (command == "mix") {
-      beside.emplace(map, o.members.at(id % 3 + 1));
+      beside.emplace(map, o.members.at(o.self % 3 + 1));
       std::cout << std::endl;
     } else if (command == "mixed") {
       beside->end();
@@ -128,8 +128,7 @@ int serve(std::uint64_t id, int first_port, const std::string& directory, bool m
       std::cout << map.status().term.value() << std::endl;
     }
   }
-  map.stop();
-  return map.wait() ? 1 : 0;
+  return bench::stop(map);
 }
 
 // --- the measurement ------------------------------------------------------------------------------------
@@ -137,33 +136,14 @@ int serve(std::uint64_t id, int first_port, const std::string& directory, bool m
 // Appends and syncs a little beside the cluster, and keeps the slowest of each half second. All writes of a
 // machine wait when its disk stalls, so the probe asks often: what it misses of a stall would look like the
 // cluster's own.
-class disk_probe {
- public:
-  explicit disk_probe(const std::string& directory)
-      : thread_([this, directory] {
-          bench::sync_appends_each(directory, 256, std::chrono::milliseconds(5), [this](double took) {
-            double& worst = worst_[half_second(bench::clock::now())];
-            worst = std::max(worst, took);
-            return !stop_;
-          });
-        }) {}
-  disk_probe(const disk_probe&) = delete;
-  disk_probe& operator=(const disk_probe&) = delete;
-  ~disk_probe() {
-    if (thread_.joinable()) (void)end();
-  }
-
-  const std::map<std::int64_t, double>& end() {
-    stop_ = true;
-    thread_.join();
-    return worst_;
-  }
-
- private:
-  std::atomic<bool> stop_{false};
-  std::map<std::int64_t, double> worst_;
-  std::thread thread_;
-};
+void probe_disk(const std::stop_token& stop, const std::string& directory,
+                std::map<std::int64_t, double>& slowest) {
+  bench::sync_appends_each(directory, 256, std::chrono::milliseconds(5), [&](double took) {
+    double& worst = slowest[half_second(bench::clock::now())];
+    worst = std::max(worst, took);
+    return !stop.stop_requested();
+  });
+}
 
 // Notes the members' resident memory each second, for as long as a load lasts.
 class memory_probe {
@@ -269,7 +249,8 @@ bool report_mixed(bench::members& cluster, double seconds) {
 bool soak(const std::string& directory, const kind_of_load& kind, double seconds) {
   bench::members c(directory, 3, {kind.mixed ? "mixed" : "plain"});
   const double term = std::stod(c.leader().ask("term"));
-  disk_probe probe(directory);
+  std::map<std::int64_t, double> disk;
+  std::jthread probe(probe_disk, directory, std::ref(disk));
   if (kind.mixed)
     for (auto& member : c.all()) member->ask("mix");
   c.leader().tell(fmt::format("load {} {} {}", seconds, kind.in_flight, kind.upload_bytes));
@@ -277,7 +258,9 @@ bool soak(const std::string& directory, const kind_of_load& kind, double seconds
   std::istringstream said(c.leader().answer());
   double writes = 0, errors = 0, uploads = 0, median = 0;
   said >> writes >> errors >> uploads >> median;
-  const std::vector<moment> all = read_moments(said, probe.end());
+  probe.request_stop();
+  probe.join();
+  const std::vector<moment> all = read_moments(said, disk);
   const double changes = std::stod(c.leader().ask("term")) - term;
   figure(kind.title, writes / seconds, "/s");
   if (uploads > 0) figure("  values of 16 MiB beside them", uploads / seconds, "/s");
@@ -301,15 +284,12 @@ bool soak(const std::string& directory, const kind_of_load& kind, double seconds
 
 int main(int count, char** arguments) try {
   const std::string role = count > 0 ? arguments[0] : "";
-  if (role == "member" && count == 5)
-    return serve(std::stoull(arguments[1]), std::stoi(arguments[2]), arguments[3],
-                 std::string(arguments[4]) == "mixed");
+  if (role == "member" && count == 5) return serve({arguments, arguments + count});
   const std::string only = count == 4 ? arguments[3] : "";
   if (count != 3 && std::ranges::count(loads, only, &kind_of_load::name) == 0) {
     std::cerr << "usage: confman_soak_bench DIRECTORY SECONDS_PER_LOAD [full|mixed|large]\n";
     return 2;
   }
-  ::signal(SIGPIPE, SIG_IGN);
   bool kept = true;
   for (const kind_of_load& kind : loads)
     if (only.empty() || only == kind.name)

@@ -1,6 +1,5 @@
 // What TLS costs a cluster: three processes on loopback with it, and three without, which take the same loads
 // in turn. See benchmarks/README.md.
-#include <signal.h>
 
 #include <cstdlib>
 #include <filesystem>
@@ -31,14 +30,11 @@ std::string certificates_in(const std::filesystem::path& directory) {
 
 // The arguments are those that bench::cluster gives.
 int be_member(const std::vector<std::string>& words) {
-  confman::options o = bench::member_options("bench", std::stoull(words[1]), std::stoi(words[2]), words[3],
-                                             std::stoull(words[4]));
+  confman::options o = bench::member_options("bench", words, std::stoull(words[4]));
   if (!words[5].starts_with(with_tls)) return bench::run_member(o, words[5]);
   const std::string files = certificates_in(std::filesystem::path(words[3]).parent_path().parent_path());
   const std::string own = files + "/member-" + words[1];
-  const auto tls = confman::load_tls({own + ".crt", own + ".key", files + "/ca.crt"});
-  if (!tls) throw std::runtime_error(tls.error().what);
-  o.tls = *tls;
+  o.tls = *confman::load_tls({own + ".crt", own + ".key", files + "/ca.crt"});
   return bench::run_member(o, words[5].substr(with_tls.size()));
 }
 
@@ -53,7 +49,6 @@ void compare(const load& l, int rounds, bench::cluster& plain, bench::cluster& s
   for (int turn = 0; turn < 2 * rounds; ++turn) {
     const bool tls = (turn + 1) / 2 % 2 == 1;  // each goes first in every other round
     bench::cluster& members = tls ? secure : plain;
-    members.find_leader();
     (tls ? with : without).push_back(members.run(l.what));
     members.rest();
   }
@@ -77,7 +72,6 @@ int main(int count, char** arguments) try {
   if (count < 2 || count > 5 || words[1].starts_with('-') || !(seconds >= 0.01 && seconds <= 3600) ||
       rounds < 1 || rounds > 1000 || (storage != "file" && storage != "memory"))
     throw std::invalid_argument(usage_text);
-  ::signal(SIGPIPE, SIG_IGN);
   bench::make_certificates(certificates_in(words[1]));
   bench::cluster plain(words[1], storage), secure(words[1], std::string(with_tls) + storage);
   plain.warm_up();

@@ -1,7 +1,6 @@
 // The prototype behind ADR 29: many groups as many config_maps, which share nothing.
 //
 //   confman_separate_maps_study DIRECTORY GROUPS
-#include <sys/resource.h>
 
 #include <atomic>
 #include <chrono>
@@ -14,19 +13,14 @@
 #include <thread>
 #include <vector>
 
+#include "../usage.hpp"
+
 namespace {
 
 using namespace std::chrono_literals;
 using maps = std::vector<std::unique_ptr<confman::config_map>>;
 
 constexpr std::size_t members = 3;
-
-double processor_seconds() {
-  rusage used{};
-  ::getrusage(RUSAGE_SELF, &used);
-  return static_cast<double>(used.ru_utime.tv_sec + used.ru_stime.tv_sec) +
-         static_cast<double>(used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1e6;
-}
 
 confman::options options_of(const std::string& directory, std::size_t group, std::size_t member) {
   confman::options o;
@@ -71,9 +65,9 @@ int main(int argc, char** argv) {
   for (const auto& map : all)
     if (const auto bad = map->wait_until_ready(60s)) return std::puts(bad.what.c_str()), 1;
   std::this_thread::sleep_for(3s);
-  const double before = processor_seconds();
+  const double before = bench::own_usage().processor;
   std::this_thread::sleep_for(4s);
-  const double idle = (processor_seconds() - before) / 4 / members;
+  const double idle = (bench::own_usage().processor - before) / 4 / members;
   const auto threads = std::distance(std::filesystem::directory_iterator("/proc/self/task"), {});
   std::printf("%zu groups: an idle member takes %.1f %% of a core and %zu threads; %.0f writes/s\n", groups,
               100 * idle, static_cast<std::size_t>(threads) / members, writes_per_second(all));
