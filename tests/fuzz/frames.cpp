@@ -23,10 +23,6 @@ struct stream_end {
   friend bool operator==(const stream_end&, const stream_end&) = default;
 };
 
-void put_u32(std::string& out, std::uint32_t value) {
-  for (int i = 0; i < 4; ++i) out.push_back(static_cast<char>(value >> (8 * i)));
-}
-
 // Frames with right checksums around parts of the input, some of them then damaged.
 std::string build(fuzz::input& in) {
   std::string stream;
@@ -39,9 +35,10 @@ std::string build(fuzz::input& in) {
     std::string body(in.bytes(how % 8 == 7 ? 300 : 40));
     if (how % 16 == 15) body.resize(body.size() * 40 + 700, 'x');  // read straight into a block of its own
     std::string head;
-    put_u32(head, static_cast<std::uint32_t>(body.size()));
-    head.push_back(static_cast<char>(how >= 240 ? in.byte() : 1 + how % 4));
-    put_u32(head, crc32c(body, crc32c(head)));
+    bounded_writer out(head);
+    out(static_cast<std::uint32_t>(body.size()),
+        static_cast<std::uint8_t>(how >= 240 ? in.byte() : 1 + how % 4));
+    out(crc32c(body, crc32c(head)));
     if (how >= 230 && how < 240 && !body.empty()) body.front() = static_cast<char>(body.front() ^ 1);
     stream += head + body;
   }

@@ -15,15 +15,9 @@
 #include <vector>
 
 #include "fuzz/target.hpp"
+#include "lib/effort.hpp"
 
-#if defined(__SANITIZE_ADDRESS__)
-#define FUZZ_SANITIZED 1
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define FUZZ_SANITIZED 1
-#endif
-#endif
-#if defined(FUZZ_SANITIZED)
+#if defined(CONFMAN_TESTS_SANITIZED)
 extern "C" void __sanitizer_set_death_callback(void (*callback)());
 #endif
 
@@ -79,7 +73,7 @@ TEST_CASE("the corpus of every fuzz target is replayed, nothing is wrong with an
 
 int main(int argc, char** argv) {
   std::signal(SIGABRT, on_abort);
-#if defined(FUZZ_SANITIZED)
+#if defined(CONFMAN_TESTS_SANITIZED)
   __sanitizer_set_death_callback(say_which);
 #endif
   if (argc > 2)

@@ -121,11 +121,7 @@ class world {
     const bool compares = c.kind == command_kind::compare_exchange || c.kind == command_kind::compare_erase;
     if (puts) c.value = value;
     if (compares) c.expected_revision = in_.below(3) == 0 ? in_.below(20) : now;
-    entry e;
-    e.term = term_t(3);
-    e.index = log_index(++revision_);
-    e.type = entry_type::command;
-    e.payload = encode(c);
+    const entry e{term_t(3), log_index(++revision_), entry_type::command, encode(c), {}};
     const apply_result answer = map_->apply(e);
     fuzz::expect(answer.previous_revision == now && answer.existed == (now != 0), "what was there before");
     if (compares && c.expected_revision != now) {

@@ -20,13 +20,13 @@ using namespace confman::detail;
 namespace layout = confman::detail::state_format;
 using layout::tag;
 
-template <class Integer>
-void put(std::string& out, Integer value) {
-  out.resize(out.size() + sizeof value);
-  detail::store_integer(out.data() + out.size() - sizeof value, value);
-}
-void put_tag(std::string& out, tag t) {
-  out.push_back(static_cast<char>(t));
+// The order in which arguments are evaluated is unspecified, so at most one of them may read the input.
+template <class... Fields>
+std::string packed(const Fields&... all) {
+  std::string bytes;
+  bounded_writer out(bytes);
+  out(all...);
+  return bytes;
 }
 
 // Right most of the time, else close to it, or anything.
@@ -58,19 +58,13 @@ class stream_builder {
     (void)sessions_->restored();
     const std::uint64_t hash =
         mostly(in_, hash_ + sessions_->hash() + uploads_.hash() + clock_.hash() + extra_.hash());
-    std::string head;
-    put_tag(head, tag::header);
-    put(head, static_cast<std::uint32_t>(mostly(in_, std::uint32_t{extra_.format})));
-    put(head, term_), put(head, index_), put(head, mostly(in_, index_));
-    put(head, mostly(in_, static_cast<std::uint64_t>(now_)));
-    put(head, mostly(in_, entries)), put(head, hash);
-    for (const std::size_t n : {clocks, sessions, uploads})
-      put(head, static_cast<std::uint32_t>(mostly(in_, n)));
+    std::string head = packed(tag::header, mostly32(std::uint32_t{extra_.format}), term_, index_);
+    head += packed(mostly(in_, index_));
+    head += packed(mostly(in_, static_cast<std::uint64_t>(now_)));
+    head += packed(mostly(in_, entries), hash);
+    for (const std::size_t n : {clocks, sessions, uploads}) head += packed(mostly32(n));
     items_.insert(items_.begin(), head);
-    std::string end;
-    put_tag(end, tag::end);
-    put(end, mostly(in_, hash));
-    items_.push_back(end);
+    items_.push_back(packed(tag::end, mostly(in_, hash)));
   }
 
   // The items in blocks of any size.
@@ -79,7 +73,7 @@ class stream_builder {
     std::vector<std::string> all;
     std::string block(layout::block_header_bytes, '\0');
     const auto close = [&] {
-      detail::store_integer(block.data() + 4, static_cast<std::uint32_t>(mostly(in_, all.size())));
+      detail::store_integer(block.data() + 4, mostly32(all.size()));
       detail::store_integer(block.data(), crc32c(std::string_view(block).substr(4)));
       all.push_back(block);
       block.assign(layout::block_header_bytes, '\0');
@@ -97,14 +91,14 @@ class stream_builder {
   }
 
  private:
+  std::uint16_t mostly16(std::uint64_t right) { return static_cast<std::uint16_t>(mostly(in_, right)); }
+  std::uint32_t mostly32(std::uint64_t right) { return static_cast<std::uint32_t>(mostly(in_, right)); }
+
   void clock(std::size_t i) {
     detail::log_clock::author_clock c{mostly(in_, i + 1), static_cast<std::int64_t>(mostly(in_, i)),
                                       mostly(in_, index_ - std::min<std::uint64_t>(index_, i))};
     (void)clock_.restore_author(c);
-    std::string item;
-    put_tag(item, tag::clock);
-    put(item, c.author), put(item, static_cast<std::uint64_t>(c.offset)), put(item, c.used_by);
-    items_.push_back(item);
+    items_.push_back(packed(tag::clock, c.author, c.offset, c.used_by));
   }
 
   void session(std::size_t i) {
@@ -116,20 +110,16 @@ class stream_builder {
     s.used_by = mostly(in_, std::min(index_, 1 + i + in_.byte()));
     s.acknowledged = in_.below(4);
     const std::size_t answers = in_.below(4);
-    std::string item;
-    put_tag(item, tag::session);
-    put(item, s.id), put(item, static_cast<std::uint64_t>(s.time_to_live));
-    put(item, static_cast<std::uint64_t>(s.used_at)), put(item, s.used_by), put(item, s.acknowledged);
-    put(item, static_cast<std::uint32_t>(mostly(in_, answers)));
+    std::string item =
+        packed(tag::session, s.id, s.time_to_live, s.used_at, s.used_by, s.acknowledged, mostly32(answers));
     for (std::size_t n = 0; n < answers; ++n) {
       detail::kept_answer a{mostly(in_, s.acknowledged + 1 + n),
                             {term_t(term_), log_index(mostly(in_, index_))},
                             in_.byte(),
                             static_cast<std::uint16_t>(in_.below(4) == 3 ? in_.word() : 0)};
       s.answers.push_back(a);
-      put_tag(item, tag::answer);
-      put(item, a.sequence), put(item, a.at.term.value()), put(item, a.at.index.value());
-      put(item, a.previous_revision), put(item, a.code);
+      item +=
+          packed(tag::answer, a.sequence, a.at.term.value(), a.at.index.value(), a.previous_revision, a.code);
     }
     // The table relies on the loader's check of this limit.
     if (s.time_to_live <= static_cast<std::int64_t>(max_session_ttl_ms) * 1000) (void)sessions_->restore(s);
@@ -146,15 +136,10 @@ class stream_builder {
     u.total = mostly(in_, value.size() + in_.below(50));
     u.key = key;
     const std::uint64_t filled = mostly(in_, value.size());
-    std::string item;
-    put_tag(item, tag::upload);
-    put(item, u.author.value()), put(item, u.number), put(item, static_cast<std::uint64_t>(u.used_at));
-    put(item, u.used_by), put(item, u.total), put(item, filled);
-    put(item, static_cast<std::uint16_t>(mostly(in_, key.size())));
-    item += key;
+    const std::string item = packed(tag::upload, u.author.value(), u.number, u.used_at, u.used_by, u.total,
+                                    filled, mostly16(key.size()));
     const std::size_t here = in_.flip() ? value.size() : in_.below(value.size());
-    item += value.substr(0, here);
-    items_.push_back(item);
+    items_.push_back(item + key + value.substr(0, here));
     more(std::string_view(value).substr(here));
     if (u.total > 10'000 || u.total < value.size() || !uploads_.restore(u)) return;
     uploads_.last().append(value);
@@ -163,10 +148,7 @@ class stream_builder {
   void more(std::string_view rest) {
     while (!rest.empty()) {
       const std::string_view part = rest.substr(0, 1 + in_.below(rest.size()));
-      std::string item;
-      put_tag(item, tag::more);
-      put(item, static_cast<std::uint32_t>(mostly(in_, part.size())));
-      items_.push_back(item + std::string(part));
+      items_.push_back(packed(tag::more, mostly32(part.size())) + std::string(part));
       rest.remove_prefix(part.size());
     }
   }
@@ -177,10 +159,8 @@ class stream_builder {
     std::string comment(in_.bytes(how > 200 ? max_comment_bytes : 10));
     if (how < 240)
       for (char& c : comment) c = static_cast<char>(' ' + static_cast<unsigned char>(c) % 95);
-    std::string item;
-    put_tag(item, tag::note);
-    put(item, static_cast<std::uint16_t>(mostly(in_, actor.size())));
-    put(item, static_cast<std::uint16_t>(mostly(in_, comment.size())));
+    std::string item = packed(tag::note, mostly16(actor.size()));
+    item += packed(mostly16(comment.size()));
     items_.push_back(item + actor + comment);
     return map_entry::adopt(record::create(actor, comment, {}, 1));
   }
@@ -199,12 +179,9 @@ class stream_builder {
     from.key_version = mostly(in_, 1 + in_.byte());
     from.timestamp = static_cast<std::int64_t>(mostly(in_, 5));
     from.author = node_id(mostly(in_, 1));
-    std::string item;
-    put_tag(item, tag::entry);
-    put(item, from.create_revision), put(item, from.at.index.value()), put(item, from.at.term.value());
-    put(item, from.key_version), put(item, static_cast<std::uint64_t>(from.timestamp));
-    put(item, from.author.value()), put(item, static_cast<std::uint16_t>(mostly(in_, key.size())));
-    put(item, static_cast<std::uint32_t>(mostly(in_, value.size())));
+    std::string item = packed(tag::entry, from.create_revision, from.at.index.value(), from.at.term.value(),
+                              from.key_version, from.timestamp, from.author.value(), mostly16(key.size()));
+    item += packed(mostly32(value.size()));
     const std::size_t here = in_.flip() ? value.size() : in_.below(value.size() + 1);
     items_.push_back(item + key + value.substr(0, here));
     more(std::string_view(value).substr(here));
@@ -278,11 +255,7 @@ void go_on(fuzz::input& in, map_state& one, map_state& two) {
                           {in.flip() ? detail::item_kind::put : detail::item_kind::erase, "/u", "", 0});
       c.value = items;
     }
-    entry e;
-    e.index = log_index(++index);
-    e.term = term_t(9);
-    e.type = entry_type::command;
-    e.payload = encode(c);
+    const entry e{term_t(9), log_index(++index), entry_type::command, encode(c), {}};
     fuzz::expect(one.apply(e) == two.apply(e), "both answer alike");
     one.publish(), two.publish();
   }
