@@ -95,18 +95,6 @@ class reader_watch final : public watch_source {
   mutable asio::io_context posted_;
 };
 
-// A fresh_read owns itself until it has called `done`.
-struct fresh_read final : read_operation {
-  explicit fresh_read(std::function<void(std::error_code)> then) : done(std::move(then)) {}
-  void complete(std::error_code code) override {
-    const std::unique_ptr<fresh_read> self(this);
-    done(code);
-  }
-  void abandon() noexcept override { delete this; }
-
-  std::function<void(std::error_code)> done;
-};
-
 class reader_process final : public process, private reader_runtime::owner, private service::served_source {
  public:
   explicit reader_process(reader_site& at)
@@ -238,7 +226,7 @@ class reader_process final : public process, private reader_runtime::owner, priv
     });
   }
   void read(std::uint64_t committed) {
-    auto* const job = new fresh_read([this, committed](std::error_code code) {
+    auto* const job = new read_job([this, committed](std::error_code code) {
       // After a disaster, the reader may still follow another history than the current one.
       if (code || thread_.ended() || w_.has_disaster) return;
       w_.judge.count("fresh reads of readers");

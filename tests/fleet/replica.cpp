@@ -8,18 +8,12 @@
 #include "confman/detail/node/metadata_file.hpp"
 #include "confman/detail/node/raft_runtime.hpp"
 #include "confman/wire/message_codec.hpp"
+#include "unit/map/replicas.hpp"
 
 namespace fleet_sim {
 namespace {
 
 constexpr format_number format_of_old_members = 2;
-
-struct read_job final : read_operation {
-  void complete(std::error_code code) override { std::unique_ptr<read_job>(this)->done(code); }
-  void abandon() noexcept override { delete this; }
-
-  std::function<void(std::error_code)> done;
-};
 
 struct cluster_job final : cluster_operation {
   void complete(const failure&, version) override { delete this; }
@@ -30,19 +24,6 @@ std::shared_ptr<sim::disk> borrowed(sim::disk& disk) {
   return {std::shared_ptr<void>(), &disk};
 }
 
-loaded_map load(const std::vector<std::string>& blocks) {
-  state_loader loader;
-  for (const std::string& block : blocks) (void)loader.append(block);
-  return *loader.finish();
-}
-
-std::vector<std::string> blocks_of(map_capture state) {
-  std::vector<std::string> blocks;
-  state_encoder encoder(std::move(state));
-  for (std::string block; encoder.next(block);) blocks.push_back(block);
-  return blocks;
-}
-
 }  // namespace
 
 // --- the data directory
@@ -50,7 +31,7 @@ std::vector<std::string> blocks_of(map_capture state) {
 std::shared_ptr<const backup> make_backup(const history& of) {
   if (of.state.revision() < 2) return nullptr;
   return std::make_shared<backup>(
-      backup{{of.state.applied(), of.last_hash, {}, {}}, blocks_of(of.state.capture())});
+      backup{{of.state.applied(), of.last_hash, {}, {}}, map_test::save(of.state)});
 }
 
 member_site::member_site(world& in, machine& on, history& part_of, std::uint64_t id)
@@ -76,9 +57,9 @@ node_options member_site::translated() const {
 void member_site::restore(const backup& from) {
   node_options n = translated();
   map_state map;
-  map.adopt(load(from.blocks));
+  map.adopt(*map_test::load(from.blocks));
   if (!from.keep_revisions) map.skip_to(log_index(*restored_revision(from.meta, n.log.cluster, 0)));
-  w.judge.restored(of, load(blocks_of(map.capture())));
+  w.judge.restored(of, *map_test::load(map_test::save(map)));
   const snapshot_meta meta{map.applied(), from.meta.hash, n.members, {}};
   n.log.begin_at = log_place{meta.at, meta.hash};
   const std::atomic<bool> never{false};
@@ -249,8 +230,7 @@ void replica::propose(result<prepared_write> what, write_job::handler done,
 
 void replica::read(consistency freshness, std::function<void(std::error_code)> done) {
   if (!freshness.wait_for) return done({});
-  auto* const job = new read_job;
-  job->done = std::move(done);
+  auto* const job = new read_job(std::move(done));
   job->mode = *freshness.wait_for;
   job->token = freshness.token;
   input(0, [this, job] { accept(*job); });

@@ -94,6 +94,18 @@ struct write_job final : write_operation {
   handler done;
 };
 
+// A read_job does the same.
+struct read_job final : read_operation {
+  explicit read_job(std::function<void(std::error_code)> then) : done(std::move(then)) {}
+  void complete(std::error_code code) override {
+    const std::unique_ptr<read_job> self(this);
+    done(code);
+  }
+  void abandon() noexcept override { delete this; }
+
+  std::function<void(std::error_code)> done;
+};
+
 struct backup;
 
 class world {

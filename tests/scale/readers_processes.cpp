@@ -1,6 +1,7 @@
 // Stands in for the adapters of member_feed and reader_core.
-#include "confman/detail/map/state_encoder.hpp"
+#include "reader/state_bytes.hpp"
 #include "scale/readers_world.hpp"
+#include "unit/map/replicas.hpp"
 
 namespace readers_sim {
 
@@ -56,10 +57,7 @@ void member::apply(std::uint64_t revision) {
 
 void member::install_snapshot() {
   if (cut_off || map->revision() == home.cluster.revision()) return;
-  state_encoder encoder(home.cluster.replica().capture());
-  state_loader loader;
-  for (std::string block; encoder.next(block);) (void)loader.append(block);
-  map->adopt(*loader.finish());
+  map->adopt(*map_test::load(map_test::save(home.cluster.replica())));
   ++home.met["member installs a snapshot"];
   feed->on_change(clock());
 }
@@ -101,15 +99,6 @@ std::string as_file(const readers::state_to_save& what) {
   return bytes;
 }
 
-result<readers::saved_state> from_file(std::string_view rest, const readers::core_options& options) {
-  const auto supply = [&](std::span<char> into) -> result<std::size_t> {
-    const std::size_t size = rest.copy(into.data(), into.size());
-    rest.remove_prefix(size);
-    return size;
-  };
-  return readers::read_state(supply, "reader.state", options.prefix, options.max_state_bytes);
-}
-
 }  // namespace
 
 void reader::begin() {
@@ -123,7 +112,7 @@ void reader::begin() {
   if (!file.empty()) {
     const bool rotten = home.dice.chance(100);
     if (rotten) file[home.dice.below(file.size())] ^= 4;
-    result<readers::saved_state> found = from_file(file, options);
+    result<readers::saved_state> found = readers::state_of_bytes(file, options.prefix);
     if (static_cast<bool>(found) == rotten)
       throw broken("file", rotten ? "a damaged one was taken" : found.error().what);
     if (found) saved = *std::move(found);
