@@ -46,7 +46,11 @@ TEST_CASE_FIXTURE(real_disk, "a failure names the operation, the path, the reaso
   CHECK(f.error().code == make_error_code(errc::storage_failed));
   CHECK(f.error().what.find("open " + (dir / "missing") + ": No such file") == 0);
   CHECK(f.error().what.find("check the configured data directory") != std::string::npos);
-  REQUIRE(fs.open_file(dir / "file", open_mode::create));
+  result<posix_file_system::file> made = fs.open_file(dir / "file", open_mode::create);
+  REQUIRE(made);
+  const failure too_long = fs.resize(*made, ~std::uint64_t{0});
+  CHECK(too_long.code == errc::storage_failed);
+  CHECK(too_long.what.starts_with("resize " + (dir / "file") + " at offset 18446744073709551615: Invalid"));
   CHECK(fs.make_directory(dir / "file").code == make_error_code(errc::storage_failed));
   CHECK(fs.make_directory(dir / "file/below").code == make_error_code(errc::storage_failed));
   REQUIRE_FALSE(fs.make_directory(dir / "folder"));

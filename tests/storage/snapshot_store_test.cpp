@@ -276,7 +276,9 @@ TEST_CASE_FIXTURE(opened_store, "blocks of an impossible size are refused") {
   for (const std::size_t size : {std::size_t{0}, format::max_block_bytes + 1}) {
     auto writer = store.begin(sample_meta(16));
     REQUIRE(writer);
-    CHECK(writer->write(std::string(size, 'a')).code == make_error_code(errc::bad_option));
+    const failure refused = writer->write(std::string(size, 'a'));
+    CHECK(refused.code == errc::bad_option);
+    CHECK(mentions(refused, "must have 1 to 262144 bytes, not " + std::to_string(size)));
   }
   const std::vector<std::string> largest = {std::string(format::max_block_bytes, 'a')};
   REQUIRE(save(store, sample_meta(16), largest));
@@ -288,6 +290,12 @@ TEST_CASE_FIXTURE(opened_store, "a description that makes no sense is refused be
   snapshot_meta nobody = sample_meta(16);
   nobody.members = {};
   CHECK(store.begin(nobody).error().code == make_error_code(errc::bad_option));
+  snapshot_meta crowd = sample_meta(16);
+  for (std::uint64_t id = 10; id < 267; ++id)
+    crowd.members.learners.push_back({node_id(id), {}, std::string(0xffff, 'a'), 0});
+  const failure too_large = store.begin(crowd).error();
+  CHECK(too_large.code == errc::value_too_large);
+  CHECK(mentions(too_large, "at most 16777216 are allowed: the members' addresses are too long"));
   CHECK(fs.image().empty());
 }
 
@@ -317,6 +325,16 @@ TEST_CASE("a snapshot of another cluster or group, a newer format and a wrong na
   CHECK(mentions(store.damaged().front(), "it contains the snapshot at 2:16, not the one at 2:17"));
 }
 
+TEST_CASE("snapshot store: a partly received file of a newer format is removed instead of resumed") {
+  const std::string bytes = with_header_number(one_snapshot(), 8, 2).at(first_path);
+  const format::partial_key key{sample_meta(16).at, 1, bytes.size()};
+  crash_file_system fs(disk_image{{"data/" + format::partial_name(key), bytes}});
+  const failure refused = open_store(fs).receive(key.at, key.digest, key.bytes).error();
+  CHECK(refused.code == errc::format_unsupported);
+  CHECK(mentions(refused, "has format version 2, but this build reads version 1"));
+  CHECK(fs.image().empty());
+}
+
 TEST_CASE("compressed snapshots are smaller, or refused by a build that can't read them") {
   const auto size = [](bool compress) { return one_snapshot(compress).at(first_path).size(); };
   if (confman::detail::zstd_available()) {
@@ -337,7 +355,7 @@ TEST_CASE("impossible options of a snapshot store are refused") {
     snapshot_options options = sample_options();
     change(options);
     const auto store = test_store::open(fs, "data", options);
-    return !store && store.error().code == make_error_code(errc::bad_option);
+    return store.error().code == errc::bad_option && mentions(store.error(), "must not be 0");
   };
   CHECK(refused([](snapshot_options& o) { o.cluster = {}; }));
   CHECK(refused([](snapshot_options& o) { o.keep = 0; }));

@@ -281,6 +281,31 @@ TEST_CASE("upkeep: a damaged snapshot does not block a member whose log is compl
   CHECK(m.findings == 1);
 }
 
+TEST_CASE("snapshot worker: a file that was cut, replaced or removed under it is refused with the cause") {
+  stored_member m;
+  m.put("first");
+  m.take_snapshot();
+  const std::atomic<bool> never{false};
+  const auto worker = *snapshot_worker<volume>::open(m.disk, directory, {cluster_id(7), group_id(1)}, never);
+  const snapshot_info info = worker->store().all().at(0);
+  const snapshot_file file{info.meta.at, info.digest, info.bytes};
+  const auto says = [&](const failure& f, errc code, const char* cause) {
+    CHECK(f.code == code);
+    for (const char* part : {info.path.c_str(), cause})
+      CHECK_MESSAGE(f.what.find(part) != std::string::npos, f.what);
+  };
+  REQUIRE(worker->read({node_id(2), file, 0, 10}));
+  auto opened = *m.disk->open_file(info.path, open_mode::existing);
+  REQUIRE_FALSE(m.disk->resize(opened, 15));
+  says(worker->read({node_id(2), file, 10, 10}).error(), errc::snapshot_damaged, "truncated at offset 15");
+  m.put("second");
+  REQUIRE(worker->take(m.node->map.capture(), info.meta));  // The state is newer than its header.
+  says(worker->read({node_id(2), file, 0, 10}).error(), errc::snapshot_damaged, "has changed on disk");
+  says(worker->load_newest().error(), errc::snapshot_damaged, "its header and its data disagree");
+  REQUIRE_FALSE(m.disk->remove(info.path));
+  says(worker->settle(file, false, {}), errc::storage_failed, "no such file");
+}
+
 TEST_CASE("upkeep: an identity file from a backup repeats no boot count") {
   stored_member m;
   const std::string copy = m.disk->content(directory + "/identity");
