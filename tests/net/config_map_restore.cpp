@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "confman/lock.hpp"
+#include "lib/in_child.hpp"
 #include "net_harness.hpp"
 
 using namespace confman;
@@ -68,6 +69,13 @@ void spoil(const std::string& path, std::uint64_t at) {
   const char bad = static_cast<char>(f.get() ^ 0x40);
   f.seekp(static_cast<std::streamoff>(at));
   f.put(bad);
+}
+
+// Opens the log of member 1, or creates it.
+std::unique_ptr<file_storage> open_log_of(const options& o, recovered_log& found) {
+  log_options identity{identify_cluster(o), node_id(1), group_id(1), incarnation_id(1)};
+  identity.segment_bytes = o.segment_bytes;
+  return *storage_traits<file_storage>::open(o.directory, identity, found);
 }
 
 }  // namespace
@@ -261,6 +269,29 @@ TEST_CASE_FIXTURE(with_backup,
   spoil(survivor + "/identity", 20);
   refused(survivor, alone(), confirmed, errc::log_damaged, "identity");
   spoil(survivor + "/identity", 20);
+  const temporary_directory others;
+  o.cluster = "old";
+  o.directory = others / "empty";
+  recovered_log nothing;
+  (void)open_log_of(o, nothing);
+  refused(o.directory, alone(), confirmed, errc::bad_option, "holds no data; nothing was changed");
+#if !defined(_WIN32)
+  std::filesystem::create_symlink("nowhere", o.directory + "/link");
+  refused(o.directory, alone(), confirmed, errc::storage_failed, "can't copy '" + o.directory + "/link': No");
+#endif
+  std::string newer = image_of(o.directory).at("identity");
+  log_format::put<std::uint32_t>(newer.data() + 8, 2);
+  log_format::put(&newer[newer.size() - 4], crc32c(std::string_view(newer).substr(0, newer.size() - 4)));
+  std::ofstream(o.directory + "/identity", std::ios::binary) << newer;
+  refused(o.directory, alone(), confirmed, errc::format_unsupported, "reads version 1: recover with");
+  o.directory = others / "restored";  // Its log begins after a snapshot.
+  REQUIRE_FALSE(restore(file, o));
+  run_once(o, [](config_map& map) { map.put("/a", "1"); });
+  const std::string snapshot = o.directory + '/' + image_of(o.directory).lower_bound("snapshot-0")->first;
+  spoil(snapshot, 0);
+  refused(o.directory, alone(), confirmed, errc::snapshot_damaged, "at offset 0: it does not begin with");
+  std::filesystem::remove(snapshot);
+  refused(o.directory, alone(), confirmed, errc::log_damaged, "there is no snapshot of the earlier entries");
   REQUIRE_FALSE(c.start(1));
   const auto running = recover_lost_majority(survivor, alone(), confirmed);
   REQUIRE_FALSE(running);
@@ -308,6 +339,20 @@ TEST_CASE_FIXTURE(with_backup, "a recovery that fails removes only what it has c
   }
 }
 
+#if defined(__linux__)
+TEST_CASE("recovery: the root of a drive is refused as the new directory") {
+  const temporary_directory root;
+  const options o = quick_options(1, {{1, free_address()}}, "/");
+  const confman_test::ended child = confman_test::in_child([&] {
+    if (::chroot(root.path().c_str()) != 0) return 0;  // Only a privileged process may.
+    const failure f = recover_lost_majority("/old", o, confirmed).error();
+    return f.code == errc::bad_option && f.what.find("choose a subdirectory") != std::string::npos ? 0 : 1;
+  });
+  CHECK(child.status == 0);
+  CHECK(std::filesystem::is_empty(root.path()));
+}
+#endif
+
 TEST_CASE("a survivor whose log is damaged is refused") {
   temporary_directory directory;
   options o = quick_options(1, {{1, free_address()}}, directory / "1");
@@ -334,14 +379,8 @@ TEST_CASE("a survivor that holds a command of a later format is refused, and say
   options o = quick_options(1, {{1, free_address()}}, directory / "1");
   run_once(o, [](config_map& map) { map.put("/a", "1"); });
   {
-    log_options identity;
-    identity.cluster = identify_cluster(o);
-    identity.node = node_id(1);
-    identity.group = group_id(1);
-    identity.fresh_incarnation = incarnation_id(1);
     recovered_log found;
-    const auto log = storage_traits<file_storage>::open(o.directory, identity, found);
-    REQUIRE(log);
+    const auto log = open_log_of(o, found);
     const entry& last = found.entries.back();
     entry later{last.term, last.index + 1, entry_type::command, last.payload, {}};
     std::string command(64, '\1');
@@ -350,8 +389,8 @@ TEST_CASE("a survivor that holds a command of a later format is refused, and say
     later.hash = extend_chain(last.hash, later.term, static_cast<std::uint8_t>(later.type), command);
     write_batch batch;
     batch.entries = {later};
-    REQUIRE_FALSE((*log)->append(batch));
-    REQUIRE_FALSE((*log)->sync());
+    REQUIRE_FALSE(log->append(batch));
+    REQUIRE_FALSE(log->sync());
   }
   options into = o;
   into.directory = directory / "2";
