@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <stdexcept>
 #include <string>
 #include <thread>
 #include <utility>
@@ -184,4 +185,14 @@ TEST_CASE("a transport without a fault passes, and each fault is found under the
     const std::vector<std::string> rules = broken_rules(f.wrong);
     CHECK_MESSAGE(std::count(rules.begin(), rules.end(), f.rule) == 1, f.rule);
   }
+}
+
+TEST_CASE("check_transport: an exception of the transport becomes a finding") {
+  conformance::transport_under_test<postman> subject;
+  subject.make = [](node_id, const asio::any_io_executor&) -> std::unique_ptr<postman> {
+    throw std::runtime_error("no street");
+  };
+  const conformance::finding first = check_transport(subject).at(0);
+  CHECK(first.expected == "the constructor succeeds");
+  CHECK_MESSAGE(first.happened.find("an exception: no street") != std::string::npos, first.happened);
 }

@@ -3,7 +3,9 @@
 #include <doctest/doctest.h>
 
 #if !defined(_WIN32)
+#include <dlfcn.h>
 #include <fcntl.h>
+#include <netdb.h>
 #include <sys/resource.h>
 #include <unistd.h>
 #endif
@@ -16,8 +18,12 @@
 #include <set>
 #include <vector>
 
+#include "confman/detail/disk/disk_queue.hpp"
+#include "confman/detail/transport/framing.hpp"
 #include "confman/detail/transport/name_lookup.hpp"
 #include "confman/detail/transport/socket_calls.hpp"
+#include "confman/detail/transport/tcp_listener.hpp"
+#include "lib/no_threads_left.hpp"
 #include "transport_harness.hpp"
 
 using namespace confman_test;
@@ -53,6 +59,7 @@ TEST_CASE("without a free descriptor nothing is accepted for a while, a person i
   listening a(io, 1), b(io, 2);
   connect(a, b);
   a.start();
+  tcp_node late(io, 3);
   asio::ip::tcp::socket stranger(io, asio::ip::tcp::v4());  // its descriptor is there before they run out
   io.poll();
   rlimit before{};
@@ -70,6 +77,7 @@ TEST_CASE("without a free descriptor nothing is accepted for a while, a person i
     return false;
   };
   const bool said = run_until(io, told);
+  const failure no_port = late.transport.listen();
   const std::size_t turns = [&] {
     std::size_t count = 0;
     const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(500);
@@ -78,6 +86,8 @@ TEST_CASE("without a free descriptor nothing is accepted for a while, a person i
   }();
   REQUIRE(::setrlimit(RLIMIT_NOFILE, &before) == 0);
   CHECK(said);
+  CHECK(no_port.code == asio::error::no_descriptors);
+  CHECK_HAS(no_port.what, "ulimit -n");
   CHECK(turns < 200);  // it waits, and doesn't spin
   b.start();
   CHECK(connected_both_ways(io, a, b));
@@ -165,6 +175,59 @@ TEST_CASE("calls out of turn end no process: listen twice, and listen or start a
   CHECK(error == asio::error::connection_refused);
 }
 
+TEST_CASE("tcp_transport: listen() refuses limits that are out of range") {
+  asio::io_context io;
+  const auto refused = [&](std::size_t tcp_options::*limit, std::size_t value, const char* says) {
+    tcp_options options;
+    options.*limit = value;
+    const failure f = tcp_node(io, 1, options).transport.listen();
+    CHECK(f.code == errc::bad_option);
+    CHECK_HAS(f.what, says);
+  };
+  refused(&tcp_options::max_frame_bytes, 4095, "max_frame_bytes is 4095: it must be from 4096 to 2^31");
+  refused(&tcp_options::max_handshakes, 0, "must be from 1 to 100,000,000");
+  refused(&tcp_options::accepts_per_second, 100'000'001, "must be from 1 to 100,000,000");
+}
+
+TEST_CASE("tcp_listener: a member that no peer has reached for long is told what to check") {
+  asio::io_context io;
+  const auto context = std::make_shared<detail::tcp_context>(io.get_executor(), tcp_node::prepare({}, 1));
+  const auto listener = std::make_shared<detail::tcp_listener>(context);
+  REQUIRE_FALSE(listener->listen());
+  CHECK_FALSE(listener->unreached(asio::ip::address_v4::loopback(), false));
+  const failure why = listener->unreached(asio::ip::address_v4::loopback(), true);
+  CHECK(why.code == errc::bad_address);
+  CHECK_HAS(why.what, "the address " + context->advertised + ". Check that the other members can reach");
+  listener->stop();
+}
+
+#if defined(__linux__)
+TEST_CASE("tcp_transport: listen() explains a port that needs privileges") {
+  asio::io_context io;
+  tcp_options options;
+  options.listen = "127.0.0.1:1023";
+  const bool was_root = ::geteuid() == 0 && ::seteuid(65534) == 0;
+  const failure f = tcp_node(io, 1, options).transport.listen();
+  if (was_root) REQUIRE(::seteuid(0) == 0);
+  if (!f || f.code == errc::address_in_use) return;  // A container may let every user take any port.
+  CHECK(f.code == errc::bad_address);
+  CHECK_HAS(f.what, "permission denied; choose a port from 1024 up");
+}
+#endif
+
+#if defined(CONFMAN_TESTS_LIMIT_THREADS)
+TEST_CASE("tcp_transport: a name is not looked up if the process can start no thread") {
+  asio::io_context io;
+  tcp_options options;
+  options.listen = "a.example:0";
+  options.look_up = [](const std::string&) -> result<host_addresses> { return host_addresses{}; };
+  const no_threads_left none;
+  const failure f = tcp_node(io, 1, options).transport.listen();
+  CHECK(f.code == errc::bad_address);
+  CHECK_HAS(f.what, "'a.example' can't be looked up, because no thread could be started");
+}
+#endif
+
 TEST_CASE("an address that is padded with zeros doesn't lead to another machine") {
   for (const char* padded : {"127.0.0.010", "127.000.020.001", "127.0.0.09"})
     CHECK(detail::look_up_host(padded).error().what.find("octal") != std::string::npos);
@@ -193,7 +256,21 @@ thread_local bool short_of_memory = false;
 std::atomic<int> allocations_left{0}, refusals_left{0};
 
 bool refuses_memory() noexcept {
-  return short_of_memory && refusals_left > 0 && allocations_left-- <= 0 && refusals_left-- > 0;
+  const bool refuses = short_of_memory && refusals_left > 0 && allocations_left-- <= 0 && refusals_left-- > 0;
+  if (refuses) errno = ENOMEM;
+  return refuses;
+}
+
+// Returns work(), whose first `refusals` allocations fail.
+template <class Work>
+failure with_refusals(int refusals, const Work& work) {
+  allocations_left = 0;
+  refusals_left = refusals;
+  short_of_memory = true;
+  failure outcome = work();
+  short_of_memory = false;
+  refusals_left = 0;
+  return outcome;
 }
 
 }  // namespace
@@ -276,4 +353,42 @@ TEST_CASE("wherever the thread of a look-up gets no memory, an answer comes") {
     refusals_left = 0;
   }
 }
+
+TEST_CASE("out of memory: a large frame, a directory listing and a write fail with the cause") {
+  frame_reader reader(1 << 20, 512);
+  const std::string_view header("\0\0\1\0\4crc!", frame_header_bytes);
+  reader.commit(header.copy(reader.prepare()[0].data(), header.size()));
+  frame none;
+  const failure received = with_refusals(1, [&] { return reader.next(none) ? failure() : reader.error(); });
+  CHECK(received.code == errc::bad_frame);
+  CHECK_HAS(received.what, "no memory left to receive a message of 65536 bytes");
+  native_file_system fs;
+  const failure listed = with_refusals(1, [&] { return fs.list_directory(".").error(); });
+  CHECK(listed.code == errc::storage_failed);
+  CHECK_HAS(listed.what, "list directory .: Cannot allocate memory");
+  disk_queue<memory_storage> closed;  // Even the message that it is closed needs memory.
+  const failure written = with_refusals(1000, [&] { return closed.write_here({}); });
+  CHECK(written.code == errc::storage_failed);
+  CHECK(written.what == "out of memory");
+}
+
+#if __GLIBC_PREREQ(2, 34)  // Earlier versions have dlsym() in another library.
+// Two names fail without a question to any name server.
+extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo* req, addrinfo** pai) {
+  static const auto real = reinterpret_cast<decltype(&getaddrinfo)>(::dlsym(RTLD_NEXT, "getaddrinfo"));
+  const std::string_view host = name ? name : "";
+  if (host == "busy.invalid") return EAI_AGAIN;
+  if (host != "full.invalid") return real(name, service, req, pai);
+  errno = EMFILE;
+  return EAI_SYSTEM;
+}
+
+TEST_CASE("name lookup: a temporary failure and an error of the system keep their codes") {
+  const failure busy = look_up_host("busy.invalid").error(), full = look_up_host("full.invalid").error();
+  CHECK(busy.code == std::errc::resource_unavailable_try_again);
+  CHECK_HAS(busy.what, "(Temporary failure in name resolution): check its spelling and that a name server");
+  CHECK(full.code == std::errc::too_many_files_open);
+  CHECK_HAS(full.what, "'full.invalid' can't be looked up (Too many open files)");
+}
+#endif
 #endif

@@ -32,20 +32,32 @@ bool knock(asio::io_context& io, tcp_node& guest, tcp_node& member) {
   });
 }
 
+std::string greeting_bytes(frame_kind kind, bool guest, std::uint64_t from = 2, std::uint64_t to = 1) {
+  hello h;
+  h.cluster = the_cluster;
+  h.from = node_id(from);
+  h.to = node_id(to);
+  h.incarnation = incarnation_id(5);
+  h.address = "127.0.0.1:9";
+  h.guest = guest;
+  gather_buffer out;
+  append_hello_frame(kind, h, out);
+  return out.str();
+}
+
+std::string message_bytes(message_body body, std::uint64_t from = 2, std::uint64_t to = 1) {
+  gather_buffer out;
+  append_message_frame(
+      {the_cluster, group_id(1), node_id(from), node_id(to), incarnation_id(5), term_t(1), std::move(body)},
+      out);
+  return out.str();
+}
+
 // A connection made by hand that says hello as a guest.
 struct raw_guest {
   raw_guest(asio::io_context& io, std::uint64_t id, const tcp_node& member) : socket(io) {
-    hello h;
-    h.cluster = the_cluster;
-    h.from = node_id(id);
-    h.to = node_id(member.self);
-    h.incarnation = incarnation_id(5);
-    h.address = "127.0.0.1:9";
-    h.guest = true;
-    gather_buffer out;
-    append_hello_frame(frame_kind::hello, h, out);
     socket.connect({asio::ip::make_address("127.0.0.1"), member.transport.port()});
-    asio::write(socket, asio::buffer(out.str()));
+    asio::write(socket, asio::buffer(greeting_bytes(frame_kind::hello, true, id, member.self)));
     read();
   }
   void read() {
@@ -56,11 +68,7 @@ struct raw_guest {
     });
   }
   void send(const tcp_node& member, message_body body, std::uint64_t id) {
-    gather_buffer out;
-    append_message_frame({the_cluster, group_id(1), node_id(id), node_id(member.self), incarnation_id(5),
-                          term_t(1), std::move(body)},
-                         out);
-    asio::write(socket, asio::buffer(out.str()));
+    asio::write(socket, asio::buffer(message_bytes(std::move(body), id, member.self)));
   }
   [[nodiscard]] bool kind_is(frame_kind kind) const {
     return got.size() > 4 && got[4] == static_cast<char>(kind);
@@ -322,4 +330,43 @@ TEST_CASE("an answer to a guest that has left, and other messages to guests, go 
   }
   member.send_body(9, join_response{join_status::accepted, 0, {}, ""});
   member.transport.stop();
+}
+
+TEST_CASE("tcp_transport: a peer's answer that breaks the protocol is reported with the cause") {
+  const std::string beat = message_bytes(heartbeat{log_index(1), 1});
+  const std::string as_guest = greeting_bytes(frame_kind::welcome, true);
+  const std::pair<std::string, std::string> answers[] = {
+      {"HTTP/1.1 400 Bad Request\r\n", ": received a frame of unknown kind 47"},
+      {greeting_bytes(frame_kind::hello, false), " sent an unexpected frame of kind 1: do both processes"},
+      {as_guest, " answered as if this process had asked to join"},
+      {greeting_bytes(frame_kind::welcome, false) + beat, " sent an unexpected frame of kind 4: check that"},
+      {as_guest + beat, " sent an unexpected message in reply to a join request"}};
+  for (const auto& [bytes, cause] : answers) {
+    asio::io_context io;
+    asio::ip::tcp::acceptor place(io, {asio::ip::address_v4::loopback(), 0});
+    const std::string address = "127.0.0.1:" + std::to_string(place.local_endpoint().port());
+    asio::ip::tcp::socket peer(io);
+    place.async_accept(peer, [](std::error_code) {});
+    listening a(io, 1);
+    REQUIRE_FALSE(a.transport.add_peer(node_id(2), address));
+    a.start();
+    if (cause.ends_with("join request")) a.send_body(2, ask(a));
+    REQUIRE(run_until(io, [&] { return peer.is_open() && peer.available() != 0; }));
+    asio::write(peer, asio::buffer(bytes, 3));  // An incomplete header is no error.
+    io.poll();
+    asio::write(peer, asio::buffer(bytes) + 3);
+    CHECK(run_until(io, [&] { return a.reported(errc::bad_frame); }));
+    CHECK_HAS(a.text_of(errc::bad_frame), address + cause);
+  }
+}
+
+TEST_CASE("tcp_transport: a caller that does not begin with a hello is reported") {
+  asio::io_context io;
+  listening a(io, 1);
+  a.start();
+  asio::ip::tcp::socket caller(io);
+  caller.connect({asio::ip::address_v4::loopback(), a.transport.port()});
+  asio::write(caller, asio::buffer(greeting_bytes(frame_kind::welcome, false)));
+  CHECK(run_until(io, [&] { return a.reported(errc::bad_frame); }));
+  CHECK_HAS(a.text_of(errc::bad_frame), "it did not begin with a hello (handshake); check that");
 }

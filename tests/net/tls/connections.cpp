@@ -299,6 +299,25 @@ TEST_CASE("members of different authorities both say so") {
   }
 }
 
+TEST_CASE("TLS: a member that is refused after its side of the handshake reports the peer's reason") {
+  const authority ca("2"), other("1");
+  other.run("cat '" + ca.beside("ca.crt") + "' >>ca.crt");
+  two_nodes nodes(with_tls(other.member(1)), with_tls(ca.member(2)));
+  nodes.start();
+  CHECK(
+      nodes.says(nodes.a, errc::bad_certificate,
+                 "TLS with node 2 at " + nodes.b.address() + ": the peer refuses the certificate of node 1"));
+}
+
+TEST_CASE("TLS: a peer that closes the handshake in good order is not accepted") {
+  const auto channel = authority("1").member(1)->make_channel(security::side::dials);
+  std::string_view close_notify("\x15\x03\x03\x00\x02\x01\x00", 7);
+  std::string sent;
+  const failure ended = channel->handshake(close_notify, sent).error();
+  CHECK(ended.code == errc::bad_certificate);
+  CHECK_HAS(ended.what, "the peer ended the TLS handshake without a certificate");
+}
+
 TEST_CASE("a client is handed over behind its preamble, or told that none is served") {
   constexpr auto none = static_cast<native_socket>(-1);
   std::atomic<native_socket> handed{none};

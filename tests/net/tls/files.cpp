@@ -78,6 +78,9 @@ TEST_CASE("each file that can't be used is named, with the cause and the remedy"
   tls_options o = ca.files("member-1");
   o.authority = other / "ca.crt";
   CHECK_HAS(complaint(o), "not trusted here");
+  o.check_interval = std::chrono::hours(25);
+  CHECK(load_tls(o).error().code == errc::bad_option);
+  CHECK_HAS(load_tls(o).error().what, "check_interval must be from 0 to 24 hours");
   o.key.clear();
   CHECK(load_tls(o).error().code == errc::bad_option);
   CHECK(*parse_tls_stage("dial") == tls_stage::dial);
@@ -255,3 +258,17 @@ TEST_CASE("an OpenSSL that lacks its algorithms is named, and the files aren't b
   CHECK(said.code == errc::bad_option);
   CHECK_HAS(said.what, "openssl.cnf");
 }
+
+#if defined(__linux__) && defined(__x86_64__)  // Under an emulator, a program may be unable to start itself.
+TEST_CASE("TLS: an openssl.cnf that keeps OpenSSL from starting is named") {
+  if (std::getenv("CONFMAN_TEST_CHILD") == nullptr)  // OpenSSL starts only once in a process.
+    return authority("").run(
+        "printf 'config_diagnostics=1\\nopenssl_conf=none\\n' >cnf && CONFMAN_TEST_CHILD=1 OPENSSL_CONF=cnf "
+        "'" +
+        std::filesystem::read_symlink("/proc/self/exe").string() + "' '--test-case=*OpenSSL from starting*'");
+  const failure said = load_tls({"a.crt", "a.key", "ca.crt"}).error();
+  CHECK(said.code == errc::bad_option);
+  CHECK(said.what.starts_with("OpenSSL can't start ("));
+  CHECK(said.what.ends_with("): check its openssl.cnf"));
+}
+#endif
