@@ -290,6 +290,7 @@ TEST_CASE_FIXTURE(with_backup,
   const std::string snapshot = o.directory + '/' + image_of(o.directory).lower_bound("snapshot-0")->first;
   spoil(snapshot, 0);
   refused(o.directory, alone(), confirmed, errc::snapshot_damaged, "at offset 0: it does not begin with");
+  refused(o.directory, alone(), confirmed, errc::snapshot_damaged, "the snapshot in '" + o.directory + "'");
   std::filesystem::remove(snapshot);
   refused(o.directory, alone(), confirmed, errc::log_damaged, "there is no snapshot of the earlier entries");
   REQUIRE_FALSE(c.start(1));
@@ -371,6 +372,46 @@ TEST_CASE("a survivor whose log is damaged is refused") {
   CHECK(image_of(directory / "1") == old);
   CHECK_FALSE(std::filesystem::exists(directory / "2"));
   CHECK_FALSE(std::filesystem::exists(directory / "2.recovery"));
+}
+
+TEST_CASE("recovery: it applies only a log that continues the survivor's snapshot") {
+  const temporary_directory directory;
+  options o = quick_options(1, {{1, free_address()}}, directory / "leader");
+  run_once(o, [](config_map& map) { map.put("/committed", "1"); });
+  version installed;
+  run_once(o, [&](config_map& map) {
+    map.put("/committed", "2");
+    installed = *map.take_snapshot();
+  });
+  const std::string snapshot = image_of(o.directory).lower_bound("snapshot-0")->first;
+  // This member has crashed before it could drop the entries of an earlier term, which the snapshot replaces.
+  o.directory = directory / "survivor";
+  run_once(o, [](config_map& map) {
+    for (int i = 0; i < 20; ++i) map.put("/replaced/" + std::to_string(i), "1");
+  });
+  std::filesystem::copy_file(directory / ("leader/" + snapshot), directory / ("survivor/" + snapshot));
+  options into = o;
+  into.cluster = "another";
+  into.directory = directory / "first";
+  const auto recovered = recover_lost_majority(o.directory, into, confirmed);
+  REQUIRE_MESSAGE(recovered, recovered.error().what);
+  CHECK(recovered->last == installed);
+  CHECK(recovered->keys == 1);
+
+  // The log now begins after the snapshot's end, as if a newer snapshot had been deleted.
+  {
+    recovered_log found;
+    const auto log = open_log_of(o, found);
+    write_batch batch;
+    batch.reset = log_place{{installed.term, installed.index + 100}, found.end().hash};
+    REQUIRE_FALSE(log->append(batch));
+    REQUIRE_FALSE(log->sync());
+  }
+  into.directory = directory / "second";
+  const failure why = recover_lost_majority(o.directory, into, confirmed).error();
+  CHECK(why.code == errc::log_damaged);
+  CHECK_MESSAGE(why.what.find("no snapshot of the earlier entries") != std::string::npos, why.what);
+  CHECK_FALSE(std::filesystem::exists(into.directory));
 }
 
 // What recovery doesn't understand it must not leave out: the writes behind it would be lost in silence.

@@ -231,19 +231,20 @@ struct survived_state {
 // Applies the log entries after the snapshot. Returns the version and the hash of the last entry.
 inline result<log_place> replay(const recovered_log& found, const std::optional<snapshot_meta>& snapshot,
                                 map_state& map) {
-  log_place last{found.base, found.base_hash};
-  if (snapshot && snapshot->at.index >= last.at.index) last = {snapshot->at, snapshot->hash};
-  std::size_t from = 0;
-  while (from < found.entries.size() && found.entries[from].index <= last.at.index) ++from;
-  if (from == found.entries.size()) return last;
-  const bool reaches = found.base.index == log_index{} || snapshot;
-  if (!reaches || found.entries[from].index != last.at.index + 1)
+  const log_place last = snapshot ? log_place{snapshot->at, snapshot->hash} : found.before();
+  const log_index needed = found.before().at.index;
+  if ((snapshot ? last.at.index : log_index{}) < needed)
     return failure(
         errc::log_damaged,
         fmt::format(
             "recovery: the surviving member's data is incomplete: its log begins at entry {}, but there is "
             "no snapshot of the earlier entries. Use another member's directory, or restore a backup",
-            found.entries[from].index.value()));
+            needed.value() + 1));
+  // After a crash during a snapshot's installation, the log may hold entries that the snapshot replaces.
+  std::size_t from = 0;
+  for (; from < found.entries.size() && found.entries[from].index <= last.at.index; ++from)
+    if (found.entries[from].index == last.at.index && found.entries[from].term != last.at.term) return last;
+  if (from == found.entries.size()) return last;
   const std::size_t count = found.entries.size() - from;
   const std::size_t applied = map.apply_all(
       count, [&](std::size_t i) -> const entry& { return found.entries[from + i]; },
@@ -299,7 +300,8 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
   auto loaded = (*snapshots)->load_newest(!found.base.index);
   if (!loaded) return loaded.error();
   if (!*loaded && found.base.index)
-    for (const failure& why : (*snapshots)->store().damaged()) return why;
+    for (const failure& why : (*snapshots)->store().damaged())
+      return failure(why.code, "recovery: the snapshot in '" + survivor + "' can't be loaded: " + why.what);
   map_state map;
   std::optional<snapshot_meta> meta;
   if (*loaded) {
