@@ -298,6 +298,8 @@ line_export::line_export(const file_tree& tree, const file_layout& layout, file_
       name.names.erase(name.names.begin(), name.names.end() - 1);
       name.names.insert(name.names.begin(), parent->second.begin(), parent->second.end());
     }
+    if (layout.format == file_format::ini && !own)  // Only INI ignores the spaces around a name.
+      for (std::string& part : name.names) part = std::string(trimmed(part));
     if (name.entry == nullptr) continue;
     const spelling as = name.entry->as;
     if (own) name.order = name.entry->order;
