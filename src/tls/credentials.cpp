@@ -233,8 +233,8 @@ std::string file_contents::digest() const {
   for (const std::string* text : {&certificate, &key, &authority}) {
     std::array<unsigned char, EVP_MAX_MD_SIZE> one{};
     unsigned size = 0;
-    if (EVP_Digest(text->data(), text->size(), one.data(), &size, EVP_sha256(), nullptr) != 1)
-      throw std::bad_alloc();
+    // The files then count as changed, and make_credentials() reports what OpenSSL lacks.
+    if (EVP_Digest(text->data(), text->size(), one.data(), &size, EVP_sha256(), nullptr) != 1) return {};
     all.append(one.begin(), one.begin() + size);
   }
   return all;

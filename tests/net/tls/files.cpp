@@ -247,16 +247,19 @@ TEST_CASE("an authority that was appended is read, or named, but never passed ov
 
 TEST_CASE("an OpenSSL that lacks its algorithms is named, and the files aren't blamed") {
   const authority ca("1");
+  const std::shared_ptr<security> loaded = ca.of("member-1");
   // As `default_properties` of openssl.cnf does, but for this thread alone.
   OSSL_LIB_CTX* const bare = OSSL_LIB_CTX_new();
   REQUIRE(EVP_set_default_properties(bare, "provider=none") == 1);
   OSSL_LIB_CTX* const before = OSSL_LIB_CTX_set0_default(bare);
-  failure said;
+  failure said, later;
   CHECK_NOTHROW(said = load_tls(ca.files("member-1")).error());
+  CHECK_NOTHROW(later = loaded->reload());
   OSSL_LIB_CTX_set0_default(before);
   OSSL_LIB_CTX_free(bare);
   CHECK(said.code == errc::bad_option);
   CHECK_HAS(said.what, "openssl.cnf");
+  CHECK_HAS(later.what, "openssl.cnf");
 }
 
 #if defined(__linux__) && defined(__x86_64__)  // Under an emulator, a program may be unable to start itself.
