@@ -1,6 +1,7 @@
 """Readers and catalogs of the billing service that confman_cli_host declares."""
 
 import contextlib
+from collections import Counter
 
 from harness import PATIENCE, equal, eventually
 
@@ -10,10 +11,8 @@ BILLING = {"settings": 1, "program": "billing"}
 def users(c, key="/billing/timeout", flags=()):
     """Returns the number of processes for each source of the key's value."""
     shown = c("fleet", key, "--json", *flags, code=None)
-    counts = {}
-    for group in shown.json()["keys"][0]["groups"] if shown.code == 0 else []:
-        counts[group["source"]] = counts.get(group["source"], 0) + group["processes"]
-    return counts
+    groups = shown.json()["keys"][0]["groups"] if shown.code == 0 else []
+    return dict(Counter(group["source"] for group in groups for _ in range(group["processes"])))
 
 
 def wait_on_each_member(c, holds, what):
@@ -35,17 +34,13 @@ def wait_for_users(c, wanted):
 
 
 def wait_for_anonymous_reader(c):
-    def is_known(*flags):
-        return c("fleet", "--json", *flags).json()["unreported"] == 1
-
-    wait_on_each_member(c, is_known, "one process does not report")
+    wait_on_each_member(c, lambda *to: c("fleet", "--json", *to).json()["unreported"] == 1, "one is silent")
 
 
 @contextlib.contextmanager
 def reader(c, name, environment=None, **options):
-    process = c.host(
-        f"{name}.log", {"reader": 1, "name": name, **c.addresses, **BILLING, **options}, environment
-    )
+    given = {"reader": 1, "name": name, **c.addresses, **BILLING, **options}
+    process = c.host(f"{name}.log", given, environment)
     try:
         yield process
     finally:

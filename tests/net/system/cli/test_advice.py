@@ -13,17 +13,16 @@ DAMAGE = {
 
 
 def test_a_damaged_member_rejoins_by_the_advice(c):
-    with c.another("advice", (1, 2, 3)).start() as s:
-        for name, damage in DAMAGE.items():
-            s.wait_healthy().put(f"/{name}", "kept")
-            s.kill(2, 3)
-            damage(Path(s.data(3)))
-            require(s.start(3).members[3].wait(PATIENCE) != 0, name, "is not refused")
-            for step in ("start those that are stopped", "confman members remove ID", "options.join"):
-                require(step in s.members[3].output(), name, s.members[3].output())
-            s.start(2)
-            eventually(lambda: s("members", "remove", 3, "--yes", code=None).code == 0, "the removal")
-            os.rename(s.data(3), s.path(name))
-            s.start(3, join=1)
-            eventually(lambda: s("members", "list").out.count("voter") == 3, "the promotion")
-            equal(s("get", f"/{name}", "--address", s.addresses[3]).out, "kept")
+    for name, damage in DAMAGE.items():
+        c.wait_healthy().put(f"/{name}", "kept")
+        c.kill(2, 3)
+        damage(Path(c.data(3)))
+        require(c.start(3).members[3].wait(PATIENCE) != 0, name, "is not refused")
+        for step in ("start those that are stopped", "confman members remove ID", "options.join"):
+            require(step in c.members[3].output(), name, c.members[3].output())
+        c.start(2)
+        eventually(lambda: c("members", "remove", 3, "--yes", code=None).code == 0, "the removal")
+        os.rename(c.data(3), c.path(name))
+        c.start(3, join=1)
+        eventually(lambda: c("members", "list").out.count("voter") == 3, "the promotion")
+        equal(c("get", f"/{name}", "--address", c.addresses[3]).out, "kept")

@@ -1,7 +1,6 @@
 """Members, their health, backups, failures and TLS."""
 import glob
 import gzip
-import json
 import os
 import signal
 import socket
@@ -11,13 +10,7 @@ import time
 import pytest
 from harness import PATIENCE, equal, eventually, free_address, next_line, require
 
-from .roles import variables_of
-from .waits import until_it_prints, until_it_says
-
-
-def problems(c, check):
-    found = c("check", "--json", "--timeout", "2s", code=None).json()["checks"]
-    return " ".join(f["text"] for f in found if f["check"] == check and f["result"] == "problem")
+from .clusters import OWNER, changes_of
 
 
 def test_status_warns_of_a_port_without_tls(c):
@@ -67,7 +60,7 @@ def test_members(c):
     c.addresses[4], moved = free_address(), free_address()
     equal(change("add", 4, moved, "--learner", "--priority", 0),
           {"id": 4, "address": moved, "voter": False, "priority": 0})
-    require("it is a learner" in problems(c, "answers"))
+    require("it is a learner" in c.problems("answers", "2s"))
     c("leader", 4, code=1).says("learner")
     equal(change("address", 4, c.addresses[4]),
           {"id": 4, "address": c.addresses[4], "voter": False, "priority": 0})
@@ -102,10 +95,10 @@ def test_backup(c):
     damaged[len(damaged) // 2] ^= 1
     c("check", c.file("damaged", bytes(damaged)), code=1).says("checksum")
     c("check", "missing", code=2)
+    c("check", ".", code=2).says("is not a regular file", "`confman backup`")
     c("check", c.file("packed", gzip.compress(c.read("shop.backup")[:1000])), code=2).says("unpack")
     c("check", c.file("dump", '{"confman_dump":1,"directory":"/"}\n{"end":true}\n'), code=2).says("a dump")
-    with c.another("restored", [1], cluster="shop2", restore=c.path("shop.backup")).start() as restored:
-        restored.wait_healthy("disk,spare")
+    with c.alone("restored", cluster="shop2", restore=c.path("shop.backup")) as restored:
         require(restored("export").data == c("export").data)
         restored("history", "/blob", code=1).says("history_bytes")
     with socket.create_server(("127.0.0.1", 0)) as mute:
@@ -129,7 +122,7 @@ def test_a_member_that_is_cut_off_gives_no_backup(c):
 def test_a_leader_without_a_majority_gives_no_backup(c):
     with c.another("alone", [1, 2], election_ms=2000).start().wait_healthy("disk,spare") as pair:
         pair.kill(pair.followers()[0])  # for two seconds the other one still believes that it leads
-        until_it_says(pair, ("backup", "b", "--timeout", "1s"), "could miss recent writes", "--stale", code=3)
+        pair.until_it_says(("backup", "b", "--timeout", "1s"), "could miss recent writes", "--stale", code=3)
 
 
 def test_revisions_that_are_not_there(c):
@@ -147,12 +140,11 @@ def test_descriptors_and_owners(c):
     require(closed.returncode == 4 and "Bad file descriptor" in closed.stderr, closed)
     dump = c.path(c.file("owned.dump", ""))
     c("import", dump, code=2).says("is empty")
-    owner = (12, 34) if os.getuid() == 0 else (os.getuid(), os.getgid())
-    os.chown(dump, *owner)
+    os.chown(dump, *OWNER)
     os.chmod(dump, 0o640)
     c("export", "/r/", "--output", "owned.dump")
     now = os.stat(dump)
-    equal((now.st_uid, now.st_gid, now.st_mode & 0o777), (*owner, 0o640))
+    equal((now.st_uid, now.st_gid, now.st_mode & 0o777), (*OWNER, 0o640))
 
 
 def test_a_member_hangs(c):
@@ -164,30 +156,28 @@ def test_a_member_hangs(c):
 def test_members_fail(c):
     c.wait_healthy()
     first = c.leader()
-    watch = c.spawn("watch", "/f/", "--json", "--count", 2, "-a", c.addresses[first])
-    next_line(watch.stderr)
+    watch = c.begin("watching", "watch", "/f/", "--json", "--count", 2, "-a", c.addresses[first])
     c.put("/f/before", "1")
     c.kill(first)
     c.put("/f/after", "2")
-    equal([json.loads(line)["value"] for line in watch.communicate(timeout=PATIENCE)[0].splitlines()],
-          ["1", "2"])
+    equal([change["value"] for change in changes_of(watch)], ["1", "2"])
     sentence = f"node {first} does not answer at {c.addresses[first]}; one more failure stops all writes"
     eventually(lambda: sentence in c("status").out, sentence)
     c("check", code=1).prints("one more failure loses the quorum")
-    eventually(lambda: f"node {first} is " in problems(c, "lag"), "the lag")
+    eventually(lambda: f"node {first} is " in c.problems("lag", "2s"), "the lag")
     leader = c.leader()
     other = next(i for i in c.addresses if i not in (first, leader))
     c("members", "remove", other, "--yes", code=1).says("--force")
     asking = c.terminal("erase", "/f/", "--timeout", "3s", "-a", c.addresses[leader]).expect("[y/N]")
     c.kill(other)
-    eventually(lambda: "1 of 3 voters answer, and 2 are needed" in problems(c, "leader"), "no leader")
+    eventually(lambda: "1 of 3 voters answer, and 2 are needed" in c.problems("leader", "2s"), "no leader")
     asking.type("y\n").expect("Nothing was changed").end(3)
     c("put", "/f/never", "1", "--timeout", "1s", code=3)
-    until_it_says(c, ("get", "/f/after", "--timeout", "1s"), "--stale", code=3)
+    c.until_it_says(("get", "/f/after", "--timeout", "1s"), "--stale", code=3)
     equal(c("get", "/f/after", "--stale").out, "2")
     c("leader", code=1)
     c("members").says("out of date")
-    until_it_says(c, ("backup", "old", "--timeout", "1s"), "could miss recent writes", "--stale", code=3)
+    c.until_it_says(("backup", "old", "--timeout", "1s"), "could miss recent writes", "--stale", code=3)
     c("backup", "old", "--stale")
     c.kill(leader)
     c("status", "--timeout", "1s", code=3).says(c.addresses[1])
@@ -198,8 +188,7 @@ def test_members_fail(c):
 def test_a_watch_reports_an_outage(c):
     with c.another("outage", [1]).start() as one:
         one.put("/o/before", "1")
-        watch = one.spawn("watch", "/o/", "--count", 1, "--timeout", "2s")
-        require("watching after revision" in next_line(watch.stderr))
+        watch = one.begin("watching after revision", "watch", "/o/", "--count", 1, "--timeout", "2s")
         one.kill(1)
         require("no member is serving it" in next_line(watch.stderr))
         one.start()
@@ -214,7 +203,7 @@ def test_a_watch_resumes_only_in_its_timeline(c):
         watch = one.spawn("watch", "/t/", "--count", 1, "--json")
         point = next_line(watch.stderr).split("--after ")[1].rstrip(")\n")
         one.put("/t/b", "2")
-        timeline = json.loads(watch.communicate(timeout=PATIENCE)[0])["timeline"]
+        timeline = changes_of(watch)[0]["timeline"]
         equal((point.split("@")[1], one("status", "--json").json()["timeline"]), (timeline, timeline))
         one("watch", "/t/", "--after", point, "--count", 1).prints("/t/b")
         one("watch", "/t/", "--after", "1@xyz", code=2).says("timeline")
@@ -251,7 +240,7 @@ def test_every_member_was_started_with_join(c):
 def test_without_transactions(c):
     """The third member has never been there, so that nobody knows what it reads."""
     with c.another("young", [1, 2, 3], majority=1, max_state=20000).start(1, 2) as young:
-        eventually(lambda: young("leader", code=None).code == 0, "a leader")
+        young.wait_for_leader()
         young("put", "/a", "1", "-m", "lost").says("without actor and comment")
         equal(young("get", "/a", "--json").json()["actor"], "")
         young("import", "-", "--format", "env", "--yes", stdin="a=2\nb=3\n").says("one at a time")
@@ -259,7 +248,7 @@ def test_without_transactions(c):
         young("txn", stdin="put /a 4", code=3).says("member 3")
         young.put("/large", "v" * 15000)
         require(any(young("put", f"/k{i}", "v" * 1000, code=None).code == 3 for i in range(6)), "never full")
-        require("max_state_bytes" in problems(young, "bounds"))
+        require("max_state_bytes" in young.problems("bounds", "2s"))
 
 
 def test_tls(c):
@@ -274,10 +263,10 @@ def test_tls(c):
     with c.another("secure", [1, 2, 3], certificates=c.path("certs"), history=1 << 20).start() as s:
         eventually(lambda: s("status", code=None).code == 5, "the members refuse plain text")
         s("get", "/a", code=5).says("--cert")
-        s.environment |= variables_of(flags("admin-ann"))
+        s.environment |= c.variables_of("admin-ann")
         # The certificates are short-lived, but new. In their first second, five whole days remain.
         s.wait_healthy()
-        until_it_prints(s, ("check", "--skip", "disk"), "the earliest certificate expiry is in 4 days")
+        s.until_it_prints(("check", "--skip", "disk"), "the earliest certificate expiry is in 4 days")
         good = s.put("/billing/rate", "1", "--actor", "somebody else")
         require("ann" in s("get", "/billing/rate", "--json", *flags("reader")).json()["actor"])
         s("put", "/billing/rate", "2", *flags("billing"))

@@ -17,21 +17,8 @@ from harness import HostCluster, equal, require
 PARSERS = pytest.importorskip('reference_parsers').PARSERS
 PIECES = [
     *'\'"\\$`~#;&|<>(){}[]=:,%!*?@- \t\n',
-    *[
-        'a',
-        'Z9',
-        'é',
-        '日本',
-        '\\\\',
-        '\\n',
-        "\\'",
-        ' #',
-        '$HOME',
-        '${HOME}',
-        '$[1]',
-        '$(touch ran)',
-        '`touch ran`',
-    ],
+    *['a', 'Z9', 'é', '日本', '\\\\', '\\n', "\\'", ' #'],
+    *['$HOME', '${HOME}', '$[1]', '$(touch ran)', '`touch ran`'],
     *[';touch ran', '1.10', '123456', '-0', '1e3', '0x1F', '010', '1:30', '[1,2]', '2027-01-02', '.inf'],
 ]
 WORDS = ['true', 'no', 'null', '', '\r', '\x01', '\x85']
@@ -77,10 +64,8 @@ def gflags(_):
 
 
 def library(format_name, *names):
-    def reader(parse):
-        return lambda text: (data := parse(text)[0]).get('s', data)
-
-    return {name: reader(PARSERS[format_name][name]) for name in names or PARSERS[format_name]}
+    chosen = {name: PARSERS[format_name][name] for name in names or PARSERS[format_name]}
+    return {name: lambda text, f=f: (data := f(text)[0]).get('s', data) for name, f in chosen.items()}
 
 
 def lines(pattern, *values):
@@ -103,12 +88,6 @@ FILES = [
     ('ini', 'mysql', '[s]\n' + lines('{}={}', 'word', '"a b"'), {'mysql': mysql}),
     ('ini', 'php', '[s]\n' + lines('{}={}', '"word"', "'word'", '"${HOME}"'), {'php': php}),
 ]
-
-
-def put(c, directory, values):
-    """A dump without --typed changes the values, and leaves the layout alone."""
-    c('import', c.file('values.json', json.dumps(values)), '/staging/', '--yes', '--prune', '--no-layout')
-    c('import', '-', directory, '--yes', stdin=c('export', '/staging/', '--format', 'dump').data)
 
 
 def check_export(c, directory, values, flags, readers):
@@ -139,15 +118,8 @@ def test_values_stay_text(cluster, monkeypatch, options, format_name, dialect, t
     monkeypatch.chdir(c.directory)
     draw = random.Random(options.seed if options.thorough else 1)
     flags = ['--format', format_name]
-    c(
-        'import',
-        c.file('out', text),
-        '/app/',
-        '--yes',
-        '--prune',
-        *flags,
-        *(['--dialect', dialect] if dialect else []),
-    )
+    spoken = ['--dialect', dialect] if dialect else []
+    c('import', c.file('out', text), '/app/', '--yes', '--prune', *flags, *spoken)
     before = [read(text) for read in readers.values()]
     c('export', '/app/', '--output', 'out', '--typed', *flags)
     equal([read(c.read('out').decode()) for read in readers.values()], before)
@@ -157,7 +129,9 @@ def test_values_stay_text(cluster, monkeypatch, options, format_name, dialect, t
     drawn = [value + '.' if value == '${HOME}' else value for value in draw.sample(drawn, len(NAMES))]
     values = dict(zip(NAMES, drawn, strict=True))
     directory = '/app/s/' if format_name == 'ini' else '/app/'
-    put(c, directory, values)
+    # A dump without --typed changes the values, and leaves the layout alone.
+    c('import', c.file('values.json', json.dumps(values)), '/staging/', '--yes', '--prune', '--no-layout')
+    c('import', '-', directory, '--yes', stdin=c('export', '/staging/', '--format', 'dump').data)
     check_export(c, directory, values, [*flags, '--typed'], readers)
     if format_name == 'env':
         check_export(c, directory, values, flags, SHELLS)

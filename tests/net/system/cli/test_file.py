@@ -1,7 +1,6 @@
 """Files as people write them: what import stores, what it says, and what export gives back."""
 
 import base64
-import io
 import json
 import os
 import tarfile
@@ -35,10 +34,8 @@ def coded(data):
 
 @pytest.mark.usual
 def test_types_survive_an_export(c):
-    c.file(
-        "types.yaml", 'debug: false\nworkers: 4\nshare: 0.25\nrelease: "2.10"\nglob: "[1,2]"\nports: [1, 2]\n'
-    )
-    equal(c("import", "types.yaml", "/ty/", "--yes").err, "")
+    text = 'debug: false\nworkers: 4\nshare: 0.25\nrelease: "2.10"\nglob: "[1,2]"\nports: [1, 2]\n'
+    equal(c("import", c.file("types.yaml", text), "/ty/", "--yes").err, "")
     texts = {"debug": "false", "workers": "4", "share": "0.25", "release": "2.10", "glob": "[1,2]"}
     equal(values(c, "/ty/"), {**texts, "ports": "[1,2]"})
     data = {"debug": False, "workers": 4, "share": 0.25, "release": "2.10", "glob": "[1,2]", "ports": [1, 2]}
@@ -62,19 +59,14 @@ def test_names_nulls_and_empty_maps_survive(c):
     text = 'notes:\n  example.com/probe: "true"\nlimits: {}\nvolumes:\n  cache:\npaths:\n  /v2/items: shop\n'
     c("import", c.file("names.yaml", text), "/nm/", "--yes")
     equal(values(c, "/nm/"), {"notes/example.com/probe": "true", "paths/%2Fv2%2Fitems": "shop"})
-    same(
-        typed(c, "/nm/"),
-        {
-            "notes": {"example.com/probe": "true"},
-            "limits": {},
-            "volumes": {"cache": None},
-            "paths": {"/v2/items": "shop"},
-        },
-    )
+    names = {"notes": {"example.com/probe": "true"}, "paths": {"/v2/items": "shop"}}
+    same(typed(c, "/nm/"), {**names, "limits": {}, "volumes": {"cache": None}})
     c("export", "/nm/", "--format", "yaml").says("add --typed")
     c("export", "/nm/", "--typed", "--format", "toml").says("volumes/cache")
     c("import", c.file("rare.yaml", "m: { ?what: x }\nk: &a:b value\n"), "/rare/", "--yes")
     equal(values(c, "/rare/"), {"m/?what": "x", "k": "value"})
+    load(c, "/both/", {"a": 1, "a/b": 2})
+    c("export", "/both/", "--format", "json", code=1).says("Nothing was written: add --typed")
 
 
 def test_null_erases_a_key(c):
@@ -99,27 +91,17 @@ def test_a_value_becomes_a_map_and_back(c):
 
 def test_a_file_without_values_does_not_prune(c):
     load(c, "/em/", {"a": 1})
-    for name, text in (
-        ("nulls.yaml", "a:\nb:\n"),
-        ("nulls.json", '{"a": null}'),
-        ("blank.toml", "\n"),
-        ("dashes.yaml", "---\n"),
-        ("chart.yaml", "# Source: a\n---\n# Source: b\n---\n...\n".encode("utf-16")),
-        ("marked.env", "\r\n".encode("utf-16")),
-    ):
+    files = {"nulls.yaml": "a:\nb:\n", "nulls.json": '{"a": null}', "blank.toml": "\n"}
+    files["dashes.yaml"] = "---\n"
+    wide = {"chart.yaml": "# Source: a\n---\n# Source: b\n---\n...\n", "marked.env": "\r\n"}
+    for name, text in (files | {name: text.encode("utf-16") for name, text in wide.items()}).items():
         c("import", c.file(name, text), "/em/", "--prune", "--yes", code=2).says(name, "--allow-empty")
     c("import", "-", "/em/", "--format", "yaml", "--yes", code=2).says("is empty")
     c("import", "blank.toml", "/em/", "--yes").says("nothing to change")
     # Release 0.2.0 takes each of these files to mean "no keys".
-    for name, text in (
-        ("empty.json", "{ }"),
-        ("empty.yaml", "# all gone\n{}\n"),
-        ("spaced.yaml", "--- { } # none\n"),
-        ("comments.yaml", "# a: 1\n"),
-        ("comments.env", "# A=1\n"),
-        ("e.env", "# no keys\n"),
-        ("section.ini", "[a]\n"),
-    ):
+    empty_maps = {"empty.json": "{ }", "empty.yaml": "# all gone\n{}\n", "spaced.yaml": "--- { } # none\n"}
+    comments = {"comments.yaml": "# a: 1\n", "comments.env": "# A=1\n", "e.env": "# no keys\n"}
+    for name, text in {**empty_maps, **comments, "section.ini": "[a]\n"}.items():
         equal(c("import", c.file(name, text), "/em/", "--prune", "-n").rows(), [["erase", "/em/a", "1"]])
     c("import", "blank.toml", "/em/", "--prune", "--allow-empty", "--yes").prints("erased 1 key")
 
@@ -144,9 +126,8 @@ def test_refusals_name_flags_that_work(c):
 
 
 def test_one_run_reports_all_problems(c):
-    text = f"{'a' * 600}: 1\nfine: 2\n{'b' * 600}: 3\n"
-    said = c("import", c.file("long.yaml", text), "/all/", "-n", code=2)
-    said.says("confman: long.yaml:1:", "\nlong.yaml:3:")
+    c.file("long.yaml", f"{'a' * 600}: 1\nfine: 2\n{'b' * 600}: 3\n")
+    c("import", "long.yaml", "/all/", "-n", code=2).says("confman: long.yaml:1:", "\nlong.yaml:3:")
 
 
 def test_many_notes_are_brief(c):
@@ -214,10 +195,9 @@ def test_files_of_the_wrong_kind_or_size(c):
     load(c, "/kind/", {"a": 1})
     c("backup", "kind.backup")
     c("import", "kind.backup", "/kind/", code=2).says("is a backup")
-    packed = io.BytesIO()
-    with tarfile.open(fileobj=packed, mode="w") as archive:
+    with tarfile.open(c.path("kind.tar"), "w") as archive:
         archive.add(c.path("kind.backup"), "kind.backup")
-    c("check", c.file("kind.tar", packed.getvalue()), code=2).says("is a tar archive")
+    c("check", "kind.tar", code=2).says("is a tar archive")
     # The file is sparse, so it takes no disk space.
     os.truncate(c.path(c.file("huge.json", "{")), 3 << 30)
     c("import", "huge.json", "/kind/", code=2).says("is larger than 2")

@@ -6,16 +6,15 @@ import os
 from harness import Unavailable, equal, require
 
 from .fleets import BILLING, wait_for_fleet
-from .roles import require_tls, variables_of
 from .test_sync import Sync
 
 OPTIONS = BILLING
 
 
 def test_a_key_in_place_of_a_path_is_not_printed(c):
-    require_tls(c)
+    c.require_tls()
     c.make_certificates("pasted", "admin")
-    paths = variables_of(c.credentials("admin", "pasted"))
+    paths = c.variables_of("admin", "pasted")
     pem = c.read("pasted/client-admin.key").decode()
     body = "".join(pem.splitlines()[1:-1])
     for text in (pem, pem.replace("\n", "\\n"), body, base64.b64encode(pem.encode()).decode()):

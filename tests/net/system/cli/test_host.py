@@ -1,12 +1,9 @@
 """The hosts of a partitioned cluster: health, changes, failures, backups and roles."""
 
-import signal
+from harness import PATIENCE, equal, eventually, free_address, next_line, require, until
 
-from harness import PATIENCE, equal, eventually, free_address, next_line, require
-
+from .clusters import ends, read_until
 from .fleets import BILLING, wait_for_fleet
-from .roles import secure_member
-from .waits import until_it_prints, until_it_says
 
 OPTIONS = {"partitions": 8}
 
@@ -17,11 +14,6 @@ def hosts(c):
 
 def partitions(c, *words):
     return c("hosts", "partitions", *words, "--json").json()["partitions"]
-
-
-def problems(c, check):
-    found = c("check", "--json", code=None).json()["checks"]
-    return " ".join(f["text"] for f in found if f["check"] == check and f["result"] == "problem")
 
 
 def settle(c):
@@ -40,29 +32,12 @@ def fill(c):
     return c("export", "/k/").data
 
 
-def join(c, host):
-    c.addresses[host] = free_address()
-    c.start(host, join=1)
-    eventually(lambda: hosts(c).get(host, {}).get("replicas"), "the host gets replicas")
-    c("hosts", "wait").prints("no replica is moving")
-    c.wait_healthy()
-
-
-def read_until(stream, text):
-    while text not in (line := next_line(stream)):
-        require(line, "the command has ended without", repr(text))
-
-
 def test_status_of_hosts(c):
-    settle(c)
-    shown = c("status").prints(
-        "partitioned keys: 8 partitions with 3 replicas each; 8 healthy", "config space (--space config): "
-    )
-    equal(shown.rows()[0], "ID ADDRESS STATE LIVENESS LAG REPLICAS LEADS MEMORY VERSION".split())
-    equal(
-        [row[:6] for row in shown.rows()[1:4]],
-        [[str(i), address, "active", "live", "0", "8"] for i, address in c.addresses.items()],
-    )
+    shown = settle(c)("status").prints("config space (--space config): ")
+    header, *rows = shown.prints("partitioned keys: 8 partitions with 3 replicas each; 8 healthy").rows()
+    equal(header, "ID ADDRESS STATE LIVENESS LAG REPLICAS LEADS MEMORY VERSION".split())
+    for i, address in c.addresses.items():
+        equal(rows[i - 1][:6], [str(i), address, "active", "live", "0", "8"])
     status = c("status", "--json").json()
     equal((status["partitioned"], status["partitions"]["healthy"], status["moves"]), (True, 8, []))
     equal(sum(host["leads"] for host in status["hosts"]), 8)
@@ -81,7 +56,7 @@ def test_members_and_hosts_point_to_each_other(c):
     c("members", "add", 4, "127.0.0.1:1", code=2).says("join")
     c("leader").says("directory group")
     c("leader", 2, code=2).says("confman hosts prefer")
-    with c.another("whole", [1]).start().wait_healthy("disk,spare") as whole:
+    with c.alone("whole") as whole:
         whole("hosts", code=2).says("confman members")
         whole("hosts", "recover", 2, code=2).says("confman members")
         whole("put", "/a", "1", "--space", "config")
@@ -95,9 +70,9 @@ def test_a_closed_port(c):
 
 
 def test_the_config_space_is_nearly_full(c):
-    with c.another("small", [1], partitions=2, max_config=64 << 10).start() as small:
-        small.wait_healthy("disk,spare").put("/large", "x" * 60_000, "--space", "config")
-        eventually(lambda: "max_config_bytes" in problems(small, "bounds"), "the check")
+    with c.alone("small", partitions=2, max_config=64 << 10) as small:
+        small.put("/large", "x" * 60_000, "--space", "config")
+        eventually(lambda: "max_config_bytes" in small.problems("bounds"), "the check")
 
 
 def test_backup_of_partitions(c):
@@ -110,8 +85,7 @@ def test_backup_of_partitions(c):
     damaged[len(damaged) // 2] ^= 1
     c("check", c.file("damaged", bytes(damaged)), code=1).says("use another copy")
     c("check", c.file("cut", c.read("all.backup")[:-9]), "--json", code=1)
-    with c.another("restored", [1], partitions=3, cluster="shop2", restore=c.path("all.backup")) as restored:
-        restored.start().wait_healthy("disk,spare")
+    with c.alone("restored", partitions=3, cluster="shop2", restore=c.path("all.backup")) as restored:
         equal(restored("export", "/k/").data, keys)
         equal(restored("get", "/small", "--space", "config").out, "1")
 
@@ -121,7 +95,11 @@ def test_replicas_move(c):
     c("hosts", "remove", 3, "--yes", code=1).says("--force")
     c("hosts", "drain", 3, code=1).says("Let another host join")
     c("hosts", "drain", 3, "--force", code=2).says("too few replicas", "--yes")
-    join(c, 4)
+    c.addresses[4] = free_address()
+    c.start(4, join=1)
+    eventually(lambda: hosts(c).get(4, {}).get("replicas"), "the host gets replicas")
+    c("hosts", "wait").prints("no replica is moving")
+    c.wait_healthy()
     c("hosts", "drain", 4).prints("host 4 is drained")
     equal((hosts(c)[4]["state"], partitions(c, 4)), ("drained", []))
     c("hosts", "resume", 4, "--detach").prints("hosts wait")
@@ -147,13 +125,12 @@ def test_replicas_move(c):
 
 
 def test_a_host_is_dead(c):
-    watch = c.spawn("watch", "/during", "--count", 1, "-a", c.addresses[3])
-    next_line(watch.stderr)
+    watch = c.begin("watching", "watch", "/during", "--count", 1, "-a", c.addresses[3])
     c.kill(3)
-    eventually(lambda: "host 3 has been silent" in problems(c, "hosts"), "the check")
+    eventually(lambda: "host 3 has been silent" in c.problems("hosts"), "the check")
     # A partition that is still electing a leader does not count as under-replicated.
-    shown = until_it_prints(c, ("status",), "8 under-replicated", "3(silent)", "confman hosts remove 3")
-    eventually(lambda: "5, 6 and 7" in problems(c, "replicas"), "under-replicated partitions")
+    shown = c.until_it_prints(("status",), "8 under-replicated", "3(silent)", "confman hosts remove 3")
+    eventually(lambda: "5, 6 and 7" in c.problems("replicas"), "under-replicated partitions")
     equal(shown.rows()[3][3], "silent")
     c("check", code=1)
     c.put("/during", "1")
@@ -168,6 +145,9 @@ def test_a_host_is_dead(c):
 
 def test_only_one_of_two_operators_may_stop_a_host(c):
     settle(c)
+    # An ephemeral key cannot be overwritten, so this one prevents every reservation.
+    blocked = "announce", "/.confman-stop", "x", "--", "confman", "hosts", "can-stop", 1, "--wait", "1s"
+    until(lambda: c(*blocked, code=1), lambda done: done.says("could not be reserved", "--dry-run checks"))
     for host in (1, 2, 3):
         c("hosts", "can-stop", host, "--dry-run", "--wait", f"{PATIENCE}s")
     asking = {host: c.spawn("hosts", "can-stop", host) for host in (2, 3)}
@@ -197,8 +177,22 @@ def test_a_drain_outlasts_an_outage_but_not_a_wipe(c):
         w.wipe(*w.nodes)
         read_until(waiting.stderr, "waiting for the cluster")
         w.start()
-        read_until(waiting.stderr, "restored or bootstrapped again")
-        equal(waiting.wait(PATIENCE), 4)
+        ends(waiting, 4, "restored or bootstrapped again")
+
+
+def test_a_wait_for_a_move_ends_when_it_is_undone_or_refused(c):
+    with c.another("undone", [1, 2, 3], partitions=3, replicas=1).start() as w:
+        stuck = partitions(w.wait_healthy("disk,spare"), 3)[0]["partition"]
+        w.kill(3)  # It has the partition's only replica, so the move cannot finish.
+        moving, waiting = w.begin("moves: ", "hosts", "move", stuck, 3, 1), w.begin("", "hosts", "wait")
+        with moving.paused():
+            w.kill(1, 2)
+            w.start(1, 2, closed=1)
+            ends(waiting, 4, "clients", "the replicas continue to move")
+            w.kill(1, 2)
+            w.start().wait_healthy("disk,spare")("hosts", "wait")
+            eventually(lambda: w("hosts", "move", stuck, 1, 3, code=None).code == 0, "the move back")
+        ends(moving, 1, "the move to host 1 was cancelled", f"partition {stuck} is on host 3")
 
 
 def test_a_rollout_is_not_followed_into_a_new_cluster(c):
@@ -213,24 +207,26 @@ def test_a_rollout_is_not_followed_into_a_new_cluster(c):
         watching, suspended = (w.spawn("rollout", old, "--watch", "--timeout", "5s") for _ in range(2))
         for command in (watching, suspended):
             read_until(command.stderr, "stage 1")
-        suspended.send_signal(signal.SIGSTOP)
-        w.wipe(*w.nodes)
-        w.start()
-        read_until(watching.stderr, f"no longer knows rollout {old}")
-        equal(start_rollout(), old)
-        suspended.send_signal(signal.SIGCONT)
-        read_until(suspended.stderr, f"no longer knows rollout {old}")
-        equal((watching.wait(PATIENCE), suspended.wait(PATIENCE)), (4, 4))
+        with suspended.paused():
+            w.wipe(*w.nodes)
+            w.start()
+            ends(watching, 4, f"no longer knows rollout {old}")
+            equal(start_rollout(), old)
+        ends(suspended, 4, f"no longer knows rollout {old}")
+        refused = w.begin("", "rollout", old, "--watch")
+        w.kill(1)
+        w.start(closed=1)
+        ends(refused, 4, f"can't watch rollout {old} any longer", f"confman rollout abort {old}")
 
 
 def test_most_hosts_are_dead(c):
     c.put("/before", "1")
     eventually(lambda: c("get", "/before", "--stale", "-a", c.addresses[1], code=None).out, "the write")
     c.kill(2, 3)
-    eventually(lambda: "recover offline" in problems(c, "leader"), "the check")
-    require("confman hosts" not in problems(c, "hosts") + problems(c, "partitions"))
+    eventually(lambda: "recover offline" in c.problems("leader"), "the check")
+    require("confman hosts" not in c.problems("hosts") + c.problems("partitions"))
     equal(c("get", "/before", "--stale").out, "1")
-    until_it_says(c, ("hosts",), "hears only a minority", code=0)
+    c.until_it_says(("hosts",), "hears only a minority", code=0)
     for words in (("recover", 2, 3, "-y"), ("remove", 2, "--force", "-y")):
         c("hosts", *words, code=3).says("nothing was changed")
     c.start(2, 3).wait_healthy()
@@ -250,46 +246,35 @@ def test_recovery_from_lost_hosts(c):
             copy = "export", "/k/", "--stale", "-a", five.addresses[host]
             eventually(lambda copy=copy: five(*copy, code=None).data == keys, "a survivor has every write")
         five.kill(*lost)
-        eventually(lambda: "hosts recover" in problems(five, "partitions"), "the check")
-        until_it_prints(five, ("status",), "without a majority", "no_majority")
-        until_it_says(five, ("backup", "b", "--timeout", "1s"), "need a majority", code=3)
+        eventually(lambda: "hosts recover" in five.problems("partitions"), "the check")
+        five.until_it_prints(("status",), "without a majority", "no_majority")
+        five.until_it_says(("backup", "b", "--timeout", "1s"), "need a majority", code=3)
         # Without a majority this drain cannot finish.
         drain = "hosts", "drain", lost[0], "--force", "--yes"
         eventually(lambda: "--wait has expired" in five(*drain, "--wait", "1s", code=None).err, "the drain")
-        waiting = five.spawn(*drain)
-        require("moves: " in next_line(waiting.stderr))
+        waiting = five.begin("moves: ", *drain)
         five("hosts", "cancel", lost[0], "--detach")
-        equal(waiting.wait(PATIENCE), 1)
-        require(b"was cancelled" in waiting.stderr.read())
+        ends(waiting, 1, "was cancelled")
         planned = eventually(lambda: five("hosts", "recover", *lost, "-n", "--json", code=None).out, "a plan")
         require('"applied":false' in planned and '"partition":' in planned, planned)
         five("hosts", "recover", *lost, code=2).says("partition", "may be permanently lost", "--yes")
-        require(problems(five, "partitions"))
+        require(five.problems("partitions"))
         five("hosts", "recover", *lost, "--yes").prints("partition").says("has finished")
         equal(five.wait_healthy()("export", "/k/").data, keys)
 
 
 def test_roles_in_a_partitioned_cluster(c):
     flags = c.credentials
-    with secure_member(c, "admin/ann", "billing", "reader", partitions=4) as s:
+    with c.secure_member("admin/ann", "billing", "reader", partitions=4) as s:
         s.wait_healthy("disk,spare").put("/other", "1", "--actor", "somebody else")
         require("ann" in s("get", "/other", "--json", *flags("reader")).json()["actor"])
         billing = flags("billing")
         s("import", s.file("in.json", '{"a": "1", "b": 2, "c": 3}'), "/billing/", "-y", *billing)
         equal(s("ls", "/billing/", *billing).out, "/billing/a\n/billing/b\n/billing/c\n")
         s("export", "/billing/", "--typed", "--format", "json", *billing).prints('"1"')
-        for words in (
-            ("get", "/other"),
-            ("put", "/other", "2"),
-            ("ls",),
-            ("watch", "/"),
-            ("export",),
-            ("put", "/other", "2", "--space", "config"),
-            ("hosts", "rebalance"),
-            ("hosts", "recover", 2, "-y"),
-            ("backup", "b"),
-        ):
-            s(*words, *billing, code=5)
+        of_keys = "get /other", "put /other 2", "ls", "watch /", "export", "put /other 2 --space config"
+        for line in (*of_keys, "hosts rebalance", "hosts recover 2 -y", "backup b"):
+            s(*line.split(), *billing, code=5)
         s("txn", *billing, stdin="put /billing/a 5\nput /other 5\n", code=5)
         s("put", "/billing/a", "5", *flags("reader"), code=5)
         equal((s.value("/billing/a"), s.value("/other")), ("1", "1"))

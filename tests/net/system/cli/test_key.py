@@ -9,23 +9,16 @@ import socket
 import pytest
 from harness import PATIENCE, equal, eventually, next_line, require
 
-from .proxies import behind_proxy
+from .clusters import changes_of, closed_pipe
 
 BINARY = bytes(range(256))
 
 
-def dump(directory, keys):
-    lines = [{"confman_dump": 1, "directory": directory}, *({"key": k, "value": v} for k, v in keys),
-             {"end": True}]
-    return "".join(json.dumps(line) + "\n" for line in lines)
-
-
 @pytest.mark.usual
 def test_put_and_get(c):
-    for words, value in ((["400 ms"], "400 ms"), ([""], ""), (["[1,2]"], "[1,2]"), (["status"], "status"),
-                         (["-5"], "-5"), (["--", "--json"], "--json"), (["--", "-"], "-")):
+    for words in ["400 ms"], [""], ["[1,2]"], ["status"], ["-5"], ["--", "--json"], ["--", "-"]:
         equal(c("put", "/p/a", *words).rows()[0][0], "revision")
-        equal(c("get", "/p/a").out, value)
+        equal(c("get", "/p/a").out, words[-1])
     c("put", "/p/in", stdin=b"line\n")
     c("put", "/p/in", code=2).says("VALUE is missing")
     equal(c("get", "/p/in").data, b"line\n")
@@ -42,6 +35,8 @@ def test_put_and_get(c):
 def test_if_revision(c):
     first = c.put("/cas/a", "1", "--if-revision", 0)
     c("put", "/cas/a", "2", "--if-revision", 0, code=1).says(f"is at revision {first}")
+    c("put", "/cas/a", "2", "--if-revision", 0, "-n", code=1).says(f"is at revision {first}", "would fail")
+    c("put", "/cas/b", "2", "--if-revision", first, "-n", code=1).says("doesn't exist", "would fail")
     second = c.put("/cas/a", "2", "--if-revision", first)
     c("erase", "/cas/a", "--if-revision", first, code=1)
     equal(c.value("/cas/a"), "2")
@@ -61,6 +56,7 @@ def test_ls_and_tree(c):
     equal(c("tree", "/t").out, '/t/\n  a = 1\n  b/\n    c = two words\n    d/\n      e = 3\n  "x y" = 4\n')
     c("ls").prints("/t/\n", "/t2\n")
     c("ls", "/nothing/", code=1)
+    c("tree", "/t/a", code=1).says("is a key, not a directory", "confman get /t/a")
 
 
 def test_erase_a_directory(c):
@@ -115,7 +111,7 @@ def test_diff_while_writes_evict_the_history(c):
         if evicting:
             one.put("/busy/key", os.urandom(2000).hex(), "--address", direct)
 
-    with behind_proxy(c, "evicting", write, history=256 << 10) as (one, direct):
+    with c.behind_proxy("evicting", write, history=256 << 10) as (one, direct):
         first = one.start().put("/busy/key", "first")
 
         def evicted():
@@ -131,8 +127,7 @@ def test_diff_while_writes_evict_the_history(c):
 
 @pytest.mark.usual
 def test_watch(c):
-    watch = c.spawn("watch", "/w/", "/other", "--json", "--count", 3)
-    require("watching after revision" in next_line(watch.stderr))
+    watch = c.begin("watching after revision", "watch", "/w/", "/other", "--json", "--count", 3)
     first = c.put("/w/a", "1", "-m", "why")
     event = json.loads(next_line(watch.stdout))
     equal([event[name] for name in ("kind", "key", "value", "revision", "comment")],
@@ -140,16 +135,12 @@ def test_watch(c):
     c.put("/other2", "x")
     c.put("/other", "2")
     c("erase", "/w/a")
-    equal([json.loads(line)["key"] for line in watch.communicate(timeout=PATIENCE)[0].splitlines()],
-          ["/other", "/w/a"])
-    equal(watch.returncode, 0)
+    equal([change["key"] for change in changes_of(watch)], ["/other", "/w/a"])
     equal(c("watch", "/w/", "--after", first, "--count", 1).rows()[0][3:], ["erase", "/w/a"])
     c("watch", "/w/", "--after", first + 1000, code=1).says(str(first + 1000))
     for words in (("watch", "/w/"), ("ls",)):
-        reader, writer = os.pipe()
-        os.close(reader)
-        piped = c.spawn(*words, stdout=writer)
-        os.close(writer)
+        with closed_pipe() as writer:
+            piped = c.spawn(*words, stdout=writer)
         require(b"confman:" not in piped.communicate(timeout=PATIENCE)[1])
         equal(piped.returncode, -signal.SIGPIPE)
 
@@ -174,6 +165,7 @@ def test_txn(c):
     other = c("txn", "--json", stdin=text + "otherwise\nerase-below /x/\n").json()
     equal((other["branch"], other["failed_line"], c.value("/x/rate")), (1, 2, None))
     c("txn", stdin="put /x/a 1\n\nput /x/b two words\n", code=2).says("standard input:3:", "quotes")
+    c("txn", stdin="put /x/a 1\n".encode("utf-16"), code=2).says("is UTF-16: save it as UTF-8")
     equal(c.value("/x/a"), None)
 
 
@@ -220,18 +212,19 @@ def test_formats(c):
 
 def test_terminals_get_no_control_characters(c):
     evil = "\x1b]0;title\x07\u009b2J\r\u202e"
-    revision = c.put("/evil/" + evil, evil)
-    for words in (["get", "/evil/" + evil], ["get", "/evil/" + evil, "--json"], ["ls", "/evil/", "-l"],
-                  ["tree", "/evil/"], ["history", "/evil/" + evil], ["diff", "/evil/", revision - 1],
-                  ["watch", "/evil/", "--after", revision - 1, "--count", 1], ["export", "/evil/"],
-                  ["erase", "/evil/", "-n"]):
+    revision = c.put(key := "/evil/" + evil, evil)
+    for words in (["get", key], ["get", key, "--json"], ["ls", "/evil/", "-l"], ["tree", "/evil/"],
+                  ["history", key], ["diff", "/evil/", revision - 1], ["export", "/evil/"],
+                  ["watch", "/evil/", "--after", revision - 1, "--count", 1], ["erase", "/evil/", "-n"]):
         shown = c.terminal(*words).end().decode().replace("\r\n", "\n")
         require("title" in shown and shown.endswith("\n") and not set(shown) & set("\x1b\x07\u009b\r\u202e"),
                 words, repr(shown))
 
 
 def test_large_import_with_progress(c):
-    c.file("many.dump", dump("/many/", [(f"/many/{i:05}", "v" * 300) for i in range(5000)]))
+    keys = ({"key": f"/many/{i:05}", "value": "v" * 300} for i in range(5000))
+    lines = {"confman_dump": 1, "directory": "/many/"}, *keys, {"end": True}
+    c.file("many.dump", "".join(json.dumps(line) + "\n" for line in lines))
     shown = c.terminal("import", "many.dump").expect("4,970 more").expect("add 5,000 keys, in 3 steps")
     shown.type("y\n").expect("writing [###").expect("\r\x1b[Kadded 5,000 keys").end()
     c.terminal("export", "/many/", "-o", "again.dump").expect("reading ").expect("5,000 keys").end()

@@ -2,11 +2,10 @@
 
 import json
 
-from harness import PATIENCE, equal, eventually, next_line, require
+from harness import PATIENCE, equal, eventually, require
 
-from .roles import secure_member
+from .clusters import changes_of
 from .test_file import load, same, typed, values
-from .waits import until_it_prints
 
 ROOT = "/.confman-layout"
 APP = {"version": "1.10", "limits": {}, "db": {"port": "5432", "password": None}, "tags": {"a.b/c": 1}}
@@ -17,17 +16,10 @@ def records(c, directory):
     return {k["key"]: k["revision"] for k in found.json()["keys"]} if found.code == 0 else {}
 
 
-def alone(c, name, **options):
-    other = c.another(name, [1], history=1 << 20, **options).start()
-    eventually(lambda: other("leader", code=None).code == 0, "a leader")
-    return other
-
-
 def test_layouts_are_hidden(c):
-    with alone(c, "hidden") as h:
+    with c.alone("hidden", history=1 << 20) as h:
         start = h.put("/first", "1")
-        watch = h.spawn("watch", "/", "--json", "--count", 4)
-        require("watching after revision" in next_line(watch.stderr))
+        watch = h.begin("watching after revision", "watch", "/", "--json", "--count", 4)
         load(h, "/app/", APP, "--dry-run")
         equal(records(h, "/"), {})
         done = load(h, "/app/", APP, "--json").json()
@@ -35,19 +27,11 @@ def test_layouts_are_hidden(c):
         equal([x["key"] for x in done["changes"]], keys)
         equal(set(records(h, "/app/").values()), {done["revision"]})
         h.put("/last", "1")
-        seen = watch.communicate(timeout=PATIENCE)[0].splitlines()
-        equal([json.loads(line)["key"] for line in seen], [*keys, "/last"])
-        for words in (
-            ("ls",),
-            ("ls", "-r"),
-            ("tree",),
-            ("export",),
-            ("diff", "/", start),
-            ("erase", "/", "-n"),
-        ):
-            require(ROOT[1:] not in h(*words).prints("app/").out, words)
+        equal([change["key"] for change in changes_of(watch)], [*keys, "/last"])
+        for line in ("ls", "ls -r", "tree", "export", f"diff / {start}", "erase / -n"):
+            require(ROOT[1:] not in h(*line.split()).prints("app/").out, line)
         # On a busy machine the completion may give up before the member answers.
-        require(ROOT not in until_it_prints(h, ("__complete", "get", "/"), "/app/").out)
+        require(ROOT not in h.until_it_prints(("__complete", "get", "/"), "/app/").out)
         equal(h("rollback", "/", start, "-n").out.count("\n"), 4)
         equal(sorted(load(h, "/plain/", {"a": 1, "b": True}, "--json").json()), ["changes", "revision"])
         equal(records(h, "/plain/"), {})
@@ -175,7 +159,7 @@ def test_a_typed_dump_carries_types(c):
     require(plain.endswith(b'\n{"end":true}\n'), plain)
     dump = c("export", "/du/", "--typed")
     equal((dump.err, dump.data.splitlines()[:-1]), ("", plain.splitlines()[:-1]))
-    with alone(c, "target") as target:
+    with c.alone("target", history=1 << 20) as target:
         target("import", "-", "--yes", stdin=dump.data)
         target("import", "-", "/moved/deeper/", "--yes", stdin=dump.data)
         same(typed(target, "/"), {"du": APP, "moved": {"deeper": APP}})
@@ -217,23 +201,22 @@ def test_large_layouts(c):
         c("erase", f"/big{count}/", "--yes")
         equal(records(c, f"/big{count}/"), {})
     load(c, "/" + "d" * 495 + "/", {"a": "1"}).says("not stored", "use shorter names")
-    with alone(c, "small", max_value=1024) as small:
+    with c.alone("small", history=1 << 20, max_value=1024) as small:
         data = {f"key{i}": str(i) for i in range(200)}
         equal(load(small, "/s/", data).err, "")
         same(typed(small, "/s/"), data)
 
 
 def test_layouts_without_transactions(c):
-    with c.another("young", [1, 2, 3], majority=1).start(1, 2) as young:
-        eventually(lambda: young("leader", code=None).code == 0, "a leader")
+    with c.another("young", [1, 2, 3], majority=1).start(1, 2).wait_for_leader() as young:
         load(young, "/y/", APP).says("one at a time")
         same(typed(young, "/y/"), APP)
 
 
 def test_roles_and_layouts(c):
     role = c.credentials
-    with secure_member(c, "admin", "billing", "narrow", "editor", "reader", history=1 << 20) as s:
-        eventually(lambda: s("leader", code=None).code == 0, "a leader")
+    with c.secure_member("admin", "billing", "narrow", "editor", "reader", history=1 << 20) as s:
+        s.wait_for_leader()
         # The permission for a directory includes its layout, and these commands ask for nothing else.
         equal(load(s, "/billing/", {"v": "1.10"}, *role("billing")).err, "")
         same(typed(s, "/billing/", *role("billing")), {"v": "1.10"})
@@ -264,3 +247,7 @@ def test_roles_and_layouts(c):
         consul = [{"key": "billing/" + k, "flags": 0, "value": v} for k, v in (("y", "Mg=="), ("z/", ""))]
         s("import", "-", "--yes", *role("billing"), stdin=json.dumps(consul))
         same(typed(s, "/billing/"), {"x": 1, "y": 2, "z": {}})
+        # The role may read this key, but not the layout of the directory that has it.
+        earlier = s.put("/billing", "1")
+        s.put("/billing", "2")
+        s("rollback", "/billing", earlier, "--yes", *role("billing")).prints("changed 1 key")

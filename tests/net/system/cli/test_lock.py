@@ -7,6 +7,8 @@ import sys
 import pytest
 from harness import PATIENCE, equal, eventually, is_running, next_line, require
 
+from .clusters import ends
+
 
 def hold(c, key, script, *flags):
     """The process, and the words of the first line that its command prints."""
@@ -29,15 +31,13 @@ def test_lock_runs_the_command(c):
 
 @pytest.mark.usual
 def test_lock_has_one_holder(c):
-    first, _ = hold(
-        c, "/one/l", "trap 'exit 9' TERM; echo held; while :; do sleep 0.1; done", "--actor", "ann"
-    )
+    script = "trap 'exit 9' TERM; echo held; while :; do sleep 0.1; done"
+    first, _ = hold(c, "/one/l", script, "--actor", "ann")
     c("lock", "/one/l").prints("ann")
     c("lock", "/one/l", "--wait", "0", "--", "touch", "ran", code=1).says("held by ann")
     c("erase", "/one/", "--yes").says("locks", "nothing to change")
-    impatient, second = (c.spawn("lock", "/one/l", "--", "touch", name) for name in ("ran", "second"))
-    for waiting in impatient, second:
-        require("waiting for the lock" in next_line(waiting.stderr))
+    queue = "waiting for the lock", "lock", "/one/l", "--", "touch"
+    impatient, second = c.begin(*queue, "ran"), c.begin(*queue, "second")
     equal(impatient.stop(), 128 + signal.SIGTERM)
     require(not os.path.exists(c.path("second")))
     first.terminate()
@@ -104,8 +104,7 @@ def test_the_lock_stays_until_the_descendants_end(c):
     step = "sh -c 'echo $$; exec sleep 60'"
     for key, script in ("/d1", f"{step}; true"), ("/d2", f"setsid {step}; true"), ("/d3", f"{step} &"):
         process, (descendant,) = hold(c, key, script)
-        interrupted = not script.endswith("&")
-        if interrupted:
+        if interrupted := not script.endswith("&"):
             process.terminate()
         require("keeping the lock" in next_line(process.stderr))
         c("lock", key, "--wait", "0", "--", "true", code=1)
@@ -116,8 +115,7 @@ def test_the_lock_stays_until_the_descendants_end(c):
 
 
 def test_the_terminal_can_end_a_background_job(c):
-    shown = c.terminal("lock", "/job", "--", "sh", "-c", "sleep 60 &")
-    shown.expect("keeping the lock").type("\x03").end(0)
+    c.terminal("lock", "/job", "--", "sh", "-c", "sleep 60 &").expect("keeping the lock").type("\x03").end(0)
     c("lock", "/job", code=1).says("nobody")
 
 
@@ -131,24 +129,18 @@ def test_a_daemon_does_not_keep_the_lock(c):
 
 def test_a_lost_lock_ends_the_command(c):
     polite, _ = hold(c, "/lost1", "trap 'echo told; exit 0' TERM; echo held; sleep 60 & wait", "--ttl", "5s")
-    stubborn, ids = hold(
-        c,
-        "/lost2",
-        "trap '' TERM; orphan=$(sleep 60 >&2 & echo $!); echo $$ $orphan; sleep 60",
-        "--ttl",
-        "5s",
-    )
+    script = "trap '' TERM; orphan=$(sleep 60 >&2 & echo $!); echo $$ $orphan; sleep 60"
+    stubborn, ids = hold(c, "/lost2", script, "--ttl", "5s")
     c.kill(1, 2, 3)
     equal(next_line(polite.stdout), "told\n")
     for process in polite, stubborn:
-        require(b"was lost" in process.communicate(timeout=PATIENCE)[1])
-        equal(process.returncode, 4)
+        ends(process, 4, "was lost")
     equal([i for i in ids if is_running(i)], [])
     c.start().wait_healthy()
 
 
 def test_the_member_stands_still_during_an_import(c):
-    with c.another("alone", [1]).start().wait_healthy("disk,spare") as alone:
+    with c.alone("alone") as alone:
         alone("leader", "any", code=1).says("no other voter")
         alone.file("many.env", "".join(f"k{i}=1\n" for i in range(20000)))
         importing = alone.terminal("import", "many.env", "--timeout", "4s").expect("[y/N]")
@@ -156,8 +148,8 @@ def test_the_member_stands_still_during_an_import(c):
         with importing.output_held():
             importing.type("y\n")
             eventually(lambda: alone.value("/k0"), "the first step")
-            alone.members[1].send_signal(signal.SIGSTOP)
+            alone.signal(signal.SIGSTOP, 1)
         importing.expect("run the same command again to apply the rest").end(4)
-        alone.members[1].send_signal(signal.SIGCONT)
+        alone.signal(signal.SIGCONT, 1)
         alone.wait_healthy("disk,spare")("import", "many.env", "--yes")
         alone("import", "many.env").says("nothing to change")

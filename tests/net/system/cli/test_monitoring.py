@@ -4,18 +4,19 @@ import glob
 import os
 import signal
 
-from harness import PATIENCE, alerts, eventually, require
+import pytest
+from harness import PATIENCE, HostCluster, alerts, eventually, require
 
 from .fleets import reader
 
-KINDS = {"members": {}, "hosts": {"partitions": 4}}
 
-
-def started(c, name, kind):
-    cluster = c.another(f"{name}-{kind}", (1, 2, 3), **KINDS[kind])
-    for i in cluster.addresses:
-        cluster.start(i, metrics=cluster.path(f"{i}.metrics"))
-    return cluster
+@pytest.fixture(params=[{}, {"partitions": 4}], ids=["members", "hosts"])
+def s(request, cluster):
+    """Three members or hosts, which write their metrics to files."""
+    three = cluster(kind=HostCluster, **request.param)
+    for i in three.nodes:
+        three.start(i, metrics=three.path(f"{i}.metrics"))
+    return three.wait_healthy()
 
 
 def shows(c, process, *lines):
@@ -52,28 +53,23 @@ def flip_bit(pattern, text):
     require(False, "no file", pattern, "has", text)
 
 
-def test_alerts_fit_each_kind_of_process(c):
-    for kind in KINDS:
-        with started(c, "alerts", kind) as s, reader(s, "r", program="", metrics=s.path("r.metrics")):
-            s.wait_healthy()
-            expect_alerts(s, (1, 2, 3, "r"))
-            for member in s.members.values():
-                member.send_signal(signal.SIGSTOP)
-            shows(s, "r", "confman_reader_is_current 0")
-            expect_alerts(s, ("r",), "ConfmanReaderStale")
+def test_alerts_fit_each_kind_of_process(s):
+    with reader(s, "r", program="", metrics=s.path("r.metrics")):
+        expect_alerts(s, (1, 2, 3, "r"))
+        s.signal(signal.SIGSTOP, *s.nodes)
+        shows(s, "r", "confman_reader_is_current 0")
+        expect_alerts(s, ("r",), "ConfmanReaderStale")
 
 
-def test_damaged_files_are_reported_and_replaced(c):
-    for kind in KINDS:
-        with started(c, "damage", kind) as s:
-            s.wait_healthy().put("/a", "precious")
-            eventually(lambda s=s: b"precious" in s.read("data3/log-0000000000000001"), "the entry arrives")
-            for count, files in enumerate(("log-*", "*snapshot-0*"), 1):
-                flip_bit(s.path(f"data3/{files}"), b"precious")
-                shows(s, 3, f"confman_damaged_files_total {count}", "confman_disk_is_damaged 0")
-            require(b"is damaged or missing" in s.read("node3.log"), "the log does not name the damage")
-            s.kill(3)
-            s.start(3).wait_healthy()
+def test_damaged_files_are_reported_and_replaced(s):
+    s.put("/a", "precious")
+    eventually(lambda: b"precious" in s.read("data3/log-0000000000000001"), "the entry arrives")
+    for count, files in enumerate(("log-*", "*snapshot-0*"), 1):
+        flip_bit(s.path(f"data3/{files}"), b"precious")
+        shows(s, 3, f"confman_damaged_files_total {count}", "confman_disk_is_damaged 0")
+    require(b"is damaged or missing" in s.read("node3.log"), "the log does not name the damage")
+    s.kill(3)
+    s.start(3).wait_healthy()
 
 
 def test_a_damaged_snapshot_does_not_block_a_backup(c):

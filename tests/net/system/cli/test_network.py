@@ -47,10 +47,8 @@ def test_a_port_forward_reaches_one_member(c):
             far.environment["CONFMAN_ADDRESS"] = f"{IPS[via]}:{port}"
             status = eventually(lambda: (s := far("status", "--json").json())["healthy"] and s, "health")
             equal(status["leader"], leader)
-            equal(
-                [(m["role"], m["reachable"]) for m in status["members"]],
-                [("leader" if i == leader else "follower", i == via) for i in IPS],
-            )
+            roles = [(m["role"], m["reachable"]) for m in status["members"]]
+            equal(roles, [("leader" if i == leader else "follower", i == via) for i in IPS])
             far("check", "--skip", "disk").prints("this machine can't reach node")
             far.put("/a", str(via))
             far("lock", "/l", "--", "true")

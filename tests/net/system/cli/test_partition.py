@@ -2,9 +2,8 @@
 
 import json
 import signal
-import threading
 
-from harness import equal, eventually, next_line, require
+from harness import PATIENCE, equal, eventually, next_line, require
 
 from .fleets import BILLING
 
@@ -24,21 +23,13 @@ def test_the_two_spaces_are_separate(c):
     written = c("put", "/a", "bulk", "-m", "why", "--json").json()
     equal(written["partition"], partition_of(c, "/a"))
     found = c("get", "/a", "--json").json()
-    equal(
-        [found[name] for name in ("value", "comment", "partition", "revision")],
-        ["bulk", "why", written["partition"], written["revision"]],
-    )
+    equal((found["value"], found["comment"]), ("bulk", "why"))
+    equal((found["partition"], found["revision"]), (written["partition"], written["revision"]))
     c("get", "/a", *CONFIG, code=1).says("in the config space", "has the key /a: use --space partitioned")
     c("put", "/c/d", "small", environment={"CONFMAN_SPACE": "config"})
     equal(c("get", "/c/d", *CONFIG).out, "small")
-    for words in (
-        ("get", "/c/d"),
-        ("erase", "/c/d"),
-        ("ls", "/c"),
-        ("erase", "/c/", "-y"),
-        ("export", "/c/"),
-    ):
-        c(*words, code=1).says("in the partitioned space", "use --space config")
+    for line in ("get /c/d", "erase /c/d", "ls /c", "erase /c/ -y", "export /c/"):
+        c(*line.split(), code=1).says("in the partitioned space", "use --space config")
     require("--space" not in c("get", "/nowhere", code=1).says("in the partitioned space").err)
     c("put", "/c/d", "bulk").prints("of partition").says("the config space also has the key /c/d")
     equal(c("get", "/c/d", "--space", "partitioned", environment={"CONFMAN_SPACE": "config"}).out, "bulk")
@@ -75,19 +66,10 @@ def test_conditions_and_transactions_across_partitions(c):
 
 def test_features_of_the_config_space(c):
     c.put("/h/bulk", "1")
-    for flags in (
-        ("get", "/h/bulk", "--revision", 1),
-        ("ls", "--revision", 1),
-        ("export", "--revision", 1),
-        ("put", "/h/bulk", "2", "--wait"),
-        ("put", "/h/bulk", "2", "--stages"),
-        ("watch", "/h/", "--after", 5),
-        ("history", "/h/bulk"),
-        ("diff", "/h/"),
-        ("rollback", "/h/", 1, "-y"),
-        ("lock", "/l", "--space", "partitioned"),
-    ):
-        c(*flags, code=2).says("--space config")
+    reads = "get /h/bulk --revision 1", "ls --revision 1", "export --revision 1", "watch /h/ --after 5"
+    writes = "put /h/bulk 2 --wait", "put /h/bulk 2 --stages", "lock /l --space partitioned"
+    for line in (*reads, *writes, "history /h/bulk", "diff /h/", "rollback /h/ 1 -y"):
+        c(*line.split(), code=2).says("--space config")
     equal(c.value("/h/bulk"), "1")
     good = c.put("/g/rate", "1", *CONFIG)
     c.put("/g/rate", "2", *CONFIG)
@@ -105,9 +87,8 @@ def test_features_of_the_config_space(c):
 def test_a_setting_is_not_written_to_the_partitions(c):
     c("upgrade", "--yes")
     eventually(lambda: "/billing/timeout" in c("settings").out, "the catalog")
-    c("put", "/billing/timeout", "5s", code=1).says(
-        "declared as a setting", "(a client's config_space, or --space config on the command line)"
-    )
+    remedy = "(a client's config_space, or --space config on the command line)"
+    c("put", "/billing/timeout", "5s", code=1).says("declared as a setting", remedy)
     c("put", "/billing/timeout", "5s", "-n", code=1).says("declared as a setting")
     for flags in ((), ("-n",)):
         c("txn", *flags, stdin="put /billing/quota/rate 5\n", code=1).says("declared as a setting")
@@ -159,10 +140,8 @@ def test_a_watch_resyncs_one_partition(c):
     c("erase", "/w/{busy}/large")
     lines = c("watch", "/w/", "--after", before, "--count", 1, "--json", "--keys-only").out.splitlines()
     busy = partition_of(c, "/w/{busy}/kept")
-    equal(
-        [(json.loads(line)["kind"], json.loads(line)["partition"]) for line in lines],
-        [("resync", busy), ("put", busy)],
-    )
+    changes = [(change["kind"], change["partition"]) for change in map(json.loads, lines)]
+    equal(changes, [("resync", busy), ("put", busy)])
 
 
 def test_import_and_export_of_partitioned_keys(c):
@@ -177,19 +156,11 @@ def test_import_and_export_of_partitioned_keys(c):
     equal((made.json()["keys"], made.json()["snapshot"], made.err), (2500, True, ""))
     equal(json.loads(c.read("out.json")), many)
     c("export", "/many/", "--stale").says("not a snapshot")
-    stop = threading.Event()
-
-    def write():
-        while not stop.is_set():
-            c.put("/many/k0000", "changing")
-
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
-        eventually(lambda: "keys changed while" in c("export", "/many/").err, "the export notices a write")
-    finally:
-        stop.set()
-        writer.join()
+    script = "until [ -e stop ]; do confman put /many/k0000 changing || exit; done"
+    writer = c.launch("sh", "-c", script, environment=c.environment, cwd=c.directory)
+    c.until_it_says(("export", "/many/"), "keys changed while", code=0)
+    c.file("stop", "")
+    equal(writer.wait(PATIENCE), 0)
     c("import", "-", "-y", *CONFIG, stdin=c("export", "/app/").data)
     equal(c("get", "/app/port", *CONFIG).out, "8080")
     c("erase", "/many/", "-y").prints("erased 2,500 keys")

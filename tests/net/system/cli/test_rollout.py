@@ -5,9 +5,11 @@ import signal
 import pytest
 from harness import PATIENCE, equal, eventually, next_line, require
 
+from .clusters import ends, read_until
 from .fleets import BILLING, reader, users, wait_for_anonymous_reader, wait_for_fleet
 
 OPTIONS = BILLING
+pytestmark = pytest.mark.usefixtures("whole_fleet")
 QUICK = ("--stages", "1,100%", "--bake", "1s")
 
 
@@ -31,11 +33,9 @@ def test_a_good_value_is_promoted(c):
         c(*dry_run, "zone=mars", code=1).says("would not start")
         refused = c("put", "/billing/timeout", "9s", "--stages", "zone=mars", code=1).says("not started")
         require("untested" not in refused.err, refused.err)
-    wait_for_fleet(c, 3)
 
 
 def test_an_import_is_one_rollout(c):
-    wait_for_fleet(c, 3)
     c.file("app.yaml", "timeout: 3s\nmode: quiet\n")
     c("import", "app.yaml", "/billing/", *QUICK, "--dry-run").prints("/billing/mode")
     done = c("import", "app.yaml", "/billing/", *QUICK, "--yes", "--json").json()
@@ -46,28 +46,24 @@ def test_an_import_is_one_rollout(c):
 
 @pytest.mark.usual
 def test_a_harmful_value_is_rolled_back(c):
-    wait_for_fleet(c, 3)
     before = c.value("/billing/mode")
     c("put", "/billing/mode", "bad", "--stages", code=1).says("refused in its trial", "that mode is bad")
     c("put", "/billing/timeout", "5oo", "--stages", code=1).says("refused")
     # The reason is the user's text, although it contains the name of a library function.
-    c("put", "/billing/mode", "harmful", "--stages", "--bake", "30s", code=1).says(
-        "rolled back in stage 1: 1 of 1 unhealthy", "over 5% errors in status()", "The key was not changed"
-    )
+    done = c("put", "/billing/mode", "harmful", "--stages", "--bake", "30s", code=1)
+    done.says("rolled back in stage 1: 1 of 1 unhealthy", "over 5% errors in status()", "key was not changed")
     equal(c.value("/billing/mode"), before)
     equal(c("rollout").rows()[1][1], "rolled_back")
     eventually(lambda: c("fleet", "--json").json()["unhealthy"] == 0, "the canary recovers")
 
 
 def test_abort_and_promote(c):
-    wait_for_fleet(c, 3)
     c.put("/billing/timeout", "1s")
     first = c("put", "/billing/timeout", "2s", "--stages", "--detach", "--json").json()["id"]
     eventually(lambda: users(c) == {"key": 2, "rollout": 1}, "one process has the candidate")
     c("rollout", first).prints("stage 1 of 4", "/billing/timeout 2s")
     c("put", "/billing/timeout", "3s", "--stages", code=1).says("not started", str(first))
-    watching = c.spawn("rollout", first, "--watch")
-    next_line(watching.stderr)
+    watching = c.begin("", "rollout", first, "--watch")
     c("rollout", "abort", first, "--actor", "ann").prints("aborted", "ann")
     equal((watching.wait(PATIENCE), c.value("/billing/timeout")), (1, "1s"))
     c("rollout", "promote", first, code=1).says("aborted")
@@ -81,7 +77,6 @@ def test_abort_and_promote(c):
 
 
 def test_a_write_says_that_it_aborts_a_rollout(c):
-    wait_for_fleet(c, 3)
     flags = ("--stages", "--detach", "--json", "--actor", "ann")
     started = c("put", "/billing/timeout", "8s", *flags).json()["id"]
     warning = f"a change of /billing/timeout aborts rollout {started}, which ann started"
@@ -92,21 +87,15 @@ def test_a_write_says_that_it_aborts_a_rollout(c):
 
 
 def test_a_revert_does_not_overlook_a_rollout(c):
-    wait_for_fleet(c, 3)
     c("erase", "/billing/mode", code=None)
     stable = c.put("/billing/timeout", "1s")
     change = "put /billing/timeout 2s\nput /billing/mode new\n"
     started = c("txn", "--stages", "--bake", "1d", "--detach", "--json", stdin=change).json()["id"]
     eventually(lambda: "rollout" in users(c), "a process has the candidate")
     old = "import", c.file("old.yaml", "timeout: 1s"), "/billing/", "--yes"
-    for words in (
-        old,
-        (*old, "--stages"),
-        ("import", c.file("null.yaml", "mode: null"), "/billing/", "--yes"),
-        ("rollback", "/billing/timeout", stable, "--yes"),
-        ("rollback", "/billing/", stable, "--yes"),
-        ("put", "/billing/timeout", "1s", "--stages"),
-    ):
+    null = "import", c.file("null.yaml", "mode: null"), "/billing/", "--yes"
+    rollbacks = (("rollback", key, stable, "--yes") for key in ("/billing/timeout", "/billing/"))
+    for words in (old, (*old, "--stages"), null, *rollbacks, ("put", "/billing/timeout", "1s", "--stages")):
         c(*words, code=1).says(f"confman rollout abort {started}")
     c(*old, "--force").says("warning", f"rollout {started}")
     c("import", "old.yaml", "/elsewhere/", "--yes")
@@ -116,13 +105,12 @@ def test_a_revert_does_not_overlook_a_rollout(c):
 
 
 def test_a_rollout_outlives_its_command(c):
-    wait_for_fleet(c, 3)
     command = c.spawn("put", "/billing/timeout", "6s", "--stages", "--bake", "1h")
     rollout = next_line(command.stderr).split()[1]
     next_line(command.stderr)
     command.terminate()
-    require(f"confman rollout abort {rollout}" in command.communicate(timeout=PATIENCE)[1].decode())
-    equal((command.returncode, state(c, rollout)["state"]), (-signal.SIGTERM, "running"))
+    ends(command, -signal.SIGTERM, f"confman rollout abort {rollout}")
+    equal(state(c, rollout)["state"], "running")
     c("rollout", "abort", rollout)
 
 
@@ -132,8 +120,7 @@ def test_the_command_outlives_the_leader(c):
         leader = c.leader()
         plan = ("--stages", "zone=eu,100%", "--bake", "3s")
         command = c.spawn("put", "/billing/timeout", "7s", *plan, "-a", c.addresses[leader])
-        while "stage 1" not in (line := next_line(command.stderr)):
-            require(line, "the command has ended")
+        read_until(command.stderr, "stage 1")
         c.restart(leader)
         printed, said = command.communicate(timeout=PATIENCE)
         require(command.returncode == 0 and b"promoted" in printed, printed, said)

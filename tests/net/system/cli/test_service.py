@@ -1,29 +1,19 @@
 """`sync`, `lock` and `announce` as services: under a supervisor, in a container, and with their commands."""
 
-import contextlib
 import json
 import os
 import signal
 
 from harness import PATIENCE, equal, eventually, require, unshared
 
+from .clusters import OWNER, closed_pipe
 from .test_sync import Sync
-
-
-@contextlib.contextmanager
-def closed_pipe():
-    """Yields the streams of a process whose logger has gone."""
-    reader, writer = os.pipe()
-    os.close(reader)
-    try:
-        yield {"stdout": writer, "stderr": writer}
-    finally:
-        os.close(writer)
 
 
 def test_services_outlive_their_logger(c):
     c.put("/log/a", "1")
-    with closed_pipe() as streams:
+    with closed_pipe() as writer:
+        streams = {"stdout": writer, "stderr": writer}
         reload = "sh", "-c", "echo reloading; cp log.json loaded"
         sync = c.spawn("sync", "/log/", "log.json", "--", *reload, **streams)
         announce = c.spawn("announce", "/up/log", "here", **streams)
@@ -79,9 +69,7 @@ def test_sync_collects_orphans_in_a_container(c):
     c.put("/init/a", "1")
     # /proc is still that of the test, so the server finds the id that the test sees.
     server = "read id rest < /proc/self/stat; echo $id > server; until [ -e quit ]; do sleep 0.02; done"
-    c.prefix = prefix
-    sync = Sync(c, "/init/", "init.json", "--", "sh", "-c", f"({server}) &")
-    c.prefix = []
+    sync = Sync(c, "/init/", "init.json", "--", "sh", "-c", f"({server}) &", prefix=prefix)
     sync.has_done("written", "reloaded").until(lambda: c.read("server"), "the server")
     c.file("quit", "")
     sync.until(lambda: not os.path.exists(f"/proc/{int(c.read('server'))}"), "the end of the zombie")
@@ -92,13 +80,12 @@ def test_sync_checks_a_file_with_the_final_permissions(c):
     c.put("/mode/a", "1")
     once = "sync", "/mode/", "mode.json", "--once", "--typed", "--check"
     c(*once, "stat -c mode=%a").says("mode=600", "created mode.json, which only this user can read")
-    owner = (12345, 54321) if os.getuid() == 0 else (os.getuid(), os.getgid())
-    os.chown(c.path("mode.json"), *owner)
+    os.chown(c.path("mode.json"), *OWNER)
     os.chmod(c.path("mode.json"), 0o440)
     c.put("/mode/a", "2")
     c(*once, "false", code=1)
     equal((json.loads(c.read("mode.json")), os.stat(c.path("mode.json")).st_nlink), ({"a": 1}, 1))
-    equal(c(*once, "stat -c %u:%g:%a").err, f"{owner[0]}:{owner[1]}:440\n")
+    equal(c(*once, "stat -c %u:%g:%a").err, f"{OWNER[0]}:{OWNER[1]}:440\n")
 
 
 def test_mistaken_commands_get_advice(c):

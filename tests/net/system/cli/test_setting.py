@@ -6,42 +6,31 @@ import os
 import pytest
 from harness import equal, eventually, require
 
+from .clusters import CONTROL, has_request
 from .fleets import BILLING, catalog_file, reader, wait_for_anonymous_reader, wait_for_fleet, wait_for_users
-from .proxies import behind_proxy
-from .roles import secure_member
 
 OPTIONS = BILLING
-
-
-def problems(c):
-    found = c("check", "--skip", "disk", "--json", code=None).json()["checks"]
-    return "\n".join(f"{f['check']}: {f['text']}" for f in found if f["result"] == "problem")
+pytestmark = pytest.mark.usefixtures("whole_fleet")
 
 
 def test_settings_are_listed(c):
-    wait_for_fleet(c, 3)
     c.put("/billing/timeout", "400ms")
     shown = c("settings", "/billing/").prints("Wait for the bank", "billing 1.0", "check,staged", "(secret)")
     equal(shown.rows()[-1][:3] + shown.rows()[-1][4:5], ["/billing/timeout", "duration", "250ms", "400ms"])
     listed = {s["key"]: s for s in c("settings", "--json").json()["settings"]}
     equal([listed["/billing/timeout"][name] for name in ("min", "value")], ["1ms", "400ms"])
     equal([listed["/billing/password"][name] for name in ("secret", "default")], [True, None])
-    equal(
-        sorted(json.loads(c("settings", "/billing", "--schema").out)["properties"]),
-        ["mode", "password", "quota", "timeout"],
-    )
+    schema = json.loads(c("settings", "/billing", "--schema").out)
+    equal(sorted(schema["properties"]), ["mode", "password", "quota", "timeout"])
     c("settings", "/shipping/", code=1).says("no program declares")
     c("settings", "--program", "shipping", code=1)
     catalogs = c("settings", "catalogs", "--json").json()["catalogs"]
     equal([(x["program"], x["version"], x["processes"]) for x in catalogs], [("billing", "1.0", 3)])
-    eventually(
-        lambda: "/billing/mode\n" in c("__complete", "put", "/billing/m").out, "a setting without a key"
-    )
+    c.until_it_prints(("__complete", "put", "/billing/m"), "/billing/mode\n")  # This setting has no key.
 
 
 @pytest.mark.usual
 def test_every_writing_command_is_validated(c):
-    wait_for_fleet(c, 3)
     c.put("/billing/timeout", "400ms")
     c("put", "/billing/timeout", "5oo", code=1).says("refused", "billing 1.0", "--force")
     c("put", "/billing/timeout", "5oo", "--no-note", code=1).says("refused")
@@ -67,7 +56,6 @@ def test_every_writing_command_is_validated(c):
 
 
 def test_a_staged_setting_needs_a_flag(c):
-    wait_for_fleet(c, 3)
     said = c("put", "/billing/quota", '{"rate": 9}', code=1).says("--stages", "--now")
     require("--force" not in said.err, said.err)
     first = c.put("/billing/quota", '{"rate": 9}', "--now")
@@ -79,7 +67,6 @@ def test_a_staged_setting_needs_a_flag(c):
 
 
 def test_the_program_checks_values_in_a_trial(c):
-    wait_for_fleet(c, 3)
     for flags in ([], ["--dry-run"]):
         c("put", "/billing/mode", "bad", *flags, code=1).says("that mode is bad", "--force")
     fields = c.file("quota.yaml", "quota:\n  rate: 50\n  burst: 40\n")
@@ -93,17 +80,13 @@ def test_the_program_checks_values_in_a_trial(c):
 
 @pytest.mark.usual
 def test_wait_says_who_uses_the_value(c):
-    with (
-        reader(c, "plain") as plain,
-        reader(c, "fixed", {"BILLING_TIMEOUT": "1s"}),
-        reader(c, "anonymous", program=""),
-    ):
+    fixed = reader(c, "fixed", {"BILLING_TIMEOUT": "1s"})
+    with reader(c, "plain") as plain, fixed, reader(c, "anonymous", program=""):
         wait_for_fleet(c, 5)
         wait_for_anonymous_reader(c)
         for _ in range(2):
-            c("put", "/billing/timeout", "5s", "--wait").prints(
-                "4 processes use it, 1 takes it from its environment, 1 cannot say\n"
-            )
+            done = c("put", "/billing/timeout", "5s", "--wait")
+            done.prints("4 processes use it, 1 takes it from its environment, 1 cannot say\n")
         wait_for_users(c, {"key": 4, "environment": 1})
         rows = c("fleet", "/billing/timeout", "--all").rows()
         equal([(r[0], r[7]) for r in rows[1:3]], [("fixed", "environment"), ("node-1", "key")])
@@ -116,27 +99,23 @@ def test_wait_says_who_uses_the_value(c):
         c("put", "/elsewhere/a", "1", "--wait").says("nothing to wait for")
         with plain.paused():
             c("put", "/billing/timeout", "7s", "--wait", "1s", code=4).prints("plain").says("was written")
-    wait_for_fleet(c, 3)
 
 
 def test_check_finds_what_was_forced(c):
-    wait_for_fleet(c, 3)
     good = c.put("/billing/timeout", "400ms", "--wait")
     c("put", "/billing/timeout", "5oo", "--force", "--wait", code=1).prints("refuse").says("was written")
     require("forced" in c("get", "/billing/timeout", "--json").json()["comment"])
     c("put", "/billing/timeuot", "5s", "--force")
     wait_for_users(c, {"refused": 3})
     c("fleet", "/billing/timeout").prints("refused", str(good), "400ms")
-    found = problems(c)
-    require("refused the value of /billing/timeout" in found and "strays: " in found, found)
-    require("/billing/timeuot" in found, found)
+    require("refused the value of /billing/timeout" in c.problems("values"), c.problems("values"))
+    require("/billing/timeuot" in c.problems("strays"), c.problems("strays"))
     c("rollback", "/billing/timeout", good, "--yes", "--wait").prints("3 processes use it")
     c("erase", "/billing/timeuot")
     c.wait_healthy()
 
 
 def test_a_repeated_command_still_waits(c):
-    wait_for_fleet(c, 3)
     good = c.put("/billing/timeout", "400ms")
     words = ("import", c.file("again.yaml", "timeout: soon\n"), "/billing/", "--yes", "--force", "--wait")
     c(*words, code=1).says("was written at")
@@ -148,23 +127,18 @@ def test_a_repeated_command_still_waits(c):
 
 
 def test_the_history_of_an_imported_struct(c):
-    wait_for_fleet(c, 3)
     for rate in (1, 2):
-        fields = c.file("fields.yaml", f"rate: {rate}\nburst: 5\n")
-        c("import", fields, "/shipping/quota/", "--yes")
+        c("import", c.file("fields.yaml", f"rate: {rate}\nburst: 5\n"), "/shipping/quota/", "--yes")
+    versions = [["/shipping/quota/burst", "5"], ["/shipping/quota/rate", "1"], ["/shipping/quota/rate", "2"]]
     for key in ("/shipping/quota", "/shipping/quota/", "/shipping/"):
-        equal(
-            [row[4:6] for row in c("history", key).rows()[1:]],
-            [["/shipping/quota/burst", "5"], ["/shipping/quota/rate", "1"], ["/shipping/quota/rate", "2"]],
-        )
+        equal([row[4:6] for row in c("history", key).rows()[1:]], versions)
     equal([x["value"] for x in c("history", "/shipping/", "--limit", 1, "--json").json()["changes"]], ["2"])
     c("erase", "/shipping/", "--yes")
     c("history", "/shipping/", code=1).says("no keys below")
 
 
 def test_a_diff_without_the_in_memory_history(c):
-    with c.another("forgetful", [1], **BILLING).start() as one:
-        eventually(lambda: one("leader", code=None).code == 0, "a leader")
+    with c.alone("forgetful", **BILLING) as one:
         one("upgrade", "--yes")
         first = one.put("/notes/a", "1")
         one.put("/notes/a", "2")
@@ -173,11 +147,10 @@ def test_a_diff_without_the_in_memory_history(c):
 
 
 def test_a_deployment_that_tightens_a_limit(c):
-    wait_for_fleet(c, 3)
     c.put("/billing/timeout", "400ms")
     c.put("/billing/timeout", "5s")
     with reader(c, "next", settings=2):
-        eventually(lambda: "splits: the fleet is split" in problems(c), "the versions disagree")
+        eventually(lambda: "the fleet is split" in c.problems("splits"), "the versions disagree")
         # A refusal is reported before the catalog of its process is stored.
         eventually(lambda: "2.0" in c("settings", "catalogs").out, "the new catalog is stored")
         wait_for_fleet(c, 4)
@@ -190,13 +163,11 @@ def test_a_deployment_that_tightens_a_limit(c):
 
 
 def test_a_rollback_to_a_revision_that_a_restore_skipped(c):
-    wait_for_fleet(c, 3)
     first = c.put("/billing/timeout", "1s")
     c.put("/billing/timeout", "2s")
     c("backup", "settings.backup")
     lost = c.put("/billing/timeout", "1500ms")
-    with c.another("restored", (1,), cluster="shop2", restore=c.path("settings.backup"), **BILLING) as r:
-        r.start().wait_healthy("disk,spare")
+    with c.alone("restored", cluster="shop2", restore=c.path("settings.backup"), **BILLING) as r:
         r("rollback", "/billing/timeout", lost, "--yes", code=1)
         equal(r.value("/billing/timeout"), "2s")
         r("rollback", "/billing/timeout", first, "--yes")
@@ -204,53 +175,36 @@ def test_a_rollback_to_a_revision_that_a_restore_skipped(c):
 
 
 def test_a_large_import_is_rolled_back_by_the_durable_history(c):
-    wait_for_fleet(c, 3)
     good = {f"k{i}": "good" for i in range(2100)}
     bad = {f"k{i}": "bad" for i in range(50, 2150)}
-    with c.another("large", (1,), **{**BILLING, "history": 0}) as large:
-        large.start().wait_healthy("disk,spare")
+    with c.alone("large", history=0, **BILLING) as large:
         first, second = large.file("good.json", json.dumps(good)), large.file("bad.json", json.dumps(bad))
         revision = large("import", first, "/t/", "--yes", "--json").json()["revision"]
         large("import", second, "/t/", "--prune", "--yes")
         large("diff", "/t/", revision, code=1)
-        changes = large("rollback", "/t/", revision, "--yes", "--json").json()["changes"]
-        equal(len(changes), 2150)
+        equal(len(large("rollback", "/t/", revision, "--yes", "--json").json()["changes"]), 2150)
         equal(json.loads(large("export", "/t/", "--format", "json").out), good)
 
 
 def test_secrets_stay_out_of_tables_and_plans(c):
-    wait_for_fleet(c, 3)
     key = "/billing/password"
     first = c.put(key, "old-secret")
     c.put(key, "new-secret")
     c.file("secret.yaml", "password: next-secret\n")
     c.file("secret.txn", f"expect {key} value wrong-secret\nput {key} next-secret\n")
-    for words in (
-        ["history", key],
-        ["history", "/billing/"],
-        ["diff", "/billing/", first],
-        ["settings"],
-        ["fleet", key],
-        ["put", key, "next-secret", "--dry-run"],
-        ["import", "secret.yaml", "/billing/", "--dry-run"],
-        ["txn", "secret.txn", "--dry-run"],
-    ):
-        for shown in (c(*words).prints("(secret)"), c(*words, "--json")):
-            require("-secret" not in shown.out + shown.err, words, shown.out, shown.err)
-    for words, code in (
-        (["tree", "/billing/"], 0),
-        (["watch", key, "--after", first, "--count", 1], 0),
-        (["import", "secret.yaml", "/billing/"], 2),
-        (["txn", "secret.txn"], 1),
-    ):
-        shown = c(*words, code=code)
-        require("-secret" not in shown.out + shown.err, words, shown.out, shown.err)
+    tables = f"history {key}", "history /billing/", f"diff /billing/ {first}", "settings", f"fleet {key}"
+    plans = f"put {key} next-secret", "import secret.yaml /billing/", "txn secret.txn"
+    shown = [c("tree", "/billing/"), c("watch", key, "--after", first, "--count", 1)]
+    shown += c("import", "secret.yaml", "/billing/", code=2), c("txn", "secret.txn", code=1)
+    for line in (*tables, *(plan + " --dry-run" for plan in plans)):
+        shown += c(*line.split()).prints("(secret)"), c(*line.split(), "--json")
+    for one in shown:
+        require("-secret" not in one.out + one.err, one.words, one.out, one.err)
     equal(c.value(key), "new-secret")
     c("export", "/billing/").prints("new-secret")
 
 
 def test_a_new_build_is_checked_before_it_runs(c):
-    wait_for_fleet(c, 3)
     new = catalog_file(c, "new.json", settings=2)
     c.put("/billing/timeout", "5s")
     c("settings", "check", new, code=1).prints("refused: ", "/billing/timeout").says("billing 2.0")
@@ -275,21 +229,12 @@ def test_a_resent_forget_does_not_deny_that_the_catalog_existed(c):
             one("settings", "forget", "billing", "2.0", "--address", direct)
             raise ConnectionResetError
 
-    with behind_proxy(c, "lossy", lose_the_answer, **BILLING) as (one, direct):
+    with c.behind_proxy("lossy", lose_the_answer, **BILLING) as (one, direct):
         wait_for_fleet(one.start(), 1)
         one("settings", "add", catalog_file(one, "new.json", settings=2))
         armed = True
         one("settings", "forget", "billing", "2.0", code=4).says("earlier attempt")
         one("settings", "forget", "billing", "2.0", code=1).says("there is no catalog")
-
-
-def has_control_request(frames):
-    """A ping may arrive in the same read as the request."""
-    while frames:
-        if frames[4:5] + frames[17:18] == bytes([4, 31]):
-            return True
-        frames = frames[9 + int.from_bytes(frames[:4], "little") :]
-    return False
 
 
 def test_a_stale_answer_does_not_refuse_a_command(c):
@@ -298,12 +243,12 @@ def test_a_stale_answer_does_not_refuse_a_command(c):
 
     def catch_up(data):
         nonlocal skipped, late
-        if late and has_control_request(data) and (skipped := skipped - 1) < 0:
+        if late and has_request(data, CONTROL) and (skipped := skipped - 1) < 0:
             words, late, waiting = late, (), one.started[-1]
             with waiting.paused():  # It would otherwise reconnect and overtake the change.
                 one(*words, "--address", direct)
 
-    with behind_proxy(c, "stale", catch_up, partitions=2) as (one, direct):
+    with c.behind_proxy("stale", catch_up, partitions=2) as (one, direct):
         one.start().put("/a", "1")
         build = catalog_file(one, "build.json")
         skipped, late = 0, ("upgrade", "--yes")
@@ -322,11 +267,8 @@ def test_a_pipeline_needs_no_cluster(c):
         good = alone.file("good.yaml", "timeout: 5 s\nquota:\n  rate: 3\n")
         alone("settings", "check", build, good, "/billing/").prints("accepts the values of 2 settings")
         alone("settings", "check", build, good, code=1).prints("DIRECTORY")
-        found = alone(
-            *("settings", "check", build, "-", "/billing/", "--format", "properties", "--json"),
-            stdin="timeout=5oo\ntimeuot=1s\n",
-            code=1,
-        ).json()
+        piped = "settings", "check", build, "-", "/billing/", "--format", "properties", "--json"
+        found = alone(*piped, stdin="timeout=5oo\ntimeuot=1s\n", code=1).json()
         equal(sorted(f["key"] for f in found["refusals"]), ["/billing/timeout", "/billing/timeuot"])
         alone("settings", "check", good, code=2).says("good.yaml", "catalog")
         alone("txn", "--dry-run", stdin="put /a 1\n").says("only the syntax").prints("/a")
@@ -334,7 +276,7 @@ def test_a_pipeline_needs_no_cluster(c):
 
 def test_roles_see_only_their_settings(c):
     role = c.credentials
-    with secure_member(c, "admin", "billing", "reader", "service", **BILLING) as s:
+    with c.secure_member("admin", "billing", "reader", "service", **BILLING) as s:
         wait_for_fleet(s, 1)
         s("put", "/billing/mode", "bad", *role("billing"), code=1).says("that mode is bad")
         s("put", "/billing/mode", "good", "--wait", *role("billing")).prints("1 process uses it")
@@ -349,13 +291,10 @@ def test_roles_see_only_their_settings(c):
         check = ("check", "--skip", "disk,spare", *role("service"))
         equal([row[0] for row in s(*check).rows() if row[1] in ("values", "strays")], ["skipped"] * 2)
         s("put", "/billing/timeout", "soon", "--force")
-        eventually(
-            lambda: "1 process has refused" in s(*check, code=None).out, "the check counts the refusal"
-        )
+        s.until_it_prints(check, "1 process has refused", code=None)
 
 
 def test_a_trial_without_an_answer(c):
-    wait_for_fleet(c, 3)
     c("put", "/billing/mode", "slow to check", code=3).says("Nothing was changed", "--force")
     equal(c.value("/billing/mode"), None)
 
@@ -371,7 +310,7 @@ def test_a_large_value_is_uploaded_once(c):
 
         eventually(attempt, f"one upload by {words}")
 
-    with behind_proxy(c, "counted", lambda data: uploaded.append(len(data)), **BILLING) as (one, _):
+    with c.behind_proxy("counted", lambda data: uploaded.append(len(data)), **BILLING) as (one, _):
         wait_for_fleet(one.start(), 1)
         uploads_once("put", "/blob")
         uploads_once("import", "-", "--format", "env", "-y", name="blob=")

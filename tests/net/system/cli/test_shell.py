@@ -4,6 +4,7 @@ import os
 import socket
 import threading
 
+import pytest
 from harness import equal, require
 
 COMMANDS = ("get put erase ls tree watch history diff rollback import export txn lock unlock announce leases "
@@ -40,11 +41,10 @@ def test_mistakes(c):
     c("status", "-a", "http://" + c.addresses[1], code=2).says("HTTP")
     c("completion", "tcsh", code=2).says("bash, zsh and fish")
 
-    class Quiet(http.server.BaseHTTPRequestHandler):
-        def handle(self):
-            self.request.recv(4096)
-            self.request.sendall(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n")
-    with http.server.HTTPServer(("127.0.0.1", 0), Quiet) as server:
+    def refuse(connection, *_):
+        connection.recv(4096)
+        connection.sendall(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n")
+    with http.server.HTTPServer(("127.0.0.1", 0), refuse) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         for words in (["status"], ["get", "/a"]):
             c(*words, "-a", f"127.0.0.1:{server.server_port}", code=2).says("HTTP port")
@@ -66,7 +66,9 @@ def test_completion_gives_up(c):
         equal((offered.out.removeprefix("words\n"), offered.err), ("", ""))
 
 
-def complete_in(c, shell, *lines):
+@pytest.mark.parametrize("shell", (["bash", "--norc", "--noprofile"], ["zsh", "-f"], ["fish", "--no-config"]),
+                         ids=lambda words: words[0])
+def test_completion_in_a_shell(c, shell):
     c("txn", stdin='put /shop/timeout 1\nput "/shop/two words" 2\nput /shop/host:80 3\n'
                    'put "/shop/evil$(touch ran);\'\\"" 4\n')
     c.file("unique-name.yaml", "")
@@ -76,24 +78,13 @@ def complete_in(c, shell, *lines):
     os.chmod(c.path("bin/confman"), 0o755)
     c.file(f"completion.{shell[0]}", c("completion", shell[0]).data)
     typing = c.terminal(f"PATH={c.path('bin')}:{c.environment['PATH']}", *shell, program="env")
-    for line in (*lines, f"source ./completion.{shell[0]}"):
-        typing.type(line + "\n")
+    if shell[0] == "zsh":
+        typing.type("autoload -U compinit; compinit -u -D\n")
+    typing.type(f"source ./completion.{shell[0]}\n")
     for typed, words in COMPLETIONS:
         typing.type(f"confman {typed}\t\n").expect(f"<{words}>")
     typing.type("exit\n").end()
     require(not os.path.exists(c.path("ran")), "the shell has run a part of a key")
-
-
-def test_completion_in_bash(c):
-    complete_in(c, ["bash", "--norc", "--noprofile"])
-
-
-def test_completion_in_zsh(c):
-    complete_in(c, ["zsh", "-f"], "autoload -U compinit; compinit -u -D")
-
-
-def test_completion_in_fish(c):
-    complete_in(c, ["fish", "--no-config"])
 
 
 def test_small_files_cannot_expand_without_limit(c):

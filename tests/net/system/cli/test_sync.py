@@ -10,7 +10,7 @@ import stat
 import pytest
 from harness import PATIENCE, equal, eventually, is_running, require, unshared
 
-from .roles import secure_member
+from .clusters import OWNER
 
 RELOAD = "--", "sh", "-c", 'cat "$0" | tr -d " \\n" >> "$0.log"; echo >> "$0.log"'
 BRIEF = "--timeout", "1s"  # An outage is reported after this time.
@@ -19,24 +19,20 @@ BRIEF = "--timeout", "1s"  # An outage is reported after this time.
 class Sync:
     """A running `confman sync`, whose output goes to files."""
 
-    def __init__(self, c, directory, name, *words, environment=None):
+    def __init__(self, c, directory, name, *words, prefix=()):
         self.c, self.name, self.log = c, name, f"sync{len(c.started)}"
-        with open(c.path(self.log + ".out"), "wb") as out, open(c.path(self.log + ".err"), "wb") as err:
-            words = "sync", directory, name, "--json", "--settle", "10ms", *words
-            self.process = c.spawn(*words, stdout=out, stderr=err, environment=environment)
+        words = *prefix, c.program, "sync", directory, name, "--json", "--settle", "10ms", *words
+        with open(c.path(self.log + ".out"), "wb") as out:
+            self.process = c.launch(*words, stdout=out, cwd=c.directory, environment=c.environment)
 
     def errors(self):
-        return self.c.read(self.log + ".err").decode()
+        return self.process.output()
 
     def events(self):
         return [json.loads(line) for line in self.c.read(self.log + ".out").split(b"\n")[:-1]]
 
     def until(self, done, what):
-        def running_and_done():
-            require(self.process.poll() is None, "sync has ended:", self.errors())
-            return done()
-
-        eventually(running_and_done, what)
+        eventually(lambda: self.process.require_running() or done(), what)
         return self
 
     def says(self, text, times=1):
@@ -65,12 +61,8 @@ def hidden_files(c, folder="."):
 @pytest.mark.usual
 def test_sync_writes_what_export_does(c):
     c("import", c.file("in.yaml", "port: 80\nname: '1.10'\nnothing: null\n"), "/same/", "-y")
-    for name, flags in (
-        ("a.yaml", ["--typed"]),
-        ("a.json", []),
-        ("a.conf", ["--format", "env"]),
-        ("a.dump", []),
-    ):
+    files = {"a.yaml": ["--typed"], "a.json": [], "a.conf": ["--format", "env"], "a.dump": []}
+    for name, flags in files.items():
         c("export", "/same/", "-o", "expected-" + name, *flags)
         c("sync", "/same", name, "--once", *flags).prints(f"{name}: 2 keys at revision ", ", written\n")
         equal(c.read(name), c.read("expected-" + name))
@@ -99,9 +91,7 @@ def test_sync_refuses_mistakes(c):
         (["m.json", "true"], "after --"),
         (["m.json", "--"], "after --"),
         (["m.json", "nginx", "-s"], "Put `--` before"),
-        (["-"], "not a regular file"),
-        (["folder/"], "not a regular file"),
-        (["pipe.json"], "not a regular file"),
+        *(([path], "not a regular file") for path in ("-", "folder/", "pipe.json")),
         (["m", "--format", "directory"], "one file"),
         (["m.unknown"], "--format"),
         (["missing/m.json"], "does not exist: create it"),
@@ -121,13 +111,12 @@ def test_sync_keeps_the_last_good_file(c):
     c.file("check.sh", 'case $1 in *.json) ! grep -q bad "$1" ;; *) exit 9 ;; esac')
     sync = Sync(c, "/good/", "good.json", "--check", "sh check.sh", *RELOAD, "good.json")
     sync.has_done("written", "reloaded")
-    for number, (change, problem) in enumerate(
-        (
-            ("put /good/a bad", "the check command sh failed with status 1"),
-            ('put /good/a "\\xff"', "can't hold the key '/good/a'"),
-            ("erase /good/a", "no keys below /good/"),
-        )
-    ):
+    problems = {
+        "put /good/a bad": "the check command sh failed with status 1",
+        'put /good/a "\\xff"': "can't hold the key '/good/a'",
+        "erase /good/a": "no keys below /good/",
+    }
+    for number, (change, problem) in enumerate(problems.items()):
         c("txn", stdin=change)
         equal(sync.says(problem).content(), {"a": "1"})
         c.put("/good/a", "1")
@@ -141,12 +130,11 @@ def test_sync_keeps_the_last_good_file(c):
 def test_sync_looks_after_its_file(c):
     c.put("/f/a", "1")
     os.chmod(c.path(c.file("real/f.json", "{}")), 0o640)
-    owner = (12345, 54321) if os.getuid() == 0 else (os.getuid(), os.getgid())
-    os.chown(c.path("real/f.json"), *owner)
+    os.chown(c.path("real/f.json"), *OWNER)
     os.symlink("real/f.json", c.path("link.json"))
     sync = Sync(c, "/f/", "link.json", "--", "true").has_done("written", "reloaded")
     found = os.stat(c.path("real/f.json"))
-    equal((stat.S_IMODE(found.st_mode), found.st_uid, found.st_gid), (0o640, *owner))
+    equal((stat.S_IMODE(found.st_mode), found.st_uid, found.st_gid), (0o640, *OWNER))
     c("sync", "/same/", "real/f.json", code=1).says("another `confman sync`")
     os.rename(c.path(c.file("edited.json", '{"a": "edited"}')), c.path("real/f.json"))
     sync.says("restored link.json").has_done("written", "reloaded", "written", "reloaded").shows({"a": "1"})
@@ -158,7 +146,11 @@ def test_sync_looks_after_its_file(c):
     sync.until(lambda: sync.events()[-2].get("revision", 0) >= revision, "the reload of the new value")
     equal((sync.events()[-1]["kind"], sync.content()), ("reloaded", {"a": "2"}))
     c("sync", "/f/", "link.json", "--once", code=1).says("another `confman sync`")
-    sync.stop()
+    with sync.process.paused():
+        os.waitid(os.P_PID, sync.process.pid, os.WSTOPPED)
+        os.remove(c.path("real/f.json"))
+        os.mkdir(c.path("real/f.json"))
+    sync.says("not updating link.json: can't read link.json").stop()
     equal((os.path.islink(c.path("link.json")), hidden_files(c, "real")), (True, []))
 
 
@@ -167,10 +159,7 @@ def test_sync_survives_a_full_disk(c):
     mount = 'mount -t tmpfs -o size=64k none "$0" && exec "$@"'
     prefix = unshared("--mount", "sh", "-c", mount, c.path("small"))
     c.put("/full/a", "1")
-    c.prefix = prefix
-    sync = Sync(c, "/full/", "small/a.json", "--", "true")
-    c.prefix = []
-    sync.has_done("written", "reloaded")
+    sync = Sync(c, "/full/", "small/a.json", "--", "true", prefix=prefix).has_done("written", "reloaded")
     inside = f"/proc/{sync.process.pid}/cwd/small"
     c.put("/full/a", "x" * 100_000)
     sync.says("No space left")
@@ -192,15 +181,10 @@ def test_sync_never_loses_a_reload(c):
     c(*once, "--", "false")
 
     c.put("/owed/a", "two")
-    hangs = (
-        "--",
-        "sh",
-        "-c",
-        "trap 'touch told; exit 0' TERM; echo $$ > new; mv new pid; while :; do sleep 0.05; done",
-    )
+    script = "trap 'touch told; exit 0' TERM; echo $$ > new; mv new pid; while :; do sleep 0.05; done"
     for by in (signal.SIGKILL, signal.SIGTERM):
-        sync = Sync(c, "/owed/", "owed.json", *hangs).until(lambda: c.read("pid"), "the command")
-        sync.process.send_signal(by)
+        sync = Sync(c, "/owed/", "owed.json", "--", "sh", "-c", script)
+        sync.until(lambda: c.read("pid"), "the command").process.send_signal(by)
         equal(sync.process.wait(PATIENCE), 0 if by == signal.SIGTERM else -by)
         eventually(lambda: not is_running(int(c.read("pid"))), "the end of the command")
         equal(os.path.exists(c.path("told")), by == signal.SIGTERM)
@@ -226,16 +210,8 @@ def test_sync_runs_one_command_at_a_time(c):
 
 def test_sync_leaves_a_started_server_running(c):
     c.put("/server/a", "1")
-    c(
-        "sync",
-        "/server/",
-        "s.json",
-        "--once",
-        "--",
-        "sh",
-        "-c",
-        "sleep 60 > /dev/null 2>&1 & echo $! > server",
-    )
+    script = "sleep 60 > /dev/null 2>&1 & echo $! > server"
+    c("sync", "/server/", "s.json", "--once", "--", "sh", "-c", script)
     try:
         require(is_running(int(c.read("server"))))
         c("sync", "/server/", "s.json", "--once")  # The server has not inherited the lock.
@@ -243,12 +219,12 @@ def test_sync_leaves_a_started_server_running(c):
         os.kill(int(c.read("server")), signal.SIGKILL)
 
 
-def check_whole_transactions(c, *flags):
+def check_whole_transactions(c):
     def write(value):
-        c("txn", *flags, stdin="".join(f"put /whole/k{i} {value}\n" for i in range(12)))
+        c("txn", stdin="".join(f"put /whole/k{i} {value}\n" for i in range(12)))
 
     write(0)
-    sync = Sync(c, "/whole/", "whole.json", *flags, "--settle", "0", *RELOAD, "whole.json")
+    sync = Sync(c, "/whole/", "whole.json", "--settle", "0", *RELOAD, "whole.json")
     sync.has_done("written", "reloaded")
     for value in range(1, 9):
         write(value)
@@ -260,8 +236,7 @@ def check_whole_transactions(c, *flags):
 
 def test_sync_shows_whole_transactions(c):
     check_whole_transactions(c)
-    with c.another("partitioned", [1], partitions=4).start() as p:
-        p.wait_healthy("disk,spare")
+    with c.alone("partitioned", partitions=4) as p:
         check_whole_transactions(p)
         p.put("/small/a", "1", "--space", "config")
         p("sync", "/small/", "small.json", "--once", code=1).says("use --space config")
@@ -313,16 +288,11 @@ def test_sync_follows_the_members(c):
         sync = Sync(old, "/mv/", "mv.json").shows({"a": "1"})
         new.addresses.update(old.addresses)
         new.start(3)
-        addresses = ",".join(new.addresses.values())
 
         def change(*words, already):
             """A leader refuses while it is new or a member is slow, and its answer may be lost."""
-
-            def attempt():
-                ended = new("members", *words, "-a", addresses, code=None)
-                return ended.code == 0 or already in ended.err
-
-            eventually(attempt, words)
+            words = "members", *words, "-a", ",".join(new.addresses.values())
+            eventually(lambda: (ended := new(*words, code=None)).code == 0 or already in ended.err, words)
             new.put("/committed", "1")  # The change precedes this write in the log.
 
         change("add", 3, new.addresses[3], already="is a member already")
@@ -355,10 +325,11 @@ def test_sync_ignores_a_member_that_lags(c):
 
 
 def test_sync_with_roles_and_renewed_certificates(c):
-    with secure_member(c, "billing", folder="old") as s:
+    with c.secure_member("billing", folder="old") as s:
         c.make_certificates("new", 1, "billing")
         s.put("/billing/rate", "1")
         s("sync", "/other/", "other.json", code=5)
+        s("sync", "/other/", "other.json", "--once", code=5).says("may not", "/other/")
         sync = Sync(s, "/billing/", "b.json", "--typed").shows({"rate": 1})
         s("import", s.file("in.json", '{"rate": "1"}'), "/billing/", "-y")
         sync.shows({"rate": "1"})

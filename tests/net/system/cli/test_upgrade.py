@@ -10,17 +10,11 @@ OPTIONS = {"settings": 1}
 
 
 def test_new_flags_fail_before_an_upgrade(c):
-    for words in (
-        ["put", "/new/a", "1", "--wait"],
-        ["put", "/new/a", "1", "--stages"],
-        ["import", c.file("new.yaml", "a: 1\n"), "/new/", "--yes", "--wait"],
-        ["txn", c.file("new.txn", "put /new/a 1\n"), "--stages"],
-        ["history", "/new/a", "--purge", "--yes"],
-        ["settings"],
-        ["fleet"],
-        ["rollout"],
-    ):
-        c(*words, code=3).says("confman upgrade")
+    changes = "put /new/a 1 --wait", "put /new/a 1 --stages", "history /new/a --purge --yes"
+    for line in (*changes, "settings", "fleet", "rollout"):
+        c(*line.split(), code=3).says("confman upgrade")
+    c("import", c.file("new.yaml", "a: 1\n"), "/new/", "--yes", "--wait", code=3).says("confman upgrade")
+    c("txn", c.file("new.txn", "put /new/a 1\n"), "--stages", code=3).says("confman upgrade")
     equal(c.value("/new/a"), None)
     c("put", "/new/b", "1", "--dry-run").prints("add")
     c("put", "/new/b", "1", "--force", "--now")
@@ -35,8 +29,7 @@ def test_check_finds_a_refusal_without_a_catalog(c):
 
 
 def test_upgrade_makes_history_durable(c):
-    with c.another("durable", (1,)) as one:
-        one.start().wait_healthy("disk,spare")
+    with c.alone("durable") as one:
         first = one.put("/a/rate", "1")
         one("status").says("confman upgrade")
         one("history", "/a/rate", code=1).says("history_bytes", "confman upgrade")
@@ -73,8 +66,7 @@ def test_upgrade_makes_history_durable(c):
 
 def test_a_restarted_member_and_a_former_secret(c):
     key = "/billing/password"
-    with c.another("former", (1,)) as one:
-        one.start().wait_healthy("disk,spare")
+    with c.alone("former") as one:
         one("upgrade", "--yes")
         build = catalog_file(one, "secret.json")
         one("settings", "add", build)
@@ -103,12 +95,7 @@ def test_a_restarted_member_and_a_former_secret(c):
 
 
 def test_check_finds_a_held_rollout_and_too_many_catalogs(c):
-    def finds(name, text):
-        found = one("check", "--skip", "disk,spare", "--json", code=None).json()["checks"]
-        return any(f["check"] == name and f["result"] == "problem" and text in f["text"] for f in found)
-
-    with c.another("bounds", (1,)) as one:
-        one.start().wait_healthy("disk,spare")
+    with c.alone("bounds") as one:
         with reader(one, "only"):
             one("upgrade", "--yes")
             one("put", "/billing/timeout", "5oo", code=1).says("refused")
@@ -117,6 +104,6 @@ def test_check_finds_a_held_rollout_and_too_many_catalogs(c):
             eventually(lambda: one("rollout", held, "--json").json()["stage"] == 1, "the trial ends")
         for version in range(2, 17):
             one("settings", "add", catalog_file(one, "next.json", settings=version))
-        eventually(lambda: finds("rollouts", f"rollout {held} is holding"), "the rollout lacks a process")
+        eventually(lambda: f"rollout {held} is holding" in one.problems("rollouts"), "it lacks a process")
         with reader(one, "newest", settings=17):
-            eventually(lambda: finds("limits", "16 catalogs"), "the catalog is one too many")
+            eventually(lambda: "16 catalogs" in one.problems("limits"), "the catalog is one too many")
