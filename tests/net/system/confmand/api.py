@@ -8,18 +8,13 @@ import socket
 import subprocess
 import time
 
-import harness
-from harness import DaemonCluster, built, equal, free_address, free_port, require
+from harness import DaemonCluster, built, equal, eventually, free_address, free_port, require
 
 NODES = (1, 2, 3)
 GUESTS = (4, 5)  # ids of members that join later
 MAX_VALUE_BYTES = (3 << 20) + 17  # more than one entry of the log, more than stands in JSON
 MAX_WATCHES = 4
 VERSION = re.compile(r"\d+:\d+")
-
-
-def eventually(done, what, seconds=20):
-    return harness.eventually(done, what, seconds)
 
 
 def answer_on(connection, target=None):
@@ -32,9 +27,7 @@ def answer_on(connection, target=None):
 class Answer:
     def __init__(self, request, target, response):
         self.request, self.target = request, target
-        self.status = response.status
-        self.headers = response.headers
-        self.body = response.read()
+        self.status, self.headers, self.body = response.status, response.headers, response.read()
         self.version = self.headers["X-Confman-Version"] or ""
         require(VERSION.fullmatch(self.version), request, "has X-Confman-Version", repr(self.version))
         equal(self.headers["X-Content-Type-Options"], "nosniff", f"{request}: X-Content-Type-Options")
@@ -47,12 +40,11 @@ class Answer:
         """The answer has this status and these headers ('_' stands for '-'; None: it hasn't the header)."""
         require(self.status == status, f"{self.request}: {self.status}, not {status}: {self.body[:300]}")
         for name, wanted in headers.items():
-            name = name.replace("_", "-")
-            equal(self.headers[name], wanted, f"{self.request}: {name}")
+            equal(self.headers[name.replace("_", "-")], wanted, f"{self.request}: {name}")
         return self
 
-    def expect_problem(self, status, code):
-        """All that RFC 9457 defines, and `code`. Returns the problem object."""
+    def expect_problem(self, status, code, *words):
+        """All that RFC 9457 defines, `code`, and words of the detail. Returns the problem object."""
         self.expect(status, Content_Type="application/problem+json")
         problem = json.loads(self.body)
         equal(problem["type"], "urn:confman:problem:" + code, f"{self.request}: type")
@@ -61,12 +53,16 @@ class Answer:
         equal(problem.get("instance"), self.target, f"{self.request}: instance")
         for member in ("title", "detail"):
             require(isinstance(problem[member], str) and problem[member], self.request, "has no", member)
+        require(all(w in problem["detail"] for w in words), self.request, "lacks", words, "in", problem)
         retry = self.headers["Retry-After"]
         if status == 503:
             require(retry and retry.isdigit() and int(retry) > 0, self.request, "503 with Retry-After", retry)
         else:
             equal(retry, None, f"{self.request}: Retry-After")
         return problem
+
+    def expect_bad_request(self, *words):
+        return self.expect_problem(400, "bad_request", *words)
 
 
 class Events:
@@ -76,14 +72,12 @@ class Events:
         self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
         self.connection.request("GET", target, headers=headers or {})
         self.response = self.connection.getresponse()
-        if self.response.status != 200:
-            self.refusal = Answer(f"GET {target}", target, self.response)
+        self.refusal = self.response.status != 200 and Answer(f"GET {target}", target, self.response)
+        if self.refusal:
             return
-        self.refusal = None
         equal(self.response.headers["Content-Type"], "text/event-stream", "the watch's Content-Type")
         equal(self.response.headers["Cache-Control"], "no-store", "the watch's Cache-Control")
-        version = self.response.headers["X-Confman-Version"]
-        require(VERSION.fullmatch(version or ""), "a watch with X-Confman-Version", version)
+        require(VERSION.fullmatch(self.response.headers["X-Confman-Version"] or ""), "the watch's version")
         first = self.response.readline().decode()
         require(first.startswith(": changes after revision "), "a watch begins with", repr(first))
         self.after = int(first.split()[-1])
@@ -104,10 +98,9 @@ class Events:
         while True:
             line = self.response.readline().decode()
             require(line, "the watch's connection ended")
-            line = line.rstrip("\n")
             if line.startswith(":"):
                 continue
-            if line:
+            if line := line.rstrip("\n"):
                 name, _, value = line.partition(": ")
                 fields[name] = value
             elif fields:
@@ -126,7 +119,6 @@ class ApiCluster(DaemonCluster):
         super().__init__(build, directory, NODES)
         self.addresses |= {i: free_address() for i in GUESTS}
         self.http |= {i: free_port() for i in GUESTS}
-        self.peers = {i: int(address.split(":")[1]) for i, address in self.addresses.items()}
         self.lone = 0
 
     def command(self, i, members=NODES, redirects=True, **options):
@@ -146,6 +138,9 @@ class ApiCluster(DaemonCluster):
     def start_with(self, i, *flags, **options):
         self.start(i, flags=flags, **options)
 
+    def bring_up(self, i, *flags, **options):
+        self.start(i, flags=flags, **options).wait_ready(i)
+
     @contextlib.contextmanager
     def alone(self, *flags, i=GUESTS[1]):
         """A new cluster of node i alone. Gives a function that starts it again."""
@@ -153,8 +148,7 @@ class ApiCluster(DaemonCluster):
         where = {"members": (i,), "cluster": "alone", "directory": f"alone-{self.lone}-{i}"}
 
         def start(*more):
-            self.start_with(i, *flags, *more, redirects=False, **where)
-            self.wait_ready(i)
+            self.bring_up(i, *flags, *more, redirects=False, **where)
         try:
             start()
             yield start
@@ -201,16 +195,13 @@ class ApiCluster(DaemonCluster):
 
     def memory(self, i):
         """Resident bytes; always 0 under a sanitizer, which has a memory of its own."""
-        with open(self.confmand, "rb") as program:
-            if b"__sanitizer_" in program.read():
-                return 0
-        with open(f"/proc/{self.members[i].pid}/statm", encoding="ascii") as sizes:
-            return int(sizes.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+        if b"__sanitizer_" in self.read(self.confmand):
+            return 0
+        return int(self.read(f"/proc/{self.members[i].pid}/statm").split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
     def backups(self):
-        path = os.path.join(self.directory, "backups")
-        os.makedirs(path, exist_ok=True)
-        return path
+        os.makedirs(self.path("backups"), exist_ok=True)
+        return self.path("backups")
 
     def refused(self, i, *flags, **where):
         """What confmand says that does not start."""
@@ -220,19 +211,20 @@ class ApiCluster(DaemonCluster):
 
     def wait_ready(self, *nodes):
         for i in nodes or NODES:
-            def ready(i=i):
-                self.require_running(i)
-                return self.ask(i, "GET", "/readyz").status == 200
-            eventually(ready, f"node {i} is ready")
+            eventually(lambda i=i: self.require_running(i) or self.ask(i, "GET", "/readyz").status == 200,
+                       f"node {i} is ready")
 
     def ask(self, i, method, target, body=None, **headers):
         """One request on a connection of its own ('_' in the names of headers stands for '-')."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.http[i], timeout=20)
-        try:
-            connection.request(method, target, body, {n.replace("_", "-"): v for n, v in headers.items()})
-            return Answer(f"{method} {target[:80]} of node {i}", target, connection.getresponse())
-        finally:
-            connection.close()
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.http[i], timeout=20)) as to:
+            to.request(method, target, body, {n.replace("_", "-"): v for n, v in headers.items()})
+            return Answer(f"{method} {target[:80]} of node {i}", target, to.getresponse())
+
+    def put_and_read(self, i, key, value, query=""):
+        """Returns the answer to the write when node i has applied it."""
+        answer = self.ask(i, "PUT", f"/v1/kv{key}{query}", value)
+        self.ask(i, "GET", f"/v1/kv{key}?at_least={answer.version}").expect(200)
+        return answer
 
     def send(self, i, request):
         """Bytes as they are; which target they name is not known."""
@@ -241,6 +233,15 @@ class ApiCluster(DaemonCluster):
 
     def watch(self, i, target, **headers):
         return Events(self.http[i], target, {n.replace("_", "-"): v for n, v in headers.items()})
+
+    def first_event(self, i, target, **headers):
+        with self.watch(i, target, **headers) as events:
+            return events.next()
+
+    def refused_watch(self, i, target, **headers):
+        with self.watch(i, target, **headers) as events:
+            require(events.refusal, target, "with", headers, "gets a stream")
+            return events.refusal
 
     def wait_without_watches(self):
         """Closed ones count until the server notices."""

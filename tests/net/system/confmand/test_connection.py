@@ -1,11 +1,12 @@
 """Cases about connections: many, idle, slow, stuck and malformed ones, and the memory that they take."""
+import concurrent.futures
 import contextlib
 import resource
 import select
 import time
 
-from harness import equal, in_parallel, require
-from .api import MAX_VALUE_BYTES, answer_on, eventually
+from harness import Unavailable, equal, eventually, in_parallel, require
+from .api import MAX_VALUE_BYTES, answer_on
 
 
 def get(target):
@@ -89,16 +90,10 @@ def test_time_is_limited_for_each_pause(c):
             connection.sendall(get("/healthz"))
             answer_on(connection).expect(200)
 
-    def upload_pauses():
-        with c.connect(5, put("/v1/kv/pause", 2) + b"a") as connection:
-            time.sleep(5.5)
-            connection.sendall(b"b")
-            answer_on(connection).expect(201)
-
-    def upload_takes_longer_than_the_limit():
-        with c.connect(4, put("/v1/kv/trickle", 10)) as connection:
-            for _ in range(10):
-                time.sleep(0.5)
+    def slow_upload(i, pause, count):
+        with c.connect(i, put("/v1/kv/slow", 1 + count) + b"a") as connection:
+            for _ in range(count):
+                time.sleep(pause)
                 connection.sendall(b"x")
             answer_on(connection).expect(201)
 
@@ -117,8 +112,9 @@ def test_time_is_limited_for_each_pause(c):
             require(any(list(b) == ["id"] and int(b["id"]) >= revision for b in beats), events.last_id)
 
     with c.alone(), c.alone("--pause-timeout-ms", "4000", "--idle-timeout-ms", "3000", i=4):
-        in_parallel([idle_lives_long, upload_pauses, upload_takes_longer_than_the_limit, idle_ends,
-                     heartbeat_has_an_id_that_moves_on, lambda: stuck(b"GET /heal", None),
+        in_parallel([idle_lives_long, idle_ends, heartbeat_has_an_id_that_moves_on,
+                     lambda: slow_upload(5, pause=5.5, count=1), lambda: slow_upload(4, pause=0.5, count=10),
+                     lambda: stuck(b"GET /heal", None),
                      lambda: stuck(put("/v1/kv/stuck", 2) + b"a", "/v1/kv/stuck")])
         c.ask(4, "GET", "/v1/kv/stuck").expect(404)
 
@@ -188,20 +184,51 @@ def test_slow_uploads_give_way_to_others(c):
             eventually(lambda: c.ask(5, "PUT", "/v1/kv/a", large).status == 200, "a slow upload gives way")
             refused = select.select(slow, [], [], 20)[0]
             equal(len(refused), 1, "uploads that had to give way")
-            said = answer_on(refused[0], "/v1/kv/slow").expect_problem(503, "busy")
-            require("arriving too slowly" in said["detail"], said)
+            answer_on(refused[0], "/v1/kv/slow").expect_problem(503, "busy", "arriving too slowly")
             c.ask(5, "GET", "/v1/kv/slow").expect(404)
             other = next(each for each in slow if each not in refused)
             other.sendall(b"x")
             answer_on(other).expect(201)
 
 
+def test_a_burst_of_slow_or_competing_requests_is_partly_refused(c):
+    def refusals(target, request):
+        with many(c, 100) as connections:
+            with c.members[5].paused():  # It finds all requests waiting at once.
+                for connection in connections:
+                    connection.sendall(request)
+            return [a for a in [answer_on(each, target) for each in connections] if a.status != 200]
+
+    key, snapshot = "/v1/kv/a", "/v1/snapshot"
+    with c.alone():
+        c.ask(5, "PUT", key, b"x").expect(201)
+        refused = eventually(lambda: refusals(key, put(key, 0, "If-Match: *\r\n")), "a write gives up")
+        refused[0].expect_problem(503, "busy", "kept changing this key, so nothing was written")
+        refused = eventually(lambda: refusals(snapshot, b"POST" + put(snapshot, 0)[3:]), "a refusal")
+        refused[0].expect_problem(503, "busy", "too many slow requests", "nothing was done")
+
+
+def test_a_lack_of_memory_fails_only_the_request(c):
+    size = 128 << 20
+    with c.alone("--max-value-bytes", str(size)):
+        if not c.memory(5):
+            raise Unavailable("a sanitizer cannot work with limited memory")
+        mapped = int(c.read(f"/proc/{c.members[5].pid}/statm").split()[0]) * resource.getpagesize()
+        resource.prlimit(c.members[5].pid, resource.RLIMIT_AS, (mapped + size * 7 // 4,) * 2)  # No copy fits.
+        c.ask(5, "PUT", "/v1/kv/a", b"x" * size).expect_problem(500, "internal", "an unexpected failure")
+        resource.prlimit(c.members[5].pid, resource.RLIMIT_AS, (mapped + size // 2,) * 2)  # No body fits.
+        with c.connect(5, put("/v1/kv/a", size) + b"x" * (2 << 20)) as connection:
+            answer_on(connection, "/v1/kv/a").expect_problem(503, "busy", "ran out of memory")
+        c.ask(5, "PUT", "/v1/kv/a", b"x").expect(201)
+
+
 def test_requests_that_would_be_misunderstood_are_refused(c):
     key = "/v1/kv/misunderstood"
     tag = c.ask(1, "PUT", key, b"0123456789", Content_Encoding="identity").expect(201).headers["ETag"]
-    c.ask(1, "PUT", key, b"89", Content_Range="bytes 8-9/10").expect_problem(400, "bad_request")
+    c.ask(1, "PUT", key, b"89", Content_Range="bytes 8-9/10").expect_bad_request()
     c.ask(1, "PUT", key, b"\x1f\x8b", Content_Encoding="gzip").expect_problem(415, "encoding_unsupported")
-    c.ask(1, "GET", key + "?revision=1&revision=2").expect_problem(400, "bad_request")
+    c.ask(1, "GET", key + "?revision=1&revision=2").expect_bad_request()
+    c.ask(1, "GET", key + "?" + "&".join(f"p{n}" for n in range(257))).expect_bad_request("at most 256")
     for more in ("Host: y\r\n", "Idempotency-Key: 1-1\r\nIdempotency-Key: 1-2\r\n"):
         c.send(1, put(key, 0, more)).expect(400)
     equal(c.send(1, get("http://x" + key)).expect(200).body, b"0123456789", "the value, asked as of a proxy")
@@ -218,8 +245,7 @@ def test_clients_that_take_nothing_hold_little(c):
     flags = "--max-value-bytes", str(size), "--history-bytes", "0", "--pause-timeout-ms", "600000"
     with c.alone(*flags), contextlib.ExitStack() as stack:
         def stuck(target):
-            connection = stack.enter_context(c.connect(5, get(target)))
-            return read_until(connection, b"\r\n")[9:12]
+            return read_until(stack.enter_context(c.connect(5, get(target))), b"\r\n")[9:12]
         c.ask(5, "PUT", "/v1/kv/large", b"x" * size).expect(201)
         before = c.memory(5)
         equal({stuck("/v1/kv/large") for _ in range(30)}, {b"200"}, "readers of one value")
@@ -238,21 +264,14 @@ def test_clients_that_take_nothing_hold_little(c):
 
 
 def test_health_is_answered_while_large_values_come_in(c):
-    size, done, waits = 100 << 20, [], []
-
-    def upload():
-        try:
-            c.ask(5, "PUT", "/v1/kv/large", b"x" * size).expect(201)
-        finally:
-            done.append(True)
-
-    def probe():
-        while not done:
+    size, waits = 100 << 20, []
+    with c.alone("--max-value-bytes", str(size)), concurrent.futures.ThreadPoolExecutor() as pool:
+        upload = pool.submit(c.ask, 5, "PUT", "/v1/kv/large", b"x" * size)
+        while not upload.done():
             began = time.monotonic()
             c.ask(5, "GET", "/healthz").expect(200)
             waits.append(time.monotonic() - began)
             time.sleep(0.002)
-    with c.alone("--max-value-bytes", str(size)):
-        in_parallel([upload, probe])
+        upload.result().expect(201)
     print(f"       the longest of {len(waits)} /healthz beside an upload of 100 MiB: {max(waits):.3f} s")
     require(len(waits) > 2, "the upload held up the health checks")

@@ -24,22 +24,9 @@ SCRIPTS = (
 def test_a_browser_reads_nothing_under_a_foreign_name(c):
     key = "/v1/kv/rebound"
     c.ask(1, "PUT", key, b"secret").expect(201)
-    for target in (
-        key,
-        "/v1/kv",
-        "/v1/tree",
-        "/v1/watch",
-        "/v1/history/rebound",
-        "/v1/diff?from=1",
-        "/",
-        "/page.js",
-        "/v1/status",
-        "/v1/members",
-        "/v1/lag",
-        "/metrics",
-        "/healthz",
-        "/nothing",
-    ):
+    of_keys = key, "/v1/kv", "/v1/tree", "/v1/watch", "/v1/history/rebound", "/v1/diff?from=1"
+    of_the_member = "/v1/status", "/v1/members", "/v1/lag", "/metrics", "/healthz"
+    for target in (*of_keys, *of_the_member, "/", "/page.js", "/nothing"):
         c.ask(1, "HEAD", target, Host="rebound.example", User_Agent=CHROME).expect(403)
     for headers in BROWSERS:
         for host in ("rebound.example:80", "127.0.0.1.rebound.example", "localhost.rebound.example"):
@@ -59,21 +46,8 @@ def test_host_must_be_there_once_and_well_formed(c):
 
     for lines in ((), ("Host: a", "Host: a"), ("Host:", "Host: a"), ("Host: a", "Host:")):
         ask(lines).expect(400)
-    for host in (
-        "a b",
-        "a, b",
-        "a/b",
-        "u@a",
-        "a:b",
-        "a:1:2",
-        "::1",
-        "[::1",
-        "[a]",
-        "[]",
-        "[::1]x",
-        "a%2",
-        "é",
-    ):
+    bad_names = "a b", "a, b", "a/b", "u@a", "a:b", "a:1:2", "a%2", "é"
+    for host in (*bad_names, "::1", "[::1", "[a]", "[]", "[::1]x"):
         ask([f"Host: {host}"]).expect(400)
         ask([f"Host: {host}"], "GET /healthz HTTP/1.0").expect(400)
     for host in ("", "a:", "my_service.local.:80", "a%2D", "[::ffff:1.2.3.4]:1", "[fe80::1%25eth0]"):
@@ -87,34 +61,17 @@ def test_host_must_be_there_once_and_well_formed(c):
 
 def test_conditions_follow_rfc_9110_for_every_method(c):
     key = "/v1/kv/rfc"
-    # If-Match, If-None-Match, and the status of a GET. N stands for the key's revision.
-    for match, none_match, status in (
-        ('"N"', None, 200),
-        ('"1", "N"', None, 200),
-        (', "a,b" ,,"N",', None, 200),
-        ("*", None, 200),
-        ('W/"N"', None, 412),
-        ('"0N"', None, 412),
-        ('"1", "x"', None, 412),
-        ('"0"', None, 412),
-        ("", None, 412),
-        (None, "", 200),
-        (None, '"1", "a,"', 200),
-        (None, 'W/"N"', 304),
-        (None, '"1", "N"', 304),
-        (None, "*", 304),
-        ('"N"', '"1"', 200),
-        ('"N"', '"N"', 304),
-        ('"1"', '"N"', 412),
-        ("*", "*", 304),
-    ):
+    # Pairs of If-Match and If-None-Match, by their effect on a GET. N stands for the key's revision.
+    passing = [(match, None) for match in ('"N"', '"1", "N"', ', "a,b" ,,"N",', "*")]
+    passing += (None, ""), (None, '"1", "a,"'), ('"N"', '"1"')
+    failing = [(match, None) for match in ('W/"N"', '"0N"', '"1", "x"', '"0"', "")] + [('"1"', '"N"')]
+    cached = [(None, 'W/"N"'), (None, '"1", "N"'), (None, "*"), ('"N"', '"N"'), ("*", "*")]
+    statuses = dict.fromkeys(passing, 200) | dict.fromkeys(failing, 412) | dict.fromkeys(cached, 304)
+    for (match, none_match), status in statuses.items():
         for method, query in (("GET", ""), ("HEAD", ""), ("PUT", ""), ("PUT", "?actor=a"), ("DELETE", "")):
             tag = c.ask(1, "PUT", key, b"old").headers["ETag"]
-            headers = {
-                name: value.replace("N", tag.strip('"'))
-                for name, value in (("If_Match", match), ("If_None_Match", none_match))
-                if value is not None
-            }
+            given = {"If_Match": match, "If_None_Match": none_match}
+            headers = {name: v.replace("N", tag.strip('"')) for name, v in given.items() if v is not None}
             reads = method in ("GET", "HEAD")
             answer = c.ask(1, method, key + query, b"new" if method == "PUT" else None, **headers)
             equal(answer.status, 412 if status == 304 and not reads else status, f"{method} with {headers}")
@@ -135,15 +92,10 @@ def test_conditions_count_where_there_is_no_entity_tag(c):
         c.ask(1, "GET", target, If_Match='"1"').expect_problem(412, "precondition_failed")
         equal(c.ask(1, "GET", target, If_None_Match="*").expect(304).body, b"", "the body of a 304")
         c.ask(1, "HEAD", target, If_Match="*", If_None_Match='"1"').expect(200)
-    for i, target in (
-        (1, "/v1/snapshot"),
-        (1, "/v1/backup?name=never"),
-        (1, "/v1/sessions"),
-        (1, "/v1/sessions/1"),
-        (lead, "/v1/leader"),
-        (lead, "/v1/members?priority=1,2"),
-    ):
-        c.ask(i, "POST", target, If_Match='"1"').expect_problem(412, "precondition_failed")
+    for target in ("/v1/snapshot", "/v1/backup?name=never", "/v1/sessions", "/v1/sessions/1"):
+        c.ask(1, "POST", target, If_Match='"1"').expect_problem(412, "precondition_failed")
+    for target in ("/v1/leader", "/v1/members?priority=1,2"):
+        c.ask(lead, "POST", target, If_Match='"1"').expect_problem(412, "precondition_failed")
     c.ask(lead, "DELETE", "/v1/members/1", If_Match='"1"').expect(412)
     # An error or a redirect takes precedence, and OPTIONS ignores conditions.
     c.ask(1, "GET", "/v1/kv?limit=0", If_Match='"1"').expect(400)

@@ -1,17 +1,12 @@
 """Cases about what the page is made of: its files, the tree, the past, lag, metrics, and who may write."""
-import os
 import shutil
-import subprocess
 
-from harness import ROOT, Unavailable, equal, require
-from .api import NODES, eventually
+from harness import ROOT, Unavailable, attempt, equal, eventually, require
+from .api import NODES
 
 
 def put(c, key, value, query=""):
-    """Through node 1; returns the revision when that node has it."""
-    answer = c.ask(1, "PUT", f"/v1/kv{key}{query}", value)
-    c.ask(1, "GET", f"/v1/kv{key}?at_least={answer.version}").expect(200)
-    return answer.json()["revision"]
+    return c.put_and_read(1, key, value, query).json()["revision"]
 
 
 def values(c, prefix):
@@ -20,12 +15,10 @@ def values(c, prefix):
 
 
 def test_the_page_is_served_and_values_are_never_a_page(c):
-    folder = os.path.join(ROOT, "tools/confmand/page")
     for target, name, kind in (("/", "index.html", "html"), ("/page.css", "page.css", "css"),
                                ("/page.js", "page.js", "javascript")):
         answer = c.ask(1, "GET", target).expect(200, Content_Type=f"text/{kind}; charset=utf-8")
-        with open(os.path.join(folder, name), "rb") as file:
-            equal(answer.body, file.read(), name)
+        equal(answer.body, (ROOT / "tools/confmand/page" / name).read_bytes(), name)
         policy = answer.headers["Content-Security-Policy"]
         require("default-src 'none'" in policy and "frame-ancestors 'none'" in policy, policy)
         require("unsafe" not in policy and "*" not in policy, policy)
@@ -37,14 +30,13 @@ def test_the_page_is_served_and_values_are_never_a_page(c):
 
 
 def test_a_page_of_another_origin_changes_nothing(c):
-    here = f"127.0.0.1:{c.http[1]}"
     for headers in ({"Origin": "http://example.org"}, {"Origin": "null"}, {"Origin": "http://127.0.0.1:1"},
                     {"Sec_Fetch_Site": "cross-site"}, {"Sec_Fetch_Site": "same-site", "Origin": "http://a"},
                     {"Origin": "http://rebound.example", "Host": "rebound.example"}):
         for method, target in (("PUT", "/v1/kv/origin"), ("POST", "/v1/snapshot"), ("POST", "/v1/leader")):
             c.ask(1, method, target, b"x", **headers).expect_problem(403, "cross_origin")
     c.ask(1, "GET", "/v1/kv/origin?consistency=linearizable").expect(404)
-    c.ask(1, "PUT", "/v1/kv/origin", b"x", Origin=f"http://{here}").expect(201)
+    c.ask(1, "PUT", "/v1/kv/origin", b"x", Origin=f"http://{c.http_address(1)}").expect(201)
     c.ask(1, "PUT", "/v1/kv/origin", b"x", Origin="https://proxy", Sec_Fetch_Site="same-origin").expect(200)
     c.ask(1, "PUT", "/v1/kv/origin", b"x", Origin="http://[::1]:1", Host="[::1]:1").expect(200)
     c.ask(1, "PUT", "/v1/kv/origin", b"x", Host="any.name").expect(200)  # no browser
@@ -54,19 +46,16 @@ def test_a_page_of_another_origin_changes_nothing(c):
         start("--read-only")
         equal(c.ask(5, "GET", "/v1/kv/a").expect(200).body, b"x", "a read with --read-only")
         equal(c.ask(5, "GET", "/v1/status").json()["read_only"], True, "read_only")
-        for method, target in (("PUT", "/v1/kv/a"), ("DELETE", "/v1/kv/a"), ("POST", "/v1/sessions"),
-                               ("POST", "/v1/rollouts"), ("POST", "/v1/rollouts/1/abort"),
-                               ("POST", "/v1/rollback"), ("DELETE", "/v1/members/5")):
-            c.ask(5, method, target).expect_problem(403, "read_only")
+        for request in ("PUT /v1/kv/a", "DELETE /v1/kv/a", "POST /v1/sessions", "POST /v1/rollouts",
+                        "POST /v1/rollouts/1/abort", "POST /v1/rollback", "DELETE /v1/members/5"):
+            c.ask(5, *request.split()).expect_problem(403, "read_only")
 
 
 def test_a_prefix_without_its_slash_is_refused(c):
     for route in ("/v1/kv?", "/v1/watch?", "/v1/tree?", "/v1/diff?from=1&"):
-        with c.watch(1, route + "prefix=billing/") as events:
-            require(events.refusal, route, "took it")
-            said = events.refusal.expect_problem(400, "key_not_a_path")
-        require("prefix=/billing/" in said["detail"], "no remedy:", said["detail"])
-    c.ask(1, "GET", "/v1/tree?prefix=/billing").expect_problem(400, "bad_request")
+        answer = c.refused_watch(1, route + "prefix=billing/")
+        answer.expect_problem(400, "key_not_a_path", "prefix=/billing/")
+    c.ask(1, "GET", "/v1/tree?prefix=/billing").expect_bad_request()
 
 
 def test_the_tree_has_one_level_in_pages(c):
@@ -102,18 +91,17 @@ def test_the_past_of_a_key_is_told(c):
     equal(c.ask(1, "GET", f"/v1/kv/past/a?revision={one}").expect(200, ETag=f'"{one}"').body, b"1", "then")
     c.ask(1, "GET", f"/v1/kv/past/a?revision={one - 1}").expect_problem(404, "key_not_found")
     c.ask(1, "GET", "/v1/kv/past/a?revision=999999999").expect_problem(400, "revision_in_future")
-    found = c.ask(1, "GET", f"/v1/diff?from={one}&prefix=/past/").expect(200).json()["differences"]
+    found = c.ask(1, "GET", diff := f"/v1/diff?from={one}&prefix=/past/").expect(200).json()["differences"]
     equal([(d["key"], d["actor"], d.get("before", {}).get("value"), d.get("after", {}).get("value_base64"))
            for d in found], [("/past/a", "bob", "1", None), ("/past/ab", "", None, "/w==")], "differences")
     equal(c.ask(1, "GET", f"/v1/diff?from={one}&key=/past/a").json()["differences"], found[:1], "of one key")
-    page = c.ask(1, "GET", f"/v1/diff?from={one}&prefix=/past/&limit=1").json()
+    page = c.ask(1, "GET", diff + "&limit=1").json()
     equal((page["more"], page["next_start_after"]), (True, "/past/a"), "a page of differences")
-    rest = c.ask(1, "GET", f"/v1/diff?from={one}&prefix=/past/&start_after=/past/a").json()
-    equal(rest["differences"], found[1:], "the next page")
+    equal(c.ask(1, "GET", diff + "&start_after=/past/a").json()["differences"], found[1:], "the next page")
     stale = c.ask(1, "PUT", "/v1/kv/past/ab?actor=ann", b"x", If_Match=f'"{one}"')
     equal(stale.expect_problem(412, "compare_failed")["current_revision"], other, "with a note")
     for query in ("comment=x", "actor=", "actor=a%0Ab"):
-        c.ask(1, "PUT", "/v1/kv/past/a?" + query, b"x").expect_problem(400, "bad_request")
+        c.ask(1, "PUT", "/v1/kv/past/a?" + query, b"x").expect_bad_request()
 
 
 def test_a_roll_back_undoes_only_what_was_seen(c):
@@ -137,7 +125,7 @@ def test_a_roll_back_undoes_only_what_was_seen(c):
     equal(values(c, "/back/"), {"a": "1", "b": "1", "c": "2"}, "after one key went back")
     for query in ("key=/a&to=1&actor=a", "key=/a&to=1&seen=1", "key=/a&seen=1&actor=a", "to=1&seen=1&actor=a",
                   "prefix=/back&to=1&seen=1&actor=a", "prefix=&to=1&seen=1&actor=a"):
-        c.ask(1, "POST", "/v1/rollback?" + query).expect_problem(400, "bad_request")
+        c.ask(1, "POST", "/v1/rollback?" + query).expect_bad_request()
 
 
 def test_every_member_tells_the_lag_of_the_followers(c):
@@ -155,14 +143,13 @@ def test_every_member_tells_the_lag_of_the_followers(c):
     for i, target in ((lead, "/v1/status"), (lead, "/v1/lag"), (asked, "/v1/lag")):
         said = eventually(lambda i=i, target=target: told(i, target), f"{target} of node {i}")
         equal((said["leader"], said["leader_http"]), (lead, f"127.0.0.1:{c.http[lead]}"), "the leader")
-    for peers, words in (((), "--http-peers"), (("--http-peers", f"{lead}=127.0.0.1:{c.http[4]}"), "failed")):
-        c.start_with(away, *peers, redirects=False)
-        c.wait_ready(away)
+    for peers, words in (((), "--http-peers"), (("--http-peers", f"{lead}=127.0.0.1:{c.http[4]}"), "failed"),
+                         (("--http-peers", f"{lead}={c.addresses[lead]}"), "has the leader's HTTP port")):
+        c.bring_up(away, *peers, redirects=False)
         said = c.ask(away, "GET", "/v1/lag").expect(200).json()
         require("followers" not in said and words in said["detail"], "without a way to the leader:", said)
         c.stop(away)
-    c.start(away)
-    c.wait_ready(away)
+    c.bring_up(away)
 
 
 def test_metrics_follow_what_happens(c):
@@ -174,6 +161,5 @@ def test_metrics_follow_what_happens(c):
     answer = c.ask(1, "GET", "/metrics").expect(200, Content_Type="text/plain; version=0.0.4; charset=utf-8")
     if not shutil.which("promtool"):
         raise Unavailable("promtool is missing: the format of /metrics is not checked")
-    judged = subprocess.run(["promtool", "check", "metrics"], input=answer.body, capture_output=True,
-                            timeout=60, check=False)
-    equal((judged.returncode, judged.stdout + judged.stderr), (0, b""), "promtool")
+    judged = attempt("promtool", "check", "metrics", text=answer.body.decode())
+    equal((judged.returncode, judged.stdout + judged.stderr), (0, ""), "promtool")

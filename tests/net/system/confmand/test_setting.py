@@ -3,8 +3,8 @@
 import json
 import os
 
-from harness import equal, require
-from .api import GUESTS, answer_on, eventually
+from harness import Unavailable, built, equal, eventually, require
+from .api import GUESTS, NODES, ApiCluster, answer_on
 
 LONE = GUESTS[1]
 MANY_CHANGES = [{"key": f"/many/{n}", "value": "1"} for n in range(70)]
@@ -27,12 +27,7 @@ def start(c, query, *changes, i=1):
 
 def reaches(c, started, state):
     target = started.expect(201).headers["Location"]
-
-    def ended():
-        now = c.ask(1, "GET", target).expect(200).json()
-        return now["ended"] and now
-
-    outcome = eventually(ended, f"{target} ends", seconds=40)
+    outcome = eventually(lambda: (now := c.ask(1, "GET", target).expect(200).json())["ended"] and now, target)
     equal(outcome["state"], state, f"the outcome ({outcome['reason']})")
     return outcome
 
@@ -40,62 +35,36 @@ def reaches(c, started, state):
 def test_settings_are_listed_and_writes_are_validated(c):
     with c.shops():
         listed = c.ask(1, "GET", "/v1/settings?prefix=/shop/t").expect(200).json()
-        equal(
-            [s["declarations"] for s in listed["settings"]],
-            [
-                [
-                    {
-                        "type": "duration",
-                        "description": "How long to wait for the bank",
-                        "default": "250ms",
-                        "min": "1ms",
-                        "max": "1min",
-                        "has_check": False,
-                        "programs": ["shop 2.4.1"],
-                    }
-                ]
-            ],
-            "timeout",
-        )
+        timeout = {"type": "duration", "description": "How long to wait for the bank", "default": "250ms"}
+        timeout |= {"min": "1ms", "max": "1min", "has_check": False, "programs": ["shop 2.4.1"]}
+        equal([s["declarations"] for s in listed["settings"]], [[timeout]], "timeout")
         page = c.ask(1, "GET", "/v1/settings?limit=2&start_after=/shop/banner").json()
-        equal(
-            ([s["key"] for s in page["settings"]], page["more"], page["next_start_after"]),
-            (["/shop/password", "/shop/quota"], True, "/shop/quota"),
-            "a page of settings",
-        )
+        equal([s["key"] for s in page["settings"]], ["/shop/password", "/shop/quota"], "a page of settings")
+        equal((page["more"], page["next_start_after"]), (True, "/shop/quota"), "the next page")
 
         good = c.ask(1, "PUT", "/v1/kv/shop/timeout", b"5s").json()["revision"]
         session = c.ask(1, "POST", "/v1/sessions").json()["session"]
-        for query, headers in (
-            ("", {}),
-            ("?actor=ann", {}),
-            ("?dry_run=1", {}),
-            ("", {"If_Match": "*"}),
-            ("", {"Idempotency_Key": f"{session}-1"}),
-        ):
+        with_headers = ("", {"If_Match": "*"}), ("", {"Idempotency_Key": f"{session}-1"})
+        for query, headers in (("", {}), ("?actor=ann", {}), ("?dry_run=1", {}), *with_headers):
             kind, message = refusal(c.ask(2, "PUT", "/v1/kv/shop/timeout" + query, b"5oo", **headers))
             require(kind == "bad_value" and "shop 2.4.1" in message, kind, message)
         refusal(c.ask(2, "PUT", "/v1/kv/shop/timeout", b"9" * (1 << 20)))
         kind, message = refusal(c.ask(1, "PUT", "/v1/kv/shop/timeuot", b"5s"))
         require(kind == "unknown_key" and "/shop/timeout" in message, kind, message)
         for query, status in ("?dry_run=1", 200), ("", 201):
-            (warning,) = (
-                c.ask(1, "PUT", "/v1/kv/shopp/timeout" + query, b"5s").expect(status).json()["warnings"]
-            )
+            answer = c.ask(1, "PUT", "/v1/kv/shopp/timeout" + query, b"5s").expect(status)
+            (warning,) = answer.json()["warnings"]
             require(warning["kind"] == "unknown_key" and "/shop/timeout" in warning["text"], warning)
         c.ask(1, "DELETE", "/v1/kv/shopp/timeout").expect(200)
-        equal(
-            c.ask(1, "PUT", "/v1/kv/shop/timeout?dry_run=1", b"6s").expect(200).json(),
-            {"dry_run": True, "settings": ["/shop/timeout"], "needs_trial": False},
-            "a dry run",
-        )
+        dry_run = c.ask(1, "PUT", "/v1/kv/shop/timeout?dry_run=1", b"6s").expect(200).json()
+        equal(dry_run, {"dry_run": True, "settings": ["/shop/timeout"], "needs_trial": False}, "a dry run")
         c.ask(1, "PUT", "/v1/kv/shop/timeout?dry_run=1", b"6s", If_Match='"1"').expect(412)
         c.ask(1, "DELETE", "/v1/kv/shop/timeout?dry_run=1").expect(200)
         forced = "/v1/kv/shop/timeout?dry_run=1&force=1&actor=ann&comment=why"
         c.ask(1, "PUT", forced, b"5oo").expect(200)
         c.ask(1, "PUT", forced, b"5oo", If_Match='"1"').expect(412)
         for query in ("force=1", "skip_trial=1", "now=yes", "dry_run=1&actor="):
-            c.ask(1, "PUT", "/v1/kv/shop/timeout?" + query, b"6s").expect_problem(400, "bad_request")
+            c.ask(1, "PUT", "/v1/kv/shop/timeout?" + query, b"6s").expect_bad_request()
         equal(stored(c, "/shop/timeout"), "5s", "after refusals and dry runs")
 
         bad = c.ask(1, "PUT", "/v1/kv/shop/timeout?force=1&actor=ann&comment=why", b"5oo").expect(200).json()
@@ -142,19 +111,12 @@ def test_settings_are_listed_and_writes_are_validated(c):
         for value in (b"first-secret", b"second-secret"):
             c.ask(1, "PUT", "/v1/kv/shop/password?actor=ann", value)
         started = start(c, "actor=ann&bake=1h", {"key": "/shop/password", "value": "third-secret"})
-        started.expect(201)
-        for target in (
-            "settings",
-            "fleet",
-            "rollouts",
-            "history/shop/password",
-            "history/shop/password?truncate=100",
-        ):
+        history = "history/shop/password"
+        for target in ("settings", "fleet", "rollouts", history, history + "?truncate=100"):
             body = c.ask(1, "GET", "/v1/" + target).expect(200).body
             require(b"-secret" not in body + started.body, target, "shows a secret:", body)
-        versions = c.ask(1, "GET", "/v1/history/shop/password").json()["changes"]
-        equal(versions[-1]["value_kept"], False, "a secret's history")
-        c.ask(1, "POST", started.headers["Location"] + "/abort").expect(200)
+        equal(c.ask(1, "GET", "/v1/" + history).json()["changes"][-1]["value_kept"], False, "a secret's past")
+        c.ask(1, "POST", started.expect(201).headers["Location"] + "/abort").expect(200)
         equal(stored(c, "/shop/password"), "second-secret", "a read of the key")
 
 
@@ -164,8 +126,7 @@ def test_a_member_that_lags_validates_against_the_current_state(c):
     def put_rate_after(method, body=None):
         """A paused follower finds the request waiting, and has not applied the leader's last write."""
         leader, follower = c.leader(), c.followers()[0]
-        stored_here = f"{quota}?consistency=linearizable"
-        c.ask(follower, "GET", stored_here)
+        c.ask(follower, "GET", f"{quota}?consistency=linearizable")
         with c.members[follower].paused():
             os.waitid(os.P_PID, c.members[follower].pid, os.WSTOPPED)
             changed = c.ask(leader, method, quota + "?force=1&actor=ann", body)
@@ -195,22 +156,18 @@ def test_rollouts_end_by_themselves_or_by_request(c):
             start(c, query, {**quota, "revision": 1}).expect_problem(412, "compare_failed")
             start(c, query, {"key": "/undeclared", "value": "1"}).expect_problem(409, "rollout_not_started")
             start(c, query + "&stages=zone=mars", quota).expect_problem(409, "rollout_not_started")
-        passed = start(c, "actor=ann&dry_run=1", quota).expect(200).json()
-        equal(passed["settings"], ["/shop/quota"], "a dry run")
+        equal(start(c, "actor=ann&dry_run=1", quota).expect(200).json()["settings"], ["/shop/quota"])
 
         started = start(c, "actor=ann&bake=1h", {"key": "/shop/timeout", "value": "8s"}, *MANY_CHANGES)
         large = started.expect(201).json()
         equal((len(large["changes"]), large["more_changes"]), (64, 7), "the listed and the other keys")
         for query in ("actor=ann", "actor=ann&dry_run=1"):
             second = start(c, query, {"key": "/shop/timeout", "value": "9s"})
-            detail = second.expect_problem(409, "rollout_not_started")["detail"]
-            require("is in rollout" in detail, detail)
+            second.expect_problem(409, "rollout_not_started", "is in rollout")
         c.ask(1, "POST", started.headers["Location"] + "/abort").expect(200)
 
-        both = (
-            {"key": "/shop/quota", "value": '{"rate": 7}', "revision": 0},
-            {"key": "/shop/timeout", "value_base64": "N3M="},
-        )
+        seven = {"key": "/shop/quota", "value": '{"rate": 7}', "revision": 0}
+        both = seven, {"key": "/shop/timeout", "value_base64": "N3M="}
         outcome = reaches(c, start(c, "actor=ann&comment=more&stages=1&bake=100ms", *both), "promoted")
         equal(outcome["stages"], ["trial", "1", "100%"], "the stages")
         equal((stored(c, "/shop/quota"), stored(c, "/shop/timeout")), ('{"rate": 7}', "7s"), "both keys")
@@ -220,32 +177,54 @@ def test_rollouts_end_by_themselves_or_by_request(c):
             started = start(c, "actor=ann&bake=1h", erase, i=2).expect(201)
             target = started.headers["Location"]
             c.ask(3, "POST", f"{target}/{action}", Origin="http://example.org").expect(403)
-            c.ask(3, "POST", f"{target}/{action}?actor={'x' * 300}").expect_problem(400, "bad_request")
+            c.ask(3, "POST", f"{target}/{action}?actor={'x' * 300}").expect_bad_request()
             for _ in range(2):
                 c.ask(3, "POST", f"{target}/{action}?actor=bob").expect(200)
             c.ask(3, "POST", f"{target}/{other}").expect_problem(409, "rollout_ended")
             equal(stored(c, "/shop/quota"), value, "after " + action)
-            listed = c.ask(3, "GET", "/v1/rollouts").json()["rollouts"]
-            equal(listed[0]["id"], started.json()["id"], "the newest rollout")
+            equal(c.ask(3, "GET", "/v1/rollouts").json()["rollouts"][0]["id"], started.json()["id"], "newest")
     for method, target in (("GET", "/0"), ("GET", "/999999999"), ("POST", "/999999999/abort"), ("GET", "/x")):
         c.ask(1, method, "/v1/rollouts" + target).expect_problem(404, "not_found")
     for query in ("", "actor=a&stages=x%25", "actor=a&bake=5", "actor=a&bake=-1s", "actor=a&tolerate=200%25"):
-        start(c, query, quota).expect_problem(400, "bad_request")
-    for changes in (
-        (),
-        (quota, quota),
-        ({"key": "/a"},),
-        ({"key": "/a", "value": 1},),
-        (1,),
-        ({**quota, "rev": 1},),
-        ({**quota, "erase": True},),
-        ({"key": "/a", "value_base64": "!"},),
-    ):
-        start(c, "actor=a", *changes).expect_problem(400, "bad_request")
+        start(c, query, quota).expect_bad_request()
+    start(c, "actor=a&bake=8d", quota).expect_bad_request("at most 7 days")
+    for changes in ((), (quota, quota), (1,), ({**quota, "rev": 1},), ({**quota, "erase": True},)):
+        start(c, "actor=a", *changes).expect_bad_request()
+    for fields in ({}, {"value": 1}, {"value_base64": "!"}):
+        start(c, "actor=a", {"key": "/a", **fields}).expect_bad_request()
+    large = start(c, "actor=a", {"key": "/a", "value": "x" * (2 << 20)})
+    large.expect_problem(413, "value_too_large", "larger than 2 MiB: split it")
     repeated = b'{"changes": [{"key": "/a", "value": "1", "erase": true, "erase": false}]}'
     with_nul = json.dumps({"changes": [quota]}).encode() + b"\0more"
     for body in (b"", b"[" * 1000000, b'{"changes": "\xff"}', repeated, with_nul):
-        c.ask(1, "POST", "/v1/rollouts?actor=a", body).expect_problem(400, "bad_request")
+        c.ask(1, "POST", "/v1/rollouts?actor=a", body).expect_bad_request()
+
+
+def test_a_trial_that_the_cluster_cannot_start_writes_nothing(c, proxy):
+    def lose_the_trial(data):
+        if b'"burst": 4711' in data:
+            raise ConnectionResetError
+
+    with ApiCluster(c.build, c.path("lossy")) as lossy:
+        direct = dict(lossy.addresses)
+        lossy.addresses |= {i: proxy(direct[i], on_upload=lose_the_trial).address for i in NODES}
+        for i in NODES:
+            lossy.start(i, listen=direct[i])
+        lossy.wait_ready()
+        with lossy.shops():
+            answer = lossy.ask(lossy.leader(), "PUT", "/v1/kv/shop/quota?now=1", b'{"burst": 4711}')
+            answer.expect_problem(503, "trial_unanswered", "did not start the trial", "Nothing was written")
+
+
+def test_a_value_that_is_too_large_for_a_trial_needs_force(c, process):
+    if not os.path.exists(host := built(c.build, "confman_cli_host")):
+        raise Unavailable("confman_cli_host, which has a string setting with a check, isn't built")
+    with c.alone("--max-value-bytes", str(5 << 20)):
+        reader = "reader=1", "name=one", "settings=1", "program=billing", f"{LONE}={c.addresses[LONE]}"
+        process(host, *reader, "cluster=alone")
+        eventually(lambda: c.metric(LONE, "confman_catalogs") == 2, "a catalog besides confmand's own")
+        answer = c.ask(LONE, "PUT", "/v1/kv/billing/mode", b"x" * (4 << 20))
+        answer.expect_bad_request("but the limit is", "or skip the checks with force=1")
 
 
 def test_a_new_cluster_has_durable_history_unless_it_keeps_the_format(c):
@@ -288,11 +267,7 @@ def test_a_restarted_member_says_when_it_knows_the_whole_fleet(c):
 def test_only_a_role_that_may_declare_binds_writes(c):
     for rights, status in (("read:/,declare", 422), ("read:/", 201)):
         with c.alone("--plain-clients", rights), c.shop(LONE):
-
-            def has_catalog():
-                return b"\nconfman_catalogs 2\n" in c.ask(LONE, "GET", "/metrics").body  # One is confmand's.
-
-            eventually(has_catalog, "the catalog is stored")
+            eventually(lambda: c.metric(LONE, "confman_catalogs") == 2, "a catalog besides confmand's own")
             c.ask(LONE, "PUT", "/v1/kv/shop/timeout", b"5oo").expect(status)
 
 
@@ -301,10 +276,6 @@ def test_keys_are_found_by_a_part(c):
         c.ask(1, "PUT", "/v1/kv/hay/" + key, b"needle")
     target = "/v1/kv?prefix=/hay/&contains=nEEdle&limit=2&consistency=linearizable"
     page = c.ask(1, "GET", target).expect(200).json()
-    equal(
-        ([e["key"] for e in page["entries"]], page["more"]),
-        (["/hay/a/Needle", "/hay/c/needles/x"], True),
-        "found",
-    )
+    equal(([e["key"] for e in page["entries"]], page["more"]), (["/hay/a/Needle", "/hay/c/needles/x"], True))
     rest = c.ask(1, "GET", f"{target}&start_after={page['next_start_after']}").json()
     equal(([e["key"] for e in rest["entries"]], rest["more"]), (["/hay/d/needle"], False), "the rest")

@@ -1,8 +1,9 @@
 """Cases about server-sent events: what a client loses when it reconnects (nothing), and slow clients."""
+
 import re
 
-from harness import equal, require
-from .api import NODES, eventually
+from harness import equal, eventually, require
+from .api import NODES
 
 
 def test_a_change_between_two_connections_is_not_lost(c):
@@ -10,10 +11,9 @@ def test_a_change_between_two_connections_is_not_lost(c):
     with c.watch(1, "/v1/watch?prefix=/between/") as events:
         last_id = events.last_id
     put = c.ask(2, "PUT", "/v1/kv/between/a?actor=ann", b"xy").expect(201).json()
-    with c.watch(3, "/v1/watch?prefix=/between/&keys_only=1", Last_Event_ID=last_id) as events:
-        event_id, _, data = events.next()
-    equal((event_id, data["key"], data["actor"], data["value_bytes"], "value" in data),
-          (str(put["revision"]), "/between/a", "ann", 2, False), "the change")
+    event_id, _, data = c.first_event(3, "/v1/watch?prefix=/between/&keys_only=1", Last_Event_ID=last_id)
+    equal((event_id, data["key"], data["actor"]), (str(put["revision"]), "/between/a", "ann"), "the change")
+    equal((data["value_bytes"], "value" in data), (2, False), "its value")
 
 
 def test_a_transaction_that_is_cut_off_comes_again(c):
@@ -42,12 +42,9 @@ def test_a_hopeless_reconnect_gets_204(c):
         with c.watch(5, f"/v1/watch?after={old}") as events:
             equal(events.next()[2]["code"], "compacted", "the first request is told why")
         for last_id in (events.last_id, "999999999"):
-            with c.watch(5, "/v1/watch", Last_Event_ID=last_id) as events:
-                require(events.refusal, "a stream after", last_id)
-                equal(events.refusal.expect(204).body, b"", "the body of 204")
+            equal(c.refused_watch(5, "/v1/watch", Last_Event_ID=last_id).expect(204).body, b"", "the body")
         c.ask(5, "PUT", "/v1/kv/a", b"y").expect(200)
-        with c.watch(5, "/v1/watch", Last_Event_ID=str(new)) as events:
-            equal(events.next()[2]["value"], "y", "a reconnect that is possible")
+        equal(c.first_event(5, "/v1/watch", Last_Event_ID=str(new))[2]["value"], "y", "a possible reconnect")
 
 
 def timeline_of(c, i):
@@ -66,7 +63,7 @@ def test_a_watch_resumes_on_any_member_of_its_timeline(c):
             equal(events.response.headers["X-Confman-Timeline"], timeline, "the timeline of a stream")
             equal(events.next()[2]["key"], "/timeline/b", "the change")
     for bad in ("", "12", "g" * 16, "-" + "1" * 15, timeline + "0"):
-        c.ask(1, "GET", "/v1/watch?timeline=" + bad).expect_problem(400, "bad_request")
+        c.ask(1, "GET", "/v1/watch?timeline=" + bad).expect_bad_request()
     c.wait_without_watches()
 
 
@@ -78,30 +75,24 @@ def test_a_watch_does_not_resume_after_a_wipe(c):
         while c.ask(5, "PUT", "/v1/kv/new", b"y").json()["revision"] <= seen:
             pass
         for after in (seen, 999999999):
-            with c.watch(5, f"/v1/watch?after={after}&timeline={old}") as events:
-                _, kind, data = events.next()
+            _, kind, data = c.first_event(5, f"/v1/watch?after={after}&timeline={old}")
             equal((kind, data.get("code")), ("error", "compacted"), "a watch of the old timeline")
             require("another timeline" in data["detail"], data)
-        with c.watch(5, f"/v1/watch?timeline={old}", Last_Event_ID=str(seen)) as events:
-            require(events.refusal, "a reconnect to another timeline gets a stream")
-            events.refusal.expect(204)
+        c.refused_watch(5, f"/v1/watch?timeline={old}", Last_Event_ID=str(seen)).expect(204)
         for checked in ("", "&timeline=" + timeline_of(c, 5)):
-            with c.watch(5, f"/v1/watch?after={seen}{checked}") as events:
-                equal(events.next()[2]["key"], "/new", "a watch without the old timeline")
+            equal(c.first_event(5, f"/v1/watch?after={seen}{checked}")[2]["key"], "/new", "the next change")
 
 
-def test_a_member_that_knows_no_timeline_tells_a_watch_to_wait(c):
-    c.start(5, redirects=False, members=(4, 5), cluster="unborn", directory="unborn")
-    try:
-        eventually(lambda: c.ask(5, "GET", "/healthz"), "node 5 answers").expect(200, X_Confman_Timeline=None)
-        with c.watch(5, f"/v1/watch?timeline={timeline_of(c, 1)}", Last_Event_ID="0") as events:
-            equal(events.next()[2]["code"], "revision_in_future", "the end of the stream")
-    finally:
-        c.kill(5)
+def test_a_member_that_knows_no_timeline_tells_a_watch_to_wait(c, cleanup):
+    c.start(5, redirects=False, members=(4, 5), cluster="unborn", directory="unborn", backup_dir=c.backups())
+    cleanup.callback(c.kill, 5)
+    eventually(lambda: c.ask(5, "GET", "/healthz"), "node 5 answers").expect(200, X_Confman_Timeline=None)
+    _, _, data = c.first_event(5, f"/v1/watch?timeline={timeline_of(c, 1)}", Last_Event_ID="0")
+    equal(data["code"], "revision_in_future", "the end of the stream")
+    c.ask(5, "POST", "/v1/backup?name=early").expect_problem(503, "not_ready", "nothing to back up yet")
 
 
 def flood(c, count):
-    """A million bytes each."""
     return [c.ask(5, "PUT", "/v1/kv/flood", b"x" * 1_000_000).json()["revision"] for _ in range(count)]
 
 
@@ -118,5 +109,5 @@ def test_a_slow_stream_is_told_where_to_go_on(c):
         got = []
         while (event := events.next())[1] == "put":
             got.append(event[2]["revision"])
-        equal((event[2]["code"], got), ("watch_lagged", revisions[:len(got)]), "what a slow client gets")
+        equal((event[2]["code"], got), ("watch_lagged", revisions[: len(got)]), "what a slow client gets")
         equal(event[2]["through"], revisions[len(got)] - 1, "where it goes on")
