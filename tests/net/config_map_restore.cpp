@@ -13,6 +13,8 @@
 #include <string>
 #include <vector>
 
+#include "confman/detail/storage/log_format.hpp"
+#include "confman/detail/wire/crc32c.hpp"
 #include "confman/lock.hpp"
 #include "lib/in_child.hpp"
 #include "net_harness.hpp"
@@ -410,7 +412,13 @@ TEST_CASE("recovery: it applies only a log that continues the survivor's snapsho
   into.directory = directory / "second";
   const failure why = recover_lost_majority(o.directory, into, confirmed).error();
   CHECK(why.code == errc::log_damaged);
-  CHECK_MESSAGE(why.what.find("no snapshot of the earlier entries") != std::string::npos, why.what);
+  CHECK_MESSAGE(why.what.find("does not match its snapshot") != std::string::npos, why.what);
+
+  // This cluster has the same name and the same terms as the snapshot's, but other writes.
+  o.directory = directory / "namesake";
+  for (int run = 0; run < 2; ++run) run_once(o, [](config_map& map) { map.put("/other", "1"); });
+  std::filesystem::copy_file(directory / ("leader/" + snapshot), directory / ("namesake/" + snapshot));
+  CHECK(recover_lost_majority(o.directory, into, confirmed).error().code == errc::log_diverged);
   CHECK_FALSE(std::filesystem::exists(into.directory));
 }
 

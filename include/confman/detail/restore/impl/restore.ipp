@@ -228,18 +228,24 @@ struct survived_state {
   std::unique_ptr<file_storage> storage;
 };
 
+// A member's start makes the same check, but its advice to join again needs a majority.
+inline failure check_survivor(const recovered_log& found) {
+  failure why = check_recovered(found);
+  if (!why || why.code == errc::format_unsupported || (!found.snapshot && !found.base.index)) return why;
+  return {why.code,
+          fmt::format("recovery: the surviving member's log begins at entry {}, but {}. Use another member's "
+                      "directory, or restore a backup",
+                      found.base.index.value() + 1,
+                      found.snapshot ? fmt::format("does not match its snapshot, which ends at entry {}",
+                                                   found.snapshot->at.index.value())
+                                     : "there is no snapshot of the earlier entries")};
+}
+
 // Applies the log entries after the snapshot. Returns the version and the hash of the last entry.
-inline result<log_place> replay(const recovered_log& found, const std::optional<snapshot_meta>& snapshot,
-                                map_state& map) {
-  const log_place last = snapshot ? log_place{snapshot->at, snapshot->hash} : found.before();
-  const log_index needed = found.before().at.index;
-  if ((snapshot ? last.at.index : log_index{}) < needed)
-    return failure(
-        errc::log_damaged,
-        fmt::format(
-            "recovery: the surviving member's data is incomplete: its log begins at entry {}, but there is "
-            "no snapshot of the earlier entries. Use another member's directory, or restore a backup",
-            needed.value() + 1));
+inline result<log_place> replay(const recovered_log& found, map_state& map) {
+  if (failure why = check_survivor(found)) return why;
+  const log_place last =
+      found.snapshot ? log_place{found.snapshot->at, found.snapshot->hash} : found.before();
   // After a crash during a snapshot's installation, the log may hold entries that the snapshot replaces.
   std::size_t from = 0;
   for (; from < found.entries.size() && found.entries[from].index <= last.at.index; ++from)
@@ -303,12 +309,12 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
     for (const failure& why : (*snapshots)->store().damaged())
       return failure(why.code, "recovery: the snapshot in '" + survivor + "' can't be loaded: " + why.what);
   map_state map;
-  std::optional<snapshot_meta> meta;
+  std::optional<snapshot_meta>& meta = found.snapshot;
   if (*loaded) {
     meta = (*loaded)->meta;
     map.adopt(std::move((*loaded)->map));
   }
-  const result<log_place> last = replay(found, meta, map);
+  const result<log_place> last = replay(found, map);
   if (!last) return last.error();
   if (!last->at.index)
     return failure(errc::bad_option, "recovery: '" + survivor + "' holds no data; nothing was changed");
