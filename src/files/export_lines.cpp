@@ -288,18 +288,22 @@ line_export::line_export(const file_tree& tree, const file_layout& layout, file_
   }
   std::ranges::stable_sort(names, {}, &exported_name::path);
   const auto directories = renamed_directories(layout);
+  const auto in_this_format = [&](std::vector<std::string> original) {
+    if (layout.format == file_format::ini && !own)  // Only INI ignores the spaces around a name.
+      for (std::string& part : original) part = std::string(trimmed(part));
+    return original;
+  };
   for (exported_name& name : names) {
     if (const auto found = entries.find(name.path); name.key != nullptr && found != entries.end())
       name.entry = found->second;
     name.names = parts_of_path(name.path);
     if (name.entry != nullptr && has_valid_names(*name.entry, layout)) {
-      name.names = name.entry->names;
+      name.names = in_this_format(name.entry->names);
     } else if (const auto parent = directories.find(parent_of_path(name.path)); parent != directories.end()) {
-      name.names.erase(name.names.begin(), name.names.end() - 1);
-      name.names.insert(name.names.begin(), parent->second.begin(), parent->second.end());
+      std::string last = std::move(name.names.back());
+      name.names = in_this_format(parent->second);
+      name.names.push_back(std::move(last));
     }
-    if (layout.format == file_format::ini && !own)  // Only INI ignores the spaces around a name.
-      for (std::string& part : name.names) part = std::string(trimmed(part));
     if (name.entry == nullptr) continue;
     const spelling as = name.entry->as;
     if (own) name.order = name.entry->order;

@@ -196,8 +196,8 @@ TEST_CASE("INI document: an export follows changes of the keys") {
 
 TEST_CASE("line formats: the spaces in an INI heading are no part of a name in another format") {
   file_document read = document(ini, "[ s ]\na=1");
-  put(read, "/s/b", "2");
-  CHECK(exported(read, properties) == "s.a=1\ns.b=2\n");
+  put(read, "/s/b ", "2");
+  CHECK(exported(read, properties) == "s.a=1\ns.b\\ =2\n");
 }
 
 TEST_CASE("line formats list what they lose of another format's layout") {
