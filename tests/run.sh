@@ -16,6 +16,11 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source tests/lib/packages.sh
 
+refuse() {
+  echo "error: $1" >&2
+  exit 2
+}
+
 tiers=usual
 only=()
 resume=false
@@ -29,14 +34,12 @@ while [ $# -gt 0 ]; do
     --resume) resume=true ;;
     --list) list=true ;;
     --only)
-      name=${2:?--only takes the name of a stage}
-      only+=("${name//-/_}")
+      [ $# -gt 1 ] || refuse "--only takes the name of a stage; --list names the stages"
+      only+=("${2//-/_}")
       shift
       ;;
-    *)
-      sed -n '2,14s/^# \{0,1\}//p' "$0" >&2
-      exit 2
-      ;;
+    --help | -h) exec sed -n '2,14s/^# \{0,1\}//p' tests/run.sh ;;
+    *) refuse "there is no option '$1'; --help lists the options" ;;
   esac
   shift
 done
@@ -47,10 +50,8 @@ selection=(--label-regex "^($tiers)\$")
 if [ "${#only[@]}" -gt 0 ]; then
   selection=(--tests-regex "^($(IFS='|' && echo "${only[*]}"))\$")
   for name in "${only[@]}"; do
-    if ! tiers+=$(grep -oP "^\Q$name\E \K.*" <<<"$stages"); then
-      echo "error: there is no stage '$name'; --list names the stages" >&2
-      exit 2
-    fi
+    tiers+=$(grep -oP "^\Q$name\E \K.*" <<<"$stages") ||
+      refuse "there is no stage '$name'; --list names the stages"
   done
 fi
 
