@@ -62,6 +62,32 @@ TEST_CASE(
   CHECK(!plain[1].get("/billing/refused"));
 }
 
+// It lets node 1 start with the certificate of another member.
+struct borrowed_certificate final : security {
+  explicit borrowed_certificate(const authority& of) : own(of.member(1)), shown(of.member(2)) {}
+  std::unique_ptr<secure_channel> make_channel(side which) override { return shown->make_channel(which); }
+  tls_identity self() const override { return own->self(); }
+  tls_stage stage() const noexcept override { return own->stage(); }
+  expiry_times expiry() const override { return own->expiry(); }
+  failure reload() override { return {}; }
+  std::shared_ptr<void> observe(std::function<void(const event&)>) override { return nullptr; }
+
+  const std::shared_ptr<security> own, shown;
+};
+
+TEST_CASE("client: it refuses a member that presents the certificate of another") {
+  const authority ours("1 2 admin");
+  served_cluster cluster(1, [&](options& o) {
+    o.tls = std::make_shared<borrowed_certificate>(ours);
+    o.clients.roles["admin"] = {};
+  });
+  client_options o = patient({cluster.address(1)});
+  o.tls = ours.of("client-admin");
+  const failure why = client(o).status().error();
+  CHECK_ENDS(why, errc::bad_certificate);
+  CHECK_HAS(why.what, "it is node 1, but presents the certificate of");
+}
+
 TEST_CASE("client: its watch waits while certificates are refused, and resumes after their renewal") {
   const authority old("1 billing"), next("1 billing");
   const std::shared_ptr<security> of_member = old.of("member-1"), of_client = old.of("client-billing");

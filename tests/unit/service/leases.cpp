@@ -318,6 +318,9 @@ TEST_CASE("service: a lock is revoked only with the fencing token of its holder"
   w.backend.lacks_majority = true;
   CHECK(admin.ask(of_second).error.code == errc::busy);  // The client repeats the request after this error.
   w.backend.lacks_majority = false;
+  w.backend.revocation_error = errc::session_expired;
+  CHECK(admin.ask(of_second).error.what.find("its holder's lease has ended") != std::string::npos);
+  w.backend.revocation_error.clear();
   CHECK(admin.must(p::renew_leases{{second.lease}}).alive.size() == 1);
 
   (void)admin.must(of_second);

@@ -279,6 +279,7 @@ class fake_member final : public service::served_map {
     later([this, id, done] { done({}, apply_live(command_kind::live_end, {id})); });
   }
   void revoke_lease(std::uint64_t id, write_done done) override {
+    if (revocation_error) return later([this, done] { done(revocation_error, {}); });
     later([this, id, done] { done({}, apply_live(command_kind::live_revoke, {id})); });
   }
   void lock(std::shared_ptr<service::lock_request> request) override {
@@ -320,6 +321,7 @@ class fake_member final : public service::served_map {
   std::size_t renewal_batches = 0;
   bool busy = false;
   bool lacks_majority = false;
+  std::error_code revocation_error;
   bool is_ready = true;
   bool has_leases = true;
 

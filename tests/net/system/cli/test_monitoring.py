@@ -68,6 +68,9 @@ def test_damaged_files_are_reported_and_replaced(s):
         flip_bit(s.path(f"data3/{files}"), b"precious")
         shows(s, 3, f"confman_damaged_files_total {count}", "confman_disk_is_damaged 0")
     require(b"is damaged or missing" in s.read("node3.log"), "the log does not name the damage")
+    os.remove(max(glob.glob(s.path("data3/*snapshot-0*.snap")), key=os.path.getmtime))
+    shows(s, 3, "confman_damaged_files_total 3", "confman_disk_is_damaged 0")
+    require(b"a snapshot in " in s.read("node3.log"), "the log does not name the deleted snapshot")
     s.kill(3)
     s.start(3).wait_healthy()
 
