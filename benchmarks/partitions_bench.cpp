@@ -152,7 +152,8 @@ double nanoseconds_of_a_read(Map& map) {
   const steady::time_point begin = steady::now();
   for (std::size_t round = 0; round < rounds; ++round)
     for (const std::string& key : present) bytes += map.get(key)->value().size();
-  return seconds_since(begin) * 1e9 / static_cast<double>(bytes / value.size());
+  const std::size_t reads = bytes / value.size();
+  return seconds_since(begin) * 1e9 / static_cast<double>(reads);
 }
 
 // `run` returns the writes of a second, and so does this function.

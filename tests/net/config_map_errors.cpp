@@ -13,6 +13,8 @@
 
 #include "confman/detail/protocol/protocol.hpp"
 #include "confman/detail/transport/event_loop.hpp"
+#include "confman/lock.hpp"
+#include "confman/setting.hpp"
 #include "lib/no_threads_left.hpp"
 #include "net_harness.hpp"
 

@@ -256,7 +256,8 @@ thread_local bool short_of_memory = false;
 std::atomic<int> allocations_left{0}, refusals_left{0};
 
 bool refuses_memory() noexcept {
-  const bool refuses = short_of_memory && refusals_left > 0 && allocations_left-- <= 0 && refusals_left-- > 0;
+  if (!short_of_memory || refusals_left <= 0) return false;
+  const bool refuses = allocations_left-- <= 0 && refusals_left-- > 0;
   if (refuses) errno = ENOMEM;
   return refuses;
 }

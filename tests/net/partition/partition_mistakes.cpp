@@ -1,6 +1,8 @@
 // What a partitioned map says about options, calls, directories and peers that it can't work with.
 #include "hosts.hpp"
 
+#include <asio/bind_executor.hpp>
+
 #include "confman/detail/node/blocking_operation.hpp"
 #include "confman/detail/node/host/host_backups.hpp"
 #include "confman/detail/partition/routing/transaction_records.hpp"

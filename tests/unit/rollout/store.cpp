@@ -1,5 +1,6 @@
 // Rollouts are started, read, aborted and promoted by transactions.
 #include "confman/detail/map/lock_queue.hpp"
+#include "unit/map/replicas.hpp"
 #include "unit/rollout/world.hpp"
 
 namespace rollout_test {
