@@ -101,6 +101,9 @@ show_progress() {
 }
 
 mkdir -p build/logs
+# The sanitizers' packages can upgrade libc. Its headers keep their old modification times, so Ninja would
+# reuse a precompiled header that clang refuses.
+find build -name cmake_pch.hxx.pch ! -newermc /usr/include/stdio.h -delete 2>/dev/null || true
 rm -rf build/stages  # CTest would otherwise reorder the stages by their earlier times.
 cmake -S tests/stages -B build/stages -G Ninja >/dev/null
 SOURCES_CHECKSUM=$(checksum_of_sources)
