@@ -25,7 +25,6 @@ class refusal : public std::exception {
  public:
   explicit refusal(failure why) : error(std::move(why)) {}
   refusal(std::errc code, std::string what) : error(std::make_error_code(code), std::move(what)) {}
-  [[nodiscard]] const char* what() const noexcept override { return error.what.c_str(); }
 
   failure error;
 };

@@ -124,6 +124,7 @@ class replica final : private group_owner, private request_receiver, private upl
   void on_role(role now, term_t term, node_id leader) override;
   void on_applied(const entry& e, const apply_result&) override { w_.judge.applied(home_.of, e); }
   void on_failed(const failure& why) override { require(why, "the group"); }
+  void on_refused(node_id) override { require({errc::wrong_incarnation, "a peer refused it"}, "the group"); }
   void on_installed(const snapshot_meta&) override { w_.judge.count("installed snapshots"); }
   void on_metadata(const cluster_metadata& known, bool) override;
   void on_control(node_id from, const shared_bytes& bytes) override { bridge_.on_peer(from, bytes); }

@@ -96,6 +96,7 @@ class lone_host final : public confman::detail::host_owner {
   void run(confman::detail::disk_job&& job) override { jobs_.push_back(std::move(job)); }
   void run(confman::detail::snapshot_job&&) override {}  // no input is long enough to need one
   void destroy(confman::detail::loaded_map&&) override {}
+  void on_refused(confman::node_id) override {}
   [[nodiscard]] confman::detail::boot_time boot_time() const override {
     return std::chrono::milliseconds(10 * now_ + 1);
   }

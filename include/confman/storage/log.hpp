@@ -454,9 +454,11 @@ class log {
     vouched_ = std::max(vouched_, synced_);
     for (std::size_t i = 0; i < keep; ++i) {
       const std::uint64_t sequence = segments_[i].sequence;
-      const failure f = sequence <= damaged_segment_ ? fs_->remove(directory_.segment_path(sequence))
-                                                     : directory_.recycle(sequence, segments_[i].capacity);
-      if (f && sequence > damaged_segment_ && !directory_.lacks_segment(sequence, sequence)) return f;
+      if (sequence <= damaged_segment_)
+        (void)fs_->remove(directory_.segment_path(sequence));
+      else if (failure f = directory_.recycle(sequence, segments_[i].capacity);
+               f && !directory_.lacks_segment(sequence, sequence))
+        return f;
     }
     segments_.erase(segments_.begin(), segments_.begin() + static_cast<std::ptrdiff_t>(keep));
     places_.release_before(segments_.front().sequence);

@@ -25,7 +25,7 @@ inline constexpr std::size_t max_what_bytes = 4096;
 // Returns the size of the first character of `text`, or 0 if it is invalid or a control character.
 [[nodiscard]] inline std::size_t printable_bytes(std::string_view text) noexcept {
   const utf8_character c = decode_utf8(text);
-  return c.code < 0x20 || (c.code >= 0x7f && c.code < 0xa0) ? 0 : c.bytes;
+  return is_control_character(c.code) ? 0 : c.bytes;
 }
 
 }  // namespace confman::detail

@@ -41,9 +41,13 @@ struct utf8_character {
   return utf8_length(text) == text.size();
 }
 
+[[nodiscard]] constexpr bool is_control_character(char32_t code) noexcept {
+  return code < 0x20 || (code >= 0x7f && code < 0xa0);
+}
+
 // Returns whether the character is a control character, breaks a line, or changes the direction of the text.
 [[nodiscard]] constexpr bool acts_on_terminals(char32_t code) noexcept {
-  return code < 0x20 || (code >= 0x7f && code < 0xa0) || code == 0x61c || code == 0x200e || code == 0x200f ||
+  return is_control_character(code) || code == 0x61c || code == 0x200e || code == 0x200f ||
          (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069);
 }
 

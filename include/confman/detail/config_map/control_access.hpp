@@ -40,10 +40,6 @@ struct control_access {
   // Works like config_map::check(), but skips some of the checks.
   [[nodiscard]] CONFMAN_DECL static failure check(const any_config_map& map, const transaction& t,
                                                   control::skipped_checks skipped);
-  // Checks one put, or an erase if there is no `value`.
-  [[nodiscard]] CONFMAN_DECL static failure check(const any_config_map& map, std::string_view key,
-                                                  std::optional<std::string_view> value,
-                                                  control::skipped_checks skipped);
   // Returns `t` with a note that records that it was forced, as a member does for a client's forced write.
   // Errors: those of transaction::decoded().
   [[nodiscard]] CONFMAN_DECL static result<transaction> forced(const transaction& t);

@@ -67,7 +67,7 @@ class group_owner {
   // The group has stopped for good: its storage failed or its log diverged.
   virtual void on_failed(const failure&) {}
   // A member refuses this node: another data directory is bound to its id.
-  virtual void on_refused(node_id /*by*/) {}
+  virtual void on_refused(node_id by) = 0;
   // The effective configuration changed, by an append, a truncation or a snapshot.
   virtual void on_members(const configuration&) {}
   // A member that this node isn't configured with is at this address.

@@ -140,6 +140,10 @@ class map_state : public map_reader {
 
   // The error to report for an entry that apply() didn't know.
   [[nodiscard]] CONFMAN_DECL failure unreadable(const entry& e) const;
+  // Applies and publishes the entries of a stopped member's log that follow this state. After a crash during
+  // a snapshot's installation, the log may not lead to this state, and is then ignored. Errors: those of
+  // unreadable().
+  [[nodiscard]] CONFMAN_DECL failure apply_rest(const std::vector<entry>& log);
 
   // An entry that `map` is about to apply.
   struct coming_entry {

@@ -520,16 +520,6 @@ CONFMAN_DECL failure control_access::check(const any_config_map& map, const tran
   });
 }
 
-CONFMAN_DECL failure control_access::check(const any_config_map& map, std::string_view key,
-                                           std::optional<std::string_view> value,
-                                           control::skipped_checks skipped) {
-  if (failure wrong = validate_key(key)) return wrong;
-  if (failure wrong = client_service::node_of(map).check_write_key(key)) return wrong;
-  return client_service::validate(map, [&](control::write_validator& validator, const map_view& now) {
-    return validator.check(now, key, value, skipped, {});
-  });
-}
-
 CONFMAN_DECL result<transaction> control_access::forced(const transaction& t) {
   return control::with_forced_note(t);
 }

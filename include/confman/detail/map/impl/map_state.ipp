@@ -133,6 +133,16 @@ CONFMAN_DECL void map_state::raise_format(format_number to) {
   extra_.format = std::max(extra_.format, to);
 }
 
+CONFMAN_DECL failure map_state::apply_rest(const std::vector<entry>& log) {
+  for (const entry& e : log) {
+    const version last = applied();
+    if (e.index == last.index && e.term != last.term) break;
+    if (e.index > last.index && apply(e).code == errc::format_unsupported) return unreadable(e);
+  }
+  publish();
+  return {};
+}
+
 CONFMAN_DECL failure map_state::unreadable(const entry& e) const {
   const result<command_view> command = decode(e.payload, reads_);
   const format_number written =

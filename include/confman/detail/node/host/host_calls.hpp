@@ -142,7 +142,7 @@ class partitioned_completion : public partitioned_call, public completion<Result
     if constexpr (std::is_same_v<Result, host_recovery_report>)
       this->finish(error, std::move(report));
     else
-      fail(error);
+      partitioned_call::complete_change(error, {});
   }
   void abandon() noexcept override {
     this->drop(change || writes() ? errc::outcome_unknown : errc::timed_out);

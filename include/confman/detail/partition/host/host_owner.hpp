@@ -79,7 +79,7 @@ class host_owner {
   // The host has stopped for good, with all its groups: its disk failed, or a log diverged.
   virtual void on_failed(const failure&) {}
   // A host refuses this one: another data directory is bound to its id.
-  virtual void on_refused(node_id /*by*/) {}
+  virtual void on_refused(node_id by) = 0;
   // Something a person may have to know; the host goes on.
   virtual void on_event(const failure&) {}
 

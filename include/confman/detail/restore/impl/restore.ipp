@@ -244,25 +244,14 @@ inline failure check_survivor(const recovered_log& found) {
 // Applies the log entries after the snapshot. Returns the version and the hash of the last entry.
 inline result<log_place> replay(const recovered_log& found, map_state& map) {
   if (failure why = check_survivor(found)) return why;
-  const log_place last =
+  const log_place start =
       found.snapshot ? log_place{found.snapshot->at, found.snapshot->hash} : found.before();
-  // After a crash during a snapshot's installation, the log may hold entries that the snapshot replaces.
-  std::size_t from = 0;
-  for (; from < found.entries.size() && found.entries[from].index <= last.at.index; ++from)
-    if (found.entries[from].index == last.at.index && found.entries[from].term != last.at.term) return last;
-  if (from == found.entries.size()) return last;
-  const std::size_t count = found.entries.size() - from;
-  const std::size_t applied = map.apply_all(
-      count, [&](std::size_t i) -> const entry& { return found.entries[from + i]; },
-      [](const entry&, const apply_result&) {});
-  if (applied != count)
-    return failure(errc::format_unsupported,
+  if (const failure why = map.apply_rest(found.entries))
+    return failure(why.code,
                    fmt::format("recovery: log entry {} was written by a newer confman than this one: recover "
                                "with that version. Nothing was changed",
-                               found.entries[from + applied].index.value()));
-  map.publish();
-  const entry& e = found.entries.back();
-  return log_place{{e.term, e.index}, e.hash};
+                               map.applied().index.value() + 1));
+  return map.applied() == start.at ? start : found.end();
 }
 
 inline void describe(recovery_report& report, const std::string& survivor, const log_format::identity& who,
@@ -309,9 +298,8 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
     for (const failure& why : (*snapshots)->store().damaged())
       return failure(why.code, "recovery: the snapshot in '" + survivor + "' can't be loaded: " + why.what);
   map_state map;
-  std::optional<snapshot_meta>& meta = found.snapshot;
   if (*loaded) {
-    meta = (*loaded)->meta;
+    found.snapshot = (*loaded)->meta;
     map.adopt(std::move((*loaded)->map));
   }
   const result<log_place> last = replay(found, map);
@@ -319,10 +307,11 @@ inline result<survived_state> load_survivor(const std::string& survivor, const s
   if (!last->at.index)
     return failure(errc::bad_option, "recovery: '" + survivor + "' holds no data; nothing was changed");
   out.report.last = last->at;
-  out.report.known_committed = std::max(found.state.commit, meta ? meta->at.index : log_index{});
+  out.report.known_committed =
+      std::max(found.state.commit, found.snapshot ? found.snapshot->at.index : log_index{});
   out.report.keys = map.read().size();
   describe(out.report, survivor, who, found.state);
-  if (!meta || meta->at != last->at) {
+  if (!found.snapshot || found.snapshot->at != last->at) {
     auto made = (*snapshots)->take(map.capture(), {last->at, last->hash, members, {}});
     if (!made) return made.error();
   }

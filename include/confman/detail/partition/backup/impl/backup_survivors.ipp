@@ -14,19 +14,6 @@ namespace confman::detail {
 
 namespace surviving {
 
-// After a crash during a snapshot's installation, the log may not lead to the snapshot. The log is then
-// ignored.
-[[nodiscard]] inline failure apply_rest(const recovered_log& log, map_state& map) {
-  for (const entry& e : log.entries) {
-    const version last = map.applied();
-    if (e.index == last.index && e.term != last.term) break;
-    if (e.index <= last.index) continue;
-    if (map.apply(e).code == errc::format_unsupported) return map.unreadable(e);
-  }
-  map.publish();
-  return {};
-}
-
 [[nodiscard]] inline std::vector<configuration> members_of(const recovered_log& log, log_index committed) {
   std::vector<configuration> all;
   if (log.snapshot) all.push_back(log.snapshot->members);
@@ -63,7 +50,7 @@ namespace surviving {
 
 CONFMAN_DECL failure survivor_choice::add(node_id host, recovered_host&& found) {
   for (recovered_replica& r : found.replicas) {
-    if (failure f = surviving::apply_rest(r.log, *r.map)) return f;
+    if (failure f = r.map->apply_rest(r.log.entries)) return f;
     const version last = r.map->applied();
     if (!last.index && r.id.generation != 0) continue;  // It was waiting to be filled.
     group_survivors& known = groups_[r.id.group];
