@@ -59,6 +59,7 @@ passes g++ "$(find "$work/build" -name adopt.cpp.o)" -o "$work/adopt" "${flags[@
 refused CONFMAN_DEV=1 env -i "$work/adopt"
 refused link_confman_tls link_with tls confman
 refused 'the components are tls, files' configure "$prefix" 'find_package(confman REQUIRED COMPONENTS ssl)'
+refused 'that is a program' configure "$prefix" 'find_package(confman REQUIRED COMPONENTS cli)'
 
 no_openssl=-DCMAKE_DISABLE_FIND_PACKAGE_OpenSSL=ON
 passes configure "$prefix" "find_package(confman REQUIRED)

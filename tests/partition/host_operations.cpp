@@ -74,9 +74,9 @@ TEST_CASE("operations: a move whose target dies gets another one, or else stays"
     CHECK(!move.outcome);
     const failure outcome = c.await(move);
     CHECK(outcome.code == errc::change_undone);
-    CHECK(mentions(outcome.what,
-                   hosts == 5 ? "the move to host 4 was cancelled, and partition 0 is on hosts 1, 2 and 5"
-                              : "host 3 keeps the replica"));
+    CHECK(mentions(outcome.what, hosts == 5
+                                     ? "or followed by another move, and partition 0 is on hosts 1, 2 and 5"
+                                     : "host 3 keeps the replica"));
     check_full_replication(c);
     CHECK(c[1]->shards().shards[0].find(node_id(hosts == 5 ? 5 : 3)));
   }

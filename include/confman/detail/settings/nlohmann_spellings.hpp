@@ -47,8 +47,9 @@ class json_adapter {
     return adapted;
   }
 
-  // Returns the array that `given` stands for, which may be a single value or the text of a list.
-  [[nodiscard]] static json as_array(const json& given, bool of_numbers) {
+  // Returns the array that `given` stands for, which may be a single value or the text of a list. Throws
+  // std::invalid_argument with `prefix` before the reason.
+  [[nodiscard]] static json as_array(const json& given, bool of_numbers, const std::string& prefix) {
     if (!given.is_string()) return given.is_number() || given.is_boolean() ? json::array({given}) : given;
     const auto& text = given.get_ref<const std::string&>();
     if (json parsed = parse_or_keep(given); parsed.is_array()) return parsed;
@@ -57,7 +58,7 @@ class json_adapter {
       return elements.push_back(std::string(element)), true;
     };
     if (std::string why; !split_list(text, of_numbers, element_visitor(append), why))
-      throw std::invalid_argument(why);
+      throw std::invalid_argument(prefix + why);
     return elements;
   }
 
@@ -188,7 +189,7 @@ class json_adapter {
 
   [[nodiscard]] json convert_array(const json& given, const json& example, const place& at) {
     const bool of_numbers = example.empty() ? !probe(at, json::array({"a"})) : example.front().is_number();
-    json elements = as_array(given, of_numbers);
+    json elements = as_array(given, of_numbers, at.prefix);
     if (!elements.is_array()) return elements;
     if (example.empty()) return first_accepted(elements, at, true);
     for (std::size_t i = 0; i < elements.size(); ++i) {

@@ -56,8 +56,10 @@ CONFMAN_DECL failure relay_port::listen(const std::string& address) {
     return {errc::bad_address,
             where + worded("no interface of this machine has that address; listen on 0.0.0.0 with the same "
                            "port, and put the original address in [[reader_options.advertise]]")};
-  return {error,
-          where + socket_error_text(error) + "; check the limits of the process (" + remedy.files_tool + ")"};
+  if (error == asio::error::no_descriptors || error == std::errc::too_many_files_open_in_system)
+    return {error, where + socket_error_text(error) + "; check the limits of the process (" +
+                       remedy.files_tool + ")"};
+  return {error, where + socket_error_text(error) + "; check that this machine can listen on that address"};
 }
 
 CONFMAN_DECL std::error_code relay_port::open_at(const asio::ip::tcp::endpoint& where) {

@@ -210,7 +210,7 @@ CONFMAN_DECL failure check_arrival(const shard_map& map, const shard_change& cha
     if (!r.leaving) holders.push_back(r.host);
   std::sort(holders.begin(), holders.end());
   return {errc::change_undone,
-          "the move to " + host_name(change.to) + " was cancelled, and " +
+          "the move to " + host_name(change.to) + " was cancelled or followed by another move, and " +
               name_partitions({change.partition}) + " is on " + name_hosts(holders) +
               "; check whether the target host is down, has a stalled disk, or was removed"};
 }
