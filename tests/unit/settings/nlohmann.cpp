@@ -121,7 +121,7 @@ TEST_CASE("a struct that nlohmann/json converts is read from keys, by the types 
           std::string::npos);
   CHECK(from_keys<retries>({{"pauses", "1, 5G"}}).find("pauses: it is not a whole") != std::string::npos);
   const std::string no_list = from_keys<retries>({{"pauses", "{1}"}});
-  CHECK_MESSAGE(no_list.find("it is not a list, such as [1, 2]") != std::string::npos, no_list);
+  CHECK_MESSAGE(no_list.find("pauses: it is not a list, such as [1, 2]") != std::string::npos, no_list);
 }
 
 TEST_CASE("a map and a JSON value are read from keys") {
