@@ -21,21 +21,11 @@
 #include "files/scratch.hpp"
 #include "files/shown.hpp"
 #include "lib/effort.hpp"
+#include "lib/in_child.hpp"
 
 using namespace files_test;
+using confman_test::check_failure;
 namespace fs = std::filesystem;
-
-namespace {
-
-void fails_with(const confman::failure& error, std::error_code code, std::string_view words) {
-  CHECK(error.code == code);
-  says(error.what, words);
-}
-void fails_with(const confman::failure& error, std::errc code, std::string_view words) {
-  fails_with(error, std::make_error_code(code), words);
-}
-
-}  // namespace
 
 #if defined(__linux__)
 namespace {
@@ -93,12 +83,12 @@ TEST_CASE("the name tells the format, or an option does") {
   options.max_bytes = 3;
   CHECK(read_file(dir / "app.conf", options).error().code == std::errc::file_too_large);
   const std::error_code bad = confman::errc::bad_option;
-  fails_with(read_file(dir / ".", options).error(), bad, "this is a directory, but the option `format`");
+  check_failure(read_file(dir / ".", options).error(), bad, "this is a directory, but the option `format`");
   options.format = file_format::directory;
-  fails_with(read_file(dir / "a.YML", options).error(), bad, "this is a file, but the option `format`");
-  fails_with(from_text("a", file_format::directory).error(), bad, "from text: use read_file()");
+  check_failure(read_file(dir / "a.YML", options).error(), bad, "this is a file, but the option `format`");
+  check_failure(from_text("a", file_format::directory).error(), bad, "from text: use read_file()");
   for (const file_format store : {file_format::etcd, file_format::consul})
-    fails_with(to_text({{{"/a", "1"}}}, store).error(), bad, "can't write the format");
+    check_failure(to_text({{{"/a", "1"}}}, store).error(), bad, "can't write the format");
 }
 
 TEST_CASE("a directory has a file for each key") {
@@ -146,11 +136,12 @@ TEST_CASE("a directory is refused as a whole for one file that can't be a key, o
   refused_for("pipe", "d/pipe: neither a file nor a directory");
   const std::string part = std::string(200, 'k') + '/';
   dir.put("long/" + part + part + part + "a", "1");
-  fails_with(read_file(dir / "long").error(), confman::errc::key_too_long, "k/a: ");
+  check_failure(read_file(dir / "long").error(), confman::errc::key_too_long, "k/a: ");
   std::string deep = "deep/";
   for (std::size_t i = 0; i <= max_file_depth; ++i) deep += "a/";
   dir.put(deep + "a", "1");
-  fails_with(read_file(dir / "deep").error(), std::errc::value_too_large, "more than 100 levels deep");
+  check_failure(read_file(dir / "deep").error(), std::make_error_code(std::errc::value_too_large),
+                "more than 100 levels deep");
 #endif
 #if defined(__linux__)  // macOS makes no such file
   dir.put("d/gr\xfcn", "1");
@@ -233,7 +224,8 @@ TEST_CASE("a file keeps its owner, and only a file is replaced") {
   CHECK(fs::is_symlink(dir / "link.env"));
   CHECK(dir.get("later.env") == "A=x\n");
   fs::create_symlink("loop", dir / "loop");
-  fails_with(replace_file(dir / "loop", "x"), std::errc::too_many_symbolic_link_levels, "loop: too many");
+  check_failure(replace_file(dir / "loop", "x"),
+                std::make_error_code(std::errc::too_many_symbolic_link_levels), "loop: too many");
   write_options options;
   options.format = file_format::env;
   CHECK(write_file(dir / "b/", {{{"/A", "x"}}}, options).code == std::errc::is_a_directory);
@@ -265,19 +257,24 @@ TEST_CASE("write_file: if the system refuses a step, the error says why and the 
   const std::string path = dir / "a.env";
   dir.put("a.env", "A=old\n");
   mount_point = "a.env";
-  fails_with(replace_file(path, "x"), std::errc::device_or_resource_busy, "mount the directory above it");
+  check_failure(replace_file(path, "x"), std::make_error_code(std::errc::device_or_resource_busy),
+                "mount the directory above it");
   mount_point = "";
   fs::permissions(dir.path(), fs::perms::owner_read | fs::perms::owner_exec);
-  fails_with(write_unprivileged(path), std::errc::permission_denied, "its directory has to be writable");
+  check_failure(write_unprivileged(path), std::make_error_code(std::errc::permission_denied),
+                "its directory has to be writable");
   fs::permissions(dir.path(), fs::perms::owner_write | fs::perms::owner_exec);
-  fails_with(write_unprivileged(dir.path()), std::errc::permission_denied, ": Permission denied");
+  check_failure(write_unprivileged(dir.path()), std::make_error_code(std::errc::permission_denied),
+                ": Permission denied");
   fs::permissions(dir.path(), fs::perms::owner_all);
   if (::geteuid() == 0) {
     REQUIRE(::chown(path.c_str(), 12, 34) == 0);
-    fails_with(write_unprivileged(path), std::errc::operation_not_permitted, "to user 12 and group 34");
+    check_failure(write_unprivileged(path), std::make_error_code(std::errc::operation_not_permitted),
+                  "to user 12 and group 34");
     // With CAP_CHOWN alone, the process gives the new file away and may then no longer change it.
     if (::getxattr(path.c_str(), "system.posix_acl_access", nullptr, 0) >= 0 || errno != ENOTSUP)
-      fails_with(write_unprivileged(path, 1), std::errc::operation_not_permitted, "list can't be copied");
+      check_failure(write_unprivileged(path, 1), std::make_error_code(std::errc::operation_not_permitted),
+                    "list can't be copied");
   }
   CHECK(dir.get("a.env") == "A=old\n");
   CHECK(dir.count() == 1);
@@ -347,7 +344,8 @@ TEST_CASE("a tree goes into a new directory and comes back") {
   for (const file_tree& bad : {file_tree{{{"/.a", "x"}}}, file_tree{{{"/a/.b", "x"}}},
                                file_tree{{{"/a", "x\r"}}}, file_tree{{{"/a", "x"}, {"/a/b", "x"}}}})
     CHECK(write_file(dir / "bad", bad, options).code == std::errc::not_supported);
-  fails_with(write_file(dir / "bad", {}, options), std::errc::not_supported, "there are no keys to write");
+  check_failure(write_file(dir / "bad", {}, options), std::make_error_code(std::errc::not_supported),
+                "there are no keys to write");
   CHECK(dir.count() == 2);
 }
 

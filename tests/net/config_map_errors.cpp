@@ -15,12 +15,14 @@
 #include "confman/detail/transport/event_loop.hpp"
 #include "confman/lock.hpp"
 #include "confman/setting.hpp"
+#include "lib/in_child.hpp"
 #include "lib/no_threads_left.hpp"
 #include "net_harness.hpp"
 
 using namespace confman;
 using namespace confman::detail;
 using namespace confman::testing;
+using confman_test::check_failure;
 
 namespace {
 
@@ -97,11 +99,6 @@ struct gated_storage : memory_storage_for<gated_storage> {
     return memory_storage_for::open(directory, o, found);
   }
 };
-
-void check_failure(const failure& f, errc code, const std::string& words) {
-  CHECK(f.code == code);
-  CHECK_HAS(f.what, words);
-}
 
 }  // namespace
 

@@ -18,6 +18,7 @@
 #include "confman/lock.hpp"
 #include "confman/partitioned_client.hpp"
 #include "confman/setting.hpp"
+#include "lib/in_child.hpp"
 #include "lib/no_threads_left.hpp"
 
 // The sanitizers have an operator new of their own. Linux tells the name of a thread without memory.
@@ -45,6 +46,7 @@ std::atomic<int> allocations_to_fail{0};  // on the thread that does a client's 
 namespace confman::testing {
 
 using namespace confman::detail;
+using confman_test::check_failure;
 namespace {
 
 TEST_CASE("client: an empty value is not a missing key, for a transaction, a watch or a setting") {
@@ -237,11 +239,6 @@ TEST_CASE("client: with nothing but a quiet watch it isn't taken for idle") {
   CHECK((next.get().changes.size() == 1 && relay.connections() == 1));
 }
 
-void check_client_error(const failure& why, std::error_code code, const std::string& words) {
-  CHECK_ENDS(why, code);
-  CHECK_HAS(why.what, words);
-}
-
 protocol::welcome welcome_in(std::uint16_t speaks = 2, std::uint64_t timeline = 0,
                              std::uint32_t partitions = 0) {
   return {.version = speaks,
@@ -361,11 +358,11 @@ TEST_CASE("client: it names a member that opens no session, or speaks a later pr
 
 TEST_CASE("client: a call fails if its answer is malformed, or its member is too old") {
   const scripted_member reverts({welcome_in(), protocol::revert_answer{"nonsense"}});
-  check_client_error(client(reverts.o).revert("/k", 1).error(), errc::bad_command, "not a valid transaction");
+  check_failure(client(reverts.o).revert("/k", 1).error(), errc::bad_command, "not a valid transaction");
 
   const scripted_member skips({welcome_in(), welcome_in(), protocol::backup_piece{{}, 10, 5, "later"}});
   temporary_directory files;
-  check_client_error(client(skips.o).backup(files / "backup"), errc::snapshot_damaged, "are inconsistent");
+  check_failure(client(skips.o).backup(files / "backup"), errc::snapshot_damaged, "are inconsistent");
   CHECK(std::filesystem::is_empty(files.path()));
 
   const scripted_member host({welcome_in(2, 1, 4), protocol::many_values{}}),
@@ -373,9 +370,9 @@ TEST_CASE("client: a call fails if its answer is malformed, or its member is too
   client of_host(host.o), of_old(old.o);
   failure why;
   (void)partitioned_client(of_host).get_many({"/k"}, why);
-  check_client_error(why, errc::bad_frame, "wrong number of entries");
-  check_client_error(command_line::ask(of_old, control::list_catalogs{}).error(), errc::format_unsupported,
-                     "too old for catalogs");
+  check_failure(why, errc::bad_frame, "wrong number of entries");
+  check_failure(command_line::ask(of_old, control::list_catalogs{}).error(), errc::format_unsupported,
+                "too old for catalogs");
 }
 
 map_entry entry_named(std::string_view key) {
@@ -389,7 +386,7 @@ TEST_CASE("client: a list of leases starts over on another timeline, and has a l
   CHECK((found.size() == 1 && found[0].entry.key() == "/new"));
   scripted_member member({welcome_in(), whole});
   member.o.max_result_bytes = 1;
-  check_client_error(client(member.o).leases().error(), errc::value_too_large, "pass a longer prefix");
+  check_failure(client(member.o).leases().error(), errc::value_too_large, "pass a longer prefix");
 }
 
 TEST_CASE("client: the wait for a release that has no effect ends after request_timeout") {
@@ -410,18 +407,18 @@ TEST_CASE("client: the wait for a release that has no effect ends after request_
 TEST_CASE("client: invalid arguments and options are refused before anything is sent") {
   client_options o = patient({free_address()});
   client c(o);
-  check_client_error(c.backup(""), errc::bad_option, "specify a file name");
+  check_failure(c.backup(""), errc::bad_option, "specify a file name");
   failure why;
   (void)partitioned_client(c).get_many(std::vector<std::string>(4001, "/k"), why);
-  check_client_error(why, errc::bad_option, "exceeds the limit of 4000");
+  check_failure(why, errc::bad_option, "exceeds the limit of 4000");
   version_vector foreign;
   foreign.raise(max_partitions, 1);
   (void)partitioned_client(c).get("/k", at_least(foreign), why);
-  check_client_error(why, errc::bad_option, "names partition 1024, which no cluster has");
+  check_failure(why, errc::bad_option, "names partition 1024, which no cluster has");
   o.members_file = std::string("a\0b", 3);
-  check_client_error(validate(o), errc::bad_option, "members_file contains a NUL");
+  check_failure(validate(o), errc::bad_option, "members_file contains a NUL");
   o.learn_members = false;
-  check_client_error(validate(o), errc::bad_option, "members_file is set, but learn_members is false");
+  check_failure(validate(o), errc::bad_option, "members_file is set, but learn_members is false");
 }
 
 #if defined(CONFMAN_TESTS_LIMIT_THREADS)
@@ -436,7 +433,7 @@ TEST_CASE("client: an election that cannot start the client's thread throws") {
 TEST_CASE("client: a call that is dropped without an answer reports that") {
   const auto call = make_blocking<blocking_completion<completion<version>>>();
   (void)owned_reply<version>(*call);
-  check_client_error(call->wait().error, errc::stopped, "the client abandoned the call");
+  check_failure(call->wait().error, errc::stopped, "the client abandoned the call");
 }
 
 TEST_CASE("client: its end doesn't wait until a backup is verified") {
@@ -481,7 +478,7 @@ TEST_CASE("client: a call that is dropped without memory for the message still e
     const owned_reply<version> dropped(*call);
     allocations_to_fail = 1;
   }).join();
-  check_client_error(call->wait().error, errc::stopped, "out of memory");
+  check_failure(call->wait().error, errc::stopped, "out of memory");
 }
 #endif
 

@@ -7,18 +7,12 @@
 #include "confman/detail/node/host/host_backups.hpp"
 #include "confman/detail/partition/routing/transaction_records.hpp"
 #include "confman/restore.hpp"
+#include "lib/in_child.hpp"
 
 using namespace confman;
 using namespace confman::detail;
 using namespace confman::testing;
-
-namespace {
-
-bool is_refusal(const failure& f, errc code, const std::string& words) {
-  return says(f.what, words) && f.code == code;
-}
-
-}  // namespace
+using confman_test::check_failure;
 
 TEST_CASE("options that can't work are named, and nothing is made") {
   socket_hosts hosts(1);
@@ -80,14 +74,14 @@ TEST_CASE("calls that can't work are refused") {
   CHECK(error == errc::key_not_a_path);
   CHECK(map.get("/a").value().value() == "1");
   // Only a faulty client sends a transaction that has nothing but a note.
-  CHECK(is_refusal(split_transaction(noted.note("ann", "why").encoded(), 8).error(), errc::bad_option,
-                   "is empty"));
+  check_failure(split_transaction(noted.note("ann", "why").encoded(), 8).error(), errc::bad_option,
+                "is empty");
 
   failure why;
   (void)map.list("/" + std::string(max_key_bytes, 'k') + "/", linearizable, why);
-  CHECK(is_refusal(why, errc::key_too_long, "prefix or start key is too long"));
+  check_failure(why, errc::key_too_long, "prefix or start key is too long");
   (void)map.get_many(std::vector<std::string>(max_keys_read_together + 1, "/a"), why);
-  CHECK(is_refusal(why, errc::bad_option, "split it into several reads"));
+  check_failure(why, errc::bad_option, "split it into several reads");
 
   const told seen;
   const partitioned_watch watch = map.watch("no path", seen.function());
@@ -104,7 +98,7 @@ TEST_CASE("a host hears of a wrong partitioning, of the largest value, and of wh
   hosts[1].put("/a", std::string(max_partitioned_value_bytes / 64, 'x'));
   failure why;
   (void)hosts[1].get_many(std::vector<std::string>(65, "/a"), why);
-  CHECK(is_refusal(why, errc::value_too_large, "read fewer keys at once"));
+  check_failure(why, errc::value_too_large, "read fewer keys at once");
 
   hosts.how.partitions = 5;
   hosts.how.replicas = 7;
@@ -156,7 +150,8 @@ TEST_CASE("a host's calls and backups that it never begins end with an error") {
   const auto backups = std::make_shared<host_backups>([] {});
   int stopped = 0;
   const auto count = [&](const auto& r) {
-    stopped += is_refusal(r.error(), errc::stopped, "is stopping") ? 1 : 0;
+    check_failure(r.error(), errc::stopped, "is stopping");
+    ++stopped;
   };
   const std::unique_ptr<backup_stream> stream = backups->open({});
   stream->next(count);
@@ -189,8 +184,8 @@ TEST_CASE("a partitioned map and a config_map refuse each other's directories") 
   const auto refusal_of = [&](const std::vector<std::string>& survivors) {
     return recover_lost_majority(survivors, anew, one.how, lost_writes::must_not_happen).error();
   };
-  CHECK(is_refusal(refusal_of({}), errc::bad_option, "list at least one data directory"));
-  CHECK(is_refusal(refusal_of({other.options_of(1).directory}), errc::bad_option, "belongs to a config_map"));
+  check_failure(refusal_of({}), errc::bad_option, "list at least one data directory");
+  check_failure(refusal_of({other.options_of(1).directory}), errc::bad_option, "belongs to a config_map");
   CHECK(
       (before == std::pair(image_of(one.options_of(1).directory), image_of(other.options_of(1).directory))));
 }

@@ -4,9 +4,13 @@
 #include "confman/detail/service/partition_requests.hpp"
 #include "confman/detail/service/served_partitions.hpp"
 #include "confman/setting.hpp"
+#include "lib/in_child.hpp"
 #include "unit/service/world.hpp"
 
 namespace service_test {
+
+using confman_test::check_failure;
+
 namespace {
 
 // It has four partitions, and lists the keys "/10000" and up.
@@ -95,18 +99,13 @@ struct host_world {
   ~host_world() { host->pending.clear(); }
 };
 
-void check_host_refusal(const std::optional<p::answer>& got, errc code, std::string_view words) {
-  const failure why = got.value_or(p::answer()).error;
-  CHECK_MESSAGE((why.code == code && why.what.find(words) != std::string::npos), why.what);
-}
-
 TEST_CASE_FIXTURE(host_world,
                   "service: a host refuses the key requests of protocol 1, but serves its locks") {
   test_peer& old = world.connect(old_hello);
   for (const p::request_body& asked :
        {p::request_body(p::get{"/a"}), p::request_body(p::list{}), p::request_body(p::open_session{1000}),
         p::request_body(p::watch{{{"/a"}}}), p::request_body(p::backup{})})
-    check_host_refusal(old.ask(asked), errc::protocol_mismatch, "upgrade");
+    check_failure(old.ask(asked).error, errc::protocol_mismatch, "upgrade");
   CHECK_FALSE(old.ask(p::lock{"/job"}).error);
   CHECK_FALSE(old.ask(p::status{}).error);
 }
@@ -159,17 +158,18 @@ TEST_CASE_FIXTURE(host_world, "service: a host refuses requests beyond its limit
   world.settings.clients.max_watch_combinations = 1;
   test_peer& peer = world.connect(bulk_hello);
   transaction t;
-  check_host_refusal(peer.ask(p::commit{.items = t.put("/a", "12345").encoded(), .partitioned = true}),
-                     errc::value_too_large, "'/a'");
-  check_host_refusal(peer.ask(p::change_hosts{{.lost = std::vector<node_id>(max_hosts + 1)}}),
-                     errc::bad_change, "at most 256 hosts");
+  check_failure(peer.ask(p::commit{.items = t.put("/a", "12345").encoded(), .partitioned = true}).error,
+                errc::value_too_large, "'/a'");
+  check_failure(peer.ask(p::change_hosts{{.lost = std::vector<node_id>(max_hosts + 1)}}).error,
+                errc::bad_change, "at most 256 hosts");
   CHECK(host->requests == 0);
   (void)peer.must(p::watch_partitions{{.keys = {"/a", "/b"}}});
-  check_host_refusal(peer.ask(p::watch_partitions{{.keys = {"/a", "/c"}}}), errc::busy,
-                     "max_watch_combinations (1)");
+  check_failure(peer.ask(p::watch_partitions{{.keys = {"/a", "/c"}}}).error, errc::busy,
+                "max_watch_combinations (1)");
   host->keys = 3000;
   (void)peer.must(p::list{.partitioned = version_vector()});
-  check_host_refusal(peer.await(peer.last_id, 35s), errc::timed_out, "not requested within 30000 ms");
+  check_failure(peer.await(peer.last_id, 35s).value().error, errc::timed_out,
+                "not requested within 30000 ms");
 }
 
 TEST_CASE_FIXTURE(host_world, "service: a host reports a write that is too large to record its actor") {
@@ -315,7 +315,7 @@ TEST_CASE_FIXTURE(host_world, "service: large reads of partitioned keys share a 
   world.loop.pass(100ms);
   for (const p::request_body& asked :
        {p::request_body(large), p::request_body(p::list{.partitioned = version_vector()})})
-    check_host_refusal(other.ask(asked), errc::busy, "max_answer_bytes");
+    check_failure(other.ask(asked).error, errc::busy, "max_answer_bytes");
   CHECK(host->pending.size() == 1);
   CHECK(other.must(p::get_many{{"/a"}}).entries.size() == 1);
   CHECK(other.ask(p::get_many{std::vector<std::string>(7000, "/a")}).error.code == errc::value_too_large);

@@ -1,17 +1,16 @@
 // These tests count the round trips of a real client core and a real service, in virtual time.
 #include "confman/detail/client/core.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
+#include "lib/in_child.hpp"
 #include "unit/service/world.hpp"
 
 namespace service_test {
+
+using confman_test::check_failure;
+
 namespace {
 
 constexpr std::chrono::milliseconds one_way{50}, round_trip = 2 * one_way;
-
-void check_service_error(const std::optional<p::answer>& got, errc code, std::string_view words) {
-  const failure why = got.value_or(p::answer()).error;
-  CHECK_MESSAGE((why.code == code && why.what.find(words) != std::string::npos), why.what);
-}
 
 // This is a client's end of a distant connection to the world's member.
 class distant_stream final : public confman_test::client_stream {
@@ -206,24 +205,24 @@ TEST_CASE_FIXTURE(distant_world,
 
   const std::uint64_t id = peer.send(p::feed{encode(request)});
   CHECK_FALSE(peer.await(id, 50ms));
-  check_service_error(peer.ask(p::feed{encode(request)}), errc::busy, "send one at a time");
+  check_failure(peer.ask(p::feed{encode(request)}).error, errc::busy, "send one at a time");
   peer.send(id, p::feed{encode(amendment)});
   const p::answer answer = peer.await(id, 5ms).value();
   CHECK(readers::decode_answer(std::get<p::carried_answer>(answer.body).bytes)->page.proved == 3);
   w.loop.pass(1s);
   CHECK(peer.answers.empty());
-  check_service_error(peer.await(0, 10s), errc::timed_out, "the reader stopped requesting changes");
+  check_failure(peer.await(0, 10s).value().error, errc::timed_out, "the reader stopped requesting changes");
 }
 
 }  // namespace
 
 TEST_CASE("service: it refuses a prefix that is no path, a backup without a directory, and a relay's reads") {
   served_world w;
-  check_service_error(w.connect().ask(p::list_leases{"locks"}), errc::key_not_a_path, "'locks'");
-  check_service_error(w.connect().ask(p::backup{}), errc::storage_failed, "no directory for a backup");
+  check_failure(w.connect().ask(p::list_leases{"locks"}).error, errc::key_not_a_path, "'locks'");
+  check_failure(w.connect().ask(p::backup{}).error, errc::storage_failed, "no directory for a backup");
   w.front->end(), w.front->finish(), w.loop.pass(1s);
   w.front.emplace(w.loop, w.backend, std::shared_ptr<service::feed_server>(), w.settings, w.counters);
-  check_service_error(w.connect().ask(p::get{"/a"}), errc::not_allowed, "this is a relay");
+  check_failure(w.connect().ask(p::get{"/a"}).error, errc::not_allowed, "this is a relay");
 }
 
 TEST_CASE("service: a watch ends if its client stalls in the middle of a diff") {
@@ -233,7 +232,7 @@ TEST_CASE("service: a watch ends if its client stalls in the middle of a diff") 
   (void)peer.must(p::watch{{{}, {"/"}, 1, false, timeline_id(3)}});
   peer.send(peer.last_id, p::more{});
   REQUIRE(peer.next<p::watch_answer>(peer.last_id).batch.through == 0);
-  check_service_error(peer.await(peer.last_id, 35s), errc::watch_lagged, "the client was too slow");
+  check_failure(peer.await(peer.last_id, 35s).value().error, errc::watch_lagged, "the client was too slow");
 }
 
 TEST_CASE("service: a watch ends at a revision that is too large for an answer") {
@@ -246,7 +245,7 @@ TEST_CASE("service: a watch ends at a revision that is too large for an answer")
   peer.send(peer.last_id, p::more{});
   transaction t;
   REQUIRE_FALSE(w.backend.apply_items(t.erase_below("/d/")).code);
-  check_service_error(peer.await(peer.last_id), errc::compacted, "exceed the maximum response size");
+  check_failure(peer.await(peer.last_id).value().error, errc::compacted, "exceed the maximum response size");
 }
 
 TEST_CASE("service: a client whose member stops is told to use another one") {
