@@ -27,6 +27,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <sstream>
 #include <string>
 #include <thread>
 #include <utility>
@@ -123,8 +124,10 @@ inline std::map<std::string, std::string> image_of(const std::string& directory)
       image[name] = "<directory>";
       continue;
     }
-    std::ifstream file(entry.path(), std::ios::binary);
-    image[name] = std::string(std::istreambuf_iterator<char>(file), {});
+    const std::ifstream file(entry.path(), std::ios::binary);
+    std::ostringstream content;
+    content << file.rdbuf();
+    image[name] = content.str();
   }
   return image;
 }

@@ -21,6 +21,7 @@ using namespace confman::detail;
 using confman::testing::free_address;
 using confman::testing::free_ports;
 using confman::testing::run_a_while;
+using confman::testing::run_until;
 
 inline const cluster_id the_cluster{7};
 
@@ -108,12 +109,6 @@ struct listening : tcp_node {
     REQUIRE_FALSE(transport.listen());
   }
 };
-
-// Runs handlers until `done()`, at most ten seconds. Returns done().
-inline bool run_until(asio::io_context& io, const std::function<bool()>& done,
-                      std::chrono::milliseconds limit = std::chrono::seconds(10)) {
-  return confman::testing::run_until(io, done, limit);
-}
 
 inline void connect(tcp_node& a, tcp_node& b) {
   (void)a.transport.add_peer(node_id(b.self), b.address());
