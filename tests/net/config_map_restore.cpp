@@ -346,11 +346,16 @@ TEST_CASE_FIXTURE(with_backup, "a recovery that fails removes only what it has c
 TEST_CASE("recovery: the root of a drive is refused as the new directory") {
   const temporary_directory root;
   const options o = quick_options(1, {{1, free_address()}}, "/");
-  const confman_test::ended child = confman_test::in_child([&] {
-    if (::chroot(root.path().c_str()) != 0) return 0;  // Only a privileged process may.
+  constexpr int unprivileged = 2;
+  const confman_test::ended child = confman_test::in_child([&]() -> int {
+    if (::chroot(root.path().c_str()) != 0) return unprivileged;
     const failure f = recover_lost_majority("/old", o, confirmed).error();
     return f.code == errc::bad_option && f.what.find("choose a subdirectory") != std::string::npos ? 0 : 1;
   });
+  if (child.status == unprivileged) {
+    MESSAGE("skipped: only a privileged process may change its root directory");
+    return;
+  }
   CHECK(child.status == 0);
   CHECK(std::filesystem::is_empty(root.path()));
 }

@@ -209,7 +209,10 @@ TEST_CASE("tcp_transport: listen() explains a port that needs privileges") {
   const bool was_root = ::geteuid() == 0 && ::seteuid(65534) == 0;
   const failure f = tcp_node(io, 1, options).transport.listen();
   if (was_root) REQUIRE(::seteuid(0) == 0);
-  if (!f || f.code == errc::address_in_use) return;  // A container may let every user take any port.
+  if (!f || f.code == errc::address_in_use) {
+    MESSAGE("skipped: this system lets every user listen on port 1023");
+    return;
+  }
   CHECK(f.code == errc::bad_address);
   CHECK_HAS(f.what, "permission denied; choose a port from 1024 up");
 }
