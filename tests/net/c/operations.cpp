@@ -1,10 +1,13 @@
 // Each function of the C API on each kind of node.
+#include <unistd.h>
+
 #include <cmath>
 #include <cstdlib>
 #include <cstring>
 
 #include "from_c.h"
 #include "harness.hpp"
+#include "lib/in_child.hpp"
 
 namespace confman::testing::c_tests {
 namespace {
@@ -322,11 +325,20 @@ TEST_CASE("C API: flags override the program's defaults, and a failed start says
   confman_options_free(options);
 }
 
-TEST_CASE("C API: a client warns that it does not supply the settings of the process") {
+// The next test case runs this one in a new process.
+TEST_CASE("child: a client warns about the settings of the process" * doctest::skip()) {
   const owned_setting flag(confman_declare_bool("/flag", 0, nullptr, nullptr));
   subject it(CONFMAN_KIND_CLIENT);
   it.start();
   CHECK(it.own.logs("a client does not supply them: they keep their defaults until confman_start()"));
+}
+
+// The warning ends for good once a node has had the settings of the process, and a mere fork inherits that.
+TEST_CASE("C API: a client warns that it does not supply the settings of the process") {
+  const char* const program = doctest::getContextOptions()->binary_name.c_str();
+  const confman_test::ended child = confman_test::in_child(
+      [&] { return ::execlp(program, program, "--no-skip", "--test-case=child:?a?client?warns*", nullptr); });
+  CHECK_MESSAGE((child.status == 0 && child.says(" 1 passed")), child.printed);
 }
 
 TEST_CASE("C API: a reader refuses keys outside its prefix instead of missing them") {
