@@ -128,7 +128,7 @@ class members {
       }
       return false;
     };
-    require_within(std::chrono::minutes(1), std::chrono::milliseconds(2), "no leader within a minute", found);
+    require_within(std::chrono::seconds(20), std::chrono::milliseconds(2), "no leader within 20 s", found);
   }
 
   // Starts all()[place] again, on its old directory, after it has ended. Only this start gets `more`.

@@ -11,6 +11,7 @@
 #include <cereal/types/string.hpp>
 #include <cstdio>
 #include <filesystem>
+#include <future>
 #include <memory>
 #include <sstream>
 #include <string>
@@ -22,7 +23,6 @@
 #include "confman/detail/node/batching_queue.hpp"
 #include "confman/storage/file_storage.hpp"
 #include "goal.hpp"
-#include "in_flight.hpp"
 #include "lib/temporary_directory.hpp"
 #include "puts.hpp"
 #include "raw_limits.hpp"
@@ -196,25 +196,55 @@ class single_appends {
   write_batch batch_;
 };
 
-options alone_in(const std::string& directory) {
-  asio::io_context io;
-  const asio::ip::tcp::acceptor free_port(io, {asio::ip::address_v4::loopback(), 0});
-  options how;
-  how.self = 1;
-  how.members = {{1, fmt::format("127.0.0.1:{}", free_port.local_endpoint().port())}};
-  how.directory = directory;
-  return how;
-}
-
 // A cluster of one durable member, with writers that each put again as soon as they have their answer.
-double puts_per_second(const std::string& directory, std::size_t writers) {
-  config_map map(alone_in(directory));
-  require(map.start());
-  map.put("/bench/first", std::string(value_bytes, 'v'));  // waits for the election
-  const bench::job puts{
-      .clients = writers, .seconds = seconds_on_disk, .bytes = value_bytes, .keys = writers};
-  return bench::write_for(map, puts).first;
-}
+class many_writers {
+ public:
+  explicit many_writers(const std::string& directory) : map_(alone_in(directory)) {
+    require(map_.start());
+    map_.put("/bench/first", value_);  // waits for the election
+  }
+
+  double puts_per_second(int writers) {
+    puts_ = 0;
+    writing_ = writers;
+    const auto done = std::make_shared<std::promise<void>>();
+    const std::future<void> ended = done->get_future();
+    begin_ = bench::clock::now();
+    for (int i = 0; i < writers; ++i) write(i, done);
+    ended.wait();
+    if (error_) throw std::system_error(error_, "a put failed");
+    return puts_ / microseconds_since(begin_) * 1e6;
+  }
+
+ private:
+  static options alone_in(const std::string& directory) {
+    asio::io_context io;
+    const asio::ip::tcp::acceptor free_port(io, {asio::ip::address_v4::loopback(), 0});
+    options how;
+    how.self = 1;
+    how.members = {{1, fmt::format("127.0.0.1:{}", free_port.local_endpoint().port())}};
+    how.directory = directory;
+    return how;
+  }
+
+  // One thread runs all handlers.
+  void write(int writer, const std::shared_ptr<std::promise<void>>& done) {
+    map_.async_put(fmt::format("/bench/{}", writer), value_,
+                   [this, writer, done](std::error_code error, const write_result&) {
+                     ++puts_;
+                     if (error) error_ = error;
+                     if (!error && microseconds_since(begin_) < seconds_on_disk * 1e6)
+                       return write(writer, done);
+                     if (--writing_ == 0) done->set_value();
+                   });
+  }
+
+  const std::string value_ = std::string(value_bytes, 'v');
+  bench::clock::time_point begin_;
+  int puts_ = 0, writing_ = 0;
+  std::error_code error_;
+  config_map map_;
+};
 
 void measure_log(const std::string& directory) {
   single_appends single(directory + "/log");
@@ -225,7 +255,7 @@ void measure_log(const std::string& directory) {
     logged.add(took.percentile(0.5));
     one_by_one.add(static_cast<double>(took.values.size()) / seconds_on_disk);
     // The member ends with its turn, so that its background work doesn't slow the other sides.
-    grouped.add(puts_per_second(directory + "/member", 64));
+    grouped.add(many_writers(directory + "/member").puts_per_second(64));
     std::filesystem::remove_all(directory + "/member");
   }
   figure("bare_append_p50", bare.median(), "us");
