@@ -165,7 +165,7 @@ written writer::write_records(const plan& records) {
   return last;
 }
 
-std::optional<std::uint64_t> writer::store_layouts(layout_update& update) {
+writer::stored_layouts writer::store_layouts(layout_update& update) {
   constexpr std::size_t least_record_bytes = 128;
   std::size_t record_bytes = usual_record_bytes;
   failure why;
@@ -175,8 +175,8 @@ std::optional<std::uint64_t> writer::store_layouts(layout_update& update) {
       const written last = write_records(next.changes);
       why = last.error;
       if (!why && !next.changes.empty()) clean_up(update);
-      if (!why) return last.revision;
-      if (!next.differs) return std::nullopt;  // Outdated records do no harm.
+      if (!why) return {.revision = last.revision};
+      if (!next.differs) return {};  // Outdated records do no harm.
       // The members may have a low options.max_value_bytes.
       if (why.code == errc::value_too_large && record_bytes > least_record_bytes)
         record_bytes /= 2;
@@ -189,7 +189,9 @@ std::optional<std::uint64_t> writer::store_layouts(layout_update& update) {
     why = failure(error.cause(), error.what());
   }
   update.tell_not_stored(why);
-  return std::nullopt;
+  const exit_code code = exit_code_of(why.code);
+  const bool is_specific = code == exit_code::unknown || code == exit_code::not_allowed;
+  return {.outcome = is_specific ? code : exit_code::not_done};
 }
 
 void writer::clean_up(layout_update& update) {
@@ -212,7 +214,9 @@ void writer::propose_only_layouts(layout_update& update) {
   // A script that passes no --yes relies on success if no key changes.
   if (!asked_.has("yes") && !can_ask()) return tell("add --yes to update them");
   confirm(asked_, "This will update the types and names that `confman export --typed` uses. Continue?");
-  if (store_layouts(update)) tell("updated the types and names");
+  if (const exit_code outcome = store_layouts(update).outcome; outcome != exit_code::done)
+    throw command_error(outcome, "the import has failed, because the types and names were its only change");
+  tell("updated the types and names");
 }
 
 void writer::roll_out(const plan& changes, layout_update* update) {
@@ -258,7 +262,7 @@ void writer::propose(plan changes, layout_update* update, const std::vector<std:
       update && steps == 1 ? carry_out_together(changes, *update) : std::nullopt;
   std::uint64_t revision = together ? *together : carry_out(changes);
   // A rollback to the printed revision must find the layouts, too.
-  if (update && !together) revision = std::max(revision, store_layouts(*update).value_or(0));
+  if (update && !together) revision = std::max(revision, store_layouts(*update).revision);
   if (to_.on_partitions()) revision = 0;  // Each partition has its own.
   const std::string at = revision == 0 ? "" : fmt::format(": revision {}", revision);
   gate_.report(revision, fmt::format("{}{}{}{}\n", plan_summary(changes, true), space, in_steps, at),

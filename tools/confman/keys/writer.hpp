@@ -8,6 +8,7 @@
 
 #include "changes/gate.hpp"
 #include "cluster/cluster.hpp"
+#include "exit_code.hpp"
 #include "files/layout_store.hpp"
 #include "invocation.hpp"
 #include "keys/plan.hpp"
@@ -33,6 +34,11 @@ class writer {
   void propose(plan changes, layout_update* update, const std::vector<std::string>& notes = {});
 
  private:
+  struct stored_layouts {
+    std::uint64_t revision = 0;  // of the last write, or 0 if none was needed
+    exit_code outcome = exit_code::done;
+  };
+
   // Nothing: the cluster takes no transactions yet.
   std::optional<written> try_transaction(transaction t);
   [[nodiscard]] std::vector<std::span<const key_change>> steps_of(const plan& changes);
@@ -40,8 +46,8 @@ class writer {
   // Returns nothing, and changes nothing, if the keys and the layouts can't be written in one transaction.
   std::optional<std::uint64_t> carry_out_together(const plan& changes, layout_update& update);
   written write_records(const plan& records);
-  // Returns the revision of the last write, or 0 if none was needed. On failure it warns and returns nothing.
-  std::optional<std::uint64_t> store_layouts(layout_update& update);
+  // On failure it only warns, because the keys may have been written.
+  stored_layouts store_layouts(layout_update& update);
   void clean_up(layout_update& update);
   void propose_only_layouts(layout_update& update);
   void roll_out(const plan& changes, layout_update* update);
