@@ -5,10 +5,12 @@ namespace confman::cli {
 exit_code exit_code_of(std::error_code error) {
   if (!error) return exit_code::done;
   if (error.category() != confman_category()) {
-    // The system's codes are about local files. A disk that is full or fails isn't the user's mistake.
-    const bool disk = error == std::errc::no_space_on_device || error == std::errc::io_error ||
-                      error == std::errc::not_enough_memory;
-    return disk ? exit_code::not_done : exit_code::usage;
+    // Most of the system's codes are about local files. A disk that is full or fails isn't the user's
+    // mistake, and neither is a lack of memory or threads.
+    const bool of_machine = error == std::errc::no_space_on_device || error == std::errc::io_error ||
+                            error == std::errc::not_enough_memory ||
+                            error == std::errc::resource_unavailable_try_again;
+    return of_machine ? exit_code::not_done : exit_code::usage;
   }
   switch (static_cast<errc>(error.value())) {
     case errc::compare_failed:

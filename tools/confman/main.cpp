@@ -3,11 +3,13 @@
 
 #include <new>
 #include <set>
+#include <system_error>
 
 #include "changes/catalogs.hpp"
 #include "cluster/cluster.hpp"
 #include "commands.hpp"
 #include "completion.hpp"
+#include "confman/detail/async/caught.hpp"
 #include "exit_code.hpp"
 #include "system/child.hpp"
 #include "system/system.hpp"
@@ -158,7 +160,12 @@ int main(int argc, char** argv) {
             exit_code::unknown,
             "out of memory: allow this command more memory, or give it a smaller file or directory"),
         asked);
-  } catch (const std::exception& error) {  // A thread may fail to start at any point of the command.
+  } catch (const std::system_error& error) {
+    // A thread may fail to start at any point of the command, so the outcome is unknown.
+    const bool lacks_threads = error.code() == std::errc::resource_unavailable_try_again;
+    const std::string what = lacks_threads ? confman::detail::no_more_threads().what : error.what();
+    return report(command_error(exit_code::unknown, what), asked);
+  } catch (const std::exception& error) {
     return report(command_error(exit_code::unknown, error.what()), asked);
   }
 }

@@ -2,13 +2,18 @@
 // server's connections, its signals and the map's callbacks.
 #include "confman/config_map.hpp"
 
+#include <asio/error.hpp>
 #include <asio/signal_set.hpp>
 #include <asio/steady_timer.hpp>
 #include <csignal>
 #include <filesystem>
 #include <iostream>
+#include <new>
 #include <string>
+#include <system_error>
 
+#include "confman/detail/async/caught.hpp"
+#include "confman/detail/platform/remedies.hpp"
 #include "confman/transport/security.hpp"
 #include "http_api.hpp"
 #include "log.hpp"
@@ -190,6 +195,14 @@ int main(int argc, char** argv) {
     if (!settings->help && !settings->version) return run(*settings);
     std::cout << (settings->help ? confmand::usage() : "confmand " CONFMAN_VERSION_STRING "\n");
     return 0;
+  } catch (const std::bad_alloc&) {
+    return fail({errc::bad_option, std::string("out of memory; raise the limits of this process (") +
+                                       confman::detail::remedy.memory_limit + ")"});
+  } catch (const std::system_error& e) {
+    // Asio's threads report the error in a category of its own.
+    if (e.code() == std::errc::resource_unavailable_try_again || e.code() == asio::error::try_again)
+      return fail(confman::detail::no_more_threads());
+    return fail({errc::bad_option, e.what()});
   } catch (const std::exception& e) {
     return fail({errc::bad_option, e.what()});
   }

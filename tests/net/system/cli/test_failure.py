@@ -47,7 +47,7 @@ def test_an_import_says_that_it_could_not_store_the_types(c):
         file = one.file("t.json", '{"port": "80"}')
         asking = one.terminal("import", file, "/t/", "--timeout", "2s").expect("[y/N]")
         one.kill(1)
-        asking.type("y\n").expect("were not stored").expect("run the same command again")
+        asking.type("y\n").expect("were not stored").expect("run the same command again").end(3)
 
 
 def test_a_backup_from_a_member_that_is_behind_is_discarded(c, proxy):
@@ -74,8 +74,10 @@ def test_a_command_names_the_resource_that_it_lacks(c):
         reload = "--", "sh", "-c", "prlimit --pid $PPID --nproc=1; false"
         sync = Sync(one, "/l/", "l.json", *reload, prefix=user).says("failed: can't start a process")
         one.put("/l/a", "2")  # The next read needs a thread.
-        equal((sync.process.wait(PATIENCE), sync.errors().count("\nconfman: Resource temporarily")), (4, 1))
+        no_threads = "confman: this process can create no more threads; raise its limits (ulimit -u"
+        equal((sync.process.wait(PATIENCE), sync.errors().count("\n" + no_threads)), (4, 1))
         one.prefix = [*user, "prlimit", "--nproc=1"]
         one("lock", "/l", "--", "true", code=3).says("can't start a process")
+        one("get", "/l/a", code=3).says("no more threads", "ulimit -u")
         one.prefix = ["prlimit", f"--as={300 << 20}"]
         one("put", "/l/a", "--file", "/dev/zero", code=4).says("out of memory: allow this command more")

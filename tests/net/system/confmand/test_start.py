@@ -124,6 +124,10 @@ def test_a_start_that_the_map_refuses_ends_with_2(c):
     if c.memory(1):  # A sanitizer needs descriptors of its own.
         said = attempt("prlimit", "--nofile=4", *c.command(5, members=(5,)))
         require(said.returncode == 2 and "Too many open files" in said.stderr, said)
+        as_nobody = "setpriv --reuid=65534 --inh-caps=+dac_override --ambient-caps=+dac_override".split()
+        user = as_nobody if os.getuid() == 0 else []  # The limit on processes does not bind root.
+        said = attempt(*user, "prlimit", "--nproc=1", *c.command(5, members=(5,)))
+        require(said.returncode == 2 and "no more threads; raise its limits (ulimit" in said.stderr, said)
 
 
 def test_wrong_flags_are_refused_in_terms_of_flags(c):
