@@ -4,6 +4,7 @@
 #include <exception>
 #include <functional>
 #include <memory>
+#include <new>
 #include <utility>
 #include <vector>
 
@@ -24,6 +25,8 @@ class exchange {
 
   const request req;
   response res;
+  // A 503 promises that nothing was done, so an unexpected failure may give it only while this is false.
+  bool may_have_written = !req.reads();
 
   // Only the first of these three counts.
   void send();
@@ -54,6 +57,8 @@ template <class... Arguments, class Step>
       step(arguments...);
     } catch (const problem& p) {
       c->refuse(p);
+    } catch (const std::bad_alloc&) {
+      c->refuse(out_of_memory(c->may_have_written));
     } catch (const std::exception& e) {
       c->refuse(problem_of_status(500, std::string("an unexpected failure inside the server: ") + e.what()));
     }

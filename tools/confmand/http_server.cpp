@@ -264,8 +264,7 @@ void connection::take(std::string_view bytes) {
   } catch (const problem& p) {
     refuse(p);
   } catch (const std::bad_alloc&) {
-    refuse(problem_with_text(
-        {confman::errc::busy, "the server ran out of memory for the request; retry later"}));
+    refuse(out_of_memory(false));
   }
 }
 

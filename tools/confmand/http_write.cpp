@@ -44,6 +44,8 @@ struct http_api::write_job {
 };
 
 void http_api::write(const route& r, const call& c) {
+  // The map copies a value before it queues the write, so this holds until a result arrives.
+  c->may_have_written = false;
   const request& req = c->req;
   allow_parameters(req, {"redirect", "actor", "comment", "force", "now", "dry_run", "skip_trial"});
   check_key(r.key);
@@ -140,8 +142,10 @@ void http_api::submit(const job& w, std::optional<std::uint64_t> expected) {
   if (w->noted) return submit_noted(w, expected.value_or(0));
   const confman::once token = w->token.value_or(confman::once{});
   const std::string& value = w->c->req.body;
-  auto done = after_write(
-      w->c, [this, w](std::error_code error, const write_result& result) { attempted(w, error, result); });
+  auto done = after_write(w->c, [this, w](std::error_code error, const write_result& result) {
+    w->c->may_have_written = true;
+    attempted(w, error, result);
+  });
   if (w->puts() && expected)
     return map_.async_compare_exchange(w->key, *expected, value, token, std::move(done));
   if (w->puts()) return map_.async_put(w->key, value, token, std::move(done));
@@ -154,6 +158,7 @@ void http_api::submit_noted(const job& w, std::uint64_t expected) {
   w->add_to(t.expect(w->key, expected));
   if (w->wishes.force) t = marked_as_forced(t);
   const auto committed = [this, w, expected](std::error_code error, const confman::commit_result& done) {
+    w->c->may_have_written = true;
     if (error == errc::compare_failed) return write_at_current(w);
     if (error) throw problem_with_text({error, done.what});
     answer_write(w, {}, {{}, done.at, done.revision, expected, expected != 0});

@@ -133,6 +133,11 @@ problem not_ready(std::string detail) {
   return own_problem(503, "not_ready", "The member is not ready", std::move(detail));
 }
 
+problem out_of_memory(bool may_have_written) {
+  if (may_have_written) return problem_of(errc::outcome_unknown, "the server ran out of memory");
+  return problem_with_text({errc::busy, "the server ran out of memory for the request; retry later"});
+}
+
 problem bad_request(std::string detail) {
   return problem_of_status(400, std::move(detail));
 }

@@ -33,6 +33,7 @@ struct problem {
 
 // Ones that this program finds itself.
 [[nodiscard]] problem not_ready(std::string detail);
+[[nodiscard]] problem out_of_memory(bool may_have_written);
 [[nodiscard]] problem bad_request(std::string detail);
 // With the code and the title that are usual for this status.
 [[nodiscard]] problem problem_of_status(int status, std::string detail);

@@ -215,7 +215,8 @@ def test_a_lack_of_memory_fails_only_the_request(c):
             raise Unavailable("a sanitizer cannot work with limited memory")
         mapped = int(c.read(f"/proc/{c.members[5].pid}/statm").split()[0]) * resource.getpagesize()
         resource.prlimit(c.members[5].pid, resource.RLIMIT_AS, (mapped + size * 7 // 4,) * 2)  # No copy fits.
-        c.ask(5, "PUT", "/v1/kv/a", b"x" * size).expect_problem(500, "internal", "an unexpected failure")
+        c.ask(5, "PUT", "/v1/kv/a", b"x" * size).expect_problem(503, "busy", "ran out of memory")
+        c.ask(5, "GET", "/v1/kv/a?consistency=linearizable").expect(404)
         resource.prlimit(c.members[5].pid, resource.RLIMIT_AS, (mapped + size // 2,) * 2)  # No body fits.
         with c.connect(5, put("/v1/kv/a", size) + b"x" * (2 << 20)) as connection:
             answer_on(connection, "/v1/kv/a").expect_problem(503, "busy", "ran out of memory")
