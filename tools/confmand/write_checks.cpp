@@ -134,12 +134,10 @@ class write_checks::running_trial : public std::enable_shared_from_this<running_
   void finish(const rollout::status& ended) {
     const bool refused = ended.state == rollout::phase::refused;
     if (!refused && ended.state != rollout::phase::accepted) throw trial_unanswered(ended.reason);
-    if (!ended.reason.empty())
+    if (refused || !ended.reason.empty())
       (refused ? found_.refusals : found_.warnings)
           .push_back({catalog::finding_kind::bad_value,
                       ended.changes.size() == 1 ? ended.changes.front().key : "", ended.reason});
-    else if (refused)
-      throw problem_of(confman::errc::bad_value);
     found_.needs_trial = false;
     next_(accepted(std::move(found_)));
   }
