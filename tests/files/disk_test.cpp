@@ -20,8 +20,8 @@
 #include "files/drawn_trees.hpp"
 #include "files/scratch.hpp"
 #include "files/shown.hpp"
+#include "lib/check_failure.hpp"
 #include "lib/effort.hpp"
-#include "lib/in_child.hpp"
 
 using namespace files_test;
 using confman_test::check_failure;

@@ -1,4 +1,4 @@
-// For tests of how a call fails and of what ends a process.
+// For tests of what ends a process.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -8,23 +8,13 @@
 #include <cstdio>
 #include <cstdlib>
 #include <string>
-#include <string_view>
-#include <system_error>
 
 #if !defined(_WIN32)
 #include <sys/wait.h>
 #include <unistd.h>
 #endif
 
-#include "confman/error.hpp"
-
 namespace confman_test {
-
-// Checks that `why` has this code, and that its message contains `words`.
-inline void check_failure(const confman::failure& why, std::error_code code, std::string_view words) {
-  CHECK_MESSAGE(why.code == code, why.what);
-  CHECK_MESSAGE(why.what.find(words) != std::string::npos, why.what, " lacks: ", std::string(words));
-}
 
 struct ended {
   std::string printed;  // to stdout and stderr

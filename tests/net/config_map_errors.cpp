@@ -15,7 +15,7 @@
 #include "confman/detail/transport/event_loop.hpp"
 #include "confman/lock.hpp"
 #include "confman/setting.hpp"
-#include "lib/in_child.hpp"
+#include "lib/check_failure.hpp"
 #include "lib/no_threads_left.hpp"
 #include "net_harness.hpp"
 

@@ -18,7 +18,7 @@
 #include "confman/lock.hpp"
 #include "confman/partitioned_client.hpp"
 #include "confman/setting.hpp"
-#include "lib/in_child.hpp"
+#include "lib/check_failure.hpp"
 #include "lib/no_threads_left.hpp"
 
 // The sanitizers have an operator new of their own. Linux tells the name of a thread without memory.

@@ -7,7 +7,7 @@
 #include "confman/detail/node/host/host_backups.hpp"
 #include "confman/detail/partition/routing/transaction_records.hpp"
 #include "confman/restore.hpp"
-#include "lib/in_child.hpp"
+#include "lib/check_failure.hpp"
 
 using namespace confman;
 using namespace confman::detail;

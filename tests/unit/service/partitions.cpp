@@ -4,7 +4,7 @@
 #include "confman/detail/service/partition_requests.hpp"
 #include "confman/detail/service/served_partitions.hpp"
 #include "confman/setting.hpp"
-#include "lib/in_child.hpp"
+#include "lib/check_failure.hpp"
 #include "unit/service/world.hpp"
 
 namespace service_test {

@@ -1,7 +1,7 @@
 // These tests count the round trips of a real client core and a real service, in virtual time.
 #include "confman/detail/client/core.hpp"
 #include "confman/detail/reader/feed_messages.hpp"
-#include "lib/in_child.hpp"
+#include "lib/check_failure.hpp"
 #include "unit/service/world.hpp"
 
 namespace service_test {
