@@ -1,6 +1,7 @@
 """Clients that put, compare, erase, read, list and watch keys through all nodes, and write down what they
 were answered: docs/format/history.md."""
 import collections
+import contextlib
 import http.client
 import json
 import os
@@ -9,8 +10,9 @@ import threading
 import time
 from urllib.parse import quote
 
-from harness import Wrong
+from harness import Wrong, require, until
 
+CLIENTS = 8     # besides the session, the watcher and the readers
 KEYS = 6        # of one period
 PERIOD = 4.0    # seconds; then other keys, so that no key has a long history
 PATIENCE = 4.0  # seconds for an answer, more than a node takes
@@ -18,11 +20,11 @@ IDLE = 1.0      # seconds after which a connection isn't used again: the server 
 PREFIX = "/e"
 
 
-class NotSent(Exception):
+class NotSent(OSError):
     """The node could not be reached: the request never left."""
 
 
-class Cut(Exception):
+class Cut(OSError):
     """No answer: whether the request was executed is not known."""
 
 
@@ -69,8 +71,7 @@ def get_answer(status, headers, body):
 
 def list_answer(headers, body):
     page = json.loads(body)
-    if page["more"]:
-        raise Wrong("a list does not fit into one page")
+    require(not page["more"], "a list does not fit into one page")
     entries = [[e["key"], e["revision"], e["value"]] for e in page["entries"]]
     return {"entries": entries, "version": headers["X-Confman-Version"]}
 
@@ -137,7 +138,6 @@ class Client:
     def ask(self, op, node, key, asked, method, target, body=None, headers=(), **more):
         """One request, with its line in the history. Returns (ok, out)."""
         call = time.monotonic_ns()
-        status = None
         try:
             status, answered, said = self.wire.request(node, method, target, body, headers)
         except NotSent:
@@ -173,16 +173,20 @@ class Client:
         self.count += 1
         return f"{self.number}.{self.count}" + "." * self.dice.choice((0, 0, 0, 100, 2000))
 
+    def write(self, node, key, value, expect=None, headers=(), **more):
+        """A put, or a compare-and-set if it expects a revision. Returns (ok, out)."""
+        op, asked = "put", {"value": value}
+        if expect is not None:
+            op, asked["expect"] = "cas", expect
+            headers = [*headers, ("If-Match", f'"{expect}"') if expect else ("If-None-Match", "*")]
+        return self.ask(op, node, key, asked, "PUT", "/v1/kv" + key, value, headers, **more)
+
     def put(self, node):
-        key, value = self.key(), self.value()
-        self.ask("put", node, key, {"value": value}, "PUT", "/v1/kv" + key, value)
+        self.write(node, self.key(), self.value())
 
     def compare(self, node):
-        key, value = self.key(), self.value()
-        expect = self.seen.get(key, 0)
-        condition = ("If-Match", f'"{expect}"') if expect else ("If-None-Match", "*")
-        asked = {"value": value, "expect": expect}
-        self.ask("cas", node, key, asked, "PUT", "/v1/kv" + key, value, [condition])
+        key = self.key()
+        self.write(node, key, self.value(), self.seen.get(key, 0))
 
     def erase(self, node):
         key = self.key()
@@ -251,14 +255,9 @@ class SessionClient(Client):
         key, value = self.key(), self.value()
         expect = self.seen.get(key, 0) if self.dice.random() < 0.5 else None
         headers = [("Idempotency-Key", f"{self.session}-{self.sequence}-{self.sequence}")]
-        asked = {"value": value}
-        if expect is not None:
-            asked["expect"] = expect
-            headers.append(("If-Match", f'"{expect}"') if expect else ("If-None-Match", "*"))
-        op = "put" if expect is None else "cas"
         while not self.load.stopping.is_set():
-            ok, _ = self.ask(op, node, key, asked, "PUT", "/v1/kv" + key, value, headers,
-                             session=self.session, sequence=self.sequence)
+            ok, _ = self.write(node, key, value, expect, headers,
+                               session=self.session, sequence=self.sequence)
             if ok:
                 return None
             node = self.dice.choice(self.nodes)
@@ -345,32 +344,30 @@ class Watcher(Client):
     def stop(self):
         connection = self.connection
         if connection and connection.sock:
-            try:
+            with contextlib.suppress(OSError):
                 connection.sock.shutdown(2)
-            except OSError:
-                pass
 
 
 class Load:
     """All clients of one scenario."""
 
-    def __init__(self, cluster, directory, clients=8, pause=0.004, seed=0, monotonic=False):
+    def __init__(self, cluster, directory, pause=0.004, seed=0, monotonic=False):
         """`monotonic`: no client may be answered from an older state than before, and each node has a client
         that stays with it; for confman_check --monotonic, as long as no process ends."""
         self.seed, self.pause = seed, pause
         self.began = time.monotonic()
         self.stopping, self.watch_stopping = threading.Event(), threading.Event()
         self.problems = []
+        self.slowest = 0.0  # seconds of the longest wait_progress()
         self.required = ["write answered", "read answered", "events watched"]
         addresses = {i: cluster.http_address(i) for i in cluster.nodes}
-        kinds = [Client] * clients + [SessionClient]
+        kinds = [Client] * CLIENTS + [SessionClient]
         if monotonic:
-            kinds = [MonotonicClient] * clients + [SessionClient] + [Reader] * len(cluster.nodes)
+            kinds = [MonotonicClient] * CLIENTS + [SessionClient] + [Reader] * len(cluster.nodes)
             self.required.append("local read answered")
         self.clients = [kind(n + 1, addresses, directory, self) for n, kind in enumerate([*kinds, Watcher])]
         self.watcher = self.clients[-1]
         self.threads = [threading.Thread(target=c.run, daemon=True) for c in self.clients]
-        self.cluster = cluster
         # For what the scenario asks by itself, one at a time.
         self.own = Client(0, addresses, directory, self)
         self.driver = self.own.recorder
@@ -394,18 +391,19 @@ class Load:
     def counts(self):
         return sum((c.recorder.counts for c in self.clients), collections.Counter(self.driver.counts))
 
+    def written(self):
+        """Returns how many writes were acknowledged. Fails if a client has failed."""
+        require(not self.problems, *self.problems[:1])
+        return self.counts()["write answered"]
+
     def wait_progress(self, writes=5, seconds=30):
         """Until so many more writes are acknowledged. Returns how long that took."""
-        began = time.monotonic()
-        before = self.counts()["write answered"]
-        while self.counts()["write answered"] < before + writes:
-            if self.problems:
-                raise Wrong(self.problems[0])
-            if time.monotonic() > began + seconds:
-                ends = "\n".join(map(self.cluster.log_of, self.cluster.nodes))
-                raise Wrong(f"no {writes} writes were acknowledged within {seconds} s\n{ends}")
-            time.sleep(0.01)
-        return time.monotonic() - began
+        began, wanted = time.monotonic(), self.written() + writes
+        late = f"no {writes} writes were acknowledged within {seconds} s"
+        until(self.written, lambda written: require(written >= wanted, late), seconds, pause=0.01)
+        took = time.monotonic() - began
+        self.slowest = max(self.slowest, took)
+        return took
 
     def end(self):
         """Ends all clients, those that were never started too."""
@@ -421,8 +419,7 @@ class Load:
                 if isinstance(client, Watcher):
                     client.stop()
                 thread.join(0.1)
-                if time.monotonic() > deadline:
-                    raise Wrong(f"client {client.number} does not end")
+                require(time.monotonic() <= deadline, f"client {client.number} does not end")
 
     def finish_watch(self, seconds):
         """The others have ended: now the watch must come to the end of the history, which is a last write."""
@@ -435,9 +432,8 @@ class Load:
                              f"event is at {self.watcher.newest_event}")
             # Again now and then: a watch that was compacted away in between goes on behind it.
             if last is None or now > tried + 3 * PATIENCE:
-                tried, value = now, self.own.value()
-                _, out = self.own.ask("put", self.own.dice.choice(self.own.nodes), key, {"value": value},
-                                      "PUT", "/v1/kv" + key, value)
+                tried = now
+                _, out = self.own.write(self.own.dice.choice(self.own.nodes), key, self.own.value())
                 last = last or (out and out["revision"])
             time.sleep(0.02)
 
@@ -450,6 +446,5 @@ class Load:
         recorders = [self.driver, *(c.recorder for c in self.clients)]
         for recorder in recorders:
             recorder.close()
-        if self.problems:
-            raise Wrong("; ".join(self.problems[:3]))
+        require(not self.problems, "; ".join(self.problems[:3]))
         return [r.path for r in recorders]

@@ -129,7 +129,6 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Server(ThreadingHTTPServer):
-    daemon_threads = True
     block_on_close = False
 
     def handle_error(self, request, client_address):
@@ -153,11 +152,8 @@ class FakeCluster:
     def require_running(self, *_):
         """They do."""
 
-    def log_of(self, node):
-        return f"node {node} says nothing"
-
-    def status(self, node):
-        return {"id": node, "applied": self.map.last, "state_hash": "0", "role": "leader", "term": 1}
+    def status(self, _node):
+        return {"applied": self.map.last, "state_hash": "0"}
 
     def wait_writes(self, number):
         eventually(lambda: len(self.map.changes) >= number, f"{number} writes", 20)

@@ -66,20 +66,21 @@ class Room:
         return self.make_cluster(*machines, kind=FaultCluster, nodes=nodes, **given)
 
     def load(self, cluster, **how):
+        """Waits for a leader, and returns the running load once it makes progress."""
+        cluster.leader()
         load = Load(cluster, self.directory, seed=self.options.seed, **how)
         self.cleanup.callback(load.end)
+        load.start().wait_progress()
         return load
 
     def start(self, cluster, **how):
-        """Starts the members, waits for a leader, and returns the running load."""
-        cluster.start().leader()
-        return self.load(cluster, **how).start()
+        """Starts the members and their load."""
+        return self.load(cluster.start(), **how)
 
     def finish(self, cluster, load, *flags):
-        """Judges the history and stops the members. Returns the judge's figures."""
-        figures = self.judge.check(cluster, load, *flags)
+        """Judges the history, prints its figures and stops the members."""
+        print(f"slowest progress {load.slowest:.1f} s; {self.judge.check(cluster, load, *flags)}")
         cluster.finish()
-        return figures
 
     def keep(self, disk):
         self.disks.callback(disk.close)

@@ -8,7 +8,7 @@ from harness import Wrong, built
 
 from .clients import Load
 from .fake_nodes import FakeCluster
-from .judge import Judge, read_all
+from .judge import Judge
 
 
 class Harness(unittest.TestCase):
@@ -54,9 +54,8 @@ class Harness(unittest.TestCase):
         del watch["out"]["events"][1]
         with open(load.watcher.recorder.path, "a", encoding="ascii") as file:
             file.write(json.dumps(watch) + "\n")
-        final = os.path.join(self.directory, "final.jsonl")
-        read_all(self.cluster, final)
-        self.judge.must_refuse(files, final, "watch_gap")
+        self.judge.read_all(self.cluster)
+        self.judge.must_refuse(files, "watch_gap")
 
     def test_clients_that_go_back_are_refused(self):
         load = self.load(writes=60, monotonic=True)
@@ -77,21 +76,21 @@ class Harness(unittest.TestCase):
         self.refused("none local read answered", self.judge.check, self.cluster, load, "--monotonic")
 
     def test_only_the_rule_itself_is_a_refusal(self):
-        files, final, _ = self.judge.gather(self.cluster, self.load())
-        self.refused("ends with 0", self.judge.must_refuse, files, final, "lost_write")
+        files, _ = self.judge.gather(self.cluster, self.load())
+        self.refused("ends with 0", self.judge.must_refuse, files, "lost_write")
         missing = [*files, os.path.join(self.directory, "missing")]
-        self.refused("ends with 2", self.judge.must_refuse, missing, final, "lost_write")
+        self.refused("ends with 2", self.judge.must_refuse, missing, "lost_write")
         self.judge.program = "/bin/false"
-        self.refused("ends with 1", self.judge.must_refuse, files, final, "lost_write")
+        self.refused("ends with 1", self.judge.must_refuse, files, "lost_write")
         self.judge.program = os.path.join(self.directory, "no confman_check")
         with self.assertRaises(OSError):
-            self.judge.must_refuse(files, final, "lost_write")
+            self.judge.must_refuse(files, "lost_write")
 
     def test_what_was_wiped_is_lost(self):
-        files, final, _ = self.judge.gather(self.cluster, self.load())
+        files, _ = self.judge.gather(self.cluster, self.load())
         with self.cluster.map.lock:
             self.cluster.map.changes.clear()
             self.cluster.map.last = 1
-        read_all(self.cluster, final, [2, 3])
-        self.assertIn("lost_write", self.judge.must_refuse(files, final, "lost_write"))
-        self.refused("wrong by stale_read", self.judge.must_refuse, files, final, "stale_read")
+        self.judge.read_all(self.cluster, [2, 3])
+        self.assertIn("lost_write", self.judge.must_refuse(files, "lost_write"))
+        self.refused("wrong by stale_read", self.judge.must_refuse, files, "stale_read")

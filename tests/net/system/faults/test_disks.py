@@ -5,10 +5,9 @@ import signal
 import threading
 import time
 
-from harness import Wrong, eventually, in_parallel, require, run, until
+from harness import eventually, in_parallel, require, run, until
 from harness.disks import Image, Tmpfs, fill
 
-from .judge import read_all
 from .room import BUSY_LOG, scenario
 from .test_network import PARTITIONS
 
@@ -16,10 +15,10 @@ SEGMENT = 2 << 20  # bytes of the smallest file of a log
 MAP_STOPPED = 1  # exit status of confmand whose disk failed
 
 
-def with_images(room, cluster, nodes=None, mib=512):
+def with_images(room, cluster, mib=512):
     """Each node's directory on a file system of its own."""
     return {i: room.keep(Image(os.path.join(room.directory, f"disk{i}.img"), cluster.home(i), mib))
-            for i in nodes or cluster.nodes}
+            for i in cluster.nodes}
 
 
 def lose_power(cluster, images, nodes):
@@ -45,7 +44,7 @@ def test_power(room):
     cluster, dice = room.cluster(**BUSY_LOG), room.dice
     images = with_images(room, cluster)
     load = room.start(cluster)
-    slowest, losses, everywhere, recovering = load.wait_progress(), 0, 0, 0
+    losses = everywhere = recovering = 0
     while losses < room.rounds:
         time.sleep(dice.uniform(0.1, 0.8))
         how_many = len(cluster.nodes) if losses % 2 == 0 else dice.choice((1, 1, cluster.majority()))
@@ -58,11 +57,10 @@ def test_power(room):
             losses += 1
             everywhere += how_many == len(cluster.nodes)
             recovering += again
-        slowest = max(slowest, load.wait_progress())
+        load.wait_progress()
         cluster.require_running()
-    figures = room.finish(cluster, load)
-    print(f"{losses} losses of power, {everywhere} of all nodes at once, {recovering} during recovery, "
-          f"slowest recovery {slowest:.1f} s; {figures}")
+    room.finish(cluster, load)
+    print(f"{losses} losses of power, {everywhere} of all nodes at once, {recovering} during recovery")
 
 
 class Filler:
@@ -90,11 +88,9 @@ def wait_failed(cluster, filler, node, words):
     """Writes until the node has ended because of its disk: with status 1, and words that say why."""
     filler.until(lambda: not cluster.running(node), f"node {node}, whose disk is full, ends")
     status, said = cluster.members[node].returncode, cluster.log_of(node)
-    if status != MAP_STOPPED:
-        raise Wrong(f"node {node} ended with {status}, not {MAP_STOPPED}: {said}")
-    missing = [word for word in words if word not in said]
-    if missing:
-        raise Wrong(f"node {node} does not say {missing}: {said}")
+    require(status == MAP_STOPPED, f"node {node} ended with {status}, not {MAP_STOPPED}: {said}")
+    for word in words:
+        require(word in said, f"node {node} does not say {word!r}: {said}")
 
 
 @scenario(rounds=2)
@@ -104,7 +100,6 @@ def test_full_disk(room):
     cluster, dice = room.cluster(), room.dice
     images = with_images(room, cluster, mib=700)
     load = room.start(cluster, pause=0.02)
-    load.wait_progress()
     filler = Filler(cluster)
     everywhere = 0
     for n in range(room.rounds):
@@ -115,24 +110,23 @@ def test_full_disk(room):
         if len(victims) == 1:
             wait_failed(cluster, filler, lead, ("No space left on device", "free up space"))
             load.wait_progress()
-            if cluster.leader() == lead:
-                raise Wrong("a node that ended leads")
+            require(cluster.leader() != lead, "a node that ended leads")
         else:
             filler.until(lambda: sum(map(cluster.running, cluster.nodes)) < cluster.majority(),
                          "a majority ends whose disks are full")
-            before = load.counts()["write answered"]
+            before = load.written()
             time.sleep(1.0)
-            if load.counts()["write answered"] > before + len(load.clients):
-                raise Wrong("writes are acknowledged while a majority is down")
+            require(load.written() <= before + len(load.clients),
+                    "writes are acknowledged while a majority is down")
         for path in ballast:
             os.unlink(path)
         cluster.start(*(i for i in cluster.nodes if not cluster.running(i)))
         load.wait_progress()
         time.sleep(dice.uniform(0.2, 0.5))
         cluster.require_running()
-    figures = room.finish(cluster, load)
+    room.finish(cluster, load)
     print(f"{room.rounds} full disks ({everywhere} times on all nodes): each node ended with status 1 and "
-          f"said why, and started again; {figures}")
+          "said why, and started again")
 
 
 def snapshot_of(cluster, node):
@@ -166,7 +160,6 @@ def test_full_snapshot(room):
     cluster, dice = room.cluster(**BUSY_LOG), room.dice
     images = with_images(room, cluster)
     load = room.start(cluster)
-    load.wait_progress()
     for n in range(room.rounds):
         node = cluster.leader() if n % 2 == 0 else dice.choice(cluster.nodes)
         eventually(lambda node=node: snapshot_of(cluster, node) > 0, f"node {node} takes a snapshot")
@@ -180,8 +173,8 @@ def test_full_snapshot(room):
         eventually(lambda node=node, before=before: snapshot_of(cluster, node) > before + 600,
                    f"node {node} takes a snapshot again")
         cluster.require_running()
-    figures = room.finish(cluster, load)
-    print(f"{room.rounds} times no space for a snapshot: the node went on; {figures}")
+    room.finish(cluster, load)
+    print(f"{room.rounds} times no space for a snapshot: the node went on")
 
 
 @scenario(rounds=2)
@@ -191,9 +184,7 @@ def test_failing_sync(room):
     cluster, victim = room.cluster(), 1
     beneath = room.keep(Tmpfs(os.path.join(room.directory, "beneath"), 600))
     room.keep(Image(os.path.join(beneath.path, "disk.img"), cluster.home(victim), 900, journal=False))
-    cluster.start()
-    load = room.load(cluster, pause=0.02).start()
-    load.wait_progress()
+    load = room.start(cluster, pause=0.02)
     filler = Filler(cluster)
     for n in range(room.rounds):
         if n % 2 == 0:  # it leads when its disk fails
@@ -206,8 +197,8 @@ def test_failing_sync(room):
         cluster.start(victim)
         load.wait_progress()
         cluster.require_running()
-    figures = room.finish(cluster, load)
-    print(f"{room.rounds} failed syncs: the node ended with status 1 each time, and started again; {figures}")
+    room.finish(cluster, load)
+    print(f"{room.rounds} failed syncs: the node ended with status 1 each time, and started again")
 
 
 class Storm:
@@ -220,37 +211,28 @@ class Storm:
     def up(self):
         return [i for i in self.cluster.nodes if i not in self.down]
 
-    def victims(self):
+    def take_down(self, fault):
+        """Of one node, mostly, or of all that are up."""
         up = self.up()
-        how_many = self.dice.choice((1, 1, 1, len(up)))
-        return self.dice.sample(up, min(how_many, len(up)))
+        victims = self.dice.sample(up, self.dice.choice((1, 1, 1, len(up))))
+        fault(victims)
+        self.down |= set(victims)
 
-    def restart(self, victims):
-        self.cluster.start(*victims)
-        self.down -= set(victims)
+        def restart():
+            self.cluster.start(*victims)
+            self.down -= set(victims)
+        return restart
 
     def kill(self):
-        victims = self.victims()
-        self.cluster.kill(*victims)
-        self.down |= set(victims)
-        return lambda: self.restart(victims)
+        return self.take_down(lambda victims: self.cluster.kill(*victims))
 
     def power(self):
-        victims = self.victims()
-        lose_power(self.cluster, self.images, victims)
-        self.down |= set(victims)
-        return lambda: self.restart(victims)
+        return self.take_down(lambda victims: lose_power(self.cluster, self.images, victims))
 
     def pause(self):
-        victims = self.victims()[:1]
-        processes = [self.cluster.members[i] for i in victims]
-        self.cluster.signal(signal.SIGSTOP, *victims)
-
-        def go_on():
-            for process in processes:  # it may have been killed meanwhile
-                if process.poll() is None:
-                    process.send_signal(signal.SIGCONT)
-        return go_on
+        process = self.cluster.members[self.dice.choice(self.up())]
+        process.send_signal(signal.SIGSTOP)
+        return lambda: process.send_signal(signal.SIGCONT)  # does nothing if it was killed meanwhile
 
     def cut(self):
         kind = self.dice.choice(PARTITIONS)
@@ -278,15 +260,13 @@ def test_storm(room, machine):
     cluster = room.cluster(machine, **BUSY_LOG)
     weather = Storm(cluster, with_images(room, cluster), room.dice)
     load = room.start(cluster)
-    slowest = load.wait_progress()
     for n in range(room.rounds):
         weather.round()
         if room.dice.random() < 0.6 or n + 1 == room.rounds:
-            slowest = max(slowest, load.wait_progress())
+            load.wait_progress()
         cluster.require_running()
-    figures = room.finish(cluster, load)
-    faults = ", ".join(f"{count} times {name}" for name, count in weather.count.items())
-    print(f"{faults}, slowest recovery {slowest:.1f} s; {figures}")
+    room.finish(cluster, load)
+    print(", ".join(f"{count} times {name}" for name, count in weather.count.items()))
 
 
 # How a node says that its own disk has lost what it had acknowledged: when it starts, or when its leader
@@ -334,6 +314,5 @@ def test_no_sync(room):
     if len(up) < cluster.majority():
         print(f"nodes {refusing} refuse to go on, as they must: {cluster.log_of(refusing[0])[-300:].strip()}")
         return
-    final = os.path.join(room.directory, "final.jsonl")
-    read_all(cluster, final, up)
-    print(room.judge.must_refuse(files, final, "lost_write"))
+    room.judge.read_all(cluster, up)
+    print(room.judge.must_refuse(files, "lost_write"))

@@ -1,9 +1,10 @@
 """Faults of processes and of the network: what each does to the nodes, and what must hold."""
+
 import itertools
 import socket
 import time
 
-from harness import Wrong
+from harness import equal, require
 from harness.proxy import endpoint
 from .room import BUSY_LOG, ELECTION_MS, scenario
 
@@ -24,7 +25,6 @@ def test_kill(room):
     cluster, dice = room.cluster(**BUSY_LOG), room.dice
     load = room.start(cluster)
     kills = at_once = recovering = 0
-    slowest = load.wait_progress()
     while kills < room.rounds:
         time.sleep(dice.uniform(0.05, 0.4))
         victims = some_victims(cluster, dice)
@@ -40,73 +40,59 @@ def test_kill(room):
             recovering += 1
             cluster.start(*victims)
         if dice.random() < 0.7:
-            slowest = max(slowest, load.wait_progress())
+            load.wait_progress()
         cluster.require_running()
         if kills % 50 < len(victims):
-            print(f"   {kills} kills, {load.counts()['write answered']} writes answered", flush=True)
-    slowest = max(slowest, load.wait_progress())
-    figures = room.finish(cluster, load)
-    if load.counts()["write answered"] < 10 * kills:
-        raise Wrong(f"only {load.counts()['write answered']} writes were answered: that is no load")
-    print(f"{kills} kills ({at_once} times several at once, {recovering} times again at once), "
-          f"slowest recovery {slowest:.1f} s; {figures}")
-
-
-class EarlyReads:
-    """Linearizable reads that reach a stopped process before it goes on: they were called after everything
-    that the others acknowledged meanwhile, and are the first that it sees."""
-
-    def __init__(self, cluster, load, node, count=12):
-        self.load = load
-        self.sockets = [socket.create_connection(endpoint(cluster.http_address(node)), timeout=10)
-                        for _ in range(count)]
-        self.sent = []
-
-    def send(self, dice, mode="linearizable"):
-        for s in self.sockets:
-            key, call = self.load.some_key(dice), time.monotonic_ns()
-            s.sendall(f"GET /v1/kv{key}?consistency={mode} HTTP/1.1\r\nHost: node\r\nConnection: close\r\n"
-                      "\r\n".encode())
-            self.sent.append((key, s, call))
-
-    def collect(self):
-        """Writes down what was answered. Returns how many said a value, or that there is none."""
-        answered = 0
-        for key, s, call in self.sent:
-            answered += self.load.driver.response(s, "get", key, {"mode": "linearizable"}, call)
-            s.close()
-        return answered
+            print(f"   {kills} kills, {load.written()} writes answered", flush=True)
+    load.wait_progress()
+    room.finish(cluster, load)
+    require(load.written() >= 10 * kills, f"only {load.written()} writes were answered: that is no load")
+    print(f"{kills} kills ({at_once} times several at once, {recovering} times again at once)")
 
 
 def stop_leader(cluster, load, dice, mode):
-    """One round of stop(). Returns how many early reads were answered."""
-    stopped = cluster.leader()
-    reads = EarlyReads(cluster, load, stopped)
+    """Early reads reach the stopped leader before it goes on: they were called after everything that the
+    others acknowledged meanwhile, and are the first that it sees. They are written down as linearizable.
+    Returns how many said a value, or that there is none."""
+    stopped, sent, answered = cluster.leader(), [], 0
+    address = endpoint(cluster.http_address(stopped))
+    sockets = [socket.create_connection(address, timeout=10) for _ in range(12)]
     with cluster.members[stopped].paused():
         began = time.monotonic()
         cluster.leader([i for i in cluster.nodes if i != stopped])
         load.wait_progress()
         time.sleep(max(0.0, began + 3 * ELECTION_MS / 1000 - time.monotonic()))
-        reads.send(dice, mode)
-    return reads.collect()
+        for s in sockets:
+            key, call = load.some_key(dice), time.monotonic_ns()
+            s.sendall(
+                f"GET /v1/kv{key}?consistency={mode} HTTP/1.1\r\nHost: node\r\nConnection: close\r\n"
+                "\r\n".encode()
+            )
+            sent.append((key, s, call))
+    for key, s, call in sent:
+        answered += load.driver.response(s, "get", key, {"mode": "linearizable"}, call)
+        s.close()
+    return answered
+
+
+def stop_leaders(cluster, load, dice, mode, rounds):
+    answered = 0
+    for _ in range(rounds):
+        answered += stop_leader(cluster, load, dice, mode)
+        load.wait_progress()
+        time.sleep(dice.uniform(0.1, 0.5))
+    require(answered, "no early read was answered: nothing was shown")
+    print(f"{rounds} stops of a leader, {answered} early reads answered")
 
 
 @scenario(rounds=12)
 def test_stop(room):
     """SIGSTOP of the leader for three election timeouts, meanwhile others are elected and written to; then it
     goes on and answers reads that were sent to it before: none may be stale."""
-    cluster, dice = room.cluster(**BUSY_LOG), room.dice
+    cluster = room.cluster(**BUSY_LOG)
     load = room.start(cluster)
-    load.wait_progress()
-    answered = 0
-    for _ in range(room.rounds):
-        answered += stop_leader(cluster, load, dice, "linearizable")
-        load.wait_progress()
-        time.sleep(dice.uniform(0.1, 0.5))
-    figures = room.finish(cluster, load)
-    if not answered:
-        raise Wrong("no early read was answered: nothing was shown")
-    print(f"{room.rounds} stops of a leader, {answered} early reads answered; {figures}")
+    stop_leaders(cluster, load, room.dice, "linearizable", room.rounds)
+    room.finish(cluster, load)
 
 
 @scenario(rounds=1)
@@ -115,15 +101,9 @@ def test_stale_reads(room):
     linearizable, and the judge must refuse them."""
     cluster = room.cluster()
     load = room.start(cluster)
-    load.wait_progress()
-    answered = 0
-    for _ in range(6):  # one may catch up before it answers
-        answered += stop_leader(cluster, load, room.dice, "local")
-        load.wait_progress()
-    if not answered:
-        raise Wrong("no early read was answered: nothing was shown")
-    files, final, _ = room.judge.gather(cluster, load)
-    print(room.judge.must_refuse(files, final, "stale_read"))
+    stop_leaders(cluster, load, room.dice, "local", 6)  # one may catch up before it answers
+    files, _ = room.judge.gather(cluster, load)
+    print(room.judge.must_refuse(files, "stale_read"))
 
 
 def both_ways(pairs):
@@ -134,7 +114,7 @@ def halves(cluster, dice, lead):
     """The leader on the smaller side, or on the larger."""
     others = [i for i in cluster.nodes if i != lead]
     dice.shuffle(others)
-    minority = others[:len(cluster.nodes) - cluster.majority()]
+    minority = others[: len(cluster.nodes) - cluster.majority()]
     if dice.random() < 0.6:
         minority = [lead, *minority[1:]]
     rest = [i for i in cluster.nodes if i not in minority]
@@ -180,7 +160,6 @@ def test_partition(room, machine):
     the side with a majority goes on, and when all is healed all go on; no client's reads go back."""
     cluster, dice = room.cluster(machine, **BUSY_LOG), room.dice
     load = room.start(cluster, monotonic=True)
-    load.wait_progress()
     slowest_inside = slowest_after = 0.0
     for n in range(room.rounds):
         kind = PARTITIONS[n % len(PARTITIONS)]
@@ -194,9 +173,11 @@ def test_partition(room, machine):
         cluster.heal()
         slowest_after = max(slowest_after, load.wait_progress())
         cluster.require_running()
-    figures = room.finish(cluster, load, "--monotonic")
-    print(f"{room.rounds} partitions, slowest progress within {slowest_inside:.1f} s, after healing "
-          f"{slowest_after:.1f} s; {figures}")
+    room.finish(cluster, load, "--monotonic")
+    print(
+        f"{room.rounds} partitions, slowest progress within {slowest_inside:.1f} s, after healing "
+        f"{slowest_after:.1f} s"
+    )
 
 
 @scenario(rounds=1)
@@ -204,23 +185,20 @@ def test_going_back(room, machine):
     """Proof that a client would be noticed that goes back: clients that read from any node what it has, one
     of which hears nothing new; and the judge, told that they don't go back, must refuse them."""
     cluster = room.cluster(machine)
-    cluster.start()
-    behind = next(i for i in cluster.nodes if i != cluster.leader())
-    load = room.load(cluster).start()
-    load.wait_progress()
+    load = room.start(cluster)
+    behind = cluster.followers()[0]
     cluster.cut(both_ways((behind, i) for i in cluster.nodes if i != behind))
     load.wait_progress(200)
     cluster.heal()
     load.wait_progress()
-    files, final, _ = room.judge.gather(cluster, load)
-    print(room.judge.must_refuse(files, final, "monotonic", "--monotonic"))
+    files, _ = room.judge.gather(cluster, load)
+    print(room.judge.must_refuse(files, "monotonic", "--monotonic"))
 
 
 def require_standstill(load):
-    before = load.counts()["write answered"]
+    before = load.written()
     time.sleep(2 * ELECTION_MS / 1000)
-    if (more := load.counts()["write answered"] - before) != 0:
-        raise Wrong(f"{more} writes were acknowledged while no two nodes heard each other")
+    equal(load.written() - before, 0, "writes acknowledged while no two nodes heard each other")
 
 
 @scenario(rounds=12)
@@ -233,21 +211,22 @@ def test_slow(room, proxy):
     cluster.addresses = {node: link.address for node, link in links.items()}
     for node, address in direct.items():
         cluster.start(node, listen=address)
-    cluster.leader()
-    load = room.load(cluster).start()
-    slowest = load.wait_progress()
+    load = room.load(cluster)
     for _ in range(room.rounds):
         for node in cluster.nodes:
             delay = dice.choice((0, 0.001, 0.02, 0.15))
-            links[node].slow_down(delay=delay, jitter=delay * dice.random(),
-                                  bytes_per_second=dice.choice((0, 0, 20_000, 200_000)))
+            links[node].slow_down(
+                delay=delay,
+                jitter=delay * dice.random(),
+                bytes_per_second=dice.choice((0, 0, 20_000, 200_000)),
+            )
         if dice.random() < 0.3:
             links[cluster.leader()].slow_down(delay=4 * ELECTION_MS / 1000)
         time.sleep(dice.uniform(1, 3))
-        slowest = max(slowest, load.wait_progress(seconds=60))
+        load.wait_progress(seconds=60)
         cluster.require_running()
     for node in cluster.nodes:
         links[node].slow_down()
     load.wait_progress()
-    figures = room.finish(cluster, load)
-    print(f"{room.rounds} settings of the links, slowest progress {slowest:.1f} s; {figures}")
+    room.finish(cluster, load)
+    print(f"{room.rounds} settings of the links")

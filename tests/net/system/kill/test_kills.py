@@ -3,7 +3,6 @@ acknowledged write was lost, that none of a survivor ends in doubt before its de
 that all members are equal in the end."""
 
 import itertools
-import os
 import random
 import socket
 import ssl
@@ -11,6 +10,8 @@ import threading
 import time
 
 import pytest
+from harness import equal
+from harness.proxy import endpoint
 
 from .members import NODES, Gone, KillCluster
 
@@ -147,19 +148,14 @@ def kill_loop(cluster, ledger, kills, dice):
     return leaders, slowest
 
 
-def check_tls(cluster, directory):
+def check_tls(cluster):
     """Each member shows its own certificate: the run can't pass in plain text unnoticed."""
-    context = ssl.create_default_context(cafile=os.path.join(directory, "ca.crt"))
+    context = ssl.create_default_context(cafile=cluster.path("certificates/ca.crt"))
     context.check_hostname = False
     for identity, address in cluster.addresses.items():
-        host, port = address.split(":")
-        try:
-            with context.wrap_socket(socket.create_connection((host, int(port)), 10)) as connection:
-                names = connection.getpeercert()["subjectAltName"]
-        except OSError as error:
-            raise RuntimeError(f"node {identity} speaks no TLS: {error}") from None
-        if names != (("URI", f"confman://kill/member/{identity}"),):
-            raise RuntimeError(f"node {identity} shows the certificate of {names}")
+        with context.wrap_socket(socket.create_connection(endpoint(address), 10)) as connection:
+            names = connection.getpeercert()["subjectAltName"]
+        equal(names, (("URI", f"confman://kill/member/{identity}"),), f"the certificate of node {identity}")
 
 
 @pytest.mark.on_disk
@@ -172,7 +168,7 @@ def test_no_acknowledged_write_is_lost(cluster, cleanup, options, tls, kills):
         c.member_prefix = ["env", "CONFMAN_KILL_CERTIFICATES=" + c.path("certificates")]
     c.start()
     if tls:
-        check_tls(c, c.path("certificates"))
+        check_tls(c)
     cleanup.callback(stop.set)
     loads = [(n, c, ledger, stop, options.seed) for n in range(WRITERS)]
     writers = [threading.Thread(target=write_load, args=load, daemon=True) for load in loads]

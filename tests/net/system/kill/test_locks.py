@@ -1,8 +1,6 @@
 """Locks and announcements of real processes that are stopped, killed, busy, or restored from a backup."""
 
 import concurrent.futures
-import os
-import signal
 import time
 
 import pytest
@@ -62,27 +60,26 @@ def time_allowed(planned, elections):
 
 
 def stop_a_holder(pool, cluster, stopped, other, elections):
-    resource = os.path.join(cluster.directory, "resource")
+    resource = cluster.path("resource")
     holder, other = cluster.consoles[stopped], cluster.consoles[other]
     first = take(holder)
     ask(holder, f"visit /lock {resource}")
     require(left(holder) > 0, "a new lock isn't held")
     term = term_of(other)
-    holder.process.send_signal(signal.SIGSTOP)
-    since = time.monotonic()
-    until = since + 3 * TIME_TO_LIVE / 1000
-    second = take(other, time_to_live=LONG_TIME_TO_LIVE)
-    require(
-        time.monotonic() <= max(until, since + time_allowed(elections, term_of(other) - term)),
-        "the lock of a stopped process was not free in time",
-    )
-    require(second > first, f"fence {second} comes after {first}")
-    ask(other, f"visit /lock {resource}")
-    time.sleep(max(0, until - time.monotonic()))
-    # They wait at its input, so that they are the first thing it does.
-    questions = [pool.submit(holder.ask, q) for q in ("held /lock", f"visit /lock {resource}") * 3]
-    time.sleep(0.2)
-    holder.process.send_signal(signal.SIGCONT)
+    with holder.process.paused():
+        since = time.monotonic()
+        until = since + 3 * TIME_TO_LIVE / 1000
+        second = take(other, time_to_live=LONG_TIME_TO_LIVE)
+        require(
+            time.monotonic() <= max(until, since + time_allowed(elections, term_of(other) - term)),
+            "the lock of a stopped process was not free in time",
+        )
+        require(second > first, f"fence {second} comes after {first}")
+        ask(other, f"visit /lock {resource}")
+        time.sleep(max(0, until - time.monotonic()))
+        # They wait at its input, so that they are the first thing it does.
+        questions = [pool.submit(holder.ask, q) for q in ("held /lock", f"visit /lock {resource}") * 3]
+        time.sleep(0.2)
     for question in questions:
         answer = question.result()[-1]
         require(
@@ -109,16 +106,15 @@ def change_leader(cluster, by_transfer):
     if by_transfer:
         cluster.consoles[leader].ask("transfer")
     else:
-        cluster.consoles[leader].process.send_signal(signal.SIGSTOP)
-        time.sleep(0.6)
-        cluster.consoles[leader].process.send_signal(signal.SIGCONT)
+        with cluster.members[leader].paused():
+            time.sleep(0.6)
         time.sleep(0.6)  # more often would be a process that hardly runs
     return cluster.leader() != leader
 
 
 def test_no_change_of_leader_costs_a_lock_or_a_turn(c, pool, options):
     c.leader()
-    resource = os.path.join(c.directory, "resource")
+    resource = c.path("resource")
     for i in NODES:
         share = (CONTENDERS + i - 1) // len(NODES)
         ask(c.consoles[i], f"contend /lock {SAFE_TIME_TO_LIVE} {resource} {share}")
@@ -201,7 +197,7 @@ def test_a_process_that_starts_again_at_once_has_its_locks_and_new_announcements
 
 
 def test_fences_of_a_restored_cluster_are_higher_than_all_before(c, cluster):
-    backup = os.path.join(c.directory, "backup")
+    backup = c.path("backup")
     highest = take(c.consoles[1])  # the backup has it, too: in the new cluster its owner is gone
     ask(c.consoles[1], f"backup {backup}")  # another member may not have applied the lock yet
     for number in range(100):
