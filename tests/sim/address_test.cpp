@@ -64,15 +64,8 @@ TEST_CASE("all members come back at other addresses, and go on") {
   plan.safety = 8'000'000;
   std::vector<decision> all;
   for (std::uint8_t n = 1; n <= 3; ++n) {
-    decision d;
-    d.at = 3'000'000;
-    d.kind = decision_kind::crash;
-    d.node = n;
-    d.length = 300'000;
-    all.push_back(d);
-    d.at += 1;
-    d.kind = decision_kind::move;
-    all.push_back(d);
+    all.push_back({.at = 3'000'000, .kind = decision_kind::crash, .node = n, .length = 300'000});
+    all.push_back({.at = 3'000'001, .kind = decision_kind::move, .node = n, .length = 300'000});
   }
   world w(plan, all);
   const outcome end = w.run();

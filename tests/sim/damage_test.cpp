@@ -27,14 +27,7 @@ outcome run(const std::vector<decision>& decisions, bool ruin = false) {
 }
 
 decision strike(micros at, decision_kind kind, std::uint8_t node, std::uint64_t seed) {
-  decision d;
-  d.at = at;
-  d.kind = kind;
-  d.node = node;
-  d.seed = seed;
-  d.survive = survival::none;
-  d.length = 300'000;
-  return d;
+  return {.at = at, .kind = kind, .node = node, .survive = survival::none, .length = 300'000, .seed = seed};
 }
 
 }  // namespace

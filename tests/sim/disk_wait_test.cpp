@@ -22,12 +22,7 @@ outcome stall_all_but(std::uint8_t one, micros disk_wait) {
   std::vector<decision> stalls;
   for (std::uint8_t n = 1; n <= 3; ++n) {
     if (n == one) continue;
-    decision d;
-    d.at = 3'000'000;
-    d.kind = decision_kind::stall;
-    d.node = n;
-    d.length = 2'000'000;
-    stalls.push_back(d);
+    stalls.push_back({.at = 3'000'000, .kind = decision_kind::stall, .node = n, .length = 2'000'000});
   }
   world w(plan, std::move(stalls));
   return w.run();

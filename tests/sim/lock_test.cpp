@@ -27,6 +27,12 @@ using namespace confman::sim::detail;
 
 const node_id one{1}, two{2};
 
+struct empty_account {
+  trace log;
+  statistics counts;
+  lock_account account{log, counts};
+};
+
 // A log that one member executes, next to the model.
 struct lone_member : confman_test::recorded_calls {
   confman::detail::map_state map;
@@ -71,20 +77,15 @@ struct lone_member : confman_test::recorded_calls {
 
 }  // namespace
 
-TEST_CASE("who believes in a live session that has ended is found, and a key that is left of one") {
-  const trace log;
-  statistics counts;
-  const lock_account account(log, counts);
+TEST_CASE_FIXTURE(empty_account,
+                  "who believes in a live session that has ended is found, and a key that is left of one") {
   CHECK_FALSE(refuses(invariant::live_sessions, [&] { account.on_belief(one, 7, true); }));
   CHECK(refuses(invariant::live_sessions, [&] { account.on_belief(one, 7, false); }));
   CHECK_FALSE(refuses(invariant::live_sessions, [&] { account.on_owned(one, "/lock/0/7-1", true); }));
   CHECK(refuses(invariant::live_sessions, [&] { account.on_owned(one, "/lock/0/7-1", false); }));
 }
 
-TEST_CASE("two who believe at one moment that they have a lock are found") {
-  const trace log;
-  statistics counts;
-  lock_account account(log, counts);
+TEST_CASE_FIXTURE(empty_account, "two who believe at one moment that they have a lock are found") {
   const auto has = [&](node_id at, unsigned lock, std::uint64_t fence) {
     return refuses(invariant::locks, [&] { account.on_holder(at, lock, fence); });
   };
@@ -96,10 +97,8 @@ TEST_CASE("two who believe at one moment that they have a lock are found") {
   CHECK(has(one, 0, 10));
 }
 
-TEST_CASE("a fence that doesn't grow is found, and a holder whom the resource refuses") {
-  const trace log;
-  statistics counts;
-  lock_account account(log, counts);
+TEST_CASE_FIXTURE(empty_account,
+                  "a fence that doesn't grow is found, and a holder whom the resource refuses") {
   const auto granted = [&](unsigned lock, std::uint64_t fence) {
     return !refuses(invariant::locks, [&] { account.on_granted(one, lock, fence); });
   };

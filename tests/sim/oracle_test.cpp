@@ -8,6 +8,7 @@
 
 #include "confman/sim/world.hpp"
 #include "recorded_calls.hpp"
+#include "refuses.hpp"
 #include "report.hpp"
 
 namespace {
@@ -18,21 +19,11 @@ using confman::term_t;
 using confman_test::authored;
 using confman_test::command_entry;
 using confman_test::recorded_calls;
+using confman_test::refuses;
 using namespace confman::sim;
 using namespace confman::sim::detail;
 
 const node_id one{1}, two{2}, three{3};
-
-template <class Action>
-invariant broken_by(Action&& action) {
-  try {
-    action();
-  } catch (const violation& v) {
-    CHECK(std::string(v.what()).find(name_of(v.which())) != std::string::npos);
-    return v.which();
-  }
-  return invariant::harness;
-}
 
 struct judged {
   trace log;
@@ -78,11 +69,11 @@ TEST_CASE("a vote is refused by the oracle until it is on the platter") {
   const auto core = judged::core();
   const auto vote = judged::from_one(confman::vote_response{true}, 3);
   SUBCASE("not written") {
-    CHECK(broken_by([&] { j.judge.on_send(one, vote, core); }) == invariant::durable_first);
+    CHECK(refuses(invariant::durable_first, [&] { j.judge.on_send(one, vote, core); }));
   }
   SUBCASE("written, not synced") {
     j.judge.on_append(one, judged::vote_for(two, 3));
-    CHECK(broken_by([&] { j.judge.on_send(one, vote, core); }) == invariant::durable_first);
+    CHECK(refuses(invariant::durable_first, [&] { j.judge.on_send(one, vote, core); }));
   }
   SUBCASE("synced") {
     j.sync(judged::vote_for(two, 3));
@@ -96,9 +87,9 @@ TEST_CASE("a second vote in a term is found, also after a restart") {
   j.sync(judged::vote_for(two, 3));
   j.judge.on_send(one, judged::from_one(confman::vote_response{true}, 3), core);
   j.sync(judged::vote_for(three, 3));
-  CHECK(broken_by([&] {
-          j.judge.on_send(one, judged::from_one(confman::vote_response{true}, 3, three), core);
-        }) == invariant::one_vote);
+  CHECK(refuses(invariant::one_vote, [&] {
+    j.judge.on_send(one, judged::from_one(confman::vote_response{true}, 3, three), core);
+  }));
 }
 
 TEST_CASE("an acknowledgement of what is not on the platter is found") {
@@ -110,7 +101,7 @@ TEST_CASE("an acknowledgement of what is not on the platter is found") {
   confman::write_batch batch = judged::vote_for({}, 1);
   const auto ok = judged::from_one(confman::append_ok{log_index(1)}, 1);
   j.sync(batch);
-  CHECK(broken_by([&] { j.judge.on_send(one, ok, core); }) == invariant::durable_first);
+  CHECK(refuses(invariant::durable_first, [&] { j.judge.on_send(one, ok, core); }));
   batch.entries.push_back(core.log().at(log_index(1)));
   j.sync(batch);
   CHECK_NOTHROW(j.judge.on_send(one, ok, core));
@@ -136,12 +127,12 @@ TEST_CASE("recovery may keep un-synced batches in order, and nothing synced may 
     CHECK_NOTHROW(j.judge.on_recovered(one, found, false));
   }
   SUBCASE("too little") {
-    CHECK(broken_by([&] { j.judge.on_recovered(one, found, false); }) == invariant::durable_first);
+    CHECK(refuses(invariant::durable_first, [&] { j.judge.on_recovered(one, found, false); }));
   }
   SUBCASE("something else") {
     found.state = *first.state;
     found.entries = {judged::entry_at(1, 1, 12)};
-    CHECK(broken_by([&] { j.judge.on_recovered(one, found, false); }) == invariant::durable_first);
+    CHECK(refuses(invariant::durable_first, [&] { j.judge.on_recovered(one, found, false); }));
   }
 }
 
@@ -153,14 +144,14 @@ TEST_CASE("one place and term with two histories breaks log matching") {
   j.judge.on_write(one, batch, core);
   CHECK_NOTHROW(j.judge.on_write(two, batch, core));
   batch.entries[0].hash = confman::chain_hash(12);
-  CHECK(broken_by([&] { j.judge.on_write(three, batch, core); }) == invariant::log_matching);
+  CHECK(refuses(invariant::log_matching, [&] { j.judge.on_write(three, batch, core); }));
 }
 
 TEST_CASE("two states at one applied index are found") {
   judged j;
   j.judge.on_published(one, log_index(4), 77);
   CHECK_NOTHROW(j.judge.on_published(two, log_index(4), 77));
-  CHECK(broken_by([&] { j.judge.on_published(three, log_index(4), 78); }) == invariant::state_machine_safety);
+  CHECK(refuses(invariant::state_machine_safety, [&] { j.judge.on_published(three, log_index(4), 78); }));
 }
 
 TEST_CASE_FIXTURE(recorded_calls, "a stale read, a lost write, a write twice and a refused write are found") {
@@ -178,7 +169,7 @@ TEST_CASE_FIXTURE(recorded_calls, "a stale read, a lost write, a write twice and
     calls.on_write(one, first, {}, result);
     const auto read = calls.begin(two, call_kind::read_linearizable, 0);
     const confman::detail::map_state behind;
-    CHECK(broken_by([&] { calls.on_read(two, read, behind.read()); }) == invariant::linearizable);
+    CHECK(refuses(invariant::linearizable, [&] { calls.on_read(two, read, behind.read()); }));
   }
   SUBCASE("fresh read") {
     calls.on_write(one, first, {}, result);
@@ -187,14 +178,14 @@ TEST_CASE_FIXTURE(recorded_calls, "a stale read, a lost write, a write twice and
     CHECK_NOTHROW(calls.on_read(two, read, map.read()));
   }
   SUBCASE("acknowledged and not applied") {
-    CHECK(broken_by([&] { calls.on_write(one, second, {}, result); }) == invariant::no_lost_acknowledgement);
+    CHECK(refuses(invariant::no_lost_acknowledgement, [&] { calls.on_write(one, second, {}, result); }));
   }
   SUBCASE("applied twice") {
-    CHECK(broken_by([&] { apply(write_entry(2, first, 0)); }) == invariant::exactly_once);
+    CHECK(refuses(invariant::exactly_once, [&] { apply(write_entry(2, first, 0)); }));
   }
   SUBCASE("refused and applied") {
     calls.on_write(one, second, confman::errc::not_leader, {});
-    CHECK(broken_by([&] { apply(write_entry(2, second, 0)); }) == invariant::exactly_once);
+    CHECK(refuses(invariant::exactly_once, [&] { apply(write_entry(2, second, 0)); }));
   }
   SUBCASE("out of real-time order") {
     calls.on_write(one, first, {}, result);
@@ -202,12 +193,12 @@ TEST_CASE_FIXTURE(recorded_calls, "a stale read, a lost write, a write twice and
     calls.on_write(one, second, {}, {{}, {term_t(1), log_index(2)}, 2, 1, true});
     const auto third = calls.begin(two, call_kind::read_linearizable, 0);
     const confman::detail::map_state behind;
-    CHECK(broken_by([&] { calls.on_read(two, third, behind.read()); }) == invariant::linearizable);
+    CHECK(refuses(invariant::linearizable, [&] { calls.on_read(two, third, behind.read()); }));
   }
   SUBCASE("lost at the end") {
     calls.on_write(one, first, {}, result);
-    CHECK(broken_by([&] { calls.finish([](log_index) { return term_t(2); }); }) ==
-          invariant::no_lost_acknowledgement);
+    CHECK(refuses(invariant::no_lost_acknowledgement,
+                  [&] { calls.finish([](log_index) { return term_t(2); }); }));
   }
 }
 
@@ -237,7 +228,7 @@ TEST_CASE_FIXTURE(recorded_calls,
   for (int i = 0; i < 3; ++i) calls.begin(one, call_kind::put, 0);
   SUBCASE("too late, and taken all the same") {
     const auto write = next(confman::detail::command_kind::put);
-    CHECK(broken_by([&] { calls.on_applied(one, write, answer({})); }) == invariant::exactly_once);
+    CHECK(refuses(invariant::exactly_once, [&] { calls.on_applied(one, write, answer({})); }));
   }
   SUBCASE("too late, and refused") {
     const auto write = next(confman::detail::command_kind::put);
@@ -257,7 +248,7 @@ TEST_CASE_FIXTURE(recorded_calls, "a read whose state has a key too few for a sc
   const auto good = calls.begin(one, call_kind::read_local, 1);
   CHECK_NOTHROW(calls.on_read(one, good, whole.read()));
   const auto bad = calls.begin(one, call_kind::read_local, 1);
-  CHECK(broken_by([&] { calls.on_read(one, bad, lacking.read()); }) == invariant::linearizable);
+  CHECK(refuses(invariant::linearizable, [&] { calls.on_read(one, bad, lacking.read()); }));
 }
 
 TEST_CASE_FIXTURE(
@@ -278,7 +269,7 @@ TEST_CASE_FIXTURE(
     confman::apply_result result = map.apply(erase);
     CHECK(result.code == confman::errc::compare_failed);
     result.code = {};
-    CHECK(broken_by([&] { calls.on_applied(one, erase, result); }) == invariant::state_machine_safety);
+    CHECK(refuses(invariant::state_machine_safety, [&] { calls.on_applied(one, erase, result); }));
   }
   SUBCASE("at this revision") {
     const auto erase = next(2, call_kind::compare_erase, 1);
@@ -293,7 +284,7 @@ TEST_CASE_FIXTURE(
     kept.apply(next(2, call_kind::put, 0));
     kept.publish();
     const auto again = calls.begin(one, call_kind::read_local, 0);
-    CHECK(broken_by([&] { calls.on_read(one, again, kept.read()); }) == invariant::linearizable);
+    CHECK(refuses(invariant::linearizable, [&] { calls.on_read(one, again, kept.read()); }));
   }
 }
 
@@ -305,7 +296,7 @@ TEST_CASE_FIXTURE(recorded_calls, "a read at a version that is answered from an 
   map.publish();
   const auto read = calls.begin(two, call_kind::read_at_least, 0, 1);
   SUBCASE("older") {
-    CHECK(broken_by([&] { calls.on_read(two, read, behind); }) == invariant::read_your_writes);
+    CHECK(refuses(invariant::read_your_writes, [&] { calls.on_read(two, read, behind); }));
   }
   SUBCASE("as new") {
     CHECK_NOTHROW(calls.on_read(two, read, map.read()));
@@ -327,7 +318,7 @@ TEST_CASE("a quiet world elects, writes, reads and converges, and does so again 
   other.seed = 2;
   world third(other);
   const outcome c = third.run();
-  CHECK(broken_by([&] { report::must_agree(first.log(), a, c); }) == invariant::determinism);
+  CHECK(refuses(invariant::determinism, [&] { report::must_agree(first.log(), a, c); }));
 }
 
 TEST_CASE("a scenario is drawn from its seed alone") {

@@ -90,11 +90,7 @@ TEST_SUITE("replay") {
     plan.safety = 1'000'000;
     std::vector<decision> odd;
     for (unsigned kind = 0; kind < decision_kinds; ++kind) {
-      decision d;
-      d.at = 500'000;
-      d.kind = static_cast<decision_kind>(kind);
-      d.node = 15;
-      d.target = 15;
+      const decision d{.at = 500'000, .kind = static_cast<decision_kind>(kind), .node = 15, .target = 15};
       if (d.kind != decision_kind::power_loss && d.kind != decision_kind::partition &&
           d.kind != decision_kind::quorum)
         odd.push_back(d);

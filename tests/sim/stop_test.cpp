@@ -17,14 +17,8 @@ outcome stop_each(micros apart, std::vector<decision> more = {}) {
   scenario plan;
   plan.seed = 9;
   plan.safety = 8'000'000;
-  for (std::uint8_t n = 1; n <= 3; ++n) {
-    decision d;
-    d.at = 3'000'000 + n * apart;
-    d.kind = decision_kind::stop;
-    d.node = n;
-    d.length = 300'000;
-    more.push_back(d);
-  }
+  for (std::uint8_t n = 1; n <= 3; ++n)
+    more.push_back({.at = 3'000'000 + n * apart, .kind = decision_kind::stop, .node = n, .length = 300'000});
   world w(plan, std::move(more));
   return w.run();
 }
@@ -40,10 +34,7 @@ TEST_CASE("a leader that stops hands over, and no election is lost") {
 }
 
 TEST_CASE("a leader that nobody hears stops without handing over") {
-  decision cut;
-  cut.at = 3'000'000;
-  cut.kind = decision_kind::partition;
-  cut.length = 5'000'000;
+  decision cut{.at = 3'000'000, .kind = decision_kind::partition, .length = 5'000'000};
   for (std::size_t from = 1; from <= 3; ++from) cut.links[from] = static_cast<node_set>(0xE & ~(1u << from));
   const outcome end = stop_each(10'000, {cut});
   CHECK(end.counts[counted::stops] == 3);

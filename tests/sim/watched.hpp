@@ -1,16 +1,15 @@
-// For the oracle's own tests: what it refuses, and an oracle that is handed the cores and platters of nodes.
+// For the oracle's own tests: an oracle that is handed the cores and platters of nodes.
 #pragma once
 
 #include <doctest/doctest.h>
 
 #include <set>
-#include <string>
 #include <utility>
-#include <vector>
 
 #include "confman/sim/detail/oracle.hpp"
 #include "confman/sim/violation.hpp"
 #include "lib/core_harness.hpp"
+#include "refuses.hpp"
 
 namespace watched {
 
@@ -18,26 +17,12 @@ using confman::log_index;
 using confman::node_id;
 using confman::recovered_log;
 using confman::term_t;
+using confman_test::refuses;
 using namespace confman::sim;
 using namespace confman::sim::detail;
 using namespace confman::testing;
 
 inline const node_id one{1}, two{2}, three{3};
-
-// Whether it breaks this invariant, for a reason that has these words in it: several checks share a number.
-template <class Action>
-[[nodiscard]] bool refuses(invariant which, const char* words, Action&& action) {
-  try {
-    action();
-  } catch (const violation& v) {
-    const std::string why = v.what();
-    CAPTURE(why);
-    CHECK(v.which() == which);
-    CHECK(why.find(words) != std::string::npos);
-    return true;
-  }
-  return false;
-}
 
 // Wins the next term's election with the vote of node `voter`; its first entry is on its disk.
 inline void win(test_node& node, std::uint64_t voter) {
