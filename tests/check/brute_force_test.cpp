@@ -142,8 +142,7 @@ TEST_CASE("small histories of a whole map: the witness agrees with brute force")
     }
     CAPTURE(text);
     const report seen = check_witness(all);
-    const std::string why = confman_test::why_of(seen);
-    CAPTURE(why);
+    CAPTURE(confman_test::why_of(seen));
     const bool possible = all_orders{all}.search({}, 0);
     if (round % 3 == 0) REQUIRE(possible);
     REQUIRE((seen.end == verdict::good) == possible);

@@ -169,8 +169,7 @@ TEST_CASE("small histories: the searches agree with brute force, the witness wit
     const bool some_unknown = round % 3 == 0;
     history all = right_history(d, 2 + d() % 5, 1, some_unknown ? 30 : 0, 40);
     if (round % 2 == 1) disturb(d, all);
-    const std::string text = confman_test::text_of(all);
-    CAPTURE(text);
+    CAPTURE(confman_test::text_of(all));
     const bool by_value = check_linearizability(all, register_model::value).end == verdict::good;
     const bool by_revision = check_linearizability(all, register_model::revision).end == verdict::good;
     const bool witnessed = check_witness(all).end == verdict::good;
@@ -216,9 +215,7 @@ TEST_CASE("histories made wrong on purpose are refused by who can know") {
        },
        true, true, true},
   };
-  REQUIRE(check_witness(five_and_a_watch()).end == verdict::good);
-  REQUIRE(check_linearizability(five_and_a_watch(), register_model::value).end == verdict::good);
-  REQUIRE(check_linearizability(five_and_a_watch(), register_model::revision).end == verdict::good);
+  confman_test::require_verdict(five_and_a_watch(), verdict::good);
   for (const wrong_case& c : cases) {
     CAPTURE(c.name);
     history all = five_and_a_watch();

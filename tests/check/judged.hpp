@@ -1,4 +1,4 @@
-// A long history, judged by every checker.
+// A history, judged by every checker.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -6,14 +6,22 @@
 #include <chrono>
 #include <string>
 
+#include "check/recorded_map.hpp"
 #include "confman/check/linearizability.hpp"
 #include "confman/check/witness.hpp"
 
 namespace confman_test {
 
-// Each must find it good; how long each takes is printed.
-inline void check_is_good(const confman::check::history& all) {
-  using namespace confman::check;
+inline void require_verdict(const history& all, verdict expected) {
+  const report seen = check_witness(all);
+  CAPTURE(why_of(seen));
+  REQUIRE(seen.end == expected);
+  REQUIRE(check_linearizability(all, register_model::value).end == expected);
+  REQUIRE(check_linearizability(all, register_model::revision).end == expected);
+}
+
+// Each must find this long history good; how long each takes is printed.
+inline void check_is_good(const history& all) {
   const auto time = [](const std::string& name, const auto& check) {
     const auto start = std::chrono::steady_clock::now();
     const report end = check();

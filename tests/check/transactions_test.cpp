@@ -19,6 +19,7 @@ using namespace confman::check;
 using confman_test::dice;
 using confman_test::orders_of_transactions;
 using confman_test::recorded_transactions;
+using confman_test::require_verdict;
 using confman_test::text_of;
 using confman_test::why_of;
 
@@ -135,13 +136,11 @@ TEST_CASE("small histories with transactions: brute force, both searches and the
   for (unsigned round = 0; round < confman_test::effort(8000u); ++round) {
     history all = recorded_transactions(d, {3 + d() % 4}).record();
     for (unsigned times = 0; times < round % 3; ++times) disturb(d, all);
-    const std::string text = text_of(all);
-    CAPTURE(text);
+    CAPTURE(text_of(all));
     const bool possible = orders_of_transactions(all, true).search();
     if (round % 3 == 0) REQUIRE(possible);
     const report seen = check_witness(all);
-    const std::string why = why_of(seen);
-    CAPTURE(why);
+    CAPTURE(why_of(seen));
     REQUIRE((check_linearizability(all, register_model::revision).end == verdict::good) == possible);
     REQUIRE((seen.end == verdict::good) == possible);
     REQUIRE((check_linearizability(all, register_model::value).end == verdict::good) ==
@@ -159,8 +158,7 @@ TEST_CASE("transactions of unknown outcome explain what was seen, and all of it"
   for (unsigned round = 0; round < confman_test::effort(6000u); ++round) {
     history all = recorded_transactions(d, {3 + d() % 4, 40, 40}).record();
     if (round % 2 == 1) disturb(d, all);
-    const std::string text = text_of(all);
-    CAPTURE(text);
+    CAPTURE(text_of(all));
     const bool possible = orders_of_transactions(all, false).search();
     REQUIRE((check_linearizability(all, register_model::value).end == verdict::good) == possible);
     wrong += !possible;
@@ -168,8 +166,7 @@ TEST_CASE("transactions of unknown outcome explain what was seen, and all of it"
     REQUIRE(possible);
     REQUIRE(check_linearizability(all, register_model::revision).end == verdict::good);
     const report seen = check_witness(all);
-    const std::string why = why_of(seen);
-    CAPTURE(why);
+    CAPTURE(why_of(seen));
     REQUIRE(seen.end == verdict::good);
   }
   CHECK(wrong > confman_test::effort(300u));
@@ -201,9 +198,7 @@ TEST_CASE("histories of transactions that are wrong on purpose are refused by bo
       {"two transactions share a revision", [](history& h) { h[1].revision = h[1].version.index = 2; },
        false},
   };
-  REQUIRE(check_witness(six_transactions()).end == verdict::good);
-  REQUIRE(check_linearizability(six_transactions(), register_model::revision).end == verdict::good);
-  REQUIRE(check_linearizability(six_transactions(), register_model::value).end == verdict::good);
+  require_verdict(six_transactions(), verdict::good);
   for (const wrong_case& c : cases) {
     CAPTURE(c.name);
     history all = six_transactions();
@@ -222,15 +217,11 @@ TEST_CASE("two transactions that overlap in a cycle are refused, whatever revisi
   history all{commit(2, 10, {put("/a", "one"), put("/b", "one")}),
               commit(3, 10, {put("/a", "two"), put("/b", "two")}), get("/a", 2, "one", 3, 20),
               get("/b", 3, "two", 3, 20)};
-  CHECK(check_linearizability(all, register_model::value).end == verdict::violation);
-  CHECK(check_linearizability(all, register_model::revision).end == verdict::violation);
-  CHECK(check_witness(all).end == verdict::violation);
+  require_verdict(all, verdict::violation);
   SUBCASE("each expects what was there before the other") {
     all = {commit(2, 10, {put("/a", "one")}, {{expectation::kind::revision, "/b", 0, ""}}),
            commit(3, 10, {put("/b", "two")}, {{expectation::kind::revision, "/a", 0, ""}})};
-    CHECK(check_linearizability(all, register_model::value).end == verdict::violation);
-    CHECK(check_linearizability(all, register_model::revision).end == verdict::violation);
-    CHECK(check_witness(all).end == verdict::violation);
+    require_verdict(all, verdict::violation);
   }
 }
 

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "check/judged.hpp"
 #include "check/recorded_map.hpp"
 #include "confman/check/linearizability.hpp"
 #include "confman/check/witness.hpp"
@@ -22,7 +23,6 @@ namespace {
 using confman_test::dice;
 using confman_test::recorded_map;
 using confman_test::text_of;
-using confman_test::why_of;
 
 bool is_put(const operation& op) {
   return op.end == outcome::answered && op.is_write() && !op.failed && op.kind != operation_kind::erase;
@@ -366,8 +366,7 @@ void refuse_all(const std::vector<wrong>& cases, bool unknown) {
         ++unnoticed;
         continue;
       }
-      const std::string text = text_of(all);
-      CAPTURE(text);
+      CAPTURE(text_of(all));
       REQUIRE(seen.end == verdict::violation);
       REQUIRE(names_one_of(seen, c.rules));
       for (const finding& f : seen.findings) REQUIRE_FALSE(f.operations.empty());
@@ -385,14 +384,8 @@ TEST_CASE("right histories of everything are accepted by all checkers") {
   dice d(6);
   for (unsigned round = 0; round < confman_test::effort(1000u); ++round) {
     const history all = recorded_map(d, 1 + static_cast<std::int64_t>(d() % 60), round % 2 == 0).record(60);
-    const std::string text = text_of(all);
-    CAPTURE(text);
-    const report seen = check_witness(all);
-    const std::string why = why_of(seen);
-    CAPTURE(why);
-    REQUIRE(seen.end == verdict::good);
-    REQUIRE(check_linearizability(all, register_model::value).end == verdict::good);
-    REQUIRE(check_linearizability(all, register_model::revision).end == verdict::good);
+    CAPTURE(text_of(all));
+    confman_test::require_verdict(all, verdict::good);
   }
 }
 
