@@ -185,99 +185,60 @@ std::vector<scope> make_scopes() {
   return all;
 }
 
-scope broken_rule(const char* name, broken rule, const char* expected) {
-  scope s = named(name, "");
-  s.rule = rule;
-  s.expected = expected;
-  s.at_once = pre_votes;
-  s.states = 5'000'000;
-  return s;
-}
-
-void add_broken_rules(std::vector<scope>& all) {
-  {
-    scope s = broken_rule("a write counts before it is stored", broken::store_claims, "durable first");
-    s.timeouts = 1;
-    all.push_back(s);
-  }
-  {
-    scope s = broken_rule("a restart forgets the vote", broken::vote_forgotten, "one vote");
-    s.terms = 1, s.timeouts = 2, s.crashes = 1;
-    all.push_back(s);
-  }
-  {
-    scope s = broken_rule("a refusal counts as a grant", broken::refusal_grants, "one leader");
-    s.terms = 1, s.timeouts = 2;
-    all.push_back(s);
-  }
-  {
-    scope s = broken_rule("a crash takes a stored entry", broken::store_loses, "leader completeness");
+std::vector<scope> make_broken() {
+  std::vector<scope> all;
+  const auto add = [&all](const char* name, broken rule, const char* expected, const auto& budgets) {
+    scope s = named(name, "");
+    s.rule = rule;
+    s.expected = expected;
+    s.at_once = pre_votes;
+    s.states = 5'000'000;
+    budgets(s);
+    all.push_back(std::move(s));
+  };
+  add("a write counts before it is stored", broken::store_claims, "durable first",
+      [](scope& s) { s.timeouts = 1; });
+  add("a restart forgets the vote", broken::vote_forgotten, "one vote",
+      [](scope& s) { s.terms = 1, s.timeouts = 2, s.crashes = 1; });
+  add("a refusal counts as a grant", broken::refusal_grants, "one leader",
+      [](scope& s) { s.terms = 1, s.timeouts = 2; });
+  add("a crash takes a stored entry", broken::store_loses, "leader completeness", [](scope& s) {
     s.start = "t1 *12 !";
     s.terms = 2, s.timeouts = 2, s.crashes = 1;
-    all.push_back(s);
-  }
-  {
-    scope s = broken_rule("an acknowledgement of an old term counts", broken::old_append_ok, "commit");
+  });
+  add("an acknowledgement of an old term counts", broken::old_append_ok, "commit", [](scope& s) {
     s.start = "t1 *123 p1 p1 >12 w2 w2 c1.0 t3 *13 t3 t3";
     s.timeouts = 1, s.lost = beats;
-    all.push_back(s);
-  }
-  {
-    scope s = broken_rule("a heartbeat's answer is made up", broken::echoed_beat, "read");
+  });
+  add("a heartbeat's answer is made up", broken::echoed_beat, "read", [](scope& s) {
     s.start = one_leads;
     s.terms = 2, s.timeouts = 2, s.reads = 1;
-    all.push_back(s);
-  }
-  {
-    scope s = broken_rule("a write is acknowledged twice", broken::stored_twice, "assertion");
-    s.timeouts = 1;
-    all.push_back(s);
-  }
-}
-
-void add_broken_messages_and_searches(std::vector<scope>& all) {
-  {
-    scope s = broken_rule("an entry is tampered with", broken::entry_tampered, "log matching");
+  });
+  add("a write is acknowledged twice", broken::stored_twice, "assertion", [](scope& s) { s.timeouts = 1; });
+  add("an entry is tampered with", broken::entry_tampered, "log matching", [](scope& s) {
     s.start = one_leads;
     s.proposals = 1;
-    all.push_back(s);
-    s.name = "an entry is tampered with, and committed";
-    s.expected = "committed is immutable";
-    s.beats = 1;
-    all.push_back(s);
-  }
-  {
-    scope s = broken_rule("a durable notice is made up", broken::forged_notice, "disks of a majority");
+  });
+  add("an entry is tampered with, and committed", broken::entry_tampered, "committed is immutable",
+      [](scope& s) {
+        s.start = one_leads;
+        s.proposals = 1, s.beats = 1;
+      });
+  add("a durable notice is made up", broken::forged_notice, "disks of a majority", [](scope& s) {
     s.start = one_leads;
     s.early = true;
     s.proposals = 1;
-    all.push_back(s);
-  }
-  {
-    scope s = broken_rule("a change is tampered with", broken::members_jump, "majorities that don't meet");
+  });
+  add("a change is tampered with", broken::members_jump, "majorities that don't meet", [](scope& s) {
     s.start = one_leads;
     s.changes = 1, s.change = {{remove_voter(2)}};
-    all.push_back(s);
-  }
-  {
-    scope s =
-        broken_rule("a node behaves by what its hash doesn't show", broken::hidden_state, "hidden state");
-    s.timeouts = 1, s.proposals = 1;
-    all.push_back(s);
-  }
-  {
-    scope s =
-        broken_rule("a message that matters is dropped as ignored", broken::alive_is_dead, "not ignored");
+  });
+  add("a node behaves by what its hash doesn't show", broken::hidden_state, "hidden state",
+      [](scope& s) { s.timeouts = 1, s.proposals = 1; });
+  add("a message that matters is dropped as ignored", broken::alive_is_dead, "not ignored", [](scope& s) {
     s.start = one_leads;
     s.timeouts = 2, s.proposals = 1;
-    all.push_back(s);
-  }
-}
-
-std::vector<scope> make_broken() {
-  std::vector<scope> all;
-  add_broken_rules(all);
-  add_broken_messages_and_searches(all);
+  });
   return all;
 }
 
