@@ -111,15 +111,14 @@ std::string index_text(std::uint64_t index) {
 
 // The scripts let the empty set agree to everything, so that joint with it a set decides alone. The library
 // lets it decide nothing, since a cluster without voters is none: the convention lives here.
-template <class Both, class One, class Value>
-Value with_empty_sets(const std::vector<member>& a, const std::vector<member>& b, Both&& both, One&& one,
+template <class Decide, class Value>
+Value with_empty_sets(const std::vector<member>& a, const std::vector<member>& b, const Decide& decide,
                       Value nobody) {
   if (a.empty() && b.empty()) return nobody;
   configuration members;
   members.incoming = a.empty() ? b : a;
-  if (a.empty() || b.empty()) return one(members);
-  members.outgoing = b;
-  return both(members);
+  if (!a.empty() && !b.empty()) members.outgoing = b;
+  return decide(members);
 }
 
 std::uint64_t committed(const std::vector<member>& voters, const values& known) {
@@ -131,7 +130,7 @@ std::uint64_t committed(const std::vector<member>& a, const std::vector<member>&
   const auto reached = [&](const configuration& members) {
     return quorum_reached<std::uint64_t>(members, [&](const member& m) { return value_of(known, m.id); });
   };
-  return with_empty_sets(a, b, reached, reached, infinity);
+  return with_empty_sets(a, b, reached, infinity);
 }
 
 // By definition: the highest value that more than half have reached.
@@ -227,8 +226,8 @@ std::string run_vote(const question& asked, const values& known) {
   };
   const std::vector<member>&a = asked.voters, &b = asked.joint_voters;
   if (!asked.joint) return std::string(text_of(a.empty() ? vote_result::won : count(a))) + "\n";
-  const vote_result found = with_empty_sets(a, b, count, count, vote_result::won);
-  const vote_result other = with_empty_sets(b, a, count, count, vote_result::won);
+  const vote_result found = with_empty_sets(a, b, count, vote_result::won);
+  const vote_result other = with_empty_sets(b, a, count, vote_result::won);
   std::string text;
   if (other != found) text = std::string(text_of(other)) + " <-- via symmetry\n";
   return text + text_of(found) + "\n";
