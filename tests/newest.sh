@@ -51,12 +51,12 @@ unset PKG_CONFIG_PATH
 
 declare -A programs=([gcc]=x86_64-conda-linux-gnu-g++ [clang]=clang++)
 shipped="confman confman_simulator confman_checker confman_files confman_tls confman_c confman_cli confmand"
-# Both compilers build the shipped parts. To save time, each test and example is built by only one of them.
+# Both compilers build the shipped parts. To save time, each suite and example is built by only one of them.
 declare -A suites=([gcc]="confman_files_tests confman_portable confman_newest_tests confman_c_tests"
   [clang]="confman_tls_tests confman_client_tests confman_node_tests")
 declare -A others=([gcc]="confman_cli_host"
   [clang]="confman_load confman_check port_allocator_sim follow_keys with_spdlog with_prometheus_cpp
-    own_storage parcels_1 parcels_2 confmand_test_shop")
+    own_storage parcels_1 parcels_2 confmand_test_shop confman_cli_host")
 
 build() {
   local -a targets
