@@ -13,7 +13,7 @@ import tempfile
 import urllib.parse
 
 sys.dont_write_bytecode = True  # The import must leave nothing in the source tree.
-from tidy import read, source_files  # noqa: E402
+from tidy import ROOT, read, source_files  # noqa: E402
 
 FENCED = re.compile(r'^ *```.*?^ *```$|<!--.*?-->', re.MULTILINE | re.DOTALL)
 CODE = re.compile(r'(`+)(?:(?!\n\n).)+?\1', re.DOTALL)
@@ -111,7 +111,7 @@ def self_test():
 def main():
     if sys.argv[1:] == ['--self-test']:
         return self_test()
-    count, findings = check(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+    count, findings = check(ROOT)
     print(*findings, f'links: {count} links, {len(findings)} findings', sep='\n')
     return 1 if findings else 0
 

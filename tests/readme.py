@@ -14,9 +14,10 @@ docs/reference/errors.md lists every errc, with its number and text as they are 
 import os
 import re
 import sys
+from pathlib import Path
 
 sys.dont_write_bytecode = True  # The import must leave nothing in the source tree.
-from tidy import KEPT_AS_WRITTEN, source_files  # noqa: E402
+from tidy import KEPT_AS_WRITTEN, ROOT, read, source_files  # noqa: E402
 
 BLOCK = re.compile(r'(?:<!--\s*(?:from:\s*(\S+)|(sketch))\s*-->\s*\n)?^```(?:cpp|c\+\+)\n(.*?)^```$',
                    re.MULTILINE | re.DOTALL)
@@ -51,17 +52,15 @@ def body(number, line, page, code):
 
 
 class Page:
-    def __init__(self, root, name, target):
-        self.root, self.name, self.target = root, name, target
+    def __init__(self, name, target):
+        self.name, self.target = name, target
         self.stem = re.sub(r'\W', '_', os.path.splitext(name)[0]).lower()
         self.programs = self.quotes = self.failed = 0
         self.bodies = []
 
     def write(self, text):
         self.programs += 1
-        path = os.path.join(self.target, f'{self.stem}_{self.programs}.cpp')
-        with open(path, 'w', encoding='utf-8') as file:
-            file.write(text)
+        Path(self.target, f'{self.stem}_{self.programs}.cpp').write_text(text, encoding='utf-8')
 
     def finding(self, line, text):
         self.failed += 1
@@ -69,8 +68,7 @@ class Page:
 
     def extract(self):
         guide = self.name != 'README.md'
-        with open(os.path.join(self.root, self.name), encoding='utf-8') as file:
-            page = file.read()
+        page = read(ROOT, self.name)
         for match in BLOCK.finditer(page):
             line = page.count('\n', 0, match.start(3)) + 1
             source, sketch, code = match.groups()
@@ -78,9 +76,8 @@ class Page:
                 continue
             if source:
                 self.quotes += 1
-                with open(os.path.join(self.root, source), encoding='utf-8') as file:
-                    if not is_part_of(code, file.read()):
-                        self.finding(line, f'this block is not (or no longer) a part of {source}')
+                if not is_part_of(code, read(ROOT, source)):
+                    self.finding(line, f'this block is not (or no longer) a part of {source}')
             elif re.search(r'\bint main\(', code):
                 self.write(f'#line {line} "{self.name}"\n{code}')
             elif guide and code.startswith('#include'):
@@ -99,12 +96,11 @@ class Page:
         return self.failed
 
 
-def errors_of(root):
+def errors():
     """(number, name, text) of every errc."""
-    with open(os.path.join(root, 'include/confman/error.hpp'), encoding='utf-8') as file:
-        enum = re.search(r'enum class errc \{(.*?)^\};', file.read(), re.MULTILINE | re.DOTALL).group(1)
-    with open(os.path.join(root, 'include/confman/detail/base/impl/error.ipp'), encoding='utf-8') as file:
-        source = file.read().replace('[[', '').replace(']]', '')  # C++ has the codes as its words.
+    enum = re.search(r'(?ms)enum class errc \{(.*?)^\};', read(ROOT, 'include/confman/error.hpp')).group(1)
+    source = read(ROOT, 'include/confman/detail/base/impl/error.ipp')
+    source = source.replace('[[', '').replace(']]', '')  # C++ has the codes as its words.
     text = r'((?:"(?:[^"\\]|\\.)*"\s*)+);'
     # A text that differs between systems is a constant NAME_text. Its last definition is that of Linux.
     cases = re.findall(r'case errc::(\w+):\s*return ' + text, source)
@@ -114,23 +110,21 @@ def errors_of(root):
     return [(str(number), name, texts.get(name)) for number, name in enumerate(names, 1)]
 
 
-def check_errors(root):
+def check_errors():
     """How many rows of docs/reference/errors.md are missing, wrong or of an error that there isn't."""
-    with open(os.path.join(root, 'docs/reference/errors.md'), encoding='utf-8') as file:
-        rows = re.findall(r'^\| (\d+) \| `(\w+)` \|[^|]*\| (.*) \|$', file.read(), re.MULTILINE)
-    wrong = set(rows) ^ set(errors_of(root))
+    rows = re.findall(r'(?m)^\| (\d+) \| `(\w+)` \|[^|]*\| (.*) \|$', read(ROOT, 'docs/reference/errors.md'))
+    wrong = set(rows) ^ set(errors())
     for number, name, text in sorted(wrong, key=str):
         print(f'docs/reference/errors.md: {number} {name}: not the same here and in the sources: {text}')
     return len(wrong)
 
 
 def main():
-    root = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
     target = sys.argv[1]
     os.makedirs(target, exist_ok=True)
-    pages = [path for path in source_files(root)
+    pages = [path for path in source_files(ROOT)
              if path.endswith('.md') and not path.startswith(KEPT_AS_WRITTEN)]
-    failed = sum(Page(root, name, target).extract() for name in pages) + check_errors(root)
+    failed = sum(Page(name, target).extract() for name in pages) + check_errors()
     return 1 if failed else 0
 
 

@@ -17,6 +17,7 @@ sys.dont_write_bytecode = True  # before the import: the checks leave nothing in
 import tidy_functions  # noqa: E402
 import tidy_reference  # noqa: E402
 
+ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 MAX_FILE_LINES = 600
 MAX_FUNCTION_LINES = 70
 
@@ -139,12 +140,6 @@ def may_include(layer, target):
     return layer in RANKS and target in RANKS and RANKS[target] < RANKS[layer]
 
 
-def check_confman_include(report, path, number, layer, target):
-    target_layer = layer_of(target)
-    report.check(may_include(layer, target_layer), path, number,
-                 f'{layer or "a shared header"} may not include {target}: includes go down the layers only')
-
-
 def check_foreign_include(report, path, number, layer, target):
     if target == 'asio/version.hpp':  # It defines one macro.
         return
@@ -168,7 +163,16 @@ def check_foreign_include(report, path, number, layer, target):
             report.check(front[1] in ASIO_FRONTS, path, number, 'this top-level header may not include Asio')
 
 
+def includes_of(lines):
+    """Returns (line number, opening delimiter, header) for each #include."""
+    return [(number, *match.groups()) for number, match in enumerate(map(INCLUDE.match, lines), 1) if match]
+
+
 def check_includes(report, path, lines):
+    includes = includes_of(lines)
+    for number, _, target in includes:
+        report.check(target != 'fmt/core.h', path, number,
+                     'include <fmt/format.h>: since fmt 12.2, <fmt/core.h> lacks fmt::format')
     found = re.match(r'include/confman/(.+)|src/((?:sim|check|files|startup|c)/.+)', path)
     if not found:
         return
@@ -179,15 +183,14 @@ def check_includes(report, path, lines):
     if layer is not None:
         report.check(layer in RANKS or layer in STANDING_APART, path, 1,
                      f'{layer} is not a layer in tests/tidy.py')
-    for number, line in enumerate(lines, 1):
-        match = INCLUDE.match(line)
-        if not match:
-            continue
-        target = match.group(2)
+    for number, delimiter, target in includes:
         if target.startswith('confman/'):
-            check_confman_include(report, path, number, layer, target[len('confman/'):])
-        elif found.group(1) or match.group(1) == '<':
-            report.check(match.group(1) == '<', path, number,
+            target = target.removeprefix('confman/')
+            report.check(may_include(layer, layer_of(target)), path, number,
+                         f'{layer or "a shared header"} may not include {target}: '
+                         'includes go down the layers only')
+        elif found.group(1) or delimiter == '<':
+            report.check(delimiter == '<', path, number,
                          f'"{target}": write confman/... in full, and <> for other libraries')
             check_foreign_include(report, path, number, layer, target)
 
@@ -205,21 +208,6 @@ def check_namespaces(report, path, lines):
         elif names and DEFINITION.match(line):
             report.check('detail' in '::'.join(names).split('::'), path, number,
                          'an internal header defines a public name: put it into a detail namespace')
-
-
-def check_fmt_header(report, path, lines):
-    for number, line in enumerate(lines, 1):
-        if match := INCLUDE.match(line):
-            report.check(match.group(2) != 'fmt/core.h', path, number,
-                         'include <fmt/format.h>: since fmt 12.2, <fmt/core.h> lacks fmt::format')
-
-
-def column_limit(root):
-    try:
-        match = re.search(r'^ColumnLimit:\s*(\d+)', read(root, '.clang-format'), re.MULTILINE)
-    except FileNotFoundError:
-        match = None
-    return int(match.group(1)) if match else 110
 
 
 def check_lines(report, path, lines, columns):
@@ -257,7 +245,7 @@ def check_bodies_are_compiled(report, root, paths):
     for included, users, name in [(bodies, units + checkers, 'units in impl/detail/'),
                                   (units, sources, 'files in src/'), (units, fronts, 'headers in impl/')]:
         lines = [line for user in users for line in read(root, user).splitlines()]
-        targets = ['include/' + match.group(2) for match in map(INCLUDE.match, lines) if match]
+        targets = ['include/' + target for _, _, target in includes_of(lines)]
         for path in included:
             count = targets.count(path)
             report.check(count == 1, path, 1, f'included by {count} {name}, must be exactly one')
@@ -312,7 +300,7 @@ def read(root, path):
 def check_tree(root):
     report = Report()
     paths = source_files(root)
-    columns = column_limit(root)
+    columns = int(re.search(r'^ColumnLimit:\s*(\d+)', read(root, '.clang-format'), re.MULTILINE)[1])
     for path in paths:
         try:
             text = read(root, path)
@@ -337,7 +325,6 @@ def check_tree(root):
         if path.endswith(CPP):
             check_includes(report, path, lines)
             check_namespaces(report, path, lines)
-            check_fmt_header(report, path, lines)
             check_functions(report, path, text)
     check_bodies_are_compiled(report, root, paths)
     check_versions(report, root, paths)
@@ -350,11 +337,9 @@ def check_tree(root):
 
 def main():
     if sys.argv[1:] == ['--self-test']:
-        import tidy_reference_self_test
         import tidy_self_test
-        return tidy_self_test.run(check_tree) | tidy_reference_self_test.run()
-    root = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-    report, files = check_tree(root)
+        return tidy_self_test.run(check_tree)
+    report, files = check_tree(ROOT)
     for finding in report.findings:
         print(finding)
     print(f'tidy: {report.checks} checks over {files} files, {len(report.findings)} findings')

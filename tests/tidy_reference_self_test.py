@@ -1,4 +1,4 @@
-"""Runs each check of tidy_reference.py on a page that is right and on pages that are wrong."""
+"""For each check of tidy_reference.py, a page that is right and pages that are wrong."""
 
 import tidy_reference
 
@@ -50,14 +50,6 @@ CASES = [
 ]
 
 
-def run() -> int:
-    failed = 0
-    for files, expected in CASES:
-        checks = tidy_reference.checks(list(files), files.__getitem__)
-        findings = [message for good, _, _, message in checks if not good]
-        good = not findings if expected is None else len(findings) == 1 and expected in findings[0]
-        if not good:
-            failed += 1
-            print(f'self-test: {files}: expected {expected!r}, got {findings}')
-    print(f'reference self-test: {len(CASES) - failed} passed, {failed} failed')
-    return 1 if failed else 0
+def findings(files: Files) -> list[str]:
+    checks = tidy_reference.checks(list(files), files.__getitem__)
+    return [message for good, _, _, message in checks if not good]

@@ -2,111 +2,81 @@
 
 import os
 import tempfile
+from pathlib import Path
+from unittest import mock
 
-FUNCTION = '#pragma once\nint f(int a) {{\n{body}}}\n'
+import tidy_reference_self_test
+
 UNIT = '#include "confman/impl/detail/a.hpp"'
 LONG_BODY = '  ++a;\n' * 80
+LONG_FUNCTION = 'int f(int a) {\n' + LONG_BODY + '}\n'
 
 
 def header(text):
     return '#pragma once\n' + text + '\n'
 
 
-# (name, files, a part of the one expected message; None: no finding)
+# (a header below include/confman, what it includes, a part of the one expected message; None: no finding)
+INCLUDE_CASES = [
+    ('detail/core/a.hpp', '<vector>', None),
+    ('storage/a.hpp', '"confman/detail/map/b.hpp"', 'storage may not include detail/map/b.hpp'),
+    ('detail/map/a.hpp', '"confman/detail/core/b.hpp"', None),
+    ('detail/core/a.hpp', '"confman/error.hpp"', None),
+    ('detail/core/a.hpp', '<unistd.h>', 'core may include only the standard library'),
+    ('clock/a.hpp', '"confman/detail/core/b.hpp"', 'clock may not include detail/core/b.hpp'),
+    ('clock/a.hpp', '<fmt/format.h>', 'clock may include only the standard library'),
+    ('config_map.hpp', '"confman/detail/config_map/config_map_async.hpp"', None),
+    ('detail/config_map/config_map_async.hpp', '"confman/config_map.hpp"', None),
+    ('config_map.hpp', '"confman/sim/world.hpp"', 'config_map may not include sim/world.hpp'),
+    ('sim/a.hpp', '"confman/detail/group/group.hpp"', None),
+    ('sim/a.hpp', '"confman/config_map.hpp"', 'sim may not include config_map.hpp'),
+    ('check/a.hpp', '"confman/detail/core/b.hpp"', 'check may not include detail/core/b.hpp'),
+    ('check/a.hpp', '"confman/error.hpp"', None),
+    ('sim/a.hpp', '"confman/check/b.hpp"', 'sim may not include check/b.hpp'),
+    ('check/a.hpp', '<rapidjson/document.h> <fmt/format.h> <cereal/external/rapidjson/document.h>', None),
+    ('check/a.hpp', '<unistd.h>', 'check may include only the standard library, fmt and RapidJSON'),
+    ('check/a.hpp', '<cereal/cereal.hpp>', 'only wire/ may include cereal'),
+    ('detail/map/a.hpp', '<rapidjson/document.h>', 'only check/ and files/ may include RapidJSON'),
+    ('files/a.hpp', '<rapidjson/reader.h> "confman/detail/map/b.hpp"', None),
+    ('files/a.hpp', '"confman/detail/async/b.hpp"', 'files may not include detail/async/b.hpp'),
+    ('detail/map/a.hpp', '"confman/files/b.hpp"', 'map may not include files/b.hpp'),
+    ('api/core/a.hpp', '"confman/api/map/b.hpp"', 'core may not include api/map/b.hpp'),
+    ('detail/service/a.hpp', '"confman/client.hpp"', 'service may not include client.hpp'),
+    ('detail/node/a.hpp', '"confman/detail/node/host/b.hpp"', 'node may not include detail/node/host/b.hpp'),
+    ('error.hpp', '"confman/detail/core/a.hpp"', 'a shared header may not include'),
+    ('detail/map/a.hpp', '<cereal/cereal.hpp>', 'only wire/ may include cereal'),
+    ('wire/a.hpp', '<cereal/cereal.hpp>', None),
+    ('storage/a.hpp', '<asio/post.hpp>', 'storage may not include Asio'),
+    ('detail/group/group.hpp', '<asio.hpp>', 'group may not include Asio'),
+    ('scope.hpp', '<asio/post.hpp>', 'this top-level header may not include Asio'),
+    ('lock.hpp', '<asio/post.hpp>', None),
+    ('detail/map/a.hpp', '"b.hpp"', 'in full'),
+]
+
+# (name, files, the expected message as above)
 CASES = [
-    ('clean header', {'include/confman/detail/core/a.hpp': header('#include <vector>')}, None),
-    ('up the layers', {'include/confman/storage/a.hpp': header('#include "confman/detail/map/b.hpp"')},
-     'storage may not include detail/map/b.hpp'),
     ('a public type in an internal header',
      {'include/confman/detail/map/a.hpp':
       header('namespace confman {\nstruct a {};\n}  // namespace confman')}, 'defines a public name'),
     ('an internal type in an internal header',
      {'include/confman/detail/map/a.hpp':
       header('namespace confman::detail {\nstruct a {};\n}  // namespace confman::detail')}, None),
-    ('down the layers',
-     {'include/confman/detail/map/a.hpp': header('#include "confman/detail/core/b.hpp"')}, None),
     ('ipp counts as its folder',
      {'include/confman/detail/core/impl/a.ipp': header('#include "confman/wire/b.hpp"'),
       'include/confman/impl/detail/a.hpp': header('#include "confman/detail/core/impl/a.ipp"'),
       'include/confman/impl/a.hpp': header(UNIT), 'src/a.cpp': UNIT + '\n'},
      'core may not include wire/b.hpp'),
-    ('core includes error',
-     {'include/confman/detail/core/a.hpp': header('#include "confman/error.hpp"')}, None),
-    ('core includes posix', {'include/confman/detail/core/a.hpp': header('#include <unistd.h>')},
-     'core may include only the standard library'),
-    ('clock stands beside core',
-     {'include/confman/clock/a.hpp': header('#include "confman/detail/core/b.hpp"')},
-     'clock may not include detail/core/b.hpp'),
-    ('clock includes fmt', {'include/confman/clock/a.hpp': header('#include <fmt/format.h>')},
-     'clock may include only the standard library'),
-    ('a body counts as its header',
-     {'include/confman/config_map.hpp': header('#include "confman/detail/config_map/config_map_async.hpp"'),
-      'include/confman/detail/config_map/config_map_async.hpp':
-      header('#include "confman/config_map.hpp"')}, None),
-    ('nobody includes sim', {'include/confman/config_map.hpp': header('#include "confman/sim/world.hpp"')},
-     'config_map may not include sim/world.hpp'),
-    ('sim includes runtime',
-     {'include/confman/sim/a.hpp': header('#include "confman/detail/group/group.hpp"')}, None),
-    ('sim includes the face', {'include/confman/sim/a.hpp': header('#include "confman/config_map.hpp"')},
-     'sim may not include config_map.hpp'),
-    ('check sees nothing of confman',
-     {'include/confman/check/a.hpp': header('#include "confman/detail/core/b.hpp"')},
-     'check may not include detail/core/b.hpp'),
-    ('check includes error', {'include/confman/check/a.hpp': header('#include "confman/error.hpp"')}, None),
-    ('nobody includes check', {'include/confman/sim/a.hpp': header('#include "confman/check/b.hpp"')},
-     'sim may not include check/b.hpp'),
-    ('check includes RapidJSON',
-     {'include/confman/check/a.hpp': header('#include <rapidjson/document.h>\n#include <fmt/format.h>\n'
-                                            '#include <cereal/external/rapidjson/document.h>')}, None),
-    ('check includes posix', {'include/confman/check/a.hpp': header('#include <unistd.h>')},
-     'check may include only the standard library, fmt and RapidJSON'),
-    ('cereal in check', {'include/confman/check/a.hpp': header('#include <cereal/cereal.hpp>')},
-     'only wire/ may include cereal'),
-    ('RapidJSON outside check',
-     {'include/confman/detail/map/a.hpp': header('#include <rapidjson/document.h>')},
-     'only check/ and files/ may include RapidJSON'),
-    ('files includes the map and RapidJSON',
-     {'include/confman/files/a.hpp': header('#include <rapidjson/reader.h>\n'
-                                            '#include "confman/detail/map/b.hpp"')}, None),
-    ('files sees no threads',
-     {'include/confman/files/a.hpp': header('#include "confman/detail/async/b.hpp"')},
-     'files may not include detail/async/b.hpp'),
-    ('nobody includes files', {'include/confman/detail/map/a.hpp': header('#include "confman/files/b.hpp"')},
-     'map may not include files/b.hpp'),
-    ('api has the layer of its folder',
-     {'include/confman/api/core/a.hpp': header('#include "confman/api/map/b.hpp"')},
-     'core may not include api/map/b.hpp'),
-    ('the service includes the client',
-     {'include/confman/detail/service/a.hpp': header('#include "confman/client.hpp"')},
-     'service may not include client.hpp'),
-    ('the node includes a kind of node',
-     {'include/confman/detail/node/a.hpp': header('#include "confman/detail/node/host/b.hpp"')},
-     'node may not include detail/node/host/b.hpp'),
     ('an internal layer at the top', {'include/confman/group/a.hpp': header('int a();')},
      'put internal files below detail/'),
     ('unknown layer', {'include/confman/detail/stuff/a.hpp': header('')[:-1]}, 'stuff is not a layer'),
-    ('error includes a layer', {'include/confman/error.hpp': header('#include "confman/detail/core/a.hpp"')},
-     'a shared header may not include'),
-    ('cereal outside wire', {'include/confman/detail/map/a.hpp': header('#include <cereal/cereal.hpp>')},
-     'only wire/ may include cereal'),
-    ('cereal in wire', {'include/confman/wire/a.hpp': header('#include <cereal/cereal.hpp>')}, None),
-    ('Asio in storage', {'include/confman/storage/a.hpp': header('#include <asio/post.hpp>')},
-     'storage may not include Asio'),
-    ('Asio in the driver', {'include/confman/detail/group/group.hpp': header('#include <asio.hpp>')},
-     'group may not include Asio'),
-    ('Asio in scope.hpp', {'include/confman/scope.hpp': header('#include <asio/post.hpp>')},
-     'this top-level header may not include Asio'),
-    ('Asio in lock.hpp', {'include/confman/lock.hpp': header('#include <asio/post.hpp>')}, None),
     ('fmt/core.h in the library', {'src/a.cpp': '#include <fmt/core.h>\n'}, 'include <fmt/format.h>'),
     ('fmt/core.h in an example', {'examples/a.hpp': header('#include <fmt/core.h>')}, 'lacks fmt::format'),
-    ('quoted foreign include', {'include/confman/detail/map/a.hpp': header('#include "b.hpp"')}, 'in full'),
     ('long file', {'src/a.cpp': '// x\n' * 601}, '601 lines'),
-    ('long function', {'src/a.cpp': FUNCTION.format(body=LONG_BODY)}, 'function f has 82 lines'),
+    ('long function', {'src/a.cpp': '#pragma once\n' + LONG_FUNCTION}, 'function f has 82 lines'),
     ('long function, excused',
-     {'src/a.cpp': '// tidy: long-function a table of cases\n' + FUNCTION[13:].format(body=LONG_BODY)}, None),
+     {'src/a.cpp': '// tidy: long-function a table of cases\n' + LONG_FUNCTION}, None),
     ('an excuse needs a reason',
-     {'src/a.cpp': '// tidy: long-function\n' + FUNCTION[13:].format(body=LONG_BODY)},
-     'function f has 82 lines'),
+     {'src/a.cpp': '// tidy: long-function\n' + LONG_FUNCTION}, 'function f has 82 lines'),
     ('long constructor', {'src/a.cpp': 'namespace n {\nclass c final : public b<int> {\n public:\n'
                                        '  c() noexcept : x_{1}, y_{2} {\n' + LONG_BODY + '  }\n};\n}\n'},
      'function c has 82 lines'),
@@ -156,16 +126,13 @@ CASES = [
      'included by 0 headers in impl/'),
 ]
 
+# These run with Google's style. All other cases run without formatting.
 FORMAT_CASES = [
-    ('bad format', {'.clang-format': 'BasedOnStyle: Google\n', 'src/a.cpp': 'int  a ;\n'}, 'not formatted'),
-    ('good format', {'.clang-format': 'BasedOnStyle: Google\n', 'src/a.cpp': 'int a;\n'}, None),
-    ('a new promise is formatted',
-     {'.clang-format': 'BasedOnStyle: Google\n', 'tests/promises/api/0.2.0/a.cpp': 'int  a ;\n'},
-     'not formatted'),
-    ('a released promise keeps its format',
-     {'.clang-format': 'BasedOnStyle: Google\n', 'tests/promises/api/errors.cpp': 'int  a ;\n'}, None),
+    ('bad format', {'src/a.cpp': 'int  a ;\n'}, 'not formatted'),
+    ('good format', {'src/a.cpp': 'int a;\n'}, None),
+    ('a new promise is formatted', {'tests/promises/api/0.2.0/a.cpp': 'int  a ;\n'}, 'not formatted'),
+    ('a released promise keeps its format', {'tests/promises/api/errors.cpp': 'int  a ;\n'}, None),
 ]
-
 
 # (name, what stands in for clang-format; None: nothing does, a part of the expected message)
 TOOL_CASES = [
@@ -174,37 +141,37 @@ TOOL_CASES = [
 ]
 
 
-def run_tool_case(check_tree, script):
-    before = os.environ['PATH']
-    with tempfile.TemporaryDirectory() as tools:
-        if script is not None:
-            tool = os.path.join(tools, 'clang-format')
-            with open(tool, 'w', encoding='utf-8') as file:
-                file.write(f'#!/bin/sh\n{script}\n')
-            os.chmod(tool, 0o755)
-        os.environ['PATH'] = tools
-        try:
-            return run_case(check_tree, {'src/a.cpp': 'int a;\n'})
-        finally:
-            os.environ['PATH'] = before
+def outcomes(check_tree):
+    """Yields the name, the expected message and the findings of each case."""
 
+    def findings(files, style='DisableFormat: true\nSortIncludes: Never'):
+        with tempfile.TemporaryDirectory() as root:
+            for path, text in {**files, '.clang-format': f'{style}\nColumnLimit: 110\n'}.items():
+                Path(root, path).parent.mkdir(parents=True, exist_ok=True)
+                Path(root, path).write_text(text, encoding='utf-8')
+            return check_tree(root)[0].findings
 
-def run_case(check_tree, files):
-    with tempfile.TemporaryDirectory() as root:
-        with_format = dict(files)
-        with_format.setdefault('.clang-format', 'DisableFormat: true\nSortIncludes: Never\n')
-        for path, text in with_format.items():
-            full = os.path.join(root, path)
-            os.makedirs(os.path.dirname(full), exist_ok=True)
-            with open(full, 'w', encoding='utf-8') as file:
-                file.write(text)
-        return check_tree(root)[0].findings
+    for path, targets, expected in INCLUDE_CASES:
+        text = header('\n'.join(f'#include {target}' for target in targets.split()))
+        yield f'{path} includes {targets}', expected, findings({'include/confman/' + path: text})
+    for name, files, expected in CASES:
+        yield name, expected, findings(files)
+    for name, files, expected in FORMAT_CASES:
+        yield name, expected, findings(files, 'BasedOnStyle: Google')
+    for name, script, expected in TOOL_CASES:
+        with tempfile.TemporaryDirectory() as tools, mock.patch.dict(os.environ, PATH=tools):
+            if script is not None:
+                tool = Path(tools, 'clang-format')
+                tool.write_text(f'#!/bin/sh\n{script}\n', encoding='utf-8')
+                tool.chmod(0o755)
+            yield name, expected, findings({'src/a.cpp': 'int a;\n'})
+    for files, expected in tidy_reference_self_test.CASES:
+        yield files, expected, tidy_reference_self_test.findings(files)
 
 
 def run(check_tree):
     failed = 0
-    cases = [(name, expected, run_case(check_tree, files)) for name, files, expected in CASES + FORMAT_CASES]
-    cases += [(name, expected, run_tool_case(check_tree, script)) for name, script, expected in TOOL_CASES]
+    cases = list(outcomes(check_tree))
     for name, expected, findings in cases:
         good = not findings if expected is None else len(findings) == 1 and expected in findings[0]
         if not good:
