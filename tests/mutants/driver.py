@@ -10,11 +10,11 @@ import subprocess
 import sys
 import threading
 import time
+from collections import Counter
+from dataclasses import dataclass
 
 import instrument
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-RESULTS = os.path.join(ROOT, 'tests/mutants/results.md')
 FAILED = re.compile(r'^FAILED seed (\d+)', re.MULTILINE)
 INVARIANT = re.compile(r'^seed \d+: invariant (\w+) \(([^)]*)\)', re.MULTILINE)
 ASSERTION = re.compile(r"^confman: broken invariant '(.*)' at ", re.MULTILINE)
@@ -30,15 +30,15 @@ FIRST_PIECE = 4  # seeds
 HANG = 70
 
 
+@dataclass
 class Run:
     """One mutant from one start: `caught` is the seed, or None; `by` an invariant's number, A or a signal."""
 
-    def __init__(self, first, caught, by, name, out_of_time=False):
-        self.first = first
-        self.caught = caught
-        self.by = by
-        self.name = name
-        self.out_of_time = out_of_time
+    first: int
+    caught: int | None
+    by: str
+    name: str
+    out_of_time: bool = False
 
     def seeds(self):
         return self.caught - self.first + 1
@@ -124,11 +124,8 @@ def survived(runs):
 def cells(mutant, runs):
     """Median and worst number of seeds, and the invariants that fell; * marks one the table doesn't name."""
     caught = [run for run in runs if run.caught is not None]
-    by = {}
-    for run in caught:
-        by[run.by] = by.get(run.by, 0) + 1
     names = {run.by: run.name for run in caught}
-    order = sorted(by, key=lambda b: -by[b])
+    order = [by for by, _ in Counter(run.by for run in caught).most_common()]
     fell = ', '.join((f'{b} ' if b != names[b] and b != 'A' else '') + names[b] +
                      ('' if b in mutant.falls else ' *') for b in order)
     if survived(runs):
@@ -147,8 +144,8 @@ def check_clean(binary, ranges, what):
 
 def fast_ones(mutants):
     """Those whose worst case in the results on file is a few seeds."""
-    with open(RESULTS, encoding='utf-8') as file:
-        rows = re.findall(r'^\| `(\w+)` \| [^|]* \| [\d.]+ \| (\d+) \|', file.read(), re.MULTILINE)
+    results = instrument.read('tests/mutants/results.md')
+    rows = re.findall(r'^\| `(\w+)` \| [^|]* \| [\d.]+ \| (\d+) \|', results, re.MULTILINE)
     worst = {name: int(seeds) for name, seeds in rows}
     return [m for m in mutants if worst.get(m.name, SMOKE_FAST + 1) <= SMOKE_FAST]
 
@@ -221,7 +218,7 @@ def run_mutants(chosen, options, begin):
 def main():
     options = parse()
     begin = time.monotonic()
-    mutants = instrument.read_tables(names=tables_of(options.binary))
+    mutants = instrument.read_tables(tables_of(options.binary))
     if options.list:
         for mutant in mutants:
             print(f'{mutant.name:<30} {mutant.what}')

@@ -11,15 +11,15 @@ it exactly once, and what is `wrong` in its place; white space and comments don'
 name are one mutant that breaks several places. tests/mutants/README.md says more.
 """
 import argparse
-import os
 import sys
 import tomllib
+from collections import namedtuple
+from pathlib import Path
 
 import tokens
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-ROOT = os.path.dirname(os.path.dirname(HERE))
-MARKS = os.path.join(ROOT, 'tests/sim/marks.toml')
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
 TABLES = ['elections', 'replication', 'membership', 'snapshots', 'reads', 'writes', 'files', 'map',
           'transactions', 'default_sessions', 'looking_back', 'notes', 'settings', 'live', 'early_commit']
 FLEET_TABLES = ['fleet']  # Their program is the simulation of tests/fleet.
@@ -30,39 +30,29 @@ BEFORE = {'(', '[', '{', ',', ';', '=', 'return', '?', ':', '&&', '||'}
 AFTER = {')', ']', '}', ',', ';', '?', ':', '&&', '||'}
 NEVER_IN_EXPRESSION = {';', ',', '=', 'return', 'if', 'else', 'for', 'while', 'const', 'auto', '{'}
 
-
-class Mutant:
-    def __init__(self, name, rows):
-        self.name = name
-        self.what = rows[0]['what']
-        self.falls = rows[0]['falls'].split()
-        self.rows = rows
+Mutant = namedtuple('Mutant', 'name what falls rows')
+# The tokens [begin, end) of a file. `wrong` maps the name of each mutant to its tokens there.
+Place = namedtuple('Place', 'begin end wrong')
 
 
-class Place:
-    """The tokens [begin, end) of a file, and what stands there in each mutant."""
-
-    def __init__(self, begin, end, wrong):
-        self.begin = begin
-        self.end = end
-        self.wrong = wrong  # name -> tokens
+def read(path):
+    return (ROOT / path).read_text(encoding='utf-8')
 
 
-def read_tables(folder=HERE, names=None):
+def read_tables(tables):
     """All mutants, in the order of the tables."""
     mutants = []
-    for table in names or TABLES:
-        path = os.path.join(folder, table + '.toml')
-        with open(path, 'rb') as file:
-            for name, rows in tomllib.load(file).items():
-                for number, row in enumerate(rows):
-                    needed = {'file', 'text', 'wrong'} | ({'what', 'falls'} if number == 0 else set())
-                    if set(row) != needed:
-                        sys.exit(f'error: {path}: a row of {name} has {", ".join(row)}; '
-                                 f'it needs {", ".join(sorted(needed))}')
-                if name in (m.name for m in mutants):
-                    sys.exit(f'error: {path}: there is another mutant {name}')
-                mutants.append(Mutant(name, rows))
+    for table in tables:
+        path = HERE / f'{table}.toml'
+        for name, rows in tomllib.loads(read(path)).items():
+            for number, row in enumerate(rows):
+                needed = {'file', 'text', 'wrong'} | ({'what', 'falls'} if number == 0 else set())
+                if set(row) != needed:
+                    sys.exit(f'error: {path}: a row of {name} has {", ".join(row)}; '
+                             f'it needs {", ".join(sorted(needed))}')
+            if name in (m.name for m in mutants):
+                sys.exit(f'error: {path}: there is another mutant {name}')
+            mutants.append(Mutant(name, rows[0]['what'], rows[0]['falls'].split(), rows))
     return mutants
 
 
@@ -191,29 +181,24 @@ def instrument(text, rows):
     return ''.join(parts) + text[done:]
 
 
+def files_below(folder):
+    return [path for path in folder.rglob('*') if path.is_file()]
+
+
 def all_files(mutants):
     """The path below the root, and the text, of each file of the copy."""
     rows = {}
     for mutant in mutants:
         for row in mutant.rows:
-            rows.setdefault(os.path.join('include/confman', row['file']), []).append((mutant.name, row))
-    for top in ('include', 'src'):
-        for folder, _, names in os.walk(os.path.join(ROOT, top)):
-            for name in names:
-                path = os.path.relpath(os.path.join(folder, name), ROOT)
-                with open(os.path.join(ROOT, path), encoding='utf-8') as file:
-                    text = file.read()
-                yield path, instrument(text, rows.pop(path)) if path in rows else text
+            rows.setdefault(f'include/confman/{row["file"]}', []).append((mutant.name, row))
+    for file in files_below(ROOT / 'include') + files_below(ROOT / 'src'):
+        path = file.relative_to(ROOT).as_posix()
+        yield path, instrument(read(path), rows.pop(path)) if path in rows else read(path)
     if rows:
         sys.exit(f'error: there is no {", ".join(rows)}, which mutants are to break')
     names = ''.join(f'MUTANT({mutant.name})\n' for mutant in mutants)
     yield 'include/mutant_names.inc', names
     yield 'include/marks_table.inc', ''  # a run of mutants counts no marks
-
-
-def read_marks():
-    with open(MARKS, 'rb') as file:
-        return tomllib.load(file)
 
 
 def count_marks(text, marks):
@@ -241,28 +226,19 @@ def marked_files(marks):
     for name, mark in marks.items():
         files.setdefault(mark['file'], []).append((name, mark))
     for path, rows in files.items():
-        with open(os.path.join(ROOT, 'include/confman', path), encoding='utf-8') as file:
-            yield os.path.join('confman', path), count_marks(file.read(), rows)
+        yield f'confman/{path}', count_marks(read(f'include/confman/{path}'), rows)
     yield 'marks_table.inc', ''.join(f'MARK({name}, {mark["within"]}, "{mark["what"]}")\n'
                                      for name, mark in marks.items())
 
 
 def write(folder, files):
-    wanted = set()
-    for path, text in files:
-        target = os.path.join(folder, path)
-        wanted.add(target)
-        if os.path.exists(target):
-            with open(target, encoding='utf-8') as file:
-                if file.read() == text:
-                    continue
-        os.makedirs(os.path.dirname(target), exist_ok=True)
-        with open(target, 'w', encoding='utf-8') as file:
-            file.write(text)
-    for place, _, names in os.walk(folder):
-        for name in names:
-            if os.path.join(place, name) not in wanted:
-                os.remove(os.path.join(place, name))
+    wanted = {folder / path: text for path, text in files}
+    for target, text in wanted.items():
+        if not target.exists() or target.read_text(encoding='utf-8') != text:
+            target.parent.mkdir(parents=True, exist_ok=True)
+            target.write_text(text, encoding='utf-8')
+    for stale in set(files_below(folder)) - wanted.keys():
+        stale.unlink()
 
 
 def main():
@@ -277,19 +253,19 @@ def main():
     if not options.check and not options.write and not options.marks:
         parser.error('give --check, --write FOLDER or --marks FOLDER')
     if options.check or options.marks:
-        marks = read_marks()
+        marks = tomllib.loads(read('tests/sim/marks.toml'))
         files = list(marked_files(marks))
         if options.marks:
-            write(options.marks, files)
+            write(Path(options.marks), files)
         print(f'{len(marks)} marks, each at its place')
     for tables in (TABLES, FLEET_TABLES, ROLLOUT_TABLES, PARTITION_TABLES):
         written = options.write and tables is options.tables
         if not options.check and not written:
             continue
-        mutants = read_tables(names=tables)
+        mutants = read_tables(tables)
         files = list(all_files(mutants))
         if written:
-            write(options.write, files)
+            write(Path(options.write), files)
         print(f'{len(mutants)} mutants, each at its place')
     return 0
 

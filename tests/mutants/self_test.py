@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
 """What instrument.py makes of small pieces of C++, and what it refuses."""
-import contextlib
-import io
 import sys
 
 import instrument
@@ -34,8 +32,10 @@ REFUSED = [
 ]
 
 
-def instrumented(text, wrong):
-    return instrument.instrument(SOURCE, [('m', {'file': 'f', 'text': text, 'wrong': wrong})])
+def instrumented(text, *wrongs):
+    """The source with the mutant m, and with n for a second replacement of the same text."""
+    rows = [(name, {'file': 'f', 'text': text, 'wrong': wrong}) for name, wrong in zip('mn', wrongs)]
+    return instrument.instrument(SOURCE, rows)
 
 
 def refusal(text, wrong):
@@ -52,18 +52,14 @@ def main():
         got = instrumented(text, wrong)
         if expected not in got:
             failed.append(f'{text} -> {wrong}: {expected!r} is not in {got}')
-    both = instrument.instrument(SOURCE, [(name, {'file': 'f', 'text': 'a > 1 && b', 'wrong': wrong})
-                                          for name, wrong in (('m', 'b'), ('n', 'a > 1'))])
+    both = instrumented('a > 1 && b', 'b', 'a > 1')
     if '(CONFMAN_MUTANT(m) ? bool(b) : CONFMAN_MUTANT(n) ? bool(a > 1) : bool(a > 1 && b))' not in both:
         failed.append(f'two mutants of one place: {both}')
-    rows = [('m', {'file': 'f', 'text': 'call(c, a);', 'wrong': ''}),
-            ('n', {'file': 'f', 'text': 'call(c, a);', 'wrong': 'a = 3; call(c, a);'})]
-    both = instrument.instrument(SOURCE, rows)
+    both = instrumented('call(c, a);', '', 'a = 3; call(c, a);')
     if both.count('call') != 1:
         failed.append(f'one leaves out what the other puts something before: {both}')
     for text, wrong, why in REFUSED:
-        with contextlib.redirect_stderr(io.StringIO()):
-            said = refusal(text, wrong)
+        said = refusal(text, wrong)
         if why not in said:
             failed.append(f'{text} -> {wrong} must be refused ({why}): {said}')
     print('\n'.join(failed) or f'instrument.py: {len(CASES) + len(REFUSED) + 2} cases pass')

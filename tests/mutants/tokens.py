@@ -1,5 +1,6 @@
 """C++ as a list of tokens, as far as tests/mutants needs it: comments and white space don't count."""
 import re
+from collections import namedtuple
 
 _TOKEN = re.compile(r'''
     (?P<blank>\s+|//[^\n]*|/\*.*?\*/)
@@ -11,13 +12,7 @@ _TOKEN = re.compile(r'''
     | [-+*/%&|^]= | .
     )''', re.DOTALL | re.VERBOSE)
 CLOSING = {'(': ')', '[': ']', '{': '}'}
-
-
-class Token:
-    def __init__(self, text, begin, end):
-        self.text = text
-        self.begin = begin
-        self.end = end
+Token = namedtuple('Token', 'text begin end')
 
 
 def tokens_of(source):
