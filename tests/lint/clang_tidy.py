@@ -143,6 +143,11 @@ class Linter:
             units += self.prepare(plan_units(self.root, self.database, headers), headers, pool.map)
         return sorted(units, key=lambda unit: -unit.size() - 150 * len(unit.analyzed))
 
+    def run(self, *arguments):
+        command = [CLANG_TIDY, '--quiet', f'--config-file={self.root}/.clang-tidy', '--warnings-as-errors=-*']
+        command += ['--use-color=false', *arguments]
+        return subprocess.run(command, capture_output=True, text=True, check=False, timeout=UNIT_TIMEOUT_S)
+
     def run_tool(self, unit):
         directory = Path(tempfile.mkdtemp(dir=self.work))
         main, overlay = directory / 'UnifiedSource.cpp', directory / 'overlay.json'
@@ -156,12 +161,9 @@ class Linter:
         overlay.write_text(json.dumps({'version': 0, 'use-external-names': False, 'roots': files}))
         text, origins = unit.text(aliases)
         main.write_text(text)
-        command = [CLANG_TIDY, '--quiet', f'--config-file={self.root}/.clang-tidy', '--warnings-as-errors=-*']
-        command += [DEEP_CHECKS] if self.deep else []
-        command += ['--use-color=false', f'--vfsoverlay={overlay}', str(main), '--', *self.flags(unit)]
-        analysis = DEEP_ANALYSIS if self.deep else SHALLOW_ANALYSIS
-        command += ['-Xclang', '-analyzer-config', '-Xclang', analysis]
-        run = subprocess.run(command, capture_output=True, text=True, check=False, timeout=UNIT_TIMEOUT_S)
+        checks, analysis = ([DEEP_CHECKS], DEEP_ANALYSIS) if self.deep else ([], SHALLOW_ANALYSIS)
+        flags = [*self.flags(unit), '-Xclang', '-analyzer-config', '-Xclang', analysis]
+        run = self.run(*checks, f'--vfsoverlay={overlay}', str(main), '--', *flags)
         diagnostics = self.parse(run.stdout, str(main), origins)
         if run.returncode != 0 and not any(diagnostic.is_error for diagnostic in diagnostics):
             message = f'error: {CLANG_TIDY} ended with status {run.returncode}:\n{run.stderr[-2000:]}'
@@ -170,9 +172,7 @@ class Linter:
 
     def check_c(self, path):
         """Returns the diagnostics and the covered files of a C source, which is quick to check alone."""
-        command = [CLANG_TIDY, '--quiet', f'--config-file={self.root}/.clang-tidy', '--warnings-as-errors=-*']
-        command += ['--use-color=false', str(self.root / path), '--', '-std=c99', f'-I{self.root}/include']
-        run = subprocess.run(command, capture_output=True, text=True, check=False, timeout=UNIT_TIMEOUT_S)
+        run = self.run(str(self.root / path), '--', '-std=c99', f'-I{self.root}/include')
         return self.parse(run.stdout, '', []), {path} if run.returncode == 0 else set()
 
     def parse(self, output, main, origins):
