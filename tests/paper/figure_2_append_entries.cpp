@@ -63,8 +63,7 @@ TEST_CASE("figure 2, State on leaders: nextIndex starts after the last entry, ma
 
 TEST_CASE("figure 2, AppendEntries 1: reply false if term < currentTerm") {
   test_node node(1, voters(3), {}, disk_of(5, {1, 1}));
-  CHECK_FALSE(node.receive(2, 4, append_of({1, 1, 4}, 2, 3)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 4, append_of({1, 1, 4}, 2, 3)));
   CHECK(node.count<append_ok>() == 0);
   REQUIRE(node.sent.size() == 1);
   CHECK(std::holds_alternative<stale_term>(node.sent[0].body));
@@ -77,8 +76,7 @@ TEST_CASE("figure 2, AppendEntries 1: reply false if term < currentTerm") {
 
 TEST_CASE("figure 2, AppendEntries 2: reply false if the log has no entry at prevLogIndex") {
   test_node node(1, voters(3), {}, disk_of(5, {1, 1}));
-  CHECK_FALSE(node.receive(2, 5, append_of({1, 1, 2, 5}, 3, 4)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 5, append_of({1, 1, 2, 5}, 3, 4)));
   const auto reject = take_one<append_reject>(node, 2);
   CHECK(reject.rejected == log_index(3));
   CHECK(reject.hint == version{term_t(1), log_index(2)});
@@ -88,8 +86,7 @@ TEST_CASE("figure 2, AppendEntries 2: reply false if the log has no entry at pre
 
 TEST_CASE("figure 2, AppendEntries 2: reply false if the entry at prevLogIndex has another term") {
   test_node node(1, voters(3), {}, disk_of(5, {1, 2, 2}));
-  CHECK_FALSE(node.receive(2, 5, append_of({1, 1, 3, 5}, 3, 4)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 5, append_of({1, 1, 3, 5}, 3, 4)));
   REQUIRE(node.count<append_reject>(2) == 1);
   CHECK(node.count<append_ok>() == 0);
   CHECK(terms_of(node->log()) == std::vector<std::uint64_t>{1, 2, 2});
@@ -111,8 +108,7 @@ TEST_CASE("figure 2, AppendEntries 3: an existing entry that conflicts goes, wit
 
 TEST_CASE("figure 2, AppendEntries 3: without a conflict nothing is removed") {
   test_node node(1, voters(3), {}, disk_of(5, {1, 2, 2, 5}));
-  CHECK_FALSE(node.receive(2, 5, append_of({1, 2}, 1)));  // a repeated, shorter append
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 5, append_of({1, 2}, 1)));  // a repeated, shorter append
   CHECK(terms_of(node->log()) == std::vector<std::uint64_t>{1, 2, 2, 5});
   CHECK(take_one<append_ok>(node, 2).match == log_index(2));
 }

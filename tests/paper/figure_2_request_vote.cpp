@@ -1,7 +1,7 @@
 // Figure 2 of the Raft paper: what the receiver of a RequestVote call does.
 #include <doctest/doctest.h>
 
-#include "lib/core_harness.hpp"
+#include "unit/core/elections.hpp"
 #include "unit/take_one.hpp"
 
 using namespace confman;
@@ -13,8 +13,7 @@ namespace {
 // What node 1 answers to one vote request, once its disk is done.
 bool grants(test_node& node, std::uint64_t from, std::uint64_t term, version last) {
   node.sent.clear();
-  CHECK_FALSE(node.receive(from, term, vote_request{last}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, from, term, vote_request{last}));
   return take_one<vote_response>(node, from).granted;
 }
 
@@ -22,8 +21,7 @@ bool grants(test_node& node, std::uint64_t from, std::uint64_t term, version las
 
 TEST_CASE("figure 2, RequestVote 1: reply false if term < currentTerm") {
   test_node node(1, voters(3), {}, disk_of(5, {1}));
-  CHECK_FALSE(node.receive(2, 4, vote_request{{term_t(4), log_index(9)}}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 4, vote_request{{term_t(4), log_index(9)}}));
   REQUIRE(node.sent.size() == 1);
   CHECK(std::get<vote_response>(node.sent[0].body).granted == false);
   CHECK(node.sent[0].term == term_t(5));
@@ -49,8 +47,7 @@ TEST_CASE("figure 2, RequestVote 2: one vote per term, also across a restart") {
   CHECK(grants(node, 2, 5, {term_t(1), log_index(1)}));
   CHECK_FALSE(grants(node, 3, 5, {term_t(5), log_index(9)}));
   CHECK(grants(node, 2, 5, {term_t(1), log_index(1)}));  // a repetition
-  node.crash();
-  node.restart();
+  crash_and_restart(node);
   CHECK_FALSE(grants(node, 3, 5, {term_t(5), log_index(9)}));
   // Stricter than the paper: which of 2's data directories had the vote is not on the disk.
   CHECK_FALSE(grants(node, 2, 5, {term_t(1), log_index(1)}));
@@ -84,8 +81,7 @@ TEST_CASE("trap: the vote is not given before it is durable, and a crash before 
   CHECK_FALSE(node.receive(2, 6, vote_request{{term_t(1), log_index(1)}}));
   node.pump();
   CHECK(node.count<vote_response>() == 0);
-  node.crash();
-  node.restart();
+  crash_and_restart(node);
   CHECK(node->term() == term_t(5));
   CHECK(node->vote() == node_id(0));
   CHECK(grants(node, 3, 6, {term_t(1), log_index(1)}));

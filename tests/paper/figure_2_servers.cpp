@@ -45,14 +45,11 @@ TEST_CASE("figure 2, all servers: if a request or response has a higher term, ad
 
 TEST_CASE("figure 2, followers: respond to calls from candidates and leaders") {
   test_node node(1, voters(3));
-  CHECK_FALSE(node.receive(2, 1, vote_request{}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, vote_request{}));
   CHECK(node.take<vote_response>(2).at(0).granted);
-  CHECK_FALSE(node.receive(2, 1, append_of({1}, 0)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, append_of({1}, 0)));
   CHECK(node.take<append_ok>(2).at(0).match == log_index(1));
-  CHECK_FALSE(node.receive(2, 1, heartbeat{log_index(1), 7}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, heartbeat{log_index(1), 7}));
   CHECK(node.take<heartbeat_response>(2).at(0).round == 7);
 }
 
@@ -83,8 +80,7 @@ TEST_CASE("figure 2, followers: a refused vote does not put the election off") {
   test_node node(1, voters(3), {}, disk_of(1, {1}));
   for (std::uint64_t i = 0; i < 2 * node.options.election_ticks; ++i) {
     node.tick();
-    CHECK_FALSE(node.receive(2, 2 + i, vote_request{}));  // an empty log never wins
-    node.work();
+    CHECK_FALSE(receive_and_work(node, 2, 2 + i, vote_request{}));  // an empty log never wins
   }
   CHECK(node.count<pre_vote_request>() > 0);
 }
@@ -123,8 +119,7 @@ TEST_CASE("figure 2, candidates: votes from a majority make a leader") {
 TEST_CASE("figure 2, candidates: an append from a new leader makes a follower") {
   test_node node(1, voters(3));
   node.time_out();
-  CHECK_FALSE(node.receive(2, 0, pre_vote_response{term_t(1), true}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 0, pre_vote_response{term_t(1), true}));
   REQUIRE(node->role() == role::candidate);
   CHECK_FALSE(node.receive(3, 1, append_of({1}, 0)));
   CHECK(node->role() == role::follower);
@@ -135,8 +130,7 @@ TEST_CASE("figure 2, candidates: an append from a new leader makes a follower") 
 TEST_CASE("figure 2, candidates: if the timeout passes, a new election begins") {
   test_node node(1, voters(3));
   node.time_out();
-  CHECK_FALSE(node.receive(2, 0, pre_vote_response{term_t(1), true}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 0, pre_vote_response{term_t(1), true}));
   REQUIRE(node->role() == role::candidate);
   node.time_out();
   CHECK(node->role() == role::pre_candidate);
@@ -164,8 +158,7 @@ TEST_CASE("figure 2, leaders: a command is appended to the log and applied once 
   CHECK(node->log().last() == proposed.at);
   node.work();
   CHECK(node.applied.empty());
-  CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, append_ok{log_index(2)}));
   REQUIRE(node.applied.size() == 2);
   CHECK(node.applied[1].payload.view() == "x");
   CHECK(node->commit() == log_index(2));

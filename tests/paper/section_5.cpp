@@ -142,8 +142,7 @@ TEST_CASE("section 5.3: a conflict of many entries is found with one rejection p
   test_node leader(1, voters(3), {}, disk_of(4, mine));
   test_node follower(2, voters(3), {}, disk_of(4, theirs));
   leader.time_out();
-  CHECK_FALSE(leader.receive(3, 4, pre_vote_response{term_t(5), true}));
-  leader.work();
+  CHECK_FALSE(receive_and_work(leader, 3, 4, pre_vote_response{term_t(5), true}));
   CHECK_FALSE(leader.receive(3, 5, vote_response{true}));
   std::size_t rejections = 0;
   for (int i = 0; i < 10 && follower->log().last() != leader->log().last(); ++i) {
@@ -175,8 +174,7 @@ TEST_CASE("section 5.4.1: a candidate wins only with a log at least as up to dat
 
 TEST_CASE("section 5.4.1: with different last terms the later term is more up to date, whatever the length") {
   test_node node(1, voters(3), {}, disk_of(5, {1, 1, 1, 1, 1, 1, 1}));
-  CHECK_FALSE(node.receive(2, 6, vote_request{{term_t(2), log_index(1)}}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 6, vote_request{{term_t(2), log_index(1)}}));
   CHECK(node.take<vote_response>(2).at(0).granted);
 }
 
@@ -205,8 +203,7 @@ TEST_CASE("section 5.4.2, figure 8: an entry of an earlier term is not committed
 
 TEST_CASE("section 5.4.2, figure 8 (d): such an entry can still be overwritten by a leader of a later term") {
   test_node follower(2, voters(5), {}, disk_of(4, {1, 2}));
-  CHECK_FALSE(follower.receive(5, 5, append_of({1, 3, 5}, 1, 3)));
-  follower.work();
+  CHECK_FALSE(receive_and_work(follower, 5, 5, append_of({1, 3, 5}, 1, 3)));
   CHECK(terms_of(follower->log()) == std::vector<std::uint64_t>{1, 3, 5});
   CHECK(follower->commit() == log_index(3));
 }
@@ -230,10 +227,7 @@ TEST_CASE("section 5.4.3: a new leader has every committed entry") {
 
 TEST_CASE("section 5.5: appends and votes are idempotent, a repeated request has no further effect") {
   test_node node(1, voters(3));
-  for (int i = 0; i < 3; ++i) {
-    CHECK_FALSE(node.receive(2, 1, append_of({1, 1}, 0, 1)));
-    node.work();
-  }
+  for (int i = 0; i < 3; ++i) CHECK_FALSE(receive_and_work(node, 2, 1, append_of({1, 1}, 0, 1)));
   CHECK(node->log().last_index() == log_index(2));
   CHECK(node.disk.entries.size() == 2);
   CHECK(node.applied.size() == 1);

@@ -23,8 +23,7 @@ test_node leader_with(std::uint64_t entries, const test_node::tweak& change = {}
   lead(node);
   propose(node, static_cast<int>(entries) - 1);
   (void)node.receive(2, 1, append_ok{log_index(entries)});
-  node.work();
-  node.sent.clear();
+  work_and_drop_sent(node);
   return node;
 }
 
@@ -140,8 +139,7 @@ TEST_CASE("trap: a snapshot that releases a long log frees a bounded part of it 
 
 TEST_CASE("a write that only releases holds no promise up") {
   test_node node(2, bound_voters(3));
-  CHECK_FALSE(node.receive(1, 1, append_of({1, 1, 1}, 0, 3)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 1, 1, append_of({1, 1, 1}, 0, 3)));
   node.sent.clear();
   node.compact();
   CHECK_FALSE(node.receive(1, 1, append_of({1, 1, 1}, 0, 3)));
@@ -153,8 +151,7 @@ TEST_CASE("an older snapshot than the newest is ignored, whenever it is reported
   test_node node = leader_with(5);
   const snapshot_meta old = node->describe_snapshot();
   propose(node, 5);
-  CHECK_FALSE(node.receive(2, 1, append_ok{log_index(10)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, append_ok{log_index(10)}));
   node.compact(8);
   node->compacted(old, log_index(6));
   CHECK(node->snapshot()->at.index == log_index(10));
@@ -185,15 +182,13 @@ TEST_CASE("a follower that needs what is compacted is named once, gets no append
   node.work();
   CHECK_FALSE(node.receive(3, 1, append_reject{log_index(0), {}}));
   CHECK_FALSE(node.receive(3, 1, heartbeat_response{0}));
-  node.work();
-  node.sent.clear();
+  work_and_drop_sent(node);
   // The first probe was sent before the compaction: it names entry 0, so the answer is about what is gone.
   const progress* three = node->progress_of(node_id(3));
   REQUIRE(three->state == progress_state::snapshot);
   CHECK(node.snapshots_wanted == std::vector<node_id>{node_id(3)});
   propose(node, 3);
-  CHECK_FALSE(node.receive(3, 1, heartbeat_response{0}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 1, heartbeat_response{0}));
   CHECK(node.count<append_request>(3) == 0);
   CHECK(node.snapshots_wanted.size() == 1);
   node.tick(node.options.heartbeat_ticks);
@@ -205,8 +200,7 @@ TEST_CASE("the acknowledgement of a snapshot brings a follower back to replicati
   test_node node = leader_with(10);
   node.compact(2);
   node.work();
-  CHECK_FALSE(node.receive(3, 1, heartbeat_response{0}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 1, heartbeat_response{0}));
   REQUIRE(node->progress_of(node_id(3))->state == progress_state::snapshot);
   node.sent.clear();
   CHECK_FALSE(node.receive(3, 1, append_ok{log_index(5)}));
@@ -226,23 +220,19 @@ TEST_CASE("a failed transfer asks the follower where it stands, when it is heard
     test_node node = leader_with(10);
     node.compact();
     node.work();
-    CHECK_FALSE(node.receive(3, 1, heartbeat_response{0}));
-    node.work();
+    CHECK_FALSE(receive_and_work(node, 3, 1, heartbeat_response{0}));
     REQUIRE(node.snapshots_wanted.size() == 1);
     node.sent.clear();
     lost_connection ? node->unreachable(node_id(3)) : node->snapshot_failed(node_id(3));
     node.work();
     CHECK(node.count<append_request>(3) == 0);  // no hot loop while it is away
-    CHECK_FALSE(node.receive(3, 1, heartbeat_response{0}));
-    node.work();
+    CHECK_FALSE(receive_and_work(node, 3, 1, heartbeat_response{0}));
     CHECK(take_one<append_request>(node, 3).previous.index == log_index(10));
-    CHECK_FALSE(node.receive(3, 1, append_reject{log_index(10), {}}));
-    node.work();
+    CHECK_FALSE(receive_and_work(node, 3, 1, append_reject{log_index(10), {}}));
     CHECK(node.snapshots_wanted.size() == 2);
     // Had it been the acknowledgement that was lost, nothing would be sent again.
     node->snapshot_failed(node_id(3));
-    CHECK_FALSE(node.receive(3, 1, append_ok{log_index(10)}));
-    node.work();
+    CHECK_FALSE(receive_and_work(node, 3, 1, append_ok{log_index(10)}));
     CHECK(node->progress_of(node_id(3))->state == progress_state::replicate);
     CHECK(node.snapshots_wanted.size() == 2);
   }
@@ -255,15 +245,13 @@ TEST_CASE("a failed transfer asks the follower where it stands, when it is heard
 TEST_CASE("a follower that needs a snapshot and is silent is asked again once per election timeout") {
   test_node node = leader_with(10);
   node.compact();
-  CHECK_FALSE(node.receive(3, 1, heartbeat_response{0}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 1, heartbeat_response{0}));
   REQUIRE(node.snapshots_wanted.size() == 1);
   node.sent.clear();
   std::size_t probes = 0;
   for (std::uint32_t tick = 0; tick < 10 * node.options.election_ticks; ++tick) {
     node.tick();
-    CHECK_FALSE(node.receive(2, 1, heartbeat_response{0}));
-    node.work();
+    CHECK_FALSE(receive_and_work(node, 2, 1, heartbeat_response{0}));
     probes += node.take<append_request>(3).size();
   }
   CHECK(probes >= 9);
@@ -273,24 +261,19 @@ TEST_CASE("a follower that needs a snapshot and is silent is asked again once pe
 
 TEST_CASE("trap: previous index 0 after compaction") {
   test_node node(2, bound_voters(3));
-  CHECK_FALSE(node.receive(1, 1, append_of({1, 1, 1, 1, 1}, 0, 4)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 1, 1, append_of({1, 1, 1, 1, 1}, 0, 4)));
   node.compact();
-  node.work();
-  node.sent.clear();
+  work_and_drop_sent(node);
   REQUIRE(node->log().first_index() == log_index(5));
   // All of it is known.
   append_request known = append_of({1, 1, 1}, 0, 3);
-  CHECK_FALSE(node.receive(1, 1, known));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 1, 1, known));
   CHECK(node.take<append_ok>(1).at(0).match == log_index(4));
-  CHECK_FALSE(node.receive(1, 1, append_request{{}, {}, log_index(0), {}}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 1, 1, append_request{{}, {}, log_index(0), {}}));
   CHECK(node.take<append_ok>(1).at(0).match == log_index(4));
   // It reaches over the base, and over the end.
   for (const std::size_t previous : {0u, 1u, 3u, 4u}) {
-    CHECK_FALSE(node.receive(1, 1, append_of({1, 1, 1, 1, 1, 1, 1}, previous, 4)));
-    node.work();
+    CHECK_FALSE(receive_and_work(node, 1, 1, append_of({1, 1, 1, 1, 1, 1, 1}, previous, 4)));
     CHECK(node.take<append_ok>(1).at(0).match == log_index(7));
     CHECK(node->log().last_hash() == hash_of({1, 1, 1, 1, 1, 1, 1}));
   }
@@ -298,8 +281,7 @@ TEST_CASE("trap: previous index 0 after compaction") {
 
 TEST_CASE("an append that reaches over the base is checked there: another history is refused") {
   test_node node(2, bound_voters(3));
-  CHECK_FALSE(node.receive(1, 2, append_of({1, 1, 2, 2}, 0, 3)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 1, 2, append_of({1, 1, 2, 2}, 0, 3)));
   node.compact();
   node.work();
   CHECK(node.receive(1, 2, append_of({1, 2, 2, 2, 2}, 0, 3)) == errc::history_lost);
@@ -314,12 +296,10 @@ TEST_CASE("an append that reaches over the base is checked there: another histor
 
 TEST_CASE("an append that reaches over the base may replace an uncommitted suffix") {
   test_node node(2, bound_voters(3));
-  CHECK_FALSE(node.receive(1, 1, append_of({1, 1, 1, 1, 1}, 0, 3)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 1, 1, append_of({1, 1, 1, 1, 1}, 0, 3)));
   node.compact();
   node.work();
-  CHECK_FALSE(node.receive(3, 2, append_of({1, 1, 1, 2}, 0, 3)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 2, append_of({1, 1, 1, 2}, 0, 3)));
   CHECK(node->log().last_hash() == hash_of({1, 1, 1, 2}));
   CHECK(node.disk.entries.size() == 1);
 }
@@ -331,8 +311,7 @@ TEST_CASE("a rejection with a hint at or below the base: what can be served is, 
     (void)node.receive(2, 2, append_ok{log_index(11)});
     node.work();
     node.compact(1);  // entry 11 stays
-    node.work();
-    node.sent.clear();
+    work_and_drop_sent(node);
     REQUIRE(node->log().first_index() == log_index(11));
     return node;
   };
@@ -352,11 +331,9 @@ TEST_CASE("a rejection with a hint at or below the base: what can be served is, 
   node.compact(3);
   node.work();
   REQUIRE(node->log().base().index == log_index(3));
-  CHECK_FALSE(node.receive(3, 4, append_reject{log_index(5), {term_t(2), log_index(5)}}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 4, append_reject{log_index(5), {term_t(2), log_index(5)}}));
   CHECK(node.take<append_request>(3).back().previous.index == log_index(3));
-  CHECK_FALSE(node.receive(3, 4, append_reject{log_index(3), {term_t(2), log_index(3)}}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 4, append_reject{log_index(3), {term_t(2), log_index(3)}}));
   CHECK(node->progress_of(node_id(3))->state == progress_state::snapshot);
 }
 
@@ -378,8 +355,7 @@ TEST_CASE("a hint from before the log's floor asks for the snapshot at once, wit
   node.compact(3);
   node.work();
   elect_again(node);
-  CHECK_FALSE(node.receive(3, 2, append_reject{log_index(10), {term_t(1), log_index(3)}}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 2, append_reject{log_index(10), {term_t(1), log_index(3)}}));
   CHECK(node.snapshots_wanted.size() == 1);
   CHECK(node.count<append_request>(3) == 0);
 }
@@ -390,8 +366,7 @@ TEST_CASE("a follower one behind the log's beginning needs no snapshot: the plac
   node.work();
   elect_again(node);  // its memory begins at the disk's base
   REQUIRE(node->log().base().index == log_index(7));
-  CHECK_FALSE(node.receive(3, 2, append_reject{log_index(10), {term_t(1), log_index(7)}}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 2, append_reject{log_index(10), {term_t(1), log_index(7)}}));
   CHECK(node.snapshots_wanted.empty());
   CHECK(node.take<append_request>(3).at(0).previous.index == log_index(7));
 }

@@ -93,8 +93,7 @@ TEST_CASE("what an older term promised is not sent in a newer one") {
   test_node node(2, voters(3));
   CHECK_FALSE(node.receive(1, 1, append_of({1}, 0)));
   node.pump();
-  CHECK_FALSE(node.receive(3, 2, heartbeat{}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 2, heartbeat{}));
   CHECK(node.count<append_ok>() == 0);
   CHECK(node.count<heartbeat_response>(3) == 1);
 }
@@ -210,11 +209,9 @@ TEST_CASE("a disk that answers long after the campaign is over elects nobody") {
 
 TEST_CASE("a commit note says how far the log is committed, but not beyond what is durable") {
   test_node node(2, voters(3));
-  CHECK_FALSE(node.receive(1, 1, append_of({1, 1}, 0)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 1, 1, append_of({1, 1}, 0)));
   CHECK(node->commit_note().empty());  // storage knows all there is to know
-  CHECK_FALSE(node.receive(1, 1, append_of({1, 1}, 2, 2)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 1, 1, append_of({1, 1}, 2, 2)));
   const write_batch note = node->commit_note();
   REQUIRE(note.state);
   CHECK(*note.state == hard_state{term_t(1), node_id(), log_index(2)});
@@ -225,8 +222,7 @@ TEST_CASE("a commit note says how far the log is committed, but not beyond what 
 
 TEST_CASE("the last write stores the entries that are applied but not yet durable, and no others") {
   test_node node(2, voters(3));
-  CHECK_FALSE(node.receive(1, 1, append_of({1, 1}, 0)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 1, 1, append_of({1, 1}, 0)));
   CHECK(node->last_write().empty());
   CHECK_FALSE(node.receive(3, 2, append_of({1, 2, 2, 2}, 1, 3)));
   const write_batch last = node->last_write();

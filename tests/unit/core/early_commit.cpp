@@ -17,8 +17,7 @@ test_node announcing_leader(const configuration& members = bound_voters(3)) {
   REQUIRE(node->role() == role::leader);
   for (const node_id id : members.ids())
     if (id != node.id()) REQUIRE_FALSE(node.receive(id.value(), 1, append_ok{log_index(1)}));
-  node.work();
-  node.sent.clear();
+  work_and_drop_sent(node);
   return node;
 }
 
@@ -41,8 +40,7 @@ void check_usual_rules(test_node& leader, std::uint64_t peer) {
   leader.sent.clear();
   propose_awaited(leader);
   leader.work();
-  CHECK_FALSE(leader.receive(peer, leader->term().value(), read_index_request{9}));
-  leader.work();
+  CHECK_FALSE(receive_and_work(leader, peer, leader->term().value(), read_index_request{9}));
   CHECK(leader.count<durable_notice>(peer) == 0);
   CHECK(leader.count<read_index_response>() == 0);
 }
@@ -158,8 +156,7 @@ TEST_CASE("trap: the usual rules apply unless the leader and the follower are tw
     for (const std::uint64_t peer : {2u, 3u}) REQUIRE_FALSE(node.receive(peer, 1, append_ok{log_index(2)}));
     REQUIRE(node->role() == role::leader);
     REQUIRE_FALSE(node->change_under_way());
-    CHECK_FALSE(node.receive(2, 1, read_index_request{9}));
-    node.work();
+    CHECK_FALSE(receive_and_work(node, 2, 1, read_index_request{9}));
     CHECK(node.count<read_index_response>() == 0);
   }
 }
@@ -170,25 +167,20 @@ TEST_CASE("trap: a leader's read waits for the entries that a follower may have 
   node.work();
   REQUIRE_FALSE(node->read(read_id(1)));
   node.work();
-  CHECK_FALSE(node.receive(3, 1, heartbeat_response{node.take<heartbeat>(3).at(0).round}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 1, heartbeat_response{node.take<heartbeat>(3).at(0).round}));
   CHECK(node.answers.empty());
-  CHECK_FALSE(node.receive(3, 1, append_ok{log_index(2)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 1, append_ok{log_index(2)}));
   REQUIRE(node.answers.size() == 1);
   CHECK(node.answers[0].index == log_index(2));
 }
 
 TEST_CASE("early commit: a leader answers a follower's read without asking the third voter") {
   test_node node = announcing_leader();
-  CHECK_FALSE(node.receive(2, 1, read_index_request{8}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, read_index_request{8}));
   CHECK(node.take<read_index_response>(2).at(0).index == log_index(1));
   propose_awaited(node);
-  node.work();
-  node.sent.clear();
-  CHECK_FALSE(node.receive(2, 1, read_index_request{9}));
-  node.work();
+  work_and_drop_sent(node);
+  CHECK_FALSE(receive_and_work(node, 2, 1, read_index_request{9}));
   const durable_notice answer = node.take<durable_notice>(2).at(0);
   CHECK(answer.index == log_index(2));
   CHECK(answer.context == 9);
@@ -207,8 +199,7 @@ TEST_CASE("early commit: a follower of release 0.2.0 gets no notice, and only co
   CHECK_FALSE(receive_from_old_release(node, 3, heartbeat_response{node.take<heartbeat>(3).back().round}));
   node.work();
   CHECK(node.count<read_index_response>() == 0);
-  CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, append_ok{log_index(2)}));
   CHECK(node.take<read_index_response>(3).at(0).index == log_index(2));
   CHECK(node.count<durable_notice>(3) == 0);
 }
@@ -218,19 +209,16 @@ TEST_CASE("trap: a read that a notice has answered waits for the commit, or for 
   REQUIRE_FALSE(node.receive(1, 1, append_of({1}, 0, 1)));
   REQUIRE_FALSE(node->read(read_id(1)));
   node.work();
-  CHECK_FALSE(node.receive(1, 1, notice_for(2, 2, node.take<read_index_request>(1).at(0).context)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 1, 1, notice_for(2, 2, node.take<read_index_request>(1).at(0).context)));
   CHECK(node.answers.empty());
   CHECK(node->read(read_id(2)) == errc::busy);
   SUBCASE("the entry arrives") {
-    REQUIRE_FALSE(node.receive(1, 1, append_of({1, 1}, 1, 1)));
-    node.work();
+    REQUIRE_FALSE(receive_and_work(node, 1, 1, append_of({1, 1}, 1, 1)));
     REQUIRE(node.answers.size() == 1);
     CHECK(node.answers[0].index == log_index(2));
   }
   SUBCASE("the leader changes") {
-    REQUIRE_FALSE(node.receive(3, 2, heartbeat{}));
-    node.work();
+    REQUIRE_FALSE(receive_and_work(node, 3, 2, heartbeat{}));
     CHECK(node.count<read_index_request>(3) == 1);
     CHECK(node.answers.empty());
   }

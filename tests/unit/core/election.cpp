@@ -21,8 +21,7 @@ TEST_CASE("pre-vote: asking raises nobody's term and writes nothing") {
     CHECK(asked.last == version{term_t(4), log_index(2)});
   }
   test_node other(2, voters(3), {}, disk_of(2, {1}));
-  CHECK_FALSE(other.receive(1, 4, pre_vote_request{term_t(5), {term_t(4), log_index(2)}}));
-  other.work();
+  CHECK_FALSE(receive_and_work(other, 1, 4, pre_vote_request{term_t(5), {term_t(4), log_index(2)}}));
   CHECK(other->term() == term_t(2));
   CHECK(other.writing.empty());
   CHECK(other.take<pre_vote_response>(1).at(0).granted);
@@ -168,16 +167,13 @@ TEST_CASE("check-quorum: a bridge between two that don't see each other keeps on
 
 TEST_CASE("leader stickiness: who hears a leader neither votes nor adopts the candidate's term") {
   test_node node(1, voters(3));
-  CHECK_FALSE(node.receive(2, 4, heartbeat{}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 4, heartbeat{}));
   node.sent.clear();
-  CHECK_FALSE(node.receive(3, 9, vote_request{{term_t(8), log_index(99)}}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 9, vote_request{{term_t(8), log_index(99)}}));
   CHECK(node.sent.empty());
   CHECK(node->term() == term_t(4));
   node.tick(node.options.election_ticks);
-  CHECK_FALSE(node.receive(3, 9, vote_request{{term_t(8), log_index(99)}}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 9, vote_request{{term_t(8), log_index(99)}}));
   CHECK(node.take<vote_response>(3).at(0).granted);
   CHECK(node->term() == term_t(9));
 }
@@ -200,18 +196,15 @@ TEST_CASE("trap: campaign, crash, restart, and a delayed old grant arrives") {
   CHECK_FALSE(node.receive(2, 4, pre_vote_response{term_t(5), true}));
   node.pump();
   CHECK(node.count<vote_request>() == 0);  // nobody is asked before term and vote are on the disk
-  node.crash();
-  node.restart();
+  crash_and_restart(node);
   CHECK(node->term() == term_t(4));
   CHECK_FALSE(node.receive(3, 5, vote_response{true}));  // of another campaign of this term, long ago
   CHECK(node->role() == role::follower);
 
   node.time_out();
-  CHECK_FALSE(node.receive(2, 5, pre_vote_response{term_t(6), true}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 5, pre_vote_response{term_t(6), true}));
   CHECK(node.count<vote_request>() == 2);
-  node.crash();
-  node.restart();
+  crash_and_restart(node);
   CHECK(node->term() == term_t(6));
   CHECK(node->vote() == node_id(1));
   CHECK_FALSE(node.receive(2, 6, vote_response{true}));
@@ -233,8 +226,7 @@ TEST_CASE("trap: campaign, crash, lost tail, restart, and a delayed old grant ar
   node.pump();
   // Its candidacy rests on entries that are not on its disk: nobody may hear of it.
   CHECK(node.count<vote_request>() == 0);
-  node.crash();
-  node.restart();
+  crash_and_restart(node);
   REQUIRE(node->log().last_index() == log_index(1));
   CHECK(node->term() == term_t(4));
   for (const std::uint64_t voter : {2u, 3u}) CHECK_FALSE(node.receive(voter, 5, vote_response{true}));

@@ -136,13 +136,10 @@ TEST_CASE("a whole laggard catches up by fetches, in a cluster") {
 }
 
 TEST_CASE("a stale suffix below the leader's memory is found without reading it") {
-  test_node node(
-      1, bound_voters(3), [](raft_options& o) { tiny_cache(o), o.max_cached_bytes = 1000; },
-      [] {
-        std::vector<std::uint64_t> terms(40, 1);
-        terms.resize(80, 3);
-        return disk_of(3, terms);
-      }());
+  std::vector<std::uint64_t> terms(40, 1);
+  terms.resize(80, 3);
+  const auto change = [](raft_options& o) { tiny_cache(o), o.max_cached_bytes = 1000; };
+  test_node node(1, bound_voters(3), change, disk_of(3, terms));
   lead(node);
   CHECK_FALSE(node.receive(2, 4, append_ok{log_index(81)}));
   node.work();
@@ -332,9 +329,7 @@ TEST_CASE("a late answer of the disk with one entry too many is cut to what an a
     node.pump();
   };
   const auto reject = [&node](std::uint64_t theirs) {
-    append_reject no;
-    no.rejected = next_of(node, 3) - 1;
-    no.hint = {term_t(1), log_index(theirs)};
+    const append_reject no{next_of(node, 3) - 1, {term_t(1), log_index(theirs)}};
     CHECK_FALSE(node.receive(3, node->term().value(), no));
     node.pump();
   };
@@ -347,13 +342,7 @@ TEST_CASE("a late answer of the disk with one entry too many is cut to what an a
   REQUIRE(node->progress_of(node_id(3))->fetching == log_index(20));
   node.sent.clear();
   read(20, 24);  // the first answer
-  std::size_t appends = 0;
-  for (const message& m : node.sent) {
-    const auto* append = std::get_if<append_request>(&m.body);
-    if (!append || m.to != node_id(3)) continue;
-    ++appends;
-    CHECK(append->entries.size() == 4);
-    CHECK(append->entries.front().index == log_index(20));
-  }
-  CHECK(appends == 1);
+  const auto append = take_one<append_request>(node, 3);
+  CHECK(append.entries.size() == 4);
+  CHECK(append.entries.front().index == log_index(20));
 }

@@ -70,12 +70,9 @@ TEST_CASE("an answer to a request for a vote names the directory that asked") {
     test_node node(1, voters(3), {}, disk_of(1, {1}));
     (void)node.receive(2, 2, vote_request{{term_t(up_to_date ? 1 : 0), log_index(1)}}, stranger);
     node.work();
-    const auto said = std::find_if(node.sent.begin(), node.sent.end(), [](const message& m) {
-      return std::holds_alternative<vote_response>(m.body);
-    });
-    REQUIRE(said != node.sent.end());
-    CHECK(std::get<vote_response>(said->body).granted == up_to_date);
-    CHECK(std::get<vote_response>(said->body).candidate == stranger);
+    const auto said = take_one<vote_response>(node, 2);
+    CHECK(said.granted == up_to_date);
+    CHECK(said.candidate == stranger);
   }
 }
 
@@ -226,8 +223,7 @@ TEST_CASE("a configuration entry is effective when appended, and taken back when
 TEST_CASE("a restart finds the bound configuration in its log") {
   test_node node = elected_node(voters(3));
   const configuration bound = node->members();
-  node.crash();
-  node.restart();
+  crash_and_restart(node);
   CHECK(node->members() == bound);
 }
 
@@ -239,8 +235,7 @@ TEST_CASE("trap: a wiped founder with the entry that binds its predecessor neith
   (void)cluster[1].take<pre_vote_request>();
   (void)cluster[1].take<vote_request>();
   for (const std::uint64_t voter : {2u, 3u}) {
-    CHECK_FALSE(cluster[voter].receive(1, 1, vote_request{}));
-    cluster[voter].work();
+    CHECK_FALSE(receive_and_work(cluster[voter], 1, 1, vote_request{}));
     CHECK(cluster[voter].take<vote_response>(1).at(0).granted);
   }
   REQUIRE(cluster[1]->members() == bound_voters(3));
@@ -256,10 +251,7 @@ TEST_CASE("trap: a wiped founder with the entry that binds its predecessor neith
   REQUIRE(cluster[1]->commit() == log_index(0));
   CHECK(cluster[3]->refused_by() == node_id(1));
   // 1 and 2 restart; d2's log is as new as theirs, so that they would grant.
-  for (const std::uint64_t id : {1u, 2u}) {
-    cluster[id].crash();
-    cluster[id].restart();
-  }
+  for (const std::uint64_t id : {1u, 2u}) crash_and_restart(cluster[id]);
   cluster.heal();
   CHECK_FALSE(cluster.elect(3));
   CHECK(cluster[3]->role() == role::follower);
@@ -308,13 +300,11 @@ TEST_CASE("trap: two data directories of one id don't get one vote each") {
   ask(node, stranger, true);  // a repetition
   CHECK(node->vote() == node_id(2));
   // The disk doesn't say which directory it was.
-  node.crash();
-  node.restart();
+  crash_and_restart(node);
   CHECK(node->vote() == node_id(2));
   ask(node, incarnation_of(2), false);
   ask(node, stranger, false);
-  CHECK_FALSE(node.receive(2, 6, vote_request{{term_t(4), log_index(9)}}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 6, vote_request{{term_t(4), log_index(9)}}));
   CHECK(node.take<vote_response>(2).at(0).granted);  // the next term's vote is free
 
   test_node unnamed(3, bound_voters(3));  // who names no directory may be anybody

@@ -120,8 +120,7 @@ TEST_CASE("what isn't known to be committed is truncated as ever") {
 TEST_CASE("late and repeated appends of a sound leader are no contradiction") {
   test_node node(1, bound_voters(3));
   const std::vector<std::uint64_t> terms{1, 1, 2, 2, 3};
-  CHECK_FALSE(node.receive(2, 3, append_of(terms, 0, 5)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 3, append_of(terms, 0, 5)));
   REQUIRE(node->commit() == log_index(5));
   for (std::size_t previous = 0; previous < terms.size(); ++previous)
     CHECK_FALSE(node.receive(2, 3, append_of(terms, previous, 5)));

@@ -512,8 +512,7 @@ TEST_CASE("a single node and a voter that joins unbound get over a restart in be
   CHECK_FALSE(try_change(cluster[1].core(), {unbound_voter(2)}));
   cluster[1].pump();
   cluster[1].persist();
-  cluster[1].crash();
-  cluster[1].restart();
+  crash_and_restart(cluster[1]);
   REQUIRE(voters_of(cluster[1]) == ids{1, 2});
   CHECK(cluster.tick_all(100));
   CHECK(cluster.leader() == 1);

@@ -76,8 +76,7 @@ TEST_CASE("priority 0 that has lost its leader doesn't keep others from replacin
   node.tick(3 * node.options.election_ticks);  // its own timer has expired, and begun anew
   node.work();
   CHECK(node->leader() == node_id(0));
-  CHECK_FALSE(node.receive(3, 4, pre_vote_request{term_t(5), {}}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 4, pre_vote_request{term_t(5), {}}));
   CHECK(node.take<pre_vote_response>(3).at(0).granted);
 }
 

@@ -13,8 +13,7 @@ TEST_CASE("trap: a read index is not given before the leader has committed in it
   test_node node = elected_node(bound_voters(3), disk_of(4, {1, 4, 4}, 0, 1));
   CHECK_FALSE(node->committed_in_term());
   CHECK_FALSE(node->read(read_id(1)));
-  CHECK_FALSE(node.receive(3, 5, read_index_request{77}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 5, read_index_request{77}));
   for (const std::uint64_t peer : {2u, 3u}) CHECK_FALSE(node.receive(peer, 5, heartbeat_response{0}));
   node.work();
   CHECK(node.answers.empty());
@@ -24,8 +23,7 @@ TEST_CASE("trap: a read index is not given before the leader has committed in it
   node.work();
   CHECK(node.answers.empty());  // now the round begins
   const std::uint64_t round = node.take<heartbeat>(2).back().round;
-  CHECK_FALSE(node.receive(2, 5, heartbeat_response{round}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 5, heartbeat_response{round}));
   REQUIRE(node.answers.size() == 1);
   CHECK(node.answers[0].index == log_index(4));
   CHECK(node.take<read_index_response>(3).at(0).index == log_index(4));
@@ -34,8 +32,7 @@ TEST_CASE("trap: a read index is not given before the leader has committed in it
 TEST_CASE("trap: a read is not answered before a quorum has answered a round sent after it") {
   test_node node = elected_node(bound_voters(5));
   for (const std::uint64_t peer : {2u, 3u}) CHECK_FALSE(node.receive(peer, 1, append_ok{log_index(1)}));
-  node.work();
-  node.sent.clear();
+  work_and_drop_sent(node);
   CHECK_FALSE(node->read(read_id(1)));
   node.work();
   const std::uint64_t round = node.take<heartbeat>(2).at(0).round;
@@ -45,8 +42,7 @@ TEST_CASE("trap: a read is not answered before a quorum has answered a round sen
   CHECK_FALSE(node.receive(2, 1, heartbeat_response{round}));
   node.work();
   CHECK(node.answers.empty());
-  CHECK_FALSE(node.receive(4, 1, heartbeat_response{round}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 4, 1, heartbeat_response{round}));
   REQUIRE(node.answers.size() == 1);
   CHECK(node.answers[0].id == read_id(1));
 }
@@ -56,8 +52,7 @@ TEST_CASE("reads that come together share one round, and one answer for all") {
   for (std::uint64_t i = 1; i <= 100; ++i) CHECK_FALSE(node->read(read_id(i)));
   node.work();
   const auto beat = take_one<heartbeat>(node, 2);
-  CHECK_FALSE(node.receive(3, 1, heartbeat_response{beat.round}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 1, heartbeat_response{beat.round}));
   REQUIRE(node.answers.size() == 100);
   for (std::uint64_t i = 1; i <= 100; ++i) CHECK(node.answers[i - 1].id == read_id(i));
 }
@@ -74,8 +69,7 @@ TEST_CASE("the index of a read is the commit index when its round began") {
   node.work();
   const std::uint64_t second = node.take<heartbeat>(2).at(0).round;
   CHECK(second > first);
-  CHECK_FALSE(node.receive(2, 1, heartbeat_response{second}));  // confirms both
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, heartbeat_response{second}));  // confirms both
   REQUIRE(node.answers.size() == 2);
   CHECK(node.answers[0].index == log_index(1));
   CHECK(node.answers[1].index == log_index(2));
@@ -84,12 +78,10 @@ TEST_CASE("the index of a read is the commit index when its round began") {
 TEST_CASE("a lost round is repeated by the next heartbeat") {
   test_node node = sure_leader();
   CHECK_FALSE(node->read(read_id(1)));
-  node.work();
-  node.sent.clear();
+  work_and_drop_sent(node);
   node.tick(node.options.heartbeat_ticks);
   node.work();
-  CHECK_FALSE(node.receive(3, 1, heartbeat_response{node.take<heartbeat>(3).at(0).round}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 1, heartbeat_response{node.take<heartbeat>(3).at(0).round}));
   CHECK(node.answers.size() == 1);
 }
 
@@ -127,8 +119,7 @@ TEST_CASE(
   node.work();
   const auto again = take_one<read_index_request>(node, 2);
   CHECK(again.context == asked[4].context);
-  CHECK_FALSE(node.receive(2, 1, read_index_response{asked[1].context, log_index(7)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, read_index_response{asked[1].context, log_index(7)}));
   CHECK(node.answers.size() == 2);  // the two first; the later ones came after that index was taken
   CHECK_FALSE(node.receive(2, 1, read_index_response{again.context, log_index(9)}));
   CHECK_FALSE(node.receive(2, 1, read_index_response{again.context, log_index(9)}));
@@ -143,18 +134,15 @@ TEST_CASE("an answer meant for the run before a restart is ignored") {
   CHECK_FALSE(node->read(read_id(1)));
   node.work();
   const std::uint64_t old_context = node.take<read_index_request>(2).at(0).context;
-  node.crash();
-  node.restart();
+  crash_and_restart(node);
   CHECK_FALSE(node.receive(2, 1, heartbeat{}));
   CHECK_FALSE(node->read(read_id(1)));
   node.work();
-  CHECK_FALSE(node.receive(2, 1, read_index_response{old_context, log_index(0)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, read_index_response{old_context, log_index(0)}));
   CHECK(node.answers.empty());
   const std::uint64_t context = node.take<read_index_request>(2).at(0).context;
   CHECK(context != old_context);
-  CHECK_FALSE(node.receive(3, 1, read_index_response{context, log_index(0)}));  // not the leader
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 1, read_index_response{context, log_index(0)}));  // not the leader
   CHECK(node.answers.empty());
 }
 
@@ -165,15 +153,13 @@ TEST_CASE(
   CHECK_FALSE(node->read(read_id(1)));
   node.work();
   const std::uint64_t old_context = node.take<read_index_request>(2).at(0).context;
-  CHECK_FALSE(node.receive(3, 2, heartbeat{}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 2, heartbeat{}));
   const auto asked = take_one<read_index_request>(node, 3);
   CHECK_FALSE(node.receive(2, 1, read_index_response{old_context, log_index(1)}));
   CHECK_FALSE(node.receive(3, 2, read_index_response{old_context, log_index(1)}));
   node.work();
   CHECK(node.answers.empty());
-  CHECK_FALSE(node.receive(3, 2, read_index_response{asked.context, log_index(4)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 2, read_index_response{asked.context, log_index(4)}));
   CHECK(node.answers.size() == 1);
 }
 
@@ -220,8 +206,7 @@ TEST_CASE("busy: reads are bounded, in every role, and accepted again when answe
 
   test_node follower(1, bound_voters(3), [](raft_options& o) { o.max_pending_reads = 2; });
   CHECK_FALSE(follower->read(read_id(1)));
-  CHECK_FALSE(follower.receive(2, 1, heartbeat{}));
-  follower.work();
+  CHECK_FALSE(receive_and_work(follower, 2, 1, heartbeat{}));
   CHECK_FALSE(follower->read(read_id(2)));
   CHECK(follower->read(read_id(3)) == errc::busy);
 }
@@ -242,8 +227,7 @@ TEST_CASE("reads that nobody waits for any more make room for others, in every r
   CHECK_FALSE(follower->read(read_id(2)));  // no leader yet
   follower->forget_reads({read_id(1), read_id(2)});
   CHECK_FALSE(follower->read(read_id(3)));
-  CHECK_FALSE(follower.receive(2, 1, heartbeat{}));
-  follower.work();
+  CHECK_FALSE(receive_and_work(follower, 2, 1, heartbeat{}));
   CHECK_FALSE(follower->read(read_id(4)));
   CHECK(follower->read(read_id(5)) == errc::busy);
   follower->forget_reads({read_id(3)});

@@ -36,8 +36,7 @@ TEST_CASE("pipelining: a peer whose place is not known gets one append at a time
   CHECK(node.take<append_request>(3).empty());  // its first probe was taken by the setup
   for (int i = 0; i < 5; ++i) propose(node);
   CHECK(node.take<append_request>(3).empty());
-  CHECK_FALSE(node.receive(3, 1, append_ok{log_index(1)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 1, append_ok{log_index(1)}));
   CHECK(take_one<append_request>(node, 3).entries.size() == 5);
 }
 
@@ -45,8 +44,7 @@ TEST_CASE("the window is bounded in appends, and opens again with an acknowledge
   test_node node = sure_leader([](raft_options& o) { o.max_window_appends = 3; });
   for (int i = 0; i < 10; ++i) propose(node);
   CHECK(node.take<append_request>(2).size() == 3);
-  CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, append_ok{log_index(2)}));
   CHECK(take_one<append_request>(node, 2).entries.size() == 7);  // what waited goes together
 }
 
@@ -56,8 +54,7 @@ TEST_CASE("the window is bounded in bytes, and opens again with an acknowledgeme
   const auto appends = node.take<append_request>(2);
   CHECK(appends.size() < 5);
   CHECK(node->progress_of(node_id(2))->window.bytes() < 1500);
-  CHECK_FALSE(node.receive(2, 1, append_ok{appends.back().entries.back().index}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, append_ok{appends.back().entries.back().index}));
   CHECK(node.count<append_request>(2) > 0);
 }
 
@@ -83,8 +80,7 @@ TEST_CASE("a lost append is found by the next heartbeat's answer, and sent again
   test_node node = sure_leader();
   test_node follower(2, bound_voters(3));
   CHECK_FALSE(follower.receive(1, 1, append_request{{}, {}, log_index(1), {node->log().at(log_index(1))}}));
-  follower.work();
-  follower.sent.clear();
+  work_and_drop_sent(follower);
   propose(node);
   CHECK(node.take<append_request>(2).size() == 1);         // lost on its way
   CHECK_FALSE(node.receive(2, 1, heartbeat_response{0}));  // may be slow
@@ -93,11 +89,9 @@ TEST_CASE("a lost append is found by the next heartbeat's answer, and sent again
   const auto verify = take_one<append_request>(node, 2);
   CHECK(verify.entries.empty());
   CHECK(verify.previous.index == log_index(2));
-  CHECK_FALSE(follower.receive(1, 1, verify));
-  follower.work();
+  CHECK_FALSE(receive_and_work(follower, 1, 1, verify));
   const auto reject = take_one<append_reject>(follower, 1);
-  CHECK_FALSE(node.receive(2, 1, reject));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, reject));
   const auto again = take_one<append_request>(node, 2);
   CHECK(again.previous.index == log_index(1));
   CHECK(again.entries.size() == 1);
@@ -110,8 +104,7 @@ TEST_CASE("a lost acknowledgement is found the same way, and nothing is sent twi
   for (int i = 0; i < 2; ++i) CHECK_FALSE(node.receive(2, 1, heartbeat_response{0}));
   node.work();
   CHECK(node.take<append_request>(2).at(0).entries.empty());
-  CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, append_ok{log_index(2)}));
   CHECK(node->progress_of(node_id(2))->match == log_index(2));
   CHECK(node->commit() == log_index(2));
 }
@@ -123,8 +116,7 @@ TEST_CASE("a full window whose appends were all lost opens again") {
   for (int i = 0; i < 2; ++i) CHECK_FALSE(node.receive(2, 1, heartbeat_response{0}));
   node.work();
   REQUIRE(node.take<append_request>(2).at(0).entries.empty());
-  CHECK_FALSE(node.receive(2, 1, append_reject{log_index(3), {term_t(1), log_index(1)}}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, append_reject{log_index(3), {term_t(1), log_index(1)}}));
   CHECK(node.take<append_request>(2).at(0).entries.size() == 5);
 }
 
@@ -133,8 +125,7 @@ TEST_CASE("a probe whose answer was lost is repeated after a heartbeat, not befo
   CHECK(node.take<append_request>(3).size() == 1);
   for (int i = 0; i < 5; ++i) node.work();
   CHECK(node.take<append_request>(3).empty());
-  CHECK_FALSE(node.receive(3, 1, heartbeat_response{0}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 3, 1, heartbeat_response{0}));
   CHECK(node.take<append_request>(3).size() == 1);
 }
 
@@ -190,8 +181,7 @@ TEST_CASE("a follower is told of a commit at once when no append is on its way t
   test_node node = sure_leader();
   propose(node);
   node.sent.clear();
-  CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, append_ok{log_index(2)}));
   CHECK(take_one<commit_notice>(node, 2).commit == log_index(2));
   CHECK(node.take<commit_notice>(3).empty());  // not known to hold it
   node.work();
@@ -208,8 +198,7 @@ TEST_CASE("an append that carries the commit index spares the notice") {
   propose(node);
   node.sent.clear();
   CHECK_FALSE(node->propose(text("y")).code);
-  CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, append_ok{log_index(2)}));
   CHECK(node.take<commit_notice>(2).empty());
   CHECK(node.take<append_request>(2).at(0).commit == log_index(2));
 }
@@ -217,8 +206,7 @@ TEST_CASE("an append that carries the commit index spares the notice") {
 TEST_CASE("heartbeats name no more than the follower is known to hold") {
   test_node node = sure_leader();
   propose(node);
-  CHECK_FALSE(node.receive(2, 1, append_ok{log_index(2)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, append_ok{log_index(2)}));
   node.sent.clear();
   node.tick(node.options.heartbeat_ticks);
   node.pump();
@@ -251,15 +239,11 @@ TEST_CASE("the uncommitted bytes are counted right across restart, truncation an
     o.max_uncommitted_entries = 1000, o.max_uncommitted_bytes = 4000;
   };
   test_node node(1, bound_voters(3), change, disk_of(3, {1, 2, 3, 3, 3, 3, 3, 3, 3, 3}, 0, 1));
-  for (std::uint64_t i = 0; i < 50; ++i) {
-    CHECK_FALSE(node.receive(2, 4 + i, append_of({1, 2, 3, 4 + i, 4 + i}, i % 2 ? 3 : 2)));
-    node.work();
-  }
+  for (std::uint64_t i = 0; i < 50; ++i)
+    CHECK_FALSE(receive_and_work(node, 2, 4 + i, append_of({1, 2, 3, 4 + i, 4 + i}, i % 2 ? 3 : 2)));
   node.time_out();
-  CHECK_FALSE(node.receive(2, 53, pre_vote_response{term_t(54), true}));
-  node.work();
-  CHECK_FALSE(node.receive(2, 54, vote_response{true}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 53, pre_vote_response{term_t(54), true}));
+  CHECK_FALSE(receive_and_work(node, 2, 54, vote_response{true}));
   CHECK_FALSE(node.receive(2, 54, append_ok{node->log().last_index()}));
   CHECK(node->commit() == node->log().last_index());
   std::size_t bytes = 0;

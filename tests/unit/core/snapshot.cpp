@@ -35,8 +35,7 @@ recovered_log released(std::uint64_t term, const std::vector<std::uint64_t>& ter
 // Follower 1 of leader 2 in `term`, with this log on its disk.
 test_node follower_of(std::uint64_t term, const std::vector<std::uint64_t>& terms, std::uint64_t commit = 0) {
   test_node node(1, bound_voters(3), {}, disk_of(term, terms, 0, commit));
-  CHECK_FALSE(node.receive(2, term, heartbeat{}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, term, heartbeat{}));
   node.sent.clear();
   return node;
 }
@@ -104,8 +103,7 @@ TEST_CASE("an empty follower takes the snapshot's place, and goes on with what f
   CHECK(node->members() == members);
   CHECK(node->snapshot() == meta);
   CHECK(node->describe_snapshot() == meta);
-  CHECK_FALSE(node.receive(2, 2, append_of({1, 1, 2, 2, 2}, 3, 4)));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 2, append_of({1, 1, 2, 2, 2}, 3, 4)));
   CHECK(node->commit() == log_index(4));
   REQUIRE(node.applied.size() == 1);  // only what the snapshot does not hold
   CHECK(node.applied[0].index == log_index(4));
@@ -279,8 +277,7 @@ TEST_CASE("a restart from a snapshot begins there: commit, applied, members") {
   CHECK(node->members() == bound_voters(5));
   CHECK(node->describe_snapshot().members_at == log_index(2));
   CHECK_FALSE(node->has_ready(true));
-  CHECK_FALSE(node.receive(2, 2, heartbeat{log_index(5)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 2, heartbeat{log_index(5)}));
   REQUIRE(node.applied.size() == 2);
   CHECK(node.applied[0].index == log_index(4));
 }
@@ -365,8 +362,7 @@ TEST_CASE("a log without its beginning and without a snapshot of it is damaged, 
 TEST_CASE("a snapshot says which committed configuration is in force there, not the one appended after") {
   test_node node(1, voters(3));
   lead(node);  // entry 1 binds directories
-  CHECK_FALSE(node.receive(2, 1, append_ok{log_index(1)}));
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 1, append_ok{log_index(1)}));
   CHECK_FALSE(node.receive(3, 1, append_ok{log_index(1)}));  // entry 2 binds the third, not committed
   REQUIRE(node->log().last_index() == log_index(2));
   const snapshot_meta meta = node->describe_snapshot();
@@ -398,8 +394,7 @@ TEST_CASE("a node that is no member hears any leader of its cluster, and becomes
   CHECK(node->leader() == node_id(2));
   node.work();
   CHECK(node.count<heartbeat_response>(2) == 1);
-  CHECK_FALSE(node.receive(2, 3, append_of({1, 1, 3}, 2)));  // has no place for it
-  node.work();
+  CHECK_FALSE(receive_and_work(node, 2, 3, append_of({1, 1, 3}, 2)));  // has no place for it
   CHECK(node.count<append_reject>(2) == 1);
   configuration members = bound_voters(3);
   members.learners.push_back({node_id(4), incarnation_of(4)});

@@ -83,8 +83,7 @@ TEST_CASE("trap: a transfer aborted by step-down leaves no \"in progress\"") {
   REQUIRE(cluster[1]->role() == role::follower);
   CHECK(cluster[1]->transferring_to() == node_id(0));
   cluster[3].restart();
-  cluster[1].work();
-  cluster[1].sent.clear();
+  work_and_drop_sent(cluster[1]);
   REQUIRE(cluster.elect(1));
   CHECK(cluster[1]->transferring_to() == node_id(0));
   CHECK_FALSE(cluster[1]->propose(text("x")).code);
@@ -131,8 +130,7 @@ TEST_CASE("timeout_now: skips pre-vote, and its votes are given by those who hea
   CHECK_FALSE(voter.receive(2, 5, vote_request{asked.last, false}));
   voter.work();
   CHECK(voter.count<vote_response>() == 0);  // without the leader's leave it is ignored
-  CHECK_FALSE(voter.receive(2, 5, asked));
-  voter.work();
+  CHECK_FALSE(receive_and_work(voter, 2, 5, asked));
   CHECK(voter.take<vote_response>(2).at(0).granted);
 }
 
