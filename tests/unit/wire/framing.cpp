@@ -50,7 +50,6 @@ std::size_t feed(frame_reader& reader, std::string_view bytes, std::size_t chunk
 
 struct outcome {
   std::vector<std::string> bodies;
-  std::vector<bool> own_block;
   failure error;
 };
 
@@ -63,10 +62,7 @@ outcome read_all(std::string_view bytes, std::size_t chunk, std::size_t capacity
     const std::size_t taken = feed(reader, bytes, chunk);
     REQUIRE(taken > 0);
     bytes.remove_prefix(taken);
-    while (reader.next(f)) {
-      o.bodies.emplace_back(f.body);
-      o.own_block.push_back(!f.block.empty());
-    }
+    while (reader.next(f)) o.bodies.emplace_back(f.body);
   }
   o.error = reader.error();
   return o;

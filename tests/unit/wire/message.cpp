@@ -25,13 +25,9 @@ append_request make_append(const std::vector<std::string>& payloads) {
   chain_hash hash = m.previous_hash;
   log_index index = m.previous.index;
   for (const std::string& payload : payloads) {
-    entry e;
-    e.term = term_t(5);
-    e.index = ++index;
-    e.type = payload.empty() ? entry_type::noop : entry_type::command;
-    e.payload = shared_bytes::copy(payload);
-    e.hash = hash = extend_chain(hash, e.term, static_cast<std::uint8_t>(e.type), payload);
-    m.entries.push_back(std::move(e));
+    const entry_type type = payload.empty() ? entry_type::noop : entry_type::command;
+    hash = extend_chain(hash, term_t(5), static_cast<std::uint8_t>(type), payload);
+    m.entries.push_back({term_t(5), ++index, type, shared_bytes::copy(payload), hash});
   }
   return m;
 }
@@ -258,13 +254,11 @@ TEST_CASE("an index that would overflow is refused") {
 namespace {
 
 snapshot_piece make_piece(std::size_t size) {
-  snapshot_piece p;
-  p.at = {term_t(4), log_index(9)};
-  p.digest = 7;
-  p.total = std::uint64_t{1} << 30;
-  p.offset = 1 << 20;
-  p.bytes = shared_bytes::copy(std::string(size, 's'));
-  return p;
+  return {.at = {term_t(4), log_index(9)},
+          .digest = 7,
+          .total = std::uint64_t{1} << 30,
+          .offset = 1 << 20,
+          .bytes = shared_bytes::copy(std::string(size, 's'))};
 }
 
 constexpr std::size_t envelope_bytes = 1 + 48;
