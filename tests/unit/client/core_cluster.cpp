@@ -160,15 +160,13 @@ TEST_CASE_FIXTURE(established, "client core: the timeline identifies a cluster w
          !in_doubt->result));
 }
 
-TEST_CASE_FIXTURE(fixture, "client core: a watch's timeline is checked, and never sent to version 1") {
-  o.learn_members = false;
+TEST_CASE_FIXTURE(only_a, "client core: a watch's timeline is checked, and never sent to version 1") {
   SUBCASE("it is the cluster's") {
     const auto changes = watch({.keys = {"/k"}, .after = 5, .timeline = timeline_id(1)});
     const received first = a.take();
     CHECK(first.as<protocol::watch>().what.timeline == timeline_id(1));
     use_release_0_2();
-    net.cut(a);
-    net.pass(1s);
+    interrupt(a);
     const received second = a.take();
     CHECK((!second.as<protocol::watch>().what.timeline && second.as<protocol::watch>().what.after == 5u));
     tell(second, 5), tell(second, 6, "v");
@@ -179,8 +177,7 @@ TEST_CASE_FIXTURE(fixture, "client core: a watch's timeline is checked, and neve
     const received first = a.take();
     tell(first, *first.as<protocol::watch>().what.after);
     CHECK(*changes->wait_until_begun() == 5);
-    net.cut(a);
-    net.pass(1s);
+    interrupt(a);
     CHECK(*a.take().as<protocol::watch>().what.after >= std::uint64_t{1} << 62);
   }
   SUBCASE("a member of version 1 cannot confirm it") {
@@ -191,9 +188,7 @@ TEST_CASE_FIXTURE(fixture, "client core: a watch's timeline is checked, and neve
   }
 }
 
-TEST_CASE_FIXTURE(fixture,
-                  "client core: a position of a cluster without a timeline does not survive a wipe") {
-  o.learn_members = false;
+TEST_CASE_FIXTURE(only_a, "client core: a position of a cluster without a timeline does not survive a wipe") {
   use_release_0_2();
   const auto first = watch({.keys = {"/k"}, .after = 5});
   const received watching = a.take();
@@ -229,25 +224,22 @@ TEST_CASE_FIXTURE(fixture,
   }
 }
 
-TEST_CASE_FIXTURE(fixture, "client core: a running watch continues if the client learns the timeline late") {
-  o.learn_members = false;
+TEST_CASE_FIXTURE(only_a, "client core: a running watch continues if the client learns the timeline late") {
   use_release_0_2();
   const auto changes = watch({.keys = {"/k"}, .after = 5, .every_change = true});
   const received watching = a.take();
   tell(watching, 5), tell(watching, 6, "v");
   CHECK(changes->take_all().at(0).timeline == no_timeline);
   found("shop", 1, {"a", "b", "c"});
-  net.cut(a);
-  net.pass(1s);
+  interrupt(a);
   const received resumed = a.take();
   CHECK(resumed.as<protocol::watch>().what.after == 6u);
   tell(resumed, 6), tell(resumed, 7, "v");
   CHECK(changes->take_all().at(0).timeline == timeline_id(1));
 }
 
-TEST_CASE_FIXTURE(fixture,
+TEST_CASE_FIXTURE(only_a,
                   "client core: it reconnects if a member changes its timeline or welcomes it twice") {
-  o.learn_members = false;
   status();
   a.welcome.timeline = timeline_id(2);
   net.pass(1min);
@@ -262,22 +254,18 @@ TEST_CASE_FIXTURE(fixture,
 }
 
 TEST_CASE_FIXTURE(fixture, "client core: it asks for no session in a partition that the new cluster lacks") {
-  const auto set_partitions = [this](std::uint32_t count) {
-    for (auto& [host, m] : net.members)
-      m.welcome.partitioned = true, m.welcome.partitions = m.partitions = count, m.opens_sessions = false;
-  };
-  set_partitions(1024);
+  for (auto& [host, m] : net.members) m.opens_sessions = false;
+  use_partitions(1024);
   put("/k", "v");
   REQUIRE(only_request().as<protocol::open_session>().partition != 0u);
   found("shop", 2, {"a", "b", "c"});
-  set_partitions(1);
+  use_partitions(1);
   cut_all();
   net.pass(1s);
   CHECK(only_request().as<protocol::open_session>().partition == 0u);
 }
 
-TEST_CASE_FIXTURE(fixture, "client core: it drops a bulk connection to another member that has no leader") {
-  o.learn_members = false;
+TEST_CASE_FIXTURE(only_a, "client core: it drops a bulk connection to another member that has no leader") {
   status();
   net.names["a"] = {"b"};
   b.welcome.leader = {};
@@ -423,8 +411,7 @@ TEST_CASE_FIXTURE(fixture, "client core: it works through a port-forward to one 
   CHECK(other.failed_with(errc::unreachable));
 }
 
-TEST_CASE_FIXTURE(fixture, "client core: a watch that no member serves says so, and that it has resumed") {
-  o.learn_members = false;
+TEST_CASE_FIXTURE(only_a, "client core: a watch that no member serves says so, and that it has resumed") {
   const auto changes = watch({.keys = {"/k"}});
   tell(a.take(), 20);
   net.pass(1min);
@@ -507,8 +494,7 @@ TEST_CASE_FIXTURE(fixture, "client core: it keeps a standby connection, and send
   refuse(first, errc::no_leader);
   (void)renew();
   net.pass(1s);
-  net.cut(net.members[renew().on->reached.host], state::down);
-  net.pass(1s);
+  interrupt(net.members[renew().on->reached.host], state::down);
   CHECK(ends == std::vector<std::error_code>{errc::no_leader, errc::timed_out, errc::unreachable});
   CHECK(renew().on->reached.host != first.on->reached.host);
 

@@ -8,13 +8,15 @@ namespace confman::detail::scripted {
 namespace {
 
 struct hosts_fixture : fixture {
-  hosts_fixture() {
-    for (auto& [name, m] : net.members) m.welcome.partitioned = true, m.welcome.partitions = m.partitions = 4;
-  }
+  hosts_fixture() { use_partitions(4); }
 
   [[nodiscard]] static std::string key_of(partition_id partition, std::string key = "/k") {
     while (partition_of(key, 4) != partition) key += 'k';
     return key;
+  }
+  const started_call& commit_across() {
+    transaction t;
+    return commit(t.put(key_of(1), "1").put(key_of(2), "1"));
   }
   void apply_in(const received& write, partition_id partition, std::uint64_t at) {
     protocol::placement placed{partition, {}, {}, timeline_id(1)};
@@ -45,8 +47,7 @@ TEST_CASE_FIXTURE(hosts_fixture,
                   "client core: a partitioned write keeps its number, except after lock_taken") {
   const started_call& write = put(key_of(1), "1");
   const protocol::once_token token = a.take().as<protocol::write>().once;
-  net.cut(a, state::down);
-  net.pass(1s);
+  interrupt(a, state::down);
   const received again = only_request();
   CHECK(
       (again.as<protocol::write>().once.sequence == token.sequence && again.as<protocol::write>().repeated));
@@ -59,9 +60,7 @@ TEST_CASE_FIXTURE(hosts_fixture,
 }
 
 TEST_CASE_FIXTURE(hosts_fixture, "client core: a commit across partitions is repeated only after a refusal") {
-  transaction t;
-  t.put(key_of(1), "1").put(key_of(2), "1");
-  const started_call& across = commit(t);
+  const started_call& across = commit_across();
   refuse(a.take(), errc::no_leader);
   net.pass(1s);
   const received again = only_request();
@@ -78,9 +77,7 @@ TEST_CASE_FIXTURE(hosts_fixture, "client core: a commit across partitions is rep
 }
 
 TEST_CASE_FIXTURE(hosts_fixture, "client core: a timeout on partitioned keys blames a partition's majority") {
-  transaction t;
-  t.put(key_of(1), "1").put(key_of(2), "1");
-  const started_call& across = commit(t);
+  const started_call& across = commit_across();
   net.pass(60s);
   const std::string what = across.result.value_or(protocol::answer()).error.what;
   CHECK_MESSAGE(what.find("each partition needs a majority of its replicas") != what.npos, what);
@@ -211,8 +208,7 @@ TEST_CASE_FIXTURE(hosts_fixture, "client core: a partitioned watch resumes after
              false);
   net.answer(first, changes(6, false), {}, false);
   net.answer(first, changes(7, true), {}, false);
-  net.cut(a, state::down);
-  net.pass(1s);
+  interrupt(a, state::down);
   const received second = only_request();
   const partitioned_watch_options& resumed = second.as<protocol::watch_partitions>().what;
   CHECK(to_text(resumed.after.value_or(version_vector())) == "{1: 6}");
@@ -234,7 +230,7 @@ TEST_CASE_FIXTURE(fixture,
   get("/a");
   net.answer(a.take(), protocol::value_answer{});
   found("shop", 2, {"a", "b", "c"});
-  for (auto& [name, m] : net.members) m.welcome.partitioned = true, m.welcome.partitions = m.partitions = 4;
+  use_partitions(4);
   cut_all();
   const started_call& read = get("/a");
   net.pass(3s);

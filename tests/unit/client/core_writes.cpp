@@ -50,8 +50,7 @@ TEST_CASE_FIXTURE(fixture, "client core: a write names a predecessor only if the
   }
 }
 
-TEST_CASE_FIXTURE(fixture, "client core: after busy it resends in order, and the chain recovers") {
-  o.learn_members = false;
+TEST_CASE_FIXTURE(only_a, "client core: after busy it resends in order, and the chain recovers") {
   put("/k", "1"), put("/k", "2"), put("/k", "3");
   const received one = a.take(), two = a.take(), three = a.take();
   refuse(one, errc::busy);
@@ -219,8 +218,7 @@ TEST_CASE_FIXTURE(fixture, "client core: a refused bulk connection delays no sma
   }
 }
 
-TEST_CASE_FIXTURE(fixture, "client core: a bulk connection that reaches another cluster carries nothing") {
-  o.learn_members = false;
+TEST_CASE_FIXTURE(only_a, "client core: a bulk connection that reaches another cluster carries nothing") {
   status();
   found("shop", 2, {"a"});
   put("/large", bulky);
@@ -246,8 +244,7 @@ TEST_CASE_FIXTURE(fixture,
   CHECK(a.asked.empty());
 }
 
-TEST_CASE_FIXTURE(fixture, "client core: a control request that comes too early does not open the breaker") {
-  o.learn_members = false;
+TEST_CASE_FIXTURE(only_a, "client core: a control request that comes too early does not open the breaker") {
   o.request_timeout = 10min;
   const started_call& asked = start(call_kind::read, protocol::control_call{});
   for (int i = 0; i < 10; ++i) {
@@ -257,8 +254,7 @@ TEST_CASE_FIXTURE(fixture, "client core: a control request that comes too early 
   CHECK_FALSE(asked.result);
 }
 
-TEST_CASE_FIXTURE(fixture, "client core: a control request's refusal counts only if no attempt is in doubt") {
-  o.learn_members = false;
+TEST_CASE_FIXTURE(only_a, "client core: a control request's refusal counts only if no attempt is in doubt") {
   failure told;
   const auto call = std::make_shared<single_call>(call_kind::read, protocol::control_call{},
                                                   [&told](protocol::answer&& got) { told = got.error; });

@@ -63,6 +63,13 @@ struct with_leases : fixture {
     apply(only_request());
     return only_request();
   }
+  // Opens the lease of an announcement of "/here", and returns the request that puts the key.
+  received announce(const std::string& value) {
+    router().announce("/here", value, {});
+    net.run();
+    open(only_request());
+    return only_request();
+  }
   asked_lock& hold(const std::string& key, std::chrono::milliseconds time_to_live = {}) {
     asked_lock& one = ask(key, {.time_to_live = time_to_live});
     net.answer(enqueue(), protocol::turn_answer{turn::first});
@@ -128,8 +135,7 @@ TEST_CASE_FIXTURE(with_leases,
                   "client leases: an opening whose answer is lost is repeated with a new secret") {
   const asked_lock& one = ask("/l", {.wait = 0ms});
   const received lost = only_request();
-  net.cut(member_of(lost));
-  net.pass(1s);
+  interrupt(member_of(lost));
   const received again = only_request();
   CHECK(again.as<protocol::open_lease>().secret != lost.as<protocol::open_lease>().secret);
   CHECK(!one.result);
@@ -221,10 +227,7 @@ TEST_CASE_FIXTURE(with_leases, "client leases: a read under a lock sees what the
 }
 
 TEST_CASE_FIXTURE(with_leases, "client leases: no renewal waits behind a large announcement") {
-  router().announce("/here", std::string(100'000, 'v'), {});
-  net.run();
-  open(only_request());
-  CHECK(only_request().on->hello.bulk);
+  CHECK(announce(std::string(100'000, 'v')).on->hello.bulk);
   const std::vector<received> renewals = serve(4s);
   CHECK((renewals.size() == 1 && !renewals[0].on->hello.bulk));
 }
@@ -252,10 +255,7 @@ TEST_CASE_FIXTURE(with_leases, "client leases: a cluster that has no room for a 
 TEST_CASE_FIXTURE(with_leases, "client leases: none continues on another timeline") {
   const asked_lock& one = hold("/l");
   const std::uint64_t id = one.grant.lease->id();
-  router().announce("/here", "1", {});
-  net.run();
-  open(only_request());
-  apply(only_request());
+  apply(announce("1"));
   cut_all();
   found("shop", 2, {"a", "b", "c"});
   net.pass(1s);
@@ -384,8 +384,7 @@ TEST_CASE_FIXTURE(with_leases, "client leases: a waiter from before the upgrade 
   refuse(only_request(), errc::format_unsupported);
   const received waiting = only_request();
   REQUIRE(std::holds_alternative<protocol::lock>(waiting.body));
-  net.cut(member_of(waiting));
-  net.pass(1s);
+  interrupt(member_of(waiting));
   net.answer(enqueue(), protocol::turn_answer{turn::first});
   CHECK((holds(one) && one.grant.lease->id() != 0));
 }
@@ -393,10 +392,7 @@ TEST_CASE_FIXTURE(with_leases, "client leases: a waiter from before the upgrade 
 TEST_CASE_FIXTURE(with_leases, "client leases: an announcement changes although a member was downgraded") {
   o.learn_members = false;
   o.addresses = {"a:1", "b:1"};
-  router().announce("/here", "1", {});
-  net.run();
-  open(only_request());
-  apply(only_request());
+  apply(announce("1"));
   // The first member becomes the client's main one again, and only the second one renews the lease.
   a.welcome.version = 1;
   net.cut(a);

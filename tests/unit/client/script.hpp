@@ -259,6 +259,15 @@ struct fixture : client_owner {
   void cut_all(fake_member::state next = fake_member::state::up) {
     for (auto& [host, m] : net.members) net.cut(m, next);
   }
+  // Breaks the member's connections, and gives the client time to reconnect.
+  void interrupt(fake_member& m, fake_member::state next = fake_member::state::up) {
+    net.cut(m, next);
+    net.pass(1s);
+  }
+  void use_partitions(std::uint32_t count) {
+    for (auto& [host, m] : net.members)
+      m.welcome.partitioned = true, m.welcome.partitions = m.partitions = count;
+  }
   void use_release_0_2() {
     for (auto& [host, m] : net.members) m.welcome.version = 1, m.welcome.timeline = {};
   }
@@ -345,6 +354,11 @@ struct fixture : client_owner {
   cluster_memory learned;
   std::uint64_t revision = 10;
   std::shared_ptr<client_core> running;
+};
+
+// The client learns of no other member.
+struct only_a : fixture {
+  only_a() { o.learn_members = false; }
 };
 
 using state = fake_member::state;

@@ -72,6 +72,10 @@ struct two_lockers {
     loop.run();
     return outcome;
   }
+  void release(const lock_process& p, const lock_outcome& held) {
+    p.core->release(held.number);
+    loop.run();
+  }
   void announce(const std::string& key, const std::string& value, std::chrono::milliseconds life = 10s) {
     a.core->announce(key, value, life);
     loop.run();
@@ -101,8 +105,7 @@ TEST_CASE_FIXTURE(two_lockers, "lock_core: waiters get the lock in order, and le
     order[i]->cancel(*all[i]);  // This comes too late, so it must not take the lock away.
     loop.run();
     CHECK(cluster.map.get(all[i]->grant.place));
-    order[i]->core->release(all[i]->number);
-    loop.run();
+    release(*order[i], *all[i]);
   }
   CHECK(cluster.count("/") == 0);
   live(1s);
@@ -214,8 +217,7 @@ TEST_CASE_FIXTURE(two_lockers,
   live(1h);
   REQUIRE(retried.granted());
   CHECK(a.port.attempts.size() < 20);
-  a.core->release(other.number);
-  loop.run();
+  release(a, other);
   a.port.deliver();
   CHECK(a.port.leases.size() == 1);
   CHECK(cluster.count("/") == 1);
@@ -225,8 +227,7 @@ TEST_CASE_FIXTURE(two_lockers, "lock_core: a place that may not be erased goes w
   const lock_outcome& first = take(a, "/l");
   const lock_outcome& next = take(b, "/l");
   a.port.usual = [] { return fate::forbidden; };
-  a.core->release(first.number);
-  loop.run();
+  release(a, first);
   CHECK(next.granted());
   CHECK(take(a, "/m").error.code == errc::not_allowed);
 }
@@ -249,8 +250,7 @@ TEST_CASE_FIXTURE(two_lockers, "lock_core: a waiter whose lease the cluster has 
   live(1s);
   CHECK(cluster.count("/l/") == 2);
   CHECK_FALSE(second.answered);
-  a.core->release(first.number);
-  loop.run();
+  release(a, first);
   CHECK(second.granted());
 }
 

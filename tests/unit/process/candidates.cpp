@@ -14,8 +14,15 @@ namespace {
 
 using fleet::candidate_state;
 
+struct canary_process : one_process {
+  void run_stage(const test_rollout& of, bool is_trial = false) {
+    of.begin_stage(is_trial);
+    settle();
+  }
+};
+
 // The callback of /host records both settings.
-struct process_with_address : one_process {
+struct process_with_address : canary_process {
   const setting<std::string> host{all, "/host", "none"};
   const setting<int> port{all, "/port", 0, {.max = 9}};
   std::vector<std::string> seen;
@@ -54,10 +61,8 @@ TEST_CASE_FIXTURE(process_with_address, "a candidate is in use once its callback
 }
 
 TEST_CASE_FIXTURE(process_with_address, "neither a new stage nor the promotion calls a canary again") {
-  change.begin_stage();
-  settle();
-  change.begin_stage();
-  settle();
+  run_stage(change);
+  run_stage(change);
   CHECK((report().state == candidate_state::in_use && report().stage_revision == map.revision()));
   const std::uint64_t promoted = change.end(true);
   SUBCASE("the reporter sees it first") {
@@ -73,8 +78,7 @@ TEST_CASE_FIXTURE(process_with_address, "neither a new stage nor the promotion c
 }
 
 TEST_CASE_FIXTURE(process_with_address, "a plain put ends the whole candidate in the same update") {
-  change.begin_stage();
-  settle();
+  run_stage(change);
   write_plain(map, "/port", "3");
   const setting<int> late{all, "/late", 0};  // It has read the newest revision, so the others must agree.
   CHECK(read_together(host, port, late) == std::tuple("a", 3, 0));
@@ -83,7 +87,7 @@ TEST_CASE_FIXTURE(process_with_address, "a plain put ends the whole candidate in
   CHECK(calls() == "a1 b2 a3 ");
 }
 
-TEST_CASE_FIXTURE(one_process, "a put and an erase between two reports do not pass for a bake") {
+TEST_CASE_FIXTURE(canary_process, "a put and an erase between two reports do not pass for a bake") {
   const setting<int> limit{all, "/limit", 1};
   start();
   const test_rollout change{map, {{"/limit", "2"}}};
@@ -93,24 +97,20 @@ TEST_CASE_FIXTURE(one_process, "a put and an erase between two reports do not pa
     deliver();
     erase_noted(map, "/limit");
   };
-  change.begin_stage();
-  settle();
+  run_stage(change);
   put_and_erase();
   settle();
   pass(61s);
   CHECK((*limit == 1 && report().state == candidate_state::dropped));
-  change.begin_stage();
-  settle();
+  run_stage(change);
   CHECK(*limit == 2);
   put_and_erase();
-  change.begin_stage();
-  settle();
+  run_stage(change);
   CHECK((*limit == 2 && report().state == candidate_state::in_use));
 }
 
 TEST_CASE_FIXTURE(process_with_address, "a candidate never becomes the last valid value") {
-  change.begin_stage();
-  settle();
+  run_stage(change);
   write_plain(map, "/port", "bad");
   settle();
   CHECK(*port == 1);
@@ -118,8 +118,7 @@ TEST_CASE_FIXTURE(process_with_address, "a candidate never becomes the last vali
 
 TEST_CASE_FIXTURE(process_with_address,
                   "a process that is cut off drops its candidate until the next stage") {
-  change.begin_stage();
-  settle();
+  run_stage(change);
   pass(27s, false);
   CHECK(*port == 2);
   pass(2s, false);
@@ -127,8 +126,7 @@ TEST_CASE_FIXTURE(process_with_address,
   facts.age = 0s;
   pass(10s);
   CHECK(*port == 1);
-  change.begin_stage();
-  settle();
+  run_stage(change);
   CHECK(*port == 2);
   settings_binding::call(groups.front().binding.end());  // So does one whose map is destroyed.
   CHECK(calls() == "a1 b2 a1 b2 a1 ");
@@ -152,7 +150,7 @@ TEST_CASE_FIXTURE(map_with_a_write,
   CHECK((*port == 1 && member.report().state == candidate_state::dropped));
 }
 
-TEST_CASE_FIXTURE(one_process, "a state from before the start activates no candidate") {
+TEST_CASE_FIXTURE(canary_process, "a state from before the start activates no candidate") {
   const setting<int> port{all, "/port", 1};
   const test_rollout change{map, {{"/port", "2"}}};
   SUBCASE("it is a saved state") {
@@ -170,16 +168,14 @@ TEST_CASE_FIXTURE(one_process, "a state from before the start activates no candi
   facts.age = 200ms;
   pass(1s);
   CHECK((*port == 1 && row().first_revision == map.revision()));
-  change.begin_stage();
-  settle();
+  run_stage(change);
   CHECK(*port == 2);
 }
 
 TEST_CASE_FIXTURE(process_with_address, "one invalid value keeps all groups from the candidate") {
   const setting<int> pin{attach("/prod/"), "/pin", 0, {.max = 1234, .secret = true}};
   start();
-  test_rollout{map, {{"/host", "b"}, {"/prod/pin", "9999"}}}.begin_stage();
-  settle();
+  run_stage({map, {{"/host", "b"}, {"/prod/pin", "9999"}}});
   CHECK((calls() == "a1 " && report().state == candidate_state::refused));
   CHECK(report().reason == "'/prod/pin': the reason is hidden, because the setting is secret");
   CHECK((row().exceptions.empty() && groups.back().refused == 0 && all.problems().empty()));
@@ -189,8 +185,7 @@ TEST_CASE_FIXTURE(process_with_address, "an override and the environment take pr
   const setting<std::string> path{all, "/path", "", {.environment = "PATH"}};
   {
     const setting_override forced{port, 7};
-    test_rollout{map, {{"/host", "b"}, {"/port", "2"}, {"/path", "x"}}}.begin_stage();
-    settle();
+    run_stage({map, {{"/host", "b"}, {"/port", "2"}, {"/path", "x"}}});
     CHECK((calls() == "a1 b7 " && *path != "x" && port.explain().value == "7"));
   }
   settle();
@@ -198,8 +193,7 @@ TEST_CASE_FIXTURE(process_with_address, "an override and the environment take pr
 }
 
 TEST_CASE_FIXTURE(process_with_address, "a setting that is declared during a stage joins it or fails it") {
-  test_rollout{map, {{"/host", "b"}, {"/late", "5"}}}.begin_stage();
-  settle();
+  run_stage({map, {{"/host", "b"}, {"/late", "5"}}});
   {
     const setting<int> late{all, "/late", 0};
     CHECK(*late == 5);
@@ -224,12 +218,10 @@ TEST_CASE_FIXTURE(process_with_address, "a callback that throws or hangs fails t
     pass(3s);
     CHECK((report().state == candidate_state::refused && *port == 1));
   });
-  change.begin_stage();
-  settle();
+  run_stage(change);
   CHECK(report().reason ==
         (hangs ? "'/port': a callback has not returned for 2 s" : "'/port': a callback threw: no such port"));
-  change.begin_stage();
-  settle();
+  run_stage(change);
   CHECK((calls() == "a1 b2 a1 " && report().state == candidate_state::refused));
 }
 
@@ -239,20 +231,18 @@ TEST_CASE_FIXTURE(process_with_address, "an exception from before a rollout does
   });
   write_plain(map, "/port", "5");
   settle();
-  change.begin_stage();
-  settle();
+  run_stage(change);
   CHECK((report().state == candidate_state::in_use && row().exceptions.empty()));
 }
 
-TEST_CASE_FIXTURE(one_process, "a trial checks a struct with its other fields, and changes nothing") {
+TEST_CASE_FIXTURE(canary_process, "a trial checks a struct with its other fields, and changes nothing") {
   const setting<rate_limits> quota{all, "/quota", {}, {.check = check_rate_limits}};
   write_plain(map, "/quota/burst", "20");
   start();
   std::uint64_t id = 0;
   const auto trial = [&](const std::string& key, const std::optional<std::string>& value) {
     const test_rollout change{map, {{key, value}}, ++id};
-    change.begin_stage(true);
-    settle();
+    run_stage(change, true);
     const fleet::candidate_report answer = report();
     CHECK((answer.state == (answer.reason.empty() ? candidate_state::accepted : candidate_state::refused)));
     CHECK((quota->rate == 3 && quota->burst == 20));
@@ -266,21 +256,19 @@ TEST_CASE_FIXTURE(one_process, "a trial checks a struct with its other fields, a
   CHECK(trial("/quota", R"({"rtae": 5})").find("resembles 'rate'") != std::string::npos);
 }
 
-TEST_CASE_FIXTURE(one_process, "a candidate for one field follows the other fields") {
+TEST_CASE_FIXTURE(canary_process, "a candidate for one field follows the other fields") {
   const setting<rate_limits> quota{all, "/quota", {}, {.check = check_rate_limits}};
   const auto fields = [&] { return std::tuple(quota->rate, quota->burst); };
   write_plain(map, "/quota/burst", "20");
   start();
-  test_rollout{map, {{"/quota/rate", "15"}}}.begin_stage();
-  settle();
+  run_stage({map, {{"/quota/rate", "15"}}});
   CHECK(fields() == std::tuple(15, 20));
   write_plain(map, "/quota/burst", "30");
   deliver();
   CHECK(fields() == std::tuple(15, 30));
 
   const test_rollout other{map, {{"/quota/burst", "40"}}, 1208};
-  other.begin_stage();
-  settle();
+  run_stage(other);
   CHECK(fields() == std::tuple(15, 40));
   other.end(false);
   write_plain(map, "/quota/burst", "10");
@@ -290,8 +278,7 @@ TEST_CASE_FIXTURE(one_process, "a candidate for one field follows the other fiel
 
 TEST_CASE_FIXTURE(process_with_address, "a candidate that erases a key gives the default") {
   const test_rollout erasure{map, {{"/host", std::nullopt}}};
-  erasure.begin_stage();
-  settle();
+  run_stage(erasure);
   erasure.end(true);
   settle();
   CHECK((calls() == "a1 none1 " && host.explain().layer == setting_layer::initial));

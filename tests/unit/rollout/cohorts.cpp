@@ -10,6 +10,11 @@ static std::set<std::uint64_t> members_using(world& w, std::uint64_t id) {
   return members;
 }
 
+static void check_rolled_back(const status& ended, const std::string& words) {
+  CHECK(ended.state == phase::rolled_back);
+  CHECK_MESSAGE(mentions(ended.reason, words), ended.reason);
+}
+
 TEST_CASE("rollout trial: one process of each catalog checks the value, and none uses it") {
   world w(3, 5);
   for (int i = 0; i < 3; ++i) w.add(0, search);
@@ -312,9 +317,7 @@ TEST_CASE("rollout cohort: a death counts although the leader lacks the catalog 
   const std::uint64_t id = w.begin_first_cohort("/a", "abort", plan_of("100%"));
   SUBCASE("it dies without a report") {
     world::crash(stranger);
-    const status ended = w.finish(id);
-    CHECK(ended.state == phase::rolled_back);
-    CHECK(mentions(ended.reason, "1 of 1 lost (" + stranger.row.name));
+    check_rolled_back(w.finish(id), "1 of 1 lost (" + stranger.row.name);
   }
   SUBCASE("it lives") {
     CHECK(w.finish(id).state == phase::promoted);
@@ -352,9 +355,7 @@ TEST_CASE("rollout cohort: the unreported death of an unlisted process counts, a
     w.elect(2);
   }
   late.forgotten = false;
-  const status ended = w.finish(id);
-  CHECK(ended.state == phase::rolled_back);
-  CHECK(mentions(ended.reason, "1 of 8 lost (" + late.row.name));
+  check_rolled_back(w.finish(id), "1 of 8 lost (" + late.row.name);
 }
 
 TEST_CASE("rollout cohort: the tolerated failure of an unlisted process does not make up for a departure") {
@@ -370,9 +371,7 @@ TEST_CASE("rollout cohort: the tolerated failure of an unlisted process does not
   late.illness = "over 5% errors";
   late.forgotten = false;
   // Half of the cohort has left, so the stage is repeated, and then lists the unhealthy process.
-  const status ended = w.finish(id);
-  CHECK(ended.state == phase::rolled_back);
-  CHECK(mentions(ended.reason, "1 of 2 unhealthy (" + late.row.name));
+  check_rolled_back(w.finish(id), "1 of 2 unhealthy (" + late.row.name);
 }
 
 TEST_CASE("rollout trial: it waits for a catalog that is on its way") {

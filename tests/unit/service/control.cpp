@@ -1,6 +1,7 @@
 // The client service validates writes, and carries control requests.
 #include <doctest/doctest.h>
 
+#include <functional>
 #include <string>
 
 #include "confman/detail/control/answer_to.hpp"
@@ -30,6 +31,12 @@ void raise_to_system_keys(served_world& w) {
   w.front->control->on_change();
 }
 
+struct upgraded_world : served_world {
+  explicit upgraded_world(const std::function<void(options&)>& change = {}) : served_world(change) {
+    raise_to_system_keys(*this);
+  }
+};
+
 template <class Request>
 result<typename Request::answer> ask_control(test_peer& peer, const Request& asked) {
   const p::answer got = peer.ask(p::control_call{control::encode(control::request(asked))});
@@ -39,12 +46,6 @@ result<typename Request::answer> ask_control(test_peer& peer, const Request& ask
 
 p::write workers_of(std::string value, p::once_token token = {}) {
   return {command_kind::put, "/billing/workers", std::move(value), 0, token};
-}
-
-p::hello hello_skipping(control::skipped_checks skipped) {
-  p::hello hello;
-  hello.skipped = skipped;
-  return hello;
 }
 
 void name_program(options& o) {
@@ -58,8 +59,7 @@ void publish_own_catalog(served_world& w, std::uint64_t sequence = 1) {
 }
 
 TEST_CASE("service: a bad write or commit is refused in every protocol version, unless it is forced") {
-  served_world w;
-  raise_to_system_keys(w);
+  upgraded_world w;
   REQUIRE(ask_control(w.connect(), control::add_catalog{catalog_of_billing()}));
   w.backend.written.clear();
   transaction t;
@@ -76,9 +76,9 @@ TEST_CASE("service: a bad write or commit is refused in every protocol version, 
     CHECK_FALSE(peer.ask(put_of("/search/anything")).error);
     w.backend.written.clear();
   }
-  CHECK(w.connect(hello_skipping(control::skipped_checks::staging)).ask(workers_of("5oo")).error);
+  CHECK(w.connect({.skipped = control::skipped_checks::staging}).ask(workers_of("5oo")).error);
 
-  test_peer& forcing = w.connect(hello_skipping(control::skipped_checks::all));
+  test_peer& forcing = w.connect({.skipped = control::skipped_checks::all});
   CHECK_FALSE(forcing.ask(workers_of("5oo")).error);
   CHECK(w.backend.map.get("/billing/workers").value().comment() == "(forced)");
   CHECK_FALSE(forcing.ask(p::commit{t.encoded()}).error);
@@ -103,8 +103,7 @@ TEST_CASE("service: a forced note marks every branch, and stays valid at the lim
 }
 
 TEST_CASE("service: the retry of an applied write is not refused by a newer catalog") {
-  served_world w;
-  raise_to_system_keys(w);
+  upgraded_world w;
   const std::uint64_t session = w.backend.open_session();
   command_view first = map_test::command(command_kind::put, "/billing/workers", "5oo");
   first.session = session;
@@ -118,8 +117,7 @@ TEST_CASE("service: the retry of an applied write is not refused by a newer cata
 }
 
 TEST_CASE("service: a member that lags does not refuse a write that the cluster's state allows") {
-  served_world w;
-  raise_to_system_keys(w);
+  upgraded_world w;
   test_peer& peer = w.connect();
   REQUIRE(ask_control(peer, control::add_catalog{catalog_of_billing()}));
   p::once_token token{{w.backend.open_session(), 0}, 1, 0};
@@ -150,8 +148,7 @@ TEST_CASE("service: a member that lags does not refuse a write that the cluster'
 }
 
 TEST_CASE("service: the first writes wait in order for the member's own catalog") {
-  served_world w(name_program);
-  raise_to_system_keys(w);
+  upgraded_world w(name_program);
   test_peer& peer = w.connect();
   const std::uint64_t bad = peer.send(workers_of("5oo"));
   (void)peer.send(put_of("/a"));
@@ -178,8 +175,7 @@ TEST_CASE("service: writes wait for a missing catalog only once, and never in a 
 }
 
 TEST_CASE("service: a member that is not ready lets no write pass without validation") {
-  served_world w(name_program);
-  raise_to_system_keys(w);
+  upgraded_world w(name_program);
   w.backend.is_ready = false;
   test_peer& peer = w.connect();
   CHECK(peer.ask(workers_of("5oo")).error.code == errc::no_leader);
@@ -194,8 +190,7 @@ TEST_CASE("service: a member that is not ready lets no write pass without valida
 }
 
 TEST_CASE("service: the list of catalogs waits for the member's own, and an early request is not logged") {
-  served_world w(name_program);
-  raise_to_system_keys(w);
+  upgraded_world w(name_program);
   test_peer& peer = w.connect();
   const std::uint64_t asked = peer.send(p::control_call{control::encode(control::list_catalogs{})});
   CHECK_FALSE(peer.await(asked, 500ms));
@@ -209,8 +204,7 @@ TEST_CASE("service: the list of catalogs waits for the member's own, and an earl
 }
 
 TEST_CASE("service: a follower reports a catalog that stays unstored") {
-  served_world w(name_program);
-  raise_to_system_keys(w);
+  upgraded_world w(name_program);
   w.backend.shown.leader = node_id(2);
   w.front->control->on_own_row({.id = 1, .sequence = 1, .name = "host-7", .member = 1, .catalog = 5},
                                nullptr);
@@ -225,8 +219,7 @@ TEST_CASE("service: a follower reports a catalog that stays unstored") {
 }
 
 TEST_CASE("service: the control's work continues while clients have used up their share") {
-  served_world w(name_program);
-  raise_to_system_keys(w);
+  upgraded_world w(name_program);
   w.backend.busy = true;
   w.front->share.enter(service::work_class::ordinary);
   w.front->share.charge_always(10s);
@@ -240,8 +233,7 @@ TEST_CASE("service: the control's work continues while clients have used up thei
 }
 
 TEST_CASE("service: control requests have the role's permissions, and follow the rules of bulk traffic") {
-  served_world w([](options& o) { o.clients.roles["search"] = {{"/search"}, {"/search"}}; });
-  raise_to_system_keys(w);
+  upgraded_world w([](options& o) { o.clients.roles["search"] = {{"/search"}, {"/search"}}; });
   const std::string json = catalog_of_billing(400);
   REQUIRE(json.size() > p::bulk_bytes);
   test_peer& limited = w.connect(bulk_hello, "search");

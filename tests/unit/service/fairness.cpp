@@ -111,8 +111,7 @@ TEST_CASE("service: renewals and pings overtake the paused requests of their con
   served_world w;
   const p::lease_name lease = w.add_lease(1);
   test_peer& peer = w.connect();
-  const std::uint64_t lock = peer.send(p::lock{"/lock"});
-  (void)peer.next<p::lock_answer>(lock);
+  const std::uint64_t lock = peer.start(p::lock{"/lock"});
   add_slow_writes(w, peer);
   for (int i = 0; i < 8; ++i) {
     for (int k = 0; k < 5; ++k, w.loop.pass(1ms)) peer.send(put_of("/later"));
@@ -212,8 +211,7 @@ TEST_CASE("service: large answers to an old client are paced, but do not hold up
   (void)w.backend.put("/large", std::string(std::size_t{8} << 20, 'x'));
   w.backend.busy = true;
   test_peer &old = w.connect(old_hello), &peer = w.connect();
-  const std::uint64_t lock = old.send(p::lock{"/lock"});
-  (void)old.next<p::lock_answer>(lock);
+  const std::uint64_t lock = old.start(p::lock{"/lock"});
   for (int i = 0; i < 10; ++i) old.send(p::get{"/large"});
   w.loop.pass(300ms);
   CHECK(old.answers.size() < (has_coarse_clock ? 8 : 4));
@@ -299,8 +297,7 @@ TEST_CASE("service: a large answer is redirected before its first page, and smal
 TEST_CASE("service: a watch gets everything before a large change, and resumes on a bulk connection") {
   served_world w;
   test_peer& peer = w.connect();
-  const std::uint64_t id = peer.send(p::watch{{{}, {"/w/"}, {}, true}});
-  (void)peer.next<p::watch_answer>(id);
+  const std::uint64_t id = peer.start(p::watch{{{}, {"/w/"}, {}, true}});
   (void)w.backend.put("/w/a", std::string(50'000, 'x'));
   transaction t;
   (void)w.backend.apply_items(t.put("/w/b", "").put("/w/c", std::string(50'000, 'x')));
@@ -315,14 +312,12 @@ TEST_CASE("service: a watch gets everything before a large change, and resumes o
 
   test_peer& bulk = w.connect(bulk_hello);
   (void)bulk.must(p::watch{{{}, {"/w/"}, large - 1, true}});
-  bulk.send(bulk.last_id, p::more{});
-  CHECK(bulk.next<p::watch_answer>(bulk.last_id).batch.changes.at(0).revision() == large);
+  CHECK(bulk.ask_more<p::watch_answer>(bulk.last_id).batch.changes.at(0).revision() == large);
 
   // The history would lose this change before a watch of every change could resume.
   (void)peer.must(p::watch{{{}, {"/w/"}, {}, true}});
   const std::uint64_t huge = w.backend.put("/w/e", std::string(2 << 20, 'x'));
-  peer.send(peer.last_id, p::more{});
-  CHECK(peer.next<p::watch_answer>(peer.last_id).batch.changes.at(0).revision() == huge);
+  CHECK(peer.ask_more<p::watch_answer>(peer.last_id).batch.changes.at(0).revision() == huge);
 }
 
 TEST_CASE("service: a watch whose resync waits for room tells its client once") {
@@ -330,8 +325,7 @@ TEST_CASE("service: a watch whose resync waits for room tells its client once") 
   for (int i = 0; i < 10; ++i) (void)w.backend.put("/k/" + std::to_string(i), std::string(40'000, 'x'));
   test_peer &lister = w.connect(), &peer = w.connect();
   (void)lister.must(p::list{"/k/"});
-  const std::uint64_t id = peer.send(p::watch{{{}, {"/k/"}, 1, false, timeline_id(8)}});
-  (void)peer.next<p::watch_answer>(id);
+  const std::uint64_t id = peer.start(p::watch{{{}, {"/k/"}, 1, false, timeline_id(8)}});
   peer.send(id, p::more{2});
   const watch_batch waits = peer.next<p::watch_answer>(id).batch;
   CHECK((waits.more && waits.changes.empty() && waits.through == 0 && !waits.anew && !waits.from_snapshot));

@@ -87,27 +87,23 @@ TEST_CASE("service: a watch keeps the client's timeline until it has a position 
   test_peer& peer = w.connect();
   CHECK(peer.must(p::watch{{{"/a"}}}).batch.timeline == timeline_id(7));
   (void)w.backend.put("/a", "");
-  peer.send(peer.last_id, p::more{});
-  CHECK(peer.next<p::watch_answer>(peer.last_id).batch.timeline == timeline_id(7));
+  CHECK(peer.ask_more<p::watch_answer>(peer.last_id).batch.timeline == timeline_id(7));
   const watch_batch first = peer.must(p::watch{{{"/a"}, {}, 1, false, timeline_id(3)}}).batch;
   CHECK(first.through == 1);
   CHECK(first.timeline == timeline_id(3));
   const std::uint64_t id = peer.last_id;
-  peer.send(id, p::more{});
-  const watch_batch resync = peer.next<p::watch_answer>(id).batch;
+  const watch_batch resync = peer.ask_more<p::watch_answer>(id).batch;
   CHECK(resync.anew);
   CHECK(resync.timeline == timeline_id(7));
 
   // The member drops the watch of a slow client, and then continues it in its own timeline.
   const std::uint64_t later = w.backend.put("/a", "later");
   w.loop.pass(2s);
-  peer.send(id, p::more{});
-  const watch_batch next = peer.next<p::watch_answer>(id).batch;
+  const watch_batch next = peer.ask_more<p::watch_answer>(id).batch;
   CHECK_FALSE(next.anew);
   CHECK(next.changes.at(0).revision() == later);
 
-  (void)peer.must(p::watch{{{"/a"}, {}, 1, true, timeline_id(3)}});
-  peer.send(peer.last_id, p::more{});
+  peer.send(peer.start(p::watch{{{"/a"}, {}, 1, true, timeline_id(3)}}), p::more{});
   CHECK(peer.await(peer.last_id).value().error.code == errc::compacted);
 }
 
@@ -118,23 +114,19 @@ TEST_CASE("service: a member without a timeline names none, and checks only the 
   test_peer& peer = w.connect();
   const std::uint64_t unchecked = peer.send(p::watch{{{"/a"}, {}, 1}}),
                       checked = peer.send(p::watch{{{"/a"}, {}, 1, false, no_timeline}});
-  const auto more = [&](std::uint64_t id) {
-    peer.send(id, p::more{});
-    return peer.next<p::watch_answer>(id).batch;
-  };
   for (const std::uint64_t id : {unchecked, checked})
     CHECK_FALSE(peer.next<p::watch_answer>(id).batch.timeline);
   (void)w.backend.put("/a", "1");
   for (const std::uint64_t id : {unchecked, checked}) {
-    const watch_batch batch = more(id);
+    const watch_batch batch = peer.ask_more<p::watch_answer>(id).batch;
     CHECK((batch.changes.size() == 1 && !batch.anew && !batch.timeline));
   }
   // The member drops the watches of a slow client, and learns its timeline before it continues them.
   (void)w.backend.put("/a", "2");
   w.loop.pass(2s);
   w.backend.map.set_timeline(timeline_id(7));
-  CHECK_FALSE(more(unchecked).anew);
-  CHECK(more(checked).anew);
+  CHECK_FALSE(peer.ask_more<p::watch_answer>(unchecked).batch.anew);
+  CHECK(peer.ask_more<p::watch_answer>(checked).batch.anew);
 }
 
 TEST_CASE("service: a connection of version 1 refuses what version 2 adds") {

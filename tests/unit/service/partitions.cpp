@@ -235,8 +235,7 @@ TEST_CASE_FIXTURE(host_world,
   test_peer& peer = world.connect();
   const p::watch_partitions all{{.prefixes = {"/"}, .after = version_vector()}};
   (void)peer.must(all);
-  const std::uint64_t id = peer.send(all);
-  (void)peer.next<p::partition_changes>(id);
+  const std::uint64_t id = peer.start(all);
   CHECK(peer.ask(all).error.code == errc::busy);
 
   partitioned_batch batch;
@@ -244,12 +243,10 @@ TEST_CASE_FIXTURE(host_world,
   batch.before.resize(2);
   batch.through.raise(0, 5);
   host->deliver(batch);
-  peer.send(id, p::more{});
-  const auto first = peer.next<p::partition_changes>(id);
+  const auto first = peer.ask_more<p::partition_changes>(id);
   world.loop.pass(1s);
   CHECK((first.continues && first.moved.empty() && host->watched->batches_taken == 0));
-  peer.send(id, p::more{});
-  CHECK(peer.next<p::partition_changes>(id).moved == batch.through.entries());
+  CHECK(peer.ask_more<p::partition_changes>(id).moved == batch.through.entries());
   CHECK(host->watched->batches_taken == 1);
 }
 
@@ -306,8 +303,7 @@ TEST_CASE_FIXTURE(host_world, "service: large reads of partitioned keys share a 
   test_peer& other = world.connect(bulk_hello);
   host->keys = 2;
   host->value_bytes = 300'000;
-  const std::uint64_t list = other.send(p::list{.partitioned = version_vector()});
-  (void)other.next<p::list_page>(list);
+  const std::uint64_t list = other.start(p::list{.partitioned = version_vector()});
   other.send(list, p::cancel{});
 
   host->hangs_above = std::size_t{1} << 20;
@@ -322,8 +318,7 @@ TEST_CASE_FIXTURE(host_world, "service: large reads of partitioned keys share a 
 
   // A list that has begun waits for room.
   host->value_bytes = 200'000;
-  const std::uint64_t begun = other.send(p::list{.partitioned = version_vector()});
-  (void)other.next<p::list_page>(begun);
+  const std::uint64_t begun = other.start(p::list{.partitioned = version_vector()});
   host->value_bytes = 300'000;
   other.send(begun, p::more{});
   CHECK_FALSE(other.await(begun, 1s));
@@ -338,15 +333,13 @@ TEST_CASE_FIXTURE(host_world, "service: a slow list gives up its chunk, and stil
   host->value_bytes = 300'000;
   test_peer& slow = world.connect(bulk_hello);
   test_peer& other = world.connect(bulk_hello);
-  const std::uint64_t id = slow.send(p::list{.partitioned = version_vector()});
-  (void)slow.next<p::list_page>(id);
+  const std::uint64_t id = slow.start(p::list{.partitioned = version_vector()});
   const p::get_many both{{"/a", "/b"}};
   CHECK(other.ask(both).error.code == errc::busy);
   world.loop.pass(1500ms);
   CHECK(other.must(both).entries.size() == 2);
   for (int i = 1; i < 12; ++i) {
-    slow.send(id, p::more{});
-    CHECK(slow.next<p::list_page>(id).entries.at(0).key() == "/" + std::to_string(10000 + i));
+    CHECK(slow.ask_more<p::list_page>(id).entries.at(0).key() == "/" + std::to_string(10000 + i));
   }
 }
 

@@ -230,8 +230,7 @@ TEST_CASE("service: a watch ends if its client stalls in the middle of a diff") 
   for (const char* const key : {"/a", "/b"}) (void)w.backend.put(key, std::string(60'000, 'v'));
   test_peer& peer = w.connect();
   (void)peer.must(p::watch{{{}, {"/"}, 1, false, timeline_id(3)}});
-  peer.send(peer.last_id, p::more{});
-  REQUIRE(peer.next<p::watch_answer>(peer.last_id).batch.through == 0);
+  REQUIRE(peer.ask_more<p::watch_answer>(peer.last_id).batch.through == 0);
   check_failure(peer.await(peer.last_id, 35s).value().error, errc::watch_lagged, "the client was too slow");
 }
 
@@ -251,8 +250,7 @@ TEST_CASE("service: a watch ends at a revision that is too large for an answer")
 TEST_CASE("service: a client whose member stops is told to use another one") {
   served_world w;
   test_peer& peer = w.connect();
-  const std::uint64_t id = peer.send(p::watch{{{"/a"}}});
-  (void)peer.next<p::watch_answer>(id);
+  const std::uint64_t id = peer.start(p::watch{{{"/a"}}});
   peer.send(id, p::more{});
   w.backend.map.watches().close();
   const failure why = peer.await(id).value().error;

@@ -78,9 +78,20 @@ struct test_peer {
     REQUIRE(std::holds_alternative<Body>(got.body));
     return std::get<Body>(std::move(got.body));
   }
+  template <class Body>
+  Body ask_more(std::uint64_t id) {
+    send(id, p::more{});
+    return next<Body>(id);
+  }
   template <class Request>
   typename Request::answer_type must(const Request& request) {
     return next<typename Request::answer_type>(send(request));
+  }
+  // Takes the first answer to a request that stays open, and returns the request's id.
+  template <class Request>
+  std::uint64_t start(const Request& request) {
+    (void)must(request);
+    return last_id;
   }
 
   void receive(std::string_view bytes) {
