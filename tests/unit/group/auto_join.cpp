@@ -202,8 +202,7 @@ TEST_CASE("auto_join: a replacement survives further trouble") {
     c.lost = [](const message& m) { return std::holds_alternative<append_request>(m.body); };
     REQUIRE(c.tick_until([&] { return c.is_learner(5); }));
     c.crash(1);
-    c.lost = nullptr;
-    c.tick(50);
+    heal_and_tick(c, 50);
     c.start(1, 5);
   }
   REQUIRE(c.becomes_whole(5));
@@ -366,8 +365,7 @@ TEST_CASE("auto_join: a demoted member stays a learner after a restart") {
   c.lost = [](const message& m) { return m.from == node_id(1) && m.to == node_id(3); };
   c.start(3, 3);
   c.tick(200);
-  c.lost = nullptr;
-  c.tick(200);
+  heal_and_tick(c, 200);
   CHECK(c.is_learner(3));
 }
 

@@ -62,8 +62,7 @@ void write_steadily(Cluster& c, std::uint64_t at, bool client, int every = 2, co
   for (int t = 0; t < 30; t += every) {
     test_write w(command);
     w.client = client;
-    c[at]->submit(w);
-    c.tick(every);
+    submit_and_tick(c, at, w, every);
     REQUIRE(w.completions == 1);
   }
 }
@@ -148,8 +147,7 @@ TEST_CASE("ordered writes: a new leader decides only after it has applied an ent
   const test_write &second = client.write(c[2], 2, 1), &orphan = client.write(c[3], 9, 8);
   c.settle();
   CHECK((second.waits() && orphan.waits()));
-  c.lost = nullptr;
-  c.tick(10);
+  heal_and_tick(c, 10);
   CHECK(first.ended_with({}));
   CHECK(second.ended_with({}));
   CHECK(orphan.ended_with(errc::busy));
@@ -169,8 +167,7 @@ TEST_CASE("ordered writes: a write waits behind a predecessor that waits for a n
     const test_write& second = client.write(c[at], 2, 1);
     c.tick(2);
     CHECK((first.waits() && second.waits()));
-    c.lost = nullptr;
-    c.tick(10);
+    heal_and_tick(c, 10);
     CHECK(first.ended_with({}));
     CHECK(second.ended_with({}));
     CHECK(c[1].value("/k") == "2");

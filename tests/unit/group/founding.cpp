@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "unit/group/group.hpp"
+#include "unit/group/operations.hpp"
 
 using namespace confman;
 using namespace confman::detail;
@@ -65,16 +65,14 @@ TEST_CASE("founding: a majority waits a limited time for a member that is silent
 TEST_CASE("founding: nobody waits when all members answer") {
   for (const std::uint64_t n : {2u, 3u, 5u, 7u}) {
     founders c(n);
-    c.lost = nullptr;
-    c.tick(founding_wait / 2);
+    heal_and_tick(c, founding_wait / 2);
     CHECK(c.founded());
   }
 }
 
 TEST_CASE("founding: a majority that has lost its disks does not found the cluster again beside a survivor") {
   founders c;
-  c.lost = nullptr;
-  c.tick(founding_wait);
+  heal_and_tick(c, founding_wait);
   REQUIRE(c.founded());
   for (const std::uint64_t id : {2u, 3u}) {
     c[id].storage.log = {};
@@ -103,8 +101,7 @@ TEST_CASE("founding: a refused founder abstains, also while the refusing member 
   CHECK(c.advises_join(2));
 
   // The operator has replaced the member by a founder with the same list.
-  c.lost = nullptr;
-  c.tick(founding_wait);
+  heal_and_tick(c, founding_wait);
   CHECK(c.founded());
 }
 
@@ -125,8 +122,7 @@ TEST_CASE(
 
   // A founder that abstains still follows the leader that adds it.
   test_cluster_operation add;
-  c[1]->submit(add.then(member_change::action::add_learner, 2));
-  c.tick(founding_wait);
+  submit_and_tick(c, 1, add.then(member_change::action::add_learner, 2), founding_wait);
   CHECK(add.ended_with({}));
   CHECK(c[2]->core().applied() == c[1]->core().applied());
 }
@@ -135,8 +131,7 @@ TEST_CASE("founding: a founder that starts late follows the cluster that lists i
   founders c;
   c.tick_with_reports(founding_wait);
   REQUIRE(c.founded());
-  c.lost = nullptr;
-  c.tick(4 * founding_wait);
+  heal_and_tick(c, 4 * founding_wait);
   CHECK(c[1]->core().leader());
   CHECK(c[1]->core().applied() == c[2]->core().applied());
 }

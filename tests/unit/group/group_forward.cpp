@@ -77,8 +77,7 @@ TEST_CASE("a lost forward is never sent again: the outcome is unknown at the dea
   };
   test_write w("/f", "1");
   w.deadline = c[2]->now() + 20;
-  c[2]->submit(w);
-  c.tick(30);
+  submit_and_tick(c, 2, w, 30);
   CHECK(w.ended_with(errc::outcome_unknown));
   CHECK(forwards == 1);
   CHECK(commands_for(c[1], "/f") == 0);
@@ -89,8 +88,7 @@ TEST_CASE("a lost answer is an unknown outcome, and the write is there") {
   c.lost = is_answer;
   test_write w("/f", "1");
   w.deadline = c[2]->now() + 20;
-  c[2]->submit(w);
-  c.tick(30);
+  submit_and_tick(c, 2, w, 30);
   CHECK(w.ended_with(errc::outcome_unknown));
   CHECK(c[2].value("/f") == "1");
 }
@@ -129,8 +127,7 @@ TEST_CASE("a leader without room says that a forward is certainly not applied") 
   CHECK(forwarded.completions == 1);
   CHECK(forwarded.code == errc::busy);
   CHECK(commands_for(c[1], "/f") == 0);
-  c.lost = {};
-  c.tick(10);
+  heal_and_tick(c, 10);
   CHECK(own.ended_with({}));
 }
 
@@ -199,8 +196,7 @@ TEST_CASE("a proposal that survives under another leader completes as done") {
   CHECK(w.waits());
   c.isolate(1);
   c.elect(2);
-  c.lost = {};
-  c.tick(10);
+  heal_and_tick(c, 10);
   CHECK(w.ended_with({}));
   CHECK(c[3].value("/kept") == "1");
   CHECK(commands_for(c[2], "/kept") == 1);
@@ -219,8 +215,7 @@ TEST_CASE("a linearizable read on a follower sees a write that completed before,
   test_read r;
   c.submit_and_settle(3, r);
   CHECK(r.waits());  // the index is known, the state isn't that far
-  c.lost = {};
-  c.tick(10);
+  heal_and_tick(c, 10);
   CHECK(r.ended_with({}));
   CHECK(c[3].value("/r") == "1");
 }
@@ -236,8 +231,7 @@ TEST_CASE("a read for a version waits until that version is applied here") {
   CHECK(here.ended_with({}));
   c.submit_and_settle(3, there);
   CHECK(there.waits());
-  c.lost = {};
-  c.tick(10);
+  heal_and_tick(c, 10);
   CHECK(there.ended_with({}));
   CHECK(c[3].value("/r") == "1");
 }
@@ -252,8 +246,7 @@ TEST_CASE("reads asked at a leader that is cut off are answered by the next one"
   test_write w("/r", "1");
   c.submit_and_settle(2, w);
   CHECK(r.waits());
-  c.lost = {};
-  c.tick(20);
+  heal_and_tick(c, 20);
   CHECK(r.ended_with({}));
   CHECK(c[1].value("/r") == "1");
 }

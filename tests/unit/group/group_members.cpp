@@ -87,8 +87,7 @@ TEST_CASE("a change whose entry another leader replaces is undone, certainly") {
   test_write w("/a", "1");
   c.submit_and_settle(2, w);
   CHECK(remove.operation.waits());
-  c.lost = nullptr;
-  c.tick(20);
+  heal_and_tick(c, 20);
   CHECK(remove.operation.ended_with(errc::change_undone));
   CHECK(is_voter(c[1], 3));
 }
@@ -101,8 +100,7 @@ TEST_CASE("change issued on the minority side: its outcome is unknown at the dea
   c[1]->submit(remove.operation);
   c[1].tick(20);
   CHECK(remove.operation.ended_with(errc::outcome_unknown));
-  c.lost = nullptr;
-  c.tick(60);
+  heal_and_tick(c, 60);
   CHECK(remove.operation.completions == 1);
 }
 
@@ -158,8 +156,7 @@ TEST_CASE("members: a change that follows a leadership transfer waits for the ne
   c[2]->submit(replace.operation);
   CHECK(replace.operation.waits());
   c.tick(3);
-  c.lost = nullptr;
-  c.tick(60);
+  heal_and_tick(c, 60);
   CHECK(replace.operation.ended_with(expected));
   CHECK(is_member(c[2], 1) == bool(expected));
   CHECK(is_member(c[2], 4) == !expected);
@@ -199,8 +196,7 @@ TEST_CASE("operations on the cluster are cancelled by their id, and abandoned wi
 TEST_CASE("the removed leader learns that its change is done, and another leads") {
   led_by_one c;
   asked_change self(change_action::remove, 1);
-  c[1]->submit(self.operation);
-  c.tick(30);
+  submit_and_tick(c, 1, self.operation, 30);
   CHECK(self.operation.ended_with({}));
   CHECK(c[1]->core().role() != role::leader);
   CHECK((c[2]->core().role() == role::leader) != (c[3]->core().role() == role::leader));
@@ -210,8 +206,7 @@ TEST_CASE("leadership is transferred to the one that was named, or to the best o
   for (const std::uint64_t target : {3u, 0u}) {
     led_by_one c;
     transfer to(target);
-    c[1]->submit(to.operation);
-    c.tick(2);
+    submit_and_tick(c, 1, to.operation, 2);
     CHECK(to.operation.ended_with({}));
     CHECK(c[1]->core().role() != role::leader);
     if (target) CHECK(c[target]->core().role() == role::leader);
@@ -249,8 +244,7 @@ TEST_CASE("a transfer whose leader is deposed meanwhile ends by who leads then")
   c.submit_and_settle(1, to.operation);
   c.elect(3);
   REQUIRE(c[3]->core().role() == role::leader);
-  c.lost = nullptr;
-  c.tick(4);
+  heal_and_tick(c, 4);
   CHECK(to.operation.ended_with(errc::transfer_failed));
 }
 
@@ -277,8 +271,7 @@ TEST_CASE("a write kept back for a hand-over that fails goes into the same leade
   c.lost = [](const message& m) { return std::holds_alternative<timeout_now>(m.body); };
   c[1]->hand_over();
   test_write w("/a", "1");
-  c[1]->submit(w);
-  c.tick(12);
+  submit_and_tick(c, 1, w, 12);
   CHECK(c[1]->core().role() == role::leader);
   CHECK(w.ended_with({}));
 }
@@ -400,8 +393,7 @@ TEST_CASE("a node that has joined and was demoted doesn't ask for its vote again
   c.tick(60);
   REQUIRE(is_voter(c[1], 4));
   asked_change demote(change_action::add_learner, 4);
-  c[1]->submit(demote.operation);
-  c.tick(60);
+  submit_and_tick(c, 1, demote.operation, 60);
   CHECK(demote.operation.ended_with({}));
   CHECK(is_member(c[1], 4));
   CHECK_FALSE(is_voter(c[1], 4));

@@ -33,6 +33,17 @@ struct addressed {
     o.changes = std::move(changes);
     require_done(c, 1, o, 3);
   }
+  // Member `at` hears `who` from this address.
+  void hear_and_tick(std::uint64_t at, std::uint64_t who, const std::string& address, int ticks) {
+    c[at]->heard_at(node_id(who), address);
+    c.tick(ticks);
+  }
+  // Node 3 is removed and added as a learner, while no message reaches it.
+  void add_third_again(const std::string& address, incarnation_id incarnation = {}) {
+    c.lost = [](const message& m) { return m.to == node_id(3); };
+    apply({{member_change::action::remove, {node_id(3), {}}}});
+    apply({{member_change::action::add_learner, {node_id(3), incarnation, address}}});
+  }
   [[nodiscard]] std::string of(std::uint64_t id) {
     return c[1]->core().members().find_member(node_id(id))->address;
   }
@@ -43,8 +54,7 @@ struct addressed {
 
 TEST_CASE("the leader corrects the log when a member is reached elsewhere, and says so") {
   addressed a;
-  a.c[1]->heard_at(node_id(3), "other:3");
-  a.c.tick(3);
+  a.hear_and_tick(1, 3, "other:3", 3);
   CHECK(a.of(3) == "other:3");
   CHECK(a.c[2].observer.members.find_member(node_id(3))->address == "other:3");
   REQUIRE(a.c[1].observer.events.size() == 1);
@@ -58,8 +68,7 @@ TEST_CASE("the leader corrects the log when a member is reached elsewhere, and s
 
 TEST_CASE("a follower remembers it in case it leads") {
   addressed a;
-  a.c[2]->heard_at(node_id(3), "other:3");
-  a.c.tick(3);
+  a.hear_and_tick(2, 3, "other:3", 3);
   CHECK(a.of(3) == "host:3");
   a.c.elect(2);
   a.c.tick(5);
@@ -75,22 +84,18 @@ TEST_CASE("a leader that has moved is told so by the others, and corrects its ow
   a.c.tick(30);
   CHECK(a.of(1) == "host:1");
   SUBCASE("at once") {
-    a.c[2]->heard_at(node_id(1), "other:1");
-    a.c.tick(15);
+    a.hear_and_tick(2, 1, "other:1", 15);
     CHECK(a.of(1) == "other:1");
   }
   SUBCASE("also where another member has its old address") {
-    a.c[1]->heard_at(node_id(3), "host:1");
-    a.c.tick(15);
+    a.hear_and_tick(1, 3, "host:1", 15);
     CHECK(a.of(3) == "host:3");
-    a.c[2]->heard_at(node_id(1), "other:1");
-    a.c.tick(15);
+    a.hear_and_tick(2, 1, "other:1", 15);
     CHECK(a.of(1) == "other:1");
     CHECK(a.of(3) == "host:1");
   }
   SUBCASE("not to where it isn't any more") {
-    a.c[2]->heard_at(node_id(1), "third:1");
-    a.c.tick(15);
+    a.hear_and_tick(2, 1, "third:1", 15);
     CHECK(a.of(1) == "host:1");
   }
 }
@@ -106,8 +111,7 @@ TEST_CASE("two that claim one address get none of it; two that have swapped thei
   a.c[1]->heard_at(node_id(3), "host:3");
   a.c.tick(5);
   CHECK(a.of(2) == "host:2");
-  a.c[1]->heard_at(node_id(1), "host:2");
-  a.c.tick(5);
+  a.hear_and_tick(1, 1, "host:2", 5);
   CHECK(a.of(1) == "host:2");
   CHECK(a.of(2) == "host:1");
 }
@@ -115,8 +119,7 @@ TEST_CASE("two that claim one address get none of it; two that have swapped thei
 TEST_CASE("a member may move, move back, and move again") {
   addressed a;
   for (const char* const address : {"other:3", "host:3", "other:3"}) {
-    a.c[1]->heard_at(node_id(3), address);
-    a.c.tick(3);
+    a.hear_and_tick(1, 3, address, 3);
     CHECK(a.of(3) == address);
   }
 }
@@ -124,13 +127,11 @@ TEST_CASE("a member may move, move back, and move again") {
 TEST_CASE("nothing flaps: an address that was left twice, or that a person replaced, isn't put back") {
   addressed a;
   for (int i = 0; i < 10; ++i) {
-    a.c[1]->heard_at(node_id(3), i % 2 == 0 ? "other:3" : "host:3");
-    a.c.tick(3);
+    a.hear_and_tick(1, 3, i % 2 == 0 ? "other:3" : "host:3", 3);
     if (i >= 2) CHECK(a.of(3) == "other:3");
   }
   a.set({{3, "third:3"}});  // a person knows better
-  a.c[1]->heard_at(node_id(3), "other:3");
-  a.c.tick(3);
+  a.hear_and_tick(1, 3, "other:3", 3);
   CHECK(a.of(3) == "third:3");
 }
 
@@ -141,14 +142,11 @@ TEST_CASE("an operator's change of address stays, also if a snapshot brings it")
   SUBCASE("the member was bound") {}
   SUBCASE("the member had only just been added") {
     is_new = true;
-    a.c.lost = [](const message& m) { return m.to == node_id(3); };
-    a.apply({{member_change::action::remove, {node_id(3), {}}}});
-    a.apply({{member_change::action::add_learner, {node_id(3), {}, "host:3"}}});
+    a.add_third_again("host:3");
   }
   REQUIRE(static_cast<bool>(a.c[1]->core().members().find_member(node_id(3))->incarnation) != is_new);
   REQUIRE(observer.tick(a.c[1]->core(), 0).empty());
-  a.c.lost = nullptr;
-  a.c.tick(10);
+  heal_and_tick(a.c, 10);
   a.set({{3, "other:3"}});
   a.compact();
   REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
@@ -161,16 +159,13 @@ TEST_CASE("a member that is added again at a wrong address may return to its ear
   addressed a;
   moved_members observer({}, node_id(1), "");
   REQUIRE(observer.tick(a.c[1]->core(), 0).empty());
-  a.c.lost = [](const message& m) { return m.to == node_id(3); };
-  a.apply({{member_change::action::remove, {node_id(3), {}}}});
-  a.apply({{member_change::action::add_learner, {node_id(3), {}, "wrong:3"}}});
+  a.add_third_again("wrong:3");
   SUBCASE("in the log") {}
   SUBCASE("in a snapshot") {
     a.compact();
     REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
   }
-  a.c.lost = nullptr;
-  a.c.tick(10);
+  heal_and_tick(a.c, 10);
   REQUIRE(a.c[1]->core().members().find_member(node_id(3))->incarnation);
   REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
   observer.heard_at(a.c[1]->core(), node_id(3), "host:3");
@@ -183,9 +178,7 @@ TEST_CASE("the address of another data directory is corrected, also if one snaps
   addressed a;
   moved_members observer({}, node_id(1), "");
   REQUIRE(observer.tick(a.c[1]->core(), 0).empty());
-  a.c.lost = [](const message& m) { return m.to == node_id(3); };
-  a.apply({{member_change::action::remove, {node_id(3), {}}}});
-  a.apply({{member_change::action::add_learner, {node_id(3), incarnation_id(303), "wrong:3"}}});
+  a.add_third_again("wrong:3", incarnation_id(303));
   a.compact();
   REQUIRE(observer.tick(a.c[1]->core(), 1).empty());
   observer.heard_at(a.c[1]->core(), node_id(3), "host:3");
@@ -229,8 +222,7 @@ TEST_CASE("what was heard waits while another change is under way") {
   a.c[1]->heard_at(node_id(3), "other:3");
   a.c[1].tick(2);
   CHECK(a.of(3) == "host:3");
-  a.c.lost = nullptr;
-  a.c.tick(8);
+  heal_and_tick(a.c, 8);
   CHECK(remove.ended_with({}));
   CHECK(a.of(3) == "other:3");
 }

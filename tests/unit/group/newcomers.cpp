@@ -31,8 +31,7 @@ TEST_CASE("a newcomer that is never reached has no vote, harms nobody and can be
     c.elect(1);
     asked add;
     add.then(change_action::add_voter, 9).deadline = c[1]->now() + 40;
-    c[1]->submit(add);
-    c.tick(30);
+    submit_and_tick(c, 1, add, 30);
     CHECK(add.waits());
     CHECK(writes(c, 1));
     c.tick(20);
@@ -49,8 +48,7 @@ TEST_CASE("a newcomer that is never reached has no vote, harms nobody and can be
     }
     asked remove;
     remove.then(change_action::remove, 9);
-    c[1]->submit(remove);
-    c.tick(3);
+    submit_and_tick(c, 1, remove, 3);
     CHECK(remove.ended_with({}));
     CHECK_FALSE(is_member(c[1], 9));
   }
@@ -59,8 +57,7 @@ TEST_CASE("a newcomer that is never reached has no vote, harms nobody and can be
 TEST_CASE("the call completes when the newcomer is a voter, and not before") {
   elected_cluster c;
   asked add;
-  c[1]->submit(add.then(change_action::add_voter, 4));
-  c.tick(20);
+  submit_and_tick(c, 1, add.then(change_action::add_voter, 4), 20);
   CHECK(add.waits());
   CHECK_FALSE(is_voter(c[1], 4));
   c.add(0);  // it is started only now
@@ -77,8 +74,7 @@ TEST_CASE("the call completes when the newcomer is a voter, and not before") {
 TEST_CASE("a member is replaced in one call: the old one goes when the new one has caught up") {
   elected_cluster c;
   asked replace;
-  c[1]->submit(replace.then(change_action::add_voter, 4).then(change_action::remove, 3));
-  c.tick(20);
+  submit_and_tick(c, 1, replace.then(change_action::add_voter, 4).then(change_action::remove, 3), 20);
   CHECK(replace.waits());
   CHECK(is_voter(c[1], 3));
   c.add(0);
@@ -105,8 +101,7 @@ TEST_CASE("a newcomer that asks to join by itself meanwhile does no harm to the 
 TEST_CASE("the leader changes while a newcomer catches up: the new one takes it from there") {
   elected_cluster c;
   asked add, again;
-  c[1]->submit(add.then(change_action::add_voter, 4));
-  c.tick(5);
+  submit_and_tick(c, 1, add.then(change_action::add_voter, 4), 5);
   REQUIRE(is_member(c[1], 4));
   c.elect(2);
   c.tick(3);
@@ -114,8 +109,7 @@ TEST_CASE("the leader changes while a newcomer catches up: the new one takes it 
   CHECK(add.ended_with(errc::not_leader));
   CHECK(is_member(c[2], 4));
   c.add(0);
-  c[2]->submit(again.then(change_action::add_voter, 4));
-  c.tick(40);
+  submit_and_tick(c, 2, again.then(change_action::add_voter, 4), 40);
   CHECK(again.ended_with({}));
   CHECK(is_voter(c[2], 4));
 }
@@ -123,10 +117,8 @@ TEST_CASE("the leader changes while a newcomer catches up: the new one takes it 
 TEST_CASE("somebody removes the newcomer while it catches up: the call says so, and adds no stranger") {
   elected_cluster c;
   asked add, remove;
-  c[1]->submit(add.then(change_action::add_voter, 4));
-  c.tick(3);
-  c[1]->submit(remove.then(change_action::remove, 4));
-  c.tick(3);
+  submit_and_tick(c, 1, add.then(change_action::add_voter, 4), 3);
+  submit_and_tick(c, 1, remove.then(change_action::remove, 4), 3);
   CHECK(remove.ended_with({}));
   CHECK(add.ended_with(errc::change_undone));
   CHECK_FALSE(is_member(c[1], 4));
@@ -137,14 +129,11 @@ TEST_CASE("a learner that is removed while its promotion waits doesn't come back
   for (const bool by_force : {false, true}) {
     elected_cluster c;
     asked learner, promote, remove;
-    c[1]->submit(learner.then(change_action::add_learner, 4));
-    c.tick(3);
+    submit_and_tick(c, 1, learner.then(change_action::add_learner, 4), 3);
     promote.forced = by_force;
-    c[1]->submit(promote.then(change_action::add_voter, 4));
-    c.tick(3);
+    submit_and_tick(c, 1, promote.then(change_action::add_voter, 4), 3);
     REQUIRE(promote.waits());
-    c[1]->submit(remove.then(change_action::remove, 4));
-    c.tick(5);
+    submit_and_tick(c, 1, remove.then(change_action::remove, 4), 5);
     CHECK(remove.ended_with({}));
     CHECK(promote.ended_with(errc::change_undone));
     CHECK_FALSE(is_member(c[1], 4));
@@ -154,11 +143,9 @@ TEST_CASE("a learner that is removed while its promotion waits doesn't come back
 TEST_CASE("a learner that is to be promoted is waited for") {
   elected_cluster c;
   asked learner, promote;
-  c[1]->submit(learner.then(change_action::add_learner, 4));
-  c.tick(3);
+  submit_and_tick(c, 1, learner.then(change_action::add_learner, 4), 3);
   CHECK(learner.ended_with({}));
-  c[1]->submit(promote.then(change_action::add_voter, 4));
-  c.tick(3);
+  submit_and_tick(c, 1, promote.then(change_action::add_voter, 4), 3);
   CHECK(promote.waits());
   c.add(0);
   c.tick(30);
@@ -170,25 +157,21 @@ TEST_CASE("the dead member of three can be removed, a living one can't, but by f
   c.isolate(3);
   c.tick(40);
   asked living, dead, against_advice;
-  c[1]->submit(living.then(change_action::remove, 2));
-  c.tick(30);
+  submit_and_tick(c, 1, living.then(change_action::remove, 2), 30);
   CHECK(living.ended_with(errc::majority_at_risk));
   CHECK(living.error.what.find("node 3") != std::string::npos);
   CHECK(writes(c, 1));
   SUBCASE("removed") {
-    c[1]->submit(dead.then(change_action::remove, 3));
-    c.tick(3);
+    submit_and_tick(c, 1, dead.then(change_action::remove, 3), 3);
     CHECK(dead.ended_with({}));
     CHECK(writes(c, 1));
   }
   SUBCASE("forced") {
     against_advice.forced = true;
-    c[1]->submit(against_advice.then(change_action::remove, 2));
-    c.tick(3);
+    submit_and_tick(c, 1, against_advice.then(change_action::remove, 2), 3);
     CHECK(against_advice.waits());
     CHECK_FALSE(is_member(c[1], 2));
-    c.lost = nullptr;
-    c.tick(60);
+    heal_and_tick(c, 60);
     CHECK(against_advice.completions == 1);
   }
 }
@@ -218,8 +201,7 @@ TEST_CASE("before the first election the members say whom they miss, once a whil
   }
   c.tick(2000);
   CHECK(c[1].observer.events.size() == 2);
-  c.lost = nullptr;
-  c.tick(4000);
+  heal_and_tick(c, 4000);
   CHECK(c[1].observer.events.size() == 2);
 }
 

@@ -11,11 +11,23 @@
 
 namespace confman::testing {
 
+template <class Cluster, class Operation>
+void submit_and_tick(Cluster& c, std::uint64_t at, Operation& operation, int ticks) {
+  c[at]->submit(operation);
+  c.tick(ticks);
+}
+
+// Stops losing messages, and lets these ticks pass.
+template <class Cluster>
+void heal_and_tick(Cluster& c, int ticks) {
+  c.lost = nullptr;
+  c.tick(ticks);
+}
+
 // Submits the operation at one member, and requires that it has succeeded after these ticks.
 template <class Cluster, class Operation>
 void require_done(Cluster& c, std::uint64_t at, Operation& operation, int ticks) {
-  c[at]->submit(operation);
-  c.tick(ticks);
+  submit_and_tick(c, at, operation, ticks);
   REQUIRE(operation.ended_with({}));
 }
 

@@ -47,8 +47,7 @@ TEST_CASE("a repeatable write whose forward got lost with the connection is sent
   c.submit_and_settle(2, w.operation);
   c[2]->unreachable(node_id(1));
   CHECK(w.operation.waits());
-  c.lost = nullptr;
-  c.tick(5);
+  heal_and_tick(c, 5);
   CHECK(w.operation.ended_with({}));
   CHECK(c[3].value("/a") == "once");
   CHECK(entries_with(c[1], "once") == 1);
@@ -63,8 +62,7 @@ TEST_CASE("a repeatable write whose answer got lost is answered as at first") {
   const std::uint64_t revision = c[1].map.get("/a")->modify_revision();
   c[2]->unreachable(node_id(1));
   CHECK(w.operation.waits());
-  c.lost = nullptr;
-  c.tick(5);
+  heal_and_tick(c, 5);
   CHECK(w.operation.ended_with({}));
   CHECK(w.operation.result.revision == revision);
   CHECK(c[1].map.get("/a")->modify_revision() == revision);
@@ -84,8 +82,7 @@ TEST_CASE("retry duplicates: a repeatable write goes over to the next leader, wi
     c.elect(3);
     c.tick(3);
     CHECK(w.operation.ended_with({}));
-    c.lost = nullptr;
-    c.tick(12);
+    heal_and_tick(c, 12);
     for (std::uint64_t id = 1; id <= 3; ++id) CHECK(c[id].value("/a") == "once");
     CHECK(c[2].map.get("/a")->modify_revision() == w.operation.result.revision);
     CHECK(w.operation.completions == 1);
@@ -101,8 +98,7 @@ TEST_CASE("a repeatable write in the log of a deposed leader is passed on to the
   c.elect(2);
   test_write other("/b", "2");
   c.submit_and_settle(2, other);
-  c.lost = nullptr;
-  c.tick(20);
+  heal_and_tick(c, 20);
   CHECK(w.operation.ended_with({}));
   CHECK(c[3].value("/a") == "once");
   CHECK(entries_with(c[2], "once") == 1);
@@ -145,8 +141,7 @@ TEST_CASE("a write in doubt is never said to be certainly not applied: busy, not
   c[2]->stop();
   CHECK(for_stop.operation.ended_with(errc::outcome_unknown));
   CHECK(for_busy.operation.waits());
-  c.lost = nullptr;
-  c.tick(4);  // the leader is heard again, and this one is passed to it once more
+  heal_and_tick(c, 4);  // the leader is heard again, and this one is passed to it once more
   CHECK(for_busy.operation.ended_with({}));
   CHECK(c[1].map.get("/a")->key_version() == 1);
 }
@@ -160,8 +155,7 @@ TEST_CASE("a leader without room answers busy, which ends a repeatable write tha
   once_write w(session, 1, "/a", "1");
   c.submit_and_settle(2, w.operation);
   CHECK(w.operation.ended_with(errc::busy));
-  c.lost = nullptr;
-  c.tick(6);
+  heal_and_tick(c, 6);
   CHECK_FALSE(c[1].value("/a"));
 }
 
@@ -173,8 +167,7 @@ TEST_CASE("a write that neither a session nor the log can tell is sent once, wha
   CHECK(w.waits());
   c[2]->unreachable(node_id(1));
   CHECK(w.ended_with(errc::outcome_unknown));
-  c.lost = nullptr;
-  c.tick(12);
+  heal_and_tick(c, 12);
   CHECK_FALSE(c[1].value("/a"));
 }
 

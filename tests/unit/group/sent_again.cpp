@@ -38,13 +38,19 @@ std::unique_ptr<test_write> write_at(driven_cluster& c, std::uint64_t at, std::s
   c[at]->submit(*w);
   return w;
 }
+// The same, after all messages that aren't lost have arrived.
+std::unique_ptr<test_write> settled_write(driven_cluster& c, std::uint64_t at, std::string_view key,
+                                          std::string_view value) {
+  auto w = write_at(c, at, key, value);
+  c.settle();
+  return w;
+}
 
 }  // namespace
 
 TEST_CASE_FIXTURE(led_by_one, "a put that the lost leader never had is sent to the next one") {
   lost = is_forward;
-  const auto w = write_at(*this, 2, "/a", "1");
-  settle();
+  const auto w = settled_write(*this, 2, "/a", "1");
   CHECK(w->waits());
   lose_leader();
   CHECK(w->ended_with({}));
@@ -54,8 +60,7 @@ TEST_CASE_FIXTURE(led_by_one, "a put that the lost leader never had is sent to t
 
 TEST_CASE_FIXTURE(led_by_one, "a put that the lost leader committed gets its answer from the log") {
   lost = is_answer;
-  const auto w = write_at(*this, 2, "/a", "1");
-  settle();
+  const auto w = settled_write(*this, 2, "/a", "1");
   CHECK(w->waits());
   const std::uint64_t revision = (*this)[2].map.get("/a")->modify_revision();
   lose_leader();
@@ -68,8 +73,7 @@ TEST_CASE_FIXTURE(led_by_one,
                   "a put that only the logs have when the leader is lost is committed by the next") {
   // The others have the entry, and nobody learns that they do.
   lost = [](const message& m) { return std::holds_alternative<append_ok>(m.body); };
-  const auto w = write_at(*this, 2, "/a", "1");
-  settle();
+  const auto w = settled_write(*this, 2, "/a", "1");
   CHECK_FALSE((*this)[2].value("/a"));
   lose_leader();
   CHECK(w->ended_with({}));
@@ -87,8 +91,7 @@ TEST_CASE("a late answer of the old leader changes nothing, before or after the 
       answers.push_back(m);
       return true;
     };
-    const auto w = write_at(c, 2, "/a", "1");
-    c.settle();
+    const auto w = settled_write(c, 2, "/a", "1");
     REQUIRE(answers.size() == 1);
     if (early) {
       c[2]->unreachable(node_id(1));
@@ -109,15 +112,12 @@ TEST_CASE("a late answer of the old leader changes nothing, before or after the 
 TEST_CASE_FIXTURE(led_by_one,
                   "a put of a deposed leader whose place another entry took goes to the next leader") {
   isolate(1);
-  const auto w = write_at(*this, 1, "/a", "1");
-  settle();
+  const auto w = settled_write(*this, 1, "/a", "1");
   elect(2);
-  const auto other = write_at(*this, 2, "/b", "2");
-  settle();
+  const auto other = settled_write(*this, 2, "/b", "2");
   CHECK(other->ended_with({}));
   CHECK(w->waits());
-  lost = nullptr;
-  tick(20);
+  heal_and_tick(*this, 20);
   CHECK(w->ended_with({}));
   CHECK((*this)[3].value("/a") == "1");
   CHECK(commands_for((*this)[2], "/a") == 1);
@@ -125,12 +125,10 @@ TEST_CASE_FIXTURE(led_by_one,
 
 TEST_CASE_FIXTURE(led_by_one, "a put lost with the connection goes to the same leader again") {
   lost = is_forward;
-  const auto w = write_at(*this, 2, "/a", "1");
-  settle();
+  const auto w = settled_write(*this, 2, "/a", "1");
   (*this)[2]->unreachable(node_id(1));
   CHECK(w->waits());
-  lost = nullptr;
-  tick(5);
+  heal_and_tick(*this, 5);
   CHECK(w->ended_with({}));
   CHECK(commands_for((*this)[1], "/a") == 1);
 }
@@ -142,13 +140,11 @@ TEST_CASE("an answer lost with the connection comes by the log, applied before o
     c.lost = [&](const message& m) {
       return is_answer(m) || (after && m.to == node_id(2) && !std::holds_alternative<heartbeat>(m.body));
     };
-    const auto w = write_at(c, 2, "/a", "1");
-    c.settle();
+    const auto w = settled_write(c, 2, "/a", "1");
     CHECK(c[2].value("/a").has_value() == !after);
     c[2]->unreachable(node_id(1));
     CHECK(w->waits() == after);
-    c.lost = nullptr;
-    c.tick(8);
+    heal_and_tick(c, 8);
     CHECK(w->ended_with({}));
     CHECK(w->result.revision == c[2].map.get("/a")->modify_revision());
     CHECK(commands_for(c[1], "/a") == 1);
@@ -157,8 +153,7 @@ TEST_CASE("an answer lost with the connection comes by the log, applied before o
 
 TEST_CASE_FIXTURE(led_by_one, "an answer that gets lost where only the leader notices comes by the log") {
   lost = is_answer;
-  const auto w = write_at(*this, 2, "/a", "1");
-  settle();
+  const auto w = settled_write(*this, 2, "/a", "1");
   CHECK(w->waits());
   tick(5);
   CHECK(w->ended_with({}));
@@ -167,8 +162,7 @@ TEST_CASE_FIXTURE(led_by_one, "an answer that gets lost where only the leader no
 
 TEST_CASE_FIXTURE(led_by_one, "what a deposed leader has of others holds up none of its own writes") {
   lost = [](const message& m) { return touches(m, 1) && !is_forward(m); };
-  const auto other = write_at(*this, 2, "/a", "1");
-  settle();
+  const auto other = settled_write(*this, 2, "/a", "1");
   elect(3);
   // Node 1 hears the new leader, and gets no entries.
   lost = [](const message& m) {
@@ -176,19 +170,16 @@ TEST_CASE_FIXTURE(led_by_one, "what a deposed leader has of others holds up none
   };
   tick(5);
   REQUIRE((*this)[1]->core().leader() == node_id(3));
-  const auto own = write_at(*this, 1, "/b", "1");
-  settle();
+  const auto own = settled_write(*this, 1, "/b", "1");
   CHECK((*this)[3].value("/b") == "1");
-  lost = nullptr;
-  tick(20);
+  heal_and_tick(*this, 20);
   CHECK(own->ended_with({}));
   CHECK(other->ended_with({}));
 }
 
 TEST_CASE_FIXTURE(led_by_one, "the older put goes first also if the next leader is heard of by its entries") {
   lost = is_forward;
-  const auto older = write_at(*this, 2, "/a", "old");
-  settle();
+  const auto older = settled_write(*this, 2, "/a", "old");
   isolate(2);
   (*this)[2]->unreachable(node_id(1));
   const auto newer = write_at(*this, 2, "/a", "new");
@@ -197,8 +188,7 @@ TEST_CASE_FIXTURE(led_by_one, "the older put goes first also if the next leader 
     return m.to == node_id(2) && !std::holds_alternative<append_request>(m.body);
   };
   tick(30);
-  lost = nullptr;
-  tick(10);
+  heal_and_tick(*this, 10);
   CHECK(older->ended_with({}));
   CHECK(newer->ended_with({}));
   CHECK(older->result.at < newer->result.at);
@@ -233,8 +223,7 @@ TEST_CASE_FIXTURE(led_by_one,
 
 TEST_CASE_FIXTURE(led_by_one, "a newer put waits until it is known what became of an older one") {
   lost = is_forward;
-  const auto older = write_at(*this, 2, "/a", "old");
-  settle();
+  const auto older = settled_write(*this, 2, "/a", "old");
   isolate(1);
   (*this)[2]->unreachable(node_id(1));
   const auto newer = write_at(*this, 2, "/a", "new");
@@ -248,8 +237,7 @@ TEST_CASE_FIXTURE(led_by_one, "a newer put waits until it is known what became o
 }
 
 TEST_CASE_FIXTURE(led_by_one, "a comparison keeps the answer that it had, whoever tells it") {
-  const auto first = write_at(*this, 2, "/a", "1");
-  settle();
+  const auto first = settled_write(*this, 2, "/a", "1");
   command_view won = command_of(2, "/a", "2"), lost_one = command_of(2, "/a", "3");
   won.kind = lost_one.kind = command_kind::compare_exchange;
   won.expected_revision = lost_one.expected_revision = first->result.revision;
@@ -286,8 +274,7 @@ TEST_CASE(
     another_leads = true;
   }
   c.lost = [](const message& m) { return m.to == node_id(2); };
-  const auto w = write_at(c, 2, "/a", "1");
-  c.settle();
+  const auto w = settled_write(c, 2, "/a", "1");
   CHECK(c[1].value("/a") == "1");
   c.isolate(2);
   if (another_leads) require_transfer(c, 1, 3, 3);
@@ -321,8 +308,7 @@ TEST_CASE("a put in a session that a snapshot leaves in doubt goes before a newe
   (void)snapshot_of(c[3]);
   c[2]->unreachable(node_id(1));
   const auto newer = write_at(c, 2, "/a", "new");
-  c.lost = nullptr;
-  c.tick(40);
+  heal_and_tick(c, 40);
   CHECK(c[2].observer.installed.size() == 1);
   CHECK(older->ended_with({}));
   CHECK(newer->ended_with({}));
@@ -370,8 +356,7 @@ TEST_CASE("whatever is lost on the way, each write is done in the end, and has o
           (void)c.round();
       }
     }
-    c.lost = nullptr;
-    c.tick(30);
+    heal_and_tick(c, 30);
     c.elect(1 + c[1]->core().leader().value() % 3);  // a request that got lost unnoticed waits for that
     c.tick(30);
     for (const auto& written : writes) {
@@ -451,11 +436,9 @@ TEST_CASE("the writes of a member keep their order, whoever leads") {
 TEST_CASE_FIXTURE(led_by_one,
                   "nothing but the writes themselves gets into the log, all of the oldest format") {
   lost = is_forward;
-  const auto w = write_at(*this, 2, "/a", "1");
-  settle();
+  const auto w = settled_write(*this, 2, "/a", "1");
   lose_leader();
-  lost = nullptr;
-  tick(20);
+  heal_and_tick(*this, 20);
   REQUIRE(w->ended_with({}));
   for (std::uint64_t id = 1; id <= 3; ++id) {
     const std::vector<command_view> all = commands_in((*this)[id]);

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "unit/group/operations.hpp"
 #include "unit/group/snapshots.hpp"
 
 using namespace confman;
@@ -26,10 +27,7 @@ struct two_far_behind {
     c.tick(3);
     at = snapshot_of(c[1]);
   }
-  void bring_back(int ticks) {
-    c.lost = nullptr;
-    c.tick(ticks);
-  }
+  void bring_back(int ticks) { heal_and_tick(c, ticks); }
   driven_cluster c;
   version at;
 };
