@@ -10,6 +10,7 @@ namespace backup_test {
 
 using namespace confman;
 using namespace confman::detail;
+using confman_test::check_failure;
 using route_test::asked;
 using route_test::key_in;
 
@@ -61,6 +62,10 @@ struct download {
       if (chunk->last) return void(outcome = failure());
       if (bytes.size() < pause_at) pull();
     });
+  }
+  void resume() {
+    pause_at = ~std::size_t{0};
+    pull();
   }
 
   backup_service* service = nullptr;

@@ -112,8 +112,7 @@ TEST_CASE("restore: no partition starts until all founders are known to have the
   };
   backed_cluster c(3);
   for (const std::uint64_t id : {1u, 2u, 3u}) c.install(id, founder(bytes, id));
-  c.hosts.start(1);
-  c.hosts.start(2);
+  c.hosts.start({1, 2});
   c.hosts.step(300);
   CHECK(c.hosts.at(1).partitions() == 0);
   SUBCASE("the last one agrees") {
@@ -132,8 +131,7 @@ TEST_CASE("restore: no partition starts until all founders are known to have the
   c.hosts.start(3);
   CHECK(c.hosts.run_until([&] { return c.hosts[1].failed || c.hosts[2].failed; }));
   const failure& why = c.hosts[1].failed ? c.hosts[1].failed : c.hosts[2].failed;
-  CHECK(why.code == errc::wrong_cluster);
-  CHECK(mentions(why, "restore each with the same arguments"));
+  check_failure(why, errc::wrong_cluster, "restore each with the same arguments");
   c.hosts.step(300);
   for (testing::test_host* const h : c.hosts.running()) CHECK(h->serving.empty());
 }
@@ -188,11 +186,9 @@ TEST_CASE("restore: it refuses a key that two partitions have, and revisions tha
   for (int i = 0; i < 2; ++i)
     commit_offline(*old.partitions.emplace_back(std::make_shared<map_state>()), puts_of("/a", "v"));
   restore_plan plan = plan_for(0, 1, 1);
-  const failure twice = restore_states(old, plan).error();
-  CHECK((twice.code == errc::snapshot_damaged && mentions(twice, "a key that can't be there")));
+  check_failure(restore_states(old, plan).error(), errc::snapshot_damaged, "a key that can't be there");
   plan.above = std::uint64_t{1} << 52;
-  const failure high = restore_states(old, plan).error();
-  CHECK((high.code == errc::bad_option && mentions(high, "Lower restore_options.revisions_above")));
+  check_failure(restore_states(old, plan).error(), errc::bad_option, "Lower restore_options.revisions_above");
 }
 
 TEST_CASE("restore: a founder that falls behind accepts a snapshot with a key of a completed transaction") {
@@ -207,7 +203,7 @@ TEST_CASE("restore: a founder that falls behind accepts a snapshot with a key of
     old.sections.assign(3, {old.config->applied()});
     c.install(id, restore_states(std::move(old), plan_for(id, 3, 1)));
   }
-  for (const std::uint64_t id : {1u, 2u, 3u}) c.hosts.start(id);
+  c.hosts.start({1, 2, 3});
   c.hosts.calm_down();
   c.hosts.crash(3);
   for (int i = 0; i < 100; ++i) c.put(1, "/other", "v");
@@ -244,8 +240,7 @@ TEST_CASE("restore: a file with valid checksums is refused if its sections are n
     std::deque<map_state> states(3);
     const std::string key = key_in(home_of_key, 2);
     for (map_state& state : states) {
-      command_view command;
-      command.key = key;
+      const command_view command = testing::command_to_put(key);
       if (&state == &states.back())
         state.apply({term_t(1), log_index(1), entry_type::command, encode(command), {}});
       else
@@ -299,8 +294,7 @@ TEST_CASE(
   CHECK(partitioned_keys_of(restore_config_map(map, plan)).empty());
   plan.max_config_bytes = 50'000;
   const failure full = restore_config_map(map, plan).error();
-  CHECK(full.code == errc::state_full);
-  CHECK(mentions(full, "restore_options.partitioned_prefixes"));
+  check_failure(full, errc::state_full, "restore_options.partitioned_prefixes");
   plan.partitioned_prefixes = {"/users/"};
   const result<restored_founder> split = restore_config_map(map, plan);
   CHECK(partitioned_keys_of(split).size() == 100);
@@ -332,17 +326,13 @@ TEST_CASE("offline recovery: each partition comes from the most recent survivor,
   for (partition_id p = 0; p < 5; ++p) c.put(3, key_in(p, 5), "late");
   c.hosts.step(100);
   survived_cluster found = choose_survivors(c, {1, 2});
-  const auto hosts = [](std::initializer_list<std::uint64_t> ids) {
-    std::vector<node_id> all;
-    for (const std::uint64_t id : ids) all.emplace_back(id);
-    return all;
-  };
+  const std::vector<node_id> lost{node_id(3), node_id(4), node_id(5)};
   CHECK((found.partitions[0].from == node_id(2) && found.partitions[0].complete));
   CHECK((found.partitions[1].from == node_id(2) && !found.partitions[1].complete));
-  CHECK((!found.partitions[2].from && found.partitions[2].missing == hosts({3, 4, 5})));
+  CHECK((!found.partitions[2].from && found.partitions[2].missing == lost));
   CHECK((found.partitions[3].from == node_id(1) && !found.partitions[3].complete));
   CHECK((found.partitions[4].complete && found.partitions[4].keys == 1));
-  CHECK((!found.config.complete && found.config.missing == hosts({3, 4, 5})));
+  CHECK((!found.config.complete && found.config.missing == lost));
   CHECK(found.doubtful.empty());
   const result<restored_founder> founder = restore_states(std::move(found.states), plan_for(1, 1, 2));
   backed_cluster next(1);
@@ -391,8 +381,7 @@ TEST_CASE("offline recovery: the empty target of a move is not named as a holder
 TEST_CASE("offline recovery: it refuses survivors without a shard map") {
   survivor_choice choice;
   REQUIRE(!choice.add(node_id(1), {}));
-  const failure error = choice.finish().error();
-  CHECK((error.code == errc::bad_option && mentions(error, "never ran in a working cluster")));
+  check_failure(choice.finish().error(), errc::bad_option, "never ran in a working cluster");
 }
 
 TEST_CASE("offline recovery: half of a group's voters do not prove that it is complete") {

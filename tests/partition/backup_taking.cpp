@@ -86,8 +86,7 @@ TEST_CASE("backup: a paused one holds one block, and one old value of each key")
     return replica.memory().live_records;
   };
   CHECK(records() == 24);
-  d.pause_at = ~std::size_t{0};
-  d.pull();
+  d.resume();
   REQUIRE(c.finish(d).what == "");
   c.hosts.step();
   CHECK(records() == 12);
@@ -98,8 +97,7 @@ TEST_CASE("backup: it waits for an online recovery, and has the restarted partit
   backed_cluster c(5, 5);  // Without the hosts 4 and 5, the partitions 2 and 3 have no majority.
   for (partition_id p = 0; p < 5; ++p) c.put(1, key_in(p, 5), "v");
   c.hosts.calm_down();
-  c.hosts.crash(4);
-  c.hosts.crash(5);
+  c.hosts.crash({4, 5});
   c.hosts.step(100);
   download& d = c.begin_backup(2);
   c.hosts.step(50);
@@ -165,8 +163,7 @@ TEST_CASE("backup: it continues with another replica when one dies in the middle
   SUBCASE("one of three is left") {
     c.hosts.crash(1);
     c.hosts.restart(2);
-    d.pause_at = ~std::size_t{0};
-    d.pull();
+    d.resume();
     CHECK(c.finish(d).what == "");
     const key_table keys = keys_in_backup(d.bytes);
     CHECK(keys.size() == 12);
@@ -174,8 +171,7 @@ TEST_CASE("backup: it continues with another replica when one dies in the middle
   }
   SUBCASE("all have restarted") {
     for (const std::uint64_t id : {1u, 2u, 3u}) c.hosts.restart(id);
-    d.pause_at = ~std::size_t{0};
-    d.pull();
+    d.resume();
     CHECK(mentions(c.finish(d), "had captured partition 0 have restarted"));
   }
   CHECK(c.hosts.run_until([&] { return c.pinned() == 0; }, 5));
@@ -205,8 +201,7 @@ TEST_CASE("backup: it does not continue with a replica that has captured another
     out(backup_message::current_version, second.value());
     c.on(4).backups.receive(node_id(2), shared_bytes::copy(bytes));
     c.hosts.crash(1);
-    d.pause_at = ~std::size_t{0};
-    d.pull();
+    d.resume();
     CHECK(static_cast<bool>(c.finish(d)) == differs);
     c.hosts.loses = nullptr;
   }
@@ -234,9 +229,7 @@ TEST_CASE("backup: it has the acknowledged writes of the config space, even if i
   backed_cluster c;
   const node_id leader = c.hosts.leader(meta_group), behind(leader.value() % 4 + 1);
   c.hosts.loses = [behind](const message& m) { return m.to == behind && group_of(m) == meta_group; };
-  command_view command;
-  command.key = "/setting";
-  REQUIRE(!c.hosts.await(c.hosts.submit_config(leader.value(), command)));
+  REQUIRE(!c.hosts.await(c.hosts.submit_config(leader.value(), testing::command_to_put("/setting"))));
   download& d = c.begin_backup(behind.value());
   c.hosts.step(200);  // The host's first linearizable read times out.
   c.hosts.loses = nullptr;
@@ -246,11 +239,8 @@ TEST_CASE("backup: it has the acknowledged writes of the config space, even if i
 
 TEST_CASE("backup: the error names a partition without a majority") {
   backed_cluster c(5, 5);
-  c.hosts.crash(4);
-  c.hosts.crash(5);
-  const failure error = c.finish(c.begin_backup(1));
-  CHECK(error.code == errc::no_leader);
-  CHECK(mentions(error, "partition 2 (on hosts 3, 4 and 5) and 1 more"));
+  c.hosts.crash({4, 5});
+  check_failure(c.finish(c.begin_backup(1)), errc::no_leader, "partition 2 (on hosts 3, 4 and 5) and 1 more");
   CHECK(c.hosts.run_until([&] { return c.pinned() == 0; }, 5));
 }
 
@@ -258,12 +248,10 @@ TEST_CASE("backup: the error says if the host can't read the config space, or ha
   backed_cluster c;
   const std::uint64_t id = c.hosts.leader(meta_group).value() % 4 + 1;
   c.hosts.loses = [id](const message& m) { return m.to == node_id(id) && group_of(m) == meta_group; };
-  const failure cut_off = c.finish(c.begin_backup(id));
-  CHECK((cut_off.code == errc::no_leader && mentions(cut_off, "directory group has no leader")));
+  check_failure(c.finish(c.begin_backup(id)), errc::no_leader, "directory group has no leader");
   c.hosts.wipe(id);
   c.hosts.start(id);
-  const failure early = c.finish(c.begin_backup(id));
-  CHECK((early.code == errc::no_leader && mentions(early, "does not know the shard map yet")));
+  check_failure(c.finish(c.begin_backup(id)), errc::no_leader, "does not know the shard map yet");
 }
 
 TEST_CASE("backup: a caller's timeout shortens the wait for a partition") {
@@ -272,8 +260,7 @@ TEST_CASE("backup: a caller's timeout shortens the wait for a partition") {
     return c.begin_backup(1, ~std::size_t{0}, std::chrono::milliseconds(0));
   };
   CHECK_FALSE(c.finish(hurried()));
-  c.hosts.crash(4);
-  c.hosts.crash(5);
+  c.hosts.crash({4, 5});
   auto& patient = c.begin_backup(1);
   CHECK(mentions(c.finish(hurried()), "partition 2 (on hosts 3, 4 and 5)"));
   CHECK_FALSE(patient.outcome.has_value());
@@ -292,8 +279,8 @@ TEST_CASE("backup: hosts of release 0.2.0 prevent it only if a partition has no 
   CHECK(keys_in_backup(c.backup(4)).size() == 1);
   upgraded = 4;
   const failure error = c.finish(c.begin_backup(4));
-  CHECK(error.code == errc::format_unsupported);
-  CHECK(mentions(error, "partition 0 has reachable replicas only on hosts 1, 2 and 3 with release 0.2.0"));
+  check_failure(error, errc::format_unsupported,
+                "partition 0 has reachable replicas only on hosts 1, 2 and 3 with release 0.2.0");
 }
 
 TEST_CASE("backup: captures are released, and the cluster becomes idle, however a backup ends") {
@@ -331,9 +318,7 @@ TEST_CASE("backup: the numbers of streams and of pinned backups are limited") {
   CHECK(c.on(1).backups.open().error().code == errc::busy);
   const download& third = c.begin_backup(2, 1);
   REQUIRE(c.hosts.run_until([&] { return !first.bytes.empty() && !third.bytes.empty(); }));
-  const failure error = c.finish(c.begin_backup(3));
-  CHECK(error.code == errc::busy);
-  CHECK(mentions(error, "too many other backups"));
+  check_failure(c.finish(c.begin_backup(3)), errc::busy, "too many other backups");
   c.on(1).backups.close(first.stream);
   CHECK(check_backup(backup_in_memory(c.backup(3))));
 }

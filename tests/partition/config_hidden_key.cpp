@@ -23,11 +23,7 @@ std::error_code apply_to_directory(map_state& map, command_kind kind, std::strin
   command.value = value;
   command.expected_revision = expected;
   command.author = node_id(1);
-  entry e;
-  e.term = term_t(1);
-  e.index = map.applied().index + 1;
-  e.type = entry_type::command;
-  e.payload = encode(command);
+  const entry e{term_t(1), map.applied().index + 1, entry_type::command, encode(command), {}};
   const std::error_code code = map.apply(e).code;
   map.publish();
   return code;

@@ -198,7 +198,7 @@ TEST_CASE("health: a replica that does not apply its entries is behind, although
 TEST_CASE("health: partitions without a majority, and without a leader, are told apart") {
   monitored_cluster c({.hosts = 7, .partitions = 7});
   SUBCASE("two hosts of a partition are dead") {
-    c.crash(6), c.crash(7);
+    c.crash({6, 7});
     c.step(timeouts(25));
     for (const std::uint64_t on : {2u, 5u}) {
       INFO(c.log_of(on));
@@ -207,7 +207,7 @@ TEST_CASE("health: partitions without a majority, and without a leader, are told
       CHECK(c.logged(on, severity::warning, "hosts 6 and 7 have been silent") == 1);
       CHECK(c.logged(on, severity::warning, "partitions 4 and 5 have no majority") == 1);
     }
-    c.start(6), c.start(7);
+    c.start({6, 7});
     c.become_healthy();
     CHECK(c.logged(2, severity::info, "no partition lacks a majority") == 1);
   }
@@ -229,8 +229,7 @@ TEST_CASE("health: partitions without a majority, and without a leader, are told
 
 TEST_CASE("health: all targets of a stalled move count as learners") {
   monitored_cluster c({.hosts = 6, .partitions = 1});
-  c.crash(1);
-  c.crash(2);
+  c.crash({1, 2});
   c.step(timeouts(3));
   for (const std::uint64_t from : {1u, 2u})
     REQUIRE(!c.ask(6, {shard_change::action::move, 0, node_id(from), node_id(from + 3)}));
@@ -246,7 +245,7 @@ TEST_CASE("health: a host that was removed does not blame its network") {
     CAPTURE(was_down);
     monitored_cluster c({.hosts = 4});
     if (was_down) c.crash(4);
-    REQUIRE(!c.await(c.begin(1, {shard_change::action::remove, 0, node_id(4)})));
+    REQUIRE(!c.perform(1, {shard_change::action::remove, 0, node_id(4)}));
     c.isolate(4);
     if (was_down) {
       c.start(4);
@@ -321,8 +320,7 @@ TEST_CASE("health: a small cluster is healthy, but one that has lost a host for 
   monitored_cluster c;
   c.crash(3);
   c.step(timeouts(15));
-  REQUIRE_FALSE(
-      c.await(c.begin(1, {.what = shard_change::action::remove, .host = node_id(3), .force = true})));
+  REQUIRE_FALSE(c.perform(1, {.what = shard_change::action::remove, .host = node_id(3), .force = true}));
   c.logs.at(1).clear();
   c.step(timeouts(25));
   INFO(c.log_of(1));

@@ -188,9 +188,7 @@ TEST_CASE("health: a host without a replica learns about a leader of release 0.2
 TEST_CASE("health: a reserved stop keeps all other hosts running until the restart, or for a minute") {
   monitored_cluster c;
   const std::string value = stop_reservation_text(host_in(c.health(1), 2));
-  command_view command;
-  command.key = stop_reservation_key;
-  command.value = value;
+  const command_view command = command_to_put(stop_reservation_key, value);
   const auto reserve = [&] { REQUIRE_FALSE(c.await(c.submit_config(1, command))); };
   reserve();
   c.step(one_timeout);

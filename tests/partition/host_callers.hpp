@@ -5,12 +5,15 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 
+#include "lib/check_failure.hpp"
 #include "partition/host_harness.hpp"
 
 namespace confman::testing {
 
 using namespace confman::detail;
+using confman_test::check_failure;
 
 struct noted_write final : write_operation {
   void complete(std::error_code code, const apply_result&) override { outcome = code; }
@@ -37,6 +40,13 @@ inline bool mentions(const std::string& text, const std::string& words) {
 inline bool is_of_service(const message& m, std::uint8_t service) {
   const auto* const own = std::get_if<host_message>(&m.body);
   return own && own->service == service;
+}
+
+inline command_view command_to_put(std::string_view key, std::string_view value = {}) {
+  command_view command;
+  command.key = key;
+  command.value = value;
+  return command;
 }
 
 inline shard_change move_of(partition_id partition, std::uint64_t from, std::uint64_t to) {
@@ -81,8 +91,7 @@ class called_cluster : public noted_calls, public host_cluster {
   // Of a key of its own.
   noted_write& put(std::uint64_t on, partition_id partition) {
     const std::string key = "/" + std::to_string(writes.size() + 1);
-    command_view command;
-    command.key = command.value = key;
+    command_view command = command_to_put(key, key);
     command.author = node_id(on);
     return submit(on, partition, command);
   }
@@ -105,11 +114,22 @@ class called_cluster : public noted_calls, public host_cluster {
     REQUIRE(run_until([&call] { return call.outcome.has_value(); }));
     return *call.outcome;
   }
+  // Returns once the change is complete, or has failed.
+  failure perform(std::uint64_t on, const shard_change& change, tick_count time = 2000) {
+    return await(begin(on, change, time));
+  }
   // Returns once the shard map has the change, or has refused it.
   failure ask(std::uint64_t on, const shard_change& change) {
     noted_change& c = begin(on, change);
     c.until_done = false;
     return await(c);
+  }
+
+  // Host 1 gets these bytes from a host that is no member.
+  std::error_code receive_from_stranger(std::uint8_t service, std::string_view bytes) {
+    const raft_options& raft = (*this)[1]->options().group.raft;
+    const host_message body{service, shared_bytes::copy(bytes)};
+    return at(1).receive({raft.cluster, {}, node_id(9), raft.self, incarnation_id(1), {}, body});
   }
 
   // Each host has just the replicas that the shard map says, they are the voters of their groups, and they

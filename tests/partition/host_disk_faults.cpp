@@ -74,7 +74,7 @@ TEST_CASE("host: an old image of the first host's disk forms no second cluster")
   c.crash(1);
   const auto image = image_of(c[1]);
   lists_three = true;
-  for (const std::uint64_t id : {1u, 2u, 3u}) c.start(id);
+  c.start({1, 2, 3});
   c.calm_down();
   c.crash(1);
   c[1].files = image;

@@ -8,6 +8,7 @@
 #include <atomic>
 #include <deque>
 #include <functional>
+#include <initializer_list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -170,6 +171,12 @@ class host_cluster {
     h.disk.reset();
     h.serving.clear();
     h.cluster_time = {};
+  }
+  void start(std::initializer_list<std::uint64_t> ids) {
+    for (const std::uint64_t id : ids) start(id);
+  }
+  void crash(std::initializer_list<std::uint64_t> ids) {
+    for (const std::uint64_t id : ids) crash(id);
   }
   void restart(std::uint64_t id) {
     crash(id);

@@ -47,7 +47,7 @@ TEST_CASE("host: a replica moves under writes and none of them fails, whether it
 TEST_CASE("host: the only replica of a partition moves") {
   calm_cluster c({.hosts = 2, .partitions = 2, .replicas = 1});
   CHECK(!c.await(c.put(1, 0)));
-  CHECK(!c.await(c.begin(1, move_of(0, 1, 2))));
+  CHECK(!c.perform(1, move_of(0, 1, 2)));
   c.check_placement_at_rest();
 }
 
@@ -63,8 +63,8 @@ TEST_CASE("host: a replica that comes back takes nothing that was meant for the 
   c.loses = nullptr;
   REQUIRE(!late.empty());
   const incarnation_id first = c[3]->find(group_of(0))->core().options().incarnation;
-  CHECK(!c.await(c.begin(1, move_of(0, 3, 4))));
-  CHECK(!c.await(c.begin(1, move_of(0, 4, 3))));
+  CHECK(!c.perform(1, move_of(0, 3, 4)));
+  CHECK(!c.perform(1, move_of(0, 4, 3)));
   CHECK(c[3]->find(group_of(0))->core().options().incarnation != first);
   for (message& m : late) CHECK(c.at(3).receive(std::move(m)) == errc::unknown_peer);
   c.check_placement_at_rest();
@@ -74,7 +74,7 @@ TEST_CASE("host: a late message of a replica that has left doesn't end its heir,
   calm_cluster c({.hosts = 4, .partitions = 1});
   const raft_core& old = c[3]->find(group_of(0))->core();
   message late = old.envelope(node_id(1), pre_vote_request{old.term() + 1, {}});
-  CHECK(!c.await(c.begin(1, move_of(0, 3, 4))));
+  CHECK(!c.perform(1, move_of(0, 3, 4)));
   c.loses = [](const message& m) {
     return m.to == node_id(3) && group_of(m) == group_of(0) && std::holds_alternative<append_request>(m.body);
   };
@@ -104,7 +104,7 @@ TEST_CASE("host: a founder that comes late gets its replicas, and no later one p
 
 TEST_CASE("host: a replica that was dropped doesn't begin again at a restart") {
   calm_cluster c({.hosts = 4, .partitions = 1});
-  CHECK(!c.await(c.begin(1, move_of(0, 3, 4))));
+  CHECK(!c.perform(1, move_of(0, 3, 4)));
   c.calm_down();
   c.crash(3);
   c.isolate(3);
@@ -127,8 +127,8 @@ TEST_CASE("host: a leader whose shard map is old doesn't undo a move") {
   CHECK(!c.ask(1, move_of(0, 3, 4)));
   c.loses = [](const message& m) { return m.to == node_id(2) && group_of(m) == meta_group; };
   REQUIRE(c.run_until([&] { return !c[1]->shards().shards[0].moving; }));
-  CHECK(!c.await(c.begin(1, move_of(0, 4, 5))));
-  CHECK(!c.await(c.begin(1, {shard_action::lead, 0, node_id(2)})));
+  CHECK(!c.perform(1, move_of(0, 4, 5)));
+  CHECK(!c.perform(1, {shard_action::lead, 0, node_id(2)}));
   REQUIRE(c.run_until([&] { return c.leader(group_of(0)) == node_id(2); }));
   REQUIRE(c[2]->shards().shards[0].moving);
   const configuration members = c[2]->find(group_of(0))->core().members();
@@ -149,7 +149,7 @@ TEST_CASE("host: a move goes on after a crash of any host at any moment") {
     c.crash(victim);
     c.step(moment % 3 * 60);
     c.start(victim);
-    if (!c[victim == 2 ? 3 : 2]->shards().shards[0].find(node_id(4))) c.await(c.begin(2, move_of(0, 1, 4)));
+    if (!c[victim == 2 ? 3 : 2]->shards().shards[0].find(node_id(4))) c.perform(2, move_of(0, 1, 4));
     c.calm_down();
     CHECK(!c[1]->find(group_of(0)));
     c.check_placement();
@@ -166,7 +166,7 @@ TEST_CASE("host: a move whose target goes down waits at rest, and can be sent el
   CHECK(c.await(move).code == errc::timed_out);
   CHECK(c.run_until([&] { return c.all_rest(); }));
   CHECK(!c.await(c.put(3, 0)));
-  CHECK(!c.await(c.begin(1, move_of(0, 4, 5))));
+  CHECK(!c.perform(1, move_of(0, 4, 5)));
   c.start(4);
   c.check_placement_at_rest();
 }
@@ -213,7 +213,7 @@ TEST_CASE("host: one that joins asks again after a restart, if the entry that na
 TEST_CASE("host: one that was removed while it was down wakes nobody when it runs again") {
   calm_cluster c({.partitions = 2});
   c.crash(3);
-  CHECK(!c.await(c.begin(1, change_of(shard_action::remove, 3))));
+  CHECK(!c.perform(1, change_of(shard_action::remove, 3)));
   c.calm_down();
   const std::uint64_t wakes = c[1]->figures().wakes;
   c.start(3);
@@ -225,7 +225,7 @@ TEST_CASE("host: one that was removed while it was down keeps no group awake") {
   // The removed host campaigns several times before the directory group has been idle for long enough.
   calm_cluster c({.partitions = 2, .tune = [](host_options& o) { o.quiesce_after = 100; }});
   c.crash(3);
-  CHECK(!c.await(c.begin(1, change_of(shard_action::remove, 3))));
+  CHECK(!c.perform(1, change_of(shard_action::remove, 3)));
   c.start(3);
   c.step(600);
   CHECK(c[1]->figures().awake == 0);
@@ -238,19 +238,19 @@ TEST_CASE("host: beyond the bound, hosts only learn the shard map") {
   c.calm_down();
   CHECK(hosts_of(c).incoming.size() == 3);
   CHECK(hosts_of(c).learners.size() == 2);
-  CHECK(!c.await(c.begin(5, {shard_action::lead, 0, c[5]->shards().shards[0].replicas.back().host})));
+  CHECK(!c.perform(5, {shard_action::lead, 0, c[5]->shards().shards[0].replicas.back().host}));
 }
 
 TEST_CASE("host: one that is drained keeps nothing and no vote, until it is resumed") {
   calm_cluster c({.hosts = 4, .partitions = 4});
   for (partition_id p = 0; p < 4; ++p) c.put(p + 1, p);
   const std::uint64_t id = c.leader(meta_group).value();
-  CHECK(!c.await(c.begin(id, change_of(shard_action::drain, id))));
+  CHECK(!c.perform(id, change_of(shard_action::drain, id)));
   c.calm_down();
   CHECK(c[id]->replicas().size() == 1);
   CHECK(!hosts_of(c).is_voter(node_id(id)));
   c.check_placement();
-  CHECK(!c.await(c.begin(1, change_of(shard_action::resume, id))));
+  CHECK(!c.perform(1, change_of(shard_action::resume, id)));
   c.calm_down();
   CHECK(c[id]->replicas().size() == 4);
   c.check_placement();
@@ -258,7 +258,7 @@ TEST_CASE("host: one that is drained keeps nothing and no vote, until it is resu
 
 TEST_CASE("host: one that runs removes itself") {
   calm_cluster c({.hosts = 4, .partitions = 4});
-  CHECK(!c.await(c.begin(4, change_of(shard_action::remove, 4))));
+  CHECK(!c.perform(4, change_of(shard_action::remove, 4)));
   REQUIRE(c.run_until([&] { return !c[1]->shards().find(node_id(4)); }));
   CHECK(c[4].disk->replicas().size() == 1);
   REQUIRE(c[4].events.size() == 1);
@@ -275,7 +275,7 @@ TEST_CASE("host: a dead one is replaced, under a new id or, once it is removed, 
     for (partition_id p = 0; p < 4; ++p) CHECK(!c.await(c.put(1, p)));
     c.wipe(3);
     if (transferee == 4) c.start(4);
-    CHECK(!c.await(c.begin(1, change_of(shard_action::remove, 3))));
+    CHECK(!c.perform(1, change_of(shard_action::remove, 3)));
     c[3].joins = true;
     if (transferee == 3) c.start(3);
     REQUIRE(c.run_until([&] { return replicas_on(c[1]->shards(), node_id(transferee)) == 4; }));
@@ -308,12 +308,12 @@ TEST_CASE("host: partitions are founded by a majority of their replicas, and wri
 
 TEST_CASE("host: a change of the shard map says why it fails") {
   calm_cluster c({.partitions = 2});
-  CHECK(c.await(c.begin(1, move_of(0, 1, 2))).code == errc::already_a_member);
+  CHECK(c.perform(1, move_of(0, 1, 2)).code == errc::already_a_member);
   noted_change& cancelled = c.begin(1, {});
   c[1]->cancel(cancelled.id, std::make_error_code(std::errc::operation_canceled));
   CHECK(cancelled.outcome->code == std::errc::operation_canceled);
   c.isolate(1);
-  CHECK(c.await(c.begin(1, {shard_action::lead, 0, node_id(2)}, 200)).code == errc::no_leader);
+  CHECK(c.perform(1, {shard_action::lead, 0, node_id(2)}, 200).code == errc::no_leader);
 }
 
 TEST_CASE("host: changes that several hosts ask for at once are all made") {
@@ -332,7 +332,7 @@ TEST_CASE("host: one that joins is ready only when the cluster survives the loss
     CAPTURE(id);
     c.wipe(id);
     for (partition_id p = 0; p < 8; ++p) REQUIRE(c.run_until([&] { return !c.await(c.put(1, p)); }, 3));
-    REQUIRE(!c.await(c.begin(1, change_of(shard_action::remove, id))));
+    REQUIRE(!c.perform(1, change_of(shard_action::remove, id)));
     c[id].joins = true;
     c.start(id);
     REQUIRE(c.run_until([&] { return c[id]->ready(); }));

@@ -39,25 +39,22 @@ void check_full_replication(called_cluster& c) {
 TEST_CASE("operations: a removal gives no replica to another dead host") {
   calm_cluster c({.hosts = 6, .partitions = 6});
   const std::size_t had = replicas_on(c[2]->shards(), node_id(4));
-  c.crash(1);
-  c.crash(4);
-  CHECK(!c.await(c.begin(2, change_of(operator_action::remove, 1))));
+  c.crash({1, 4});
+  CHECK(!c.perform(2, change_of(operator_action::remove, 1)));
   CHECK(replicas_on(c[2]->shards(), node_id(4)) == had);
 }
 
 TEST_CASE("operations: a move to a host that has just died is refused, but one broken link refuses nothing") {
   calm_cluster c({.hosts = 5, .partitions = 1});
   c.crash(4);
-  const failure refused = c.await(c.begin(1, move_of(0, 3, 4)));
-  CHECK(refused.code == errc::bad_change);
-  CHECK(mentions(refused.what, "host 4 is down"));
+  check_failure(c.perform(1, move_of(0, 3, 4)), errc::bad_change, "host 4 is down");
   c.start(4);
   c.calm_down();
   const std::uint64_t asker = c.leader(meta_group) == node_id(2) ? 3 : 2;
   const std::uint64_t target = c.leader(meta_group) == node_id(4) ? 5 : 4;
   c.cut(asker, target);
   c.step(100);
-  CHECK(!c.await(c.begin(asker, move_of(0, 3, target))));
+  CHECK(!c.perform(asker, move_of(0, 3, target)));
 }
 
 TEST_CASE("operations: a move whose target dies gets another one, or else stays") {
@@ -85,15 +82,12 @@ TEST_CASE("operations: a move whose target dies gets another one, or else stays"
 TEST_CASE("operations: a host whose disk is stalled gets no replica until the disk works again") {
   calm_cluster c({.hosts = 5, .partitions = 1});
   stall_disk(c, 4);
-  const failure refused = c.await(c.begin(1, move_of(0, 3, 4)));
-  CHECK(refused.code == errc::bad_change);
-  CHECK(mentions(refused.what, "host 4 has a stalled disk"));
-  CHECK(c.await(c.begin(1, change_of(operator_action::drain, 3))).what == "");
+  check_failure(c.perform(1, move_of(0, 3, 4)), errc::bad_change, "host 4 has a stalled disk");
+  CHECK(c.perform(1, change_of(operator_action::drain, 3)).what == "");
   CHECK(c[1]->shards().shards[0].find(node_id(5)));
-  CHECK(
-      mentions(c.await(c.begin(1, change_of(operator_action::drain, 5))).what, "host 4 has a stalled disk"));
+  CHECK(mentions(c.perform(1, change_of(operator_action::drain, 5)).what, "host 4 has a stalled disk"));
   // The directory's leader does not refill the partition there either.
-  CHECK(c.await(c.begin(1, change_of(operator_action::drain, 5, true))).what == "");
+  CHECK(c.perform(1, change_of(operator_action::drain, 5, true)).what == "");
   c.step(100);
   CHECK(c[1]->shards().shards[0].replicas.size() == 2);
   c[4].disk_stalls = false;
@@ -140,11 +134,9 @@ TEST_CASE("operations: a change whose only possible target fails says so, and go
 
 TEST_CASE("operations: resuming a host fails if it is dead, or dies before it has a replica") {
   calm_cluster c({.hosts = 4, .partitions = 4});
-  REQUIRE(!c.await(c.begin(1, change_of(operator_action::drain, 4))));
+  REQUIRE(!c.perform(1, change_of(operator_action::drain, 4)));
   c.crash(4);
-  const failure refused = c.await(c.begin(1, change_of(operator_action::resume, 4)));
-  CHECK(refused.code == errc::bad_change);
-  CHECK(mentions(refused.what, "host 4 is down"));
+  check_failure(c.perform(1, change_of(operator_action::resume, 4)), errc::bad_change, "host 4 is down");
   CHECK(c[1]->shards().find(node_id(4))->state == host_state::draining);
   c.start(4);
   c.calm_down();
@@ -153,8 +145,7 @@ TEST_CASE("operations: resuming a host fails if it is dead, or dies before it ha
   c.step(50);
   c.crash(4);
   const failure empty = c.await(resume);
-  CHECK(empty.code == errc::change_undone);
-  CHECK(mentions(empty.what, "host 4 is active again, but has no replicas; host 4 is down"));
+  check_failure(empty, errc::change_undone, "host 4 is active again, but has no replicas; host 4 is down");
 }
 
 TEST_CASE("operations: a target that only the directory's leader misses is not replaced") {
@@ -175,19 +166,18 @@ TEST_CASE("operations: a removal that leaves too few replicas needs force, unles
   for (const bool link_is_broken : {false, true}) {
     if (link_is_broken) c.cut(asker, live);
     c.step(100);
-    const failure refused = c.await(c.begin(asker, change_of(operator_action::remove, live)));
-    CHECK(refused.code == errc::majority_at_risk);
-    CHECK(
-        mentions(refused.what, "was not removed: partitions 0 and 1 would have fewer than 3 live replicas"));
+    const failure refused = c.perform(asker, change_of(operator_action::remove, live));
+    check_failure(refused, errc::majority_at_risk,
+                  "was not removed: partitions 0 and 1 would have fewer than 3 live replicas");
     CHECK(mentions(refused.what, "force"));
   }
   c.heal();
-  CHECK(c.await(c.begin(1, change_of(operator_action::drain, 3))).code == errc::bad_change);
+  CHECK(c.perform(1, change_of(operator_action::drain, 3)).code == errc::bad_change);
   CHECK(c[1]->shards() == before);
-  CHECK(!c.await(c.begin(1, change_of(operator_action::drain, 3, true))));
-  CHECK(!c.await(c.begin(1, change_of(operator_action::cancel, 3))));
+  CHECK(!c.perform(1, change_of(operator_action::drain, 3, true)));
+  CHECK(!c.perform(1, change_of(operator_action::cancel, 3)));
   check_full_replication(c);
-  CHECK(!c.await(c.begin(1, change_of(operator_action::remove, 3, true))));
+  CHECK(!c.perform(1, change_of(operator_action::remove, 3, true)));
   CHECK(!c[1]->shards().find(node_id(3)));
 }
 
@@ -196,11 +186,11 @@ TEST_CASE("operations: removing the wrong host of three, while one is dead, is r
     CAPTURE(replicas);
     calm_cluster c({.partitions = 2, .replicas = replicas});
     c.crash(3);
-    const failure refused = c.await(c.begin(1, change_of(operator_action::remove, 2)));
-    CHECK(refused.code == errc::majority_at_risk);
-    CHECK(mentions(refused.what, "the directory group would have no majority; host 3 is down"));
+    const failure refused = c.perform(1, change_of(operator_action::remove, 2));
+    check_failure(refused, errc::majority_at_risk,
+                  "the directory group would have no majority; host 3 is down");
     if (replicas == 3) CHECK(mentions(refused.what, "partitions 0 and 1 would have no majority"));
-    CHECK(!c.await(c.begin(1, change_of(operator_action::remove, 3))));
+    CHECK(!c.perform(1, change_of(operator_action::remove, 3)));
   }
 }
 
@@ -223,12 +213,12 @@ TEST_CASE("operations: removing a dead target does not let a drain or removal go
     c.step(100);
     c.crash(4);
     c.loses = nullptr;
-    const failure refused = c.await(c.begin(1, change_of(operator_action::remove, 4)));
+    const failure refused = c.perform(1, change_of(operator_action::remove, 4));
     REQUIRE(refused.code == errc::majority_at_risk);
     CHECK(mentions(refused.what, "partition 0 would lose a live replica"));
     CHECK(mentions(refused.what, "from host 3. First cancel"));
-    CHECK(!c.await(c.begin(1, change_of(operator_action::cancel, 3))));
-    CHECK(!c.await(c.begin(1, change_of(operator_action::remove, 4))));
+    CHECK(!c.perform(1, change_of(operator_action::cancel, 3)));
+    CHECK(!c.perform(1, change_of(operator_action::remove, 4)));
     check_full_replication(c);
   }
 }
@@ -237,7 +227,7 @@ TEST_CASE("operations: a host whose disk hangs can be removed") {
   calm_cluster c({.hosts = 4, .partitions = 1});
   const std::uint64_t hung = c.leader(meta_group) == node_id(2) ? 3 : 2;
   c[hung].disk_stalls = true;
-  CHECK(c.await(c.begin(1, change_of(operator_action::remove, hung))).what == "");
+  CHECK(c.perform(1, change_of(operator_action::remove, hung)).what == "");
   c.crash(hung);
   check_full_replication(c);
 }
@@ -254,13 +244,12 @@ TEST_CASE("operations: a host that was cut off does not take the others for dead
 
 TEST_CASE("operations: a change that needs a partition without a majority says so at once") {
   calm_cluster c({.hosts = 5, .partitions = 5});
-  c.crash(4);
-  c.crash(5);
+  c.crash({4, 5});
   const tick_count began = c.now();
-  const failure refused = c.await(c.begin(1, change_of(operator_action::remove, 4)));
+  const failure refused = c.perform(1, change_of(operator_action::remove, 4));
   CHECK(refused.code == errc::majority_at_risk);
-  CHECK(c.await(c.begin(1, {operator_action::move, 2, node_id(4), node_id(1)})).code == errc::timed_out);
-  const failure stuck = c.await(c.begin(1, change_of(operator_action::remove, 4, true)));
+  CHECK(c.perform(1, {operator_action::move, 2, node_id(4), node_id(1)}).code == errc::timed_out);
+  const failure stuck = c.perform(1, change_of(operator_action::remove, 4, true));
   CHECK(stuck.code == errc::timed_out);
   CHECK(c.now() - began < 300);
   for (const failure& f : {refused, stuck}) {
@@ -272,9 +261,9 @@ TEST_CASE("operations: a change that needs a partition without a majority says s
 TEST_CASE("operations: a change that times out says how far it is") {
   calm_cluster c({.hosts = 4, .partitions = 4});
   c.loses = [](const message& m) { return group_of(m) == group_of(0) && m.to == node_id(4); };
-  const failure late = c.await(c.begin(2, change_of(operator_action::drain, 1), 200));
-  CHECK(late.code == errc::timed_out);
-  CHECK(mentions(late.what, "2 of 3 partitions have finished, and the change waits for partition 0"));
+  const failure late = c.perform(2, change_of(operator_action::drain, 1), 200);
+  check_failure(late, errc::timed_out,
+                "2 of 3 partitions have finished, and the change waits for partition 0");
 }
 
 TEST_CASE("operations: a cancelled drain or removal keeps the replicas that have not moved yet") {
@@ -286,7 +275,7 @@ TEST_CASE("operations: a cancelled drain or removal keeps the replicas that have
     starve_new_replicas(c);
     noted_change& begun = c.begin(1, change_of(what, 4));
     c.step(100);
-    CHECK(!c.await(c.begin(3, change_of(operator_action::cancel, 4))));
+    CHECK(!c.perform(3, change_of(operator_action::cancel, 4)));
     CHECK(c.await(begun).code == errc::change_undone);
     c[2].outdated = false;
     check_full_replication(c);
@@ -301,10 +290,9 @@ TEST_CASE("operations: a forced removal that hangs can be cancelled") {
     CAPTURE(replicas);
     calm_cluster c({.partitions = 2, .replicas = replicas});
     c.crash(3);
-    const failure late = c.await(c.begin(1, change_of(operator_action::remove, 2, true), 400));
-    CHECK(late.code == errc::timed_out);
-    CHECK(mentions(late.what, "host 3 is down"));
-    CHECK(!c.await(c.begin(1, change_of(operator_action::cancel, 2))));
+    const failure late = c.perform(1, change_of(operator_action::remove, 2, true), 400);
+    check_failure(late, errc::timed_out, "host 3 is down");
+    CHECK(!c.perform(1, change_of(operator_action::cancel, 2)));
     CHECK(!c.await(c.put(c.leader(group_of(0)).value(), 0)));
     c.start(3);
     check_full_replication(c);
@@ -349,9 +337,7 @@ TEST_CASE("operations: hosts join, drain and leave under steady writes to the co
     for (int i = 0; !done(); ++i, c.step()) {
       REQUIRE(i < 1000);
       for (test_host* h : c.running()) h->disk_stalls = (c.now() + h->id.value()) % 3 != 0;
-      command_view command;
-      command.key = command.value = "/load";
-      c.submit_config(1, command);
+      c.submit_config(1, command_to_put("/load", "/load"));
     }
   };
   c.start(5);

@@ -148,7 +148,7 @@ TEST_CASE("host: a learner that was away is caught up, though it never asks for 
   calm_cluster c({.hosts = 4, .partitions = 1, .tune = [](host_options& o) { o.meta_voters = 1; }});
   const node_id leader = c.leader(meta_group), learner(leader == node_id(4) ? 3 : 4);
   c.isolate(learner.value());
-  CHECK(!c.await(c.begin(leader.value(), {shard_change::action::lead, 0, node_id(2)})));
+  CHECK(!c.perform(leader.value(), {shard_change::action::lead, 0, node_id(2)}));
   REQUIRE(c.run_until([&] { return c[leader]->quiesced(meta_group); }));
   c.heal();
   CHECK(c.run_until([&] { return c[learner]->shards().shards[0].leader == node_id(2); }, 50));
@@ -280,7 +280,7 @@ TEST_CASE("host: after an orderly stop a host serves what it had, with no other 
   c.settle();
   c[2]->stop();
   CHECK(!std::get<disk_written>(c[2].disk->run(disk_job(c[2]->last_write()))).error);
-  for (const std::uint64_t id : {1u, 2u, 3u}) c.crash(id);
+  c.crash({1, 2, 3});
   c.start(2);
   c.step(100);
   REQUIRE(c[2]->serves(0));
@@ -297,7 +297,7 @@ TEST_CASE("host: an orderly stop stores the writes that were served while the di
   c[slow]->stop();
   for (const disk_job& job : std::exchange(c[slow].disk_jobs, {})) c[slow]->done(c[slow].disk->run(job));
   CHECK(!std::get<disk_written>(c[slow].disk->run(disk_job(c[slow]->last_write()))).error);
-  for (const std::uint64_t id : {1u, 2u, 3u}) c.crash(id);
+  c.crash({1, 2, 3});
   c[slow].disk_stalls = false;
   c.start(slow);
   c.step(100);
@@ -328,17 +328,10 @@ TEST_CASE("host: a beat has these bytes, and no others are taken for one") {
       CHECK(!detail::decode_beat(std::string(bytes).replace(bytes.size() - from_end, 1, 1, highest)));
 
   calm_cluster c({.partitions = 2});
-  const raft_options& raft = c[1]->options().group.raft;
   for (std::size_t at = 0; at < bytes.size(); ++at) {
     std::string damaged = bytes;
     damaged[at] = '\xff';
-    const std::error_code code = c.at(1).receive({raft.cluster,
-                                                  {},
-                                                  node_id(9),
-                                                  raft.self,
-                                                  incarnation_id(1),
-                                                  {},
-                                                  host_message{0, shared_bytes::copy(damaged)}});
+    const std::error_code code = c.receive_from_stranger(0, damaged);
     CHECK(bool(code) == !detail::decode_beat(damaged));
   }
   c.calm_down();

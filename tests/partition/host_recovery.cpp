@@ -34,7 +34,7 @@ struct five_written_hosts : calm_cluster {
     for (partition_id p = 0; p < 5; ++p) REQUIRE(!await(put(p + 1, p)));
     calm_down();
   }
-  void lose_two() { crash(4), crash(5); }
+  void lose_two() { crash({4, 5}); }
 };
 
 void check_recovered_cluster(called_cluster& c) {
@@ -113,7 +113,7 @@ TEST_CASE("recovery: it refuses live hosts, silent survivors and old hosts") {
   const auto refusal = [&c](const std::vector<std::uint64_t>& lost) {
     c.step(100);
     const shard_map before = c[7]->shards();
-    const failure outcome = c.await(c.begin(7, recovery_of(lost)));
+    const failure outcome = c.perform(7, recovery_of(lost));
     CHECK(c[7]->shards() == before);
     return outcome.what;
   };
@@ -122,7 +122,7 @@ TEST_CASE("recovery: it refuses live hosts, silent survivors and old hosts") {
   c.cut(7, unheard);
   CHECK(mentions(refusal({unheard}), " is alive"));
   c.heal();
-  for (const std::uint64_t id : {1u, 2u, 3u}) c.crash(id);
+  c.crash({1, 2, 3});
   c[6].outdated = true;
   CHECK(mentions(refusal({1, 2, 3}), "not confirmed for host 6"));
   c[6].outdated = false;
@@ -144,11 +144,8 @@ TEST_CASE("recovery: a host that was cut off does not discard the live majority"
     c.loses = [beats_return](const message& m) {
       return !beats_return && m.to == node_id(3) && group_of(m) != meta_group;
     };
-    for (int i = 0; i < 50; ++i, c.step()) {
-      command_view command;
-      command.key = c.writes.front().key;  // check_placement() looks for it in partition 0.
-      c.submit_config(1, command);
-    }
+    // check_placement() looks for this key in partition 0.
+    for (int i = 0; i < 50; ++i, c.step()) c.submit_config(1, command_to_put(c.writes.front().key));
     c.loses = nullptr;
     REQUIRE(mentions(c.await(call).what, "host 1 is alive"));
     check_recovered_cluster(c);
@@ -174,7 +171,7 @@ TEST_CASE("recovery: it takes the most recent of several survivors") {
     calm_cluster c({.hosts = 7, .partitions = 1, .replicas = 5, .tune = seven_voters});
     c.isolate(behind);
     REQUIRE(!c.await(c.put(1, 0)));
-    for (const std::uint64_t id : {1u, 2u, 3u}) c.crash(id);
+    c.crash({1, 2, 3});
     c.heal();
     const noted_change& call = must_succeed(c, 6, recovery_of({1, 2, 3}));
     CHECK(call.report.partitions.at(0).from == node_id(9 - behind));
@@ -188,8 +185,7 @@ TEST_CASE("recovery: it keeps the other survivors, and does not complete, until 
     calm_cluster c({.hosts = 7, .partitions = 1, .replicas = 4, .tune = seven_voters});
     REQUIRE(!c.await(c.put(1, 0)));
     c.calm_down();
-    c.crash(1);
-    c.crash(2);
+    c.crash({1, 2});
     c.loses = [](const message& m) { return group_of(m) == group_of(0) && m.to > node_id(4); };
     noted_change* call = &c.begin(7, recovery_of({1, 2}));
     c.step(400);
@@ -217,8 +213,7 @@ TEST_CASE("recovery: it reports the partitions that it cannot refill") {
   calm_cluster c({.hosts = 5, .partitions = 1, .replicas = 4});
   REQUIRE(!c.await(c.put(1, 0)));
   c.calm_down();
-  c.crash(1);
-  c.crash(2);
+  c.crash({1, 2});
   const noted_change& call = must_succeed(c, 5, recovery_of({1, 2}));
   CHECK(mentions(call.report.what, "has finished, but partition 0 has fewer than 4 replicas"));
   check_recovered_cluster(c);
@@ -283,7 +278,7 @@ TEST_CASE("recovery: it works after forced removals, and from a survivor that is
     CHECK(!c.ask(1, {shard_change::action::remove, 0, node_id(id), {}, true}));
   CHECK(!c.ask(1, {shard_change::action::drain, 0, node_id(3), {}, true}));
   c.step(300);
-  REQUIRE(c.await(c.begin(2, recovery_of({4, 5}))).what == "");
+  REQUIRE(c.perform(2, recovery_of({4, 5})).what == "");
   check_recovered_cluster(c);
   CHECK(replicas_on(c[1]->shards(), node_id(3)) == 0);
 }
@@ -294,7 +289,7 @@ TEST_CASE("recovery: it refuses to leave a partition without a majority") {
   c.step(100);
   const shard_map before = c[1]->shards();
   for (const bool confirmed : {false, true})
-    CHECK(mentions(c.await(c.begin(1, recovery_of({4}, confirmed))).what,
+    CHECK(mentions(c.perform(1, recovery_of({4}, confirmed)).what,
                    "partitions 2 and 3 would still have no majority, because host 5 is down too"));
   CHECK(c[1]->shards() == before);
 }
@@ -335,7 +330,7 @@ TEST_CASE("recovery: if the target of the refill dies, removing it lets the othe
   c.crash(spare.back());
   c.loses = nullptr;
   CHECK(mentions(c.await(call).what, "permanently lost, remove it"));
-  REQUIRE(c.await(c.begin(asker, {shard_change::action::remove, 0, node_id(spare.back())})).what == "");
+  REQUIRE(c.perform(asker, {shard_change::action::remove, 0, node_id(spare.back())}).what == "");
   check_recovered_cluster(c);
 }
 
@@ -349,8 +344,7 @@ TEST_CASE("recovery: the hosts can be lost at any moment of a move") {
     REQUIRE(!c.ask(5, {shard_change::action::move, 0, node_id(3), node_id(4)}));
     c.step(moment);
     const std::uint64_t second = 3 + moment % 2;
-    c.crash(1);
-    c.crash(second);
+    c.crash({1, second});
     const noted_change& call = must_succeed(c, 5, recovery_of({1, second}));
     restarts.insert(call.report.partitions.size());
     check_recovered_cluster(c);
@@ -402,7 +396,7 @@ TEST_CASE("recovery: a survivor's revisions count more than its term, and are ne
   CHECK(report.partitions.at(0).first_revision > skipped.index.value() + least_restore_skip);
   survey.answers[node_id(5)].replicas[0].last.index = log_index(restart_revision(max_generation));
   const failure exhausted = begin_recovery(survey.map, change, survey, report).error();
-  CHECK((exhausted.code == errc::bad_change && mentions(exhausted.what, "can't skip any more revisions")));
+  check_failure(exhausted, errc::bad_change, "can't skip any more revisions");
 }
 
 TEST_CASE("recovery: a second call at the same time does not restart the partitions that the first moves") {
@@ -465,13 +459,8 @@ TEST_CASE("recovery: it resumes after a crash of any host between any two steps"
 TEST_CASE("recovery: a large replica survives a full disk, and lost hosts that return disturb nothing") {
   five_written_hosts c;
   const std::string large(200'000, 'v');
-  for (int i = 0; i < 15; ++i) {
-    const std::string key = "/large/" + std::to_string(i);
-    command_view command;
-    command.key = key;
-    command.value = large;
-    REQUIRE(!c.await(c.submit(3, 2, command)));
-  }
+  for (int i = 0; i < 15; ++i)
+    REQUIRE(!c.await(c.submit(3, 2, command_to_put("/large/" + std::to_string(i), large))));
   c.lose_two();
   c[3].snapshots_fail = true;
   REQUIRE(!c.ask(2, recovery_of({4, 5})));
@@ -482,8 +471,7 @@ TEST_CASE("recovery: a large replica survives a full disk, and lost hosts that r
   // The lost hosts never learn of the recovery, and elect a leader among themselves.
   c.loses = [](const message& m) { return group_of(m) == meta_group && m.to >= node_id(4); };
   const version frozen = c[3]->find(group_of(2))->core().log().last();
-  c.start(4);
-  c.start(5);
+  c.start({4, 5});
   REQUIRE(c.run_until([&] { return c.leader(group_of(2)) >= node_id(4); }));
   noted_write& stale = c.put(4, 2);
   REQUIRE(!c.await(stale));
@@ -506,8 +494,7 @@ TEST_CASE("recovery: a large replica survives a full disk, and lost hosts that r
 TEST_CASE("recovery: if the chosen survivor is lost during the restart, the next one takes over") {
   calm_cluster c({.hosts = 7, .partitions = 1, .replicas = 4, .tune = seven_voters});
   REQUIRE(!c.await(c.put(1, 0)));
-  c.crash(1);
-  c.crash(2);
+  c.crash({1, 2});
   c[3].snapshots_fail = true;
   REQUIRE(!c.ask(7, recovery_of({1, 2})));
   c.step(50);
@@ -541,7 +528,7 @@ TEST_CASE("recovery: a host ignores a malformed survey") {
     if (own && own->service == survey_service_number) seen.emplace_back(own->bytes.view());
     return false;
   };
-  REQUIRE(!c.await(c.begin(1, recovery_of({3}, false))));
+  REQUIRE(!c.perform(1, recovery_of({3}, false)));
   c.loses = nullptr;
   REQUIRE(seen.size() >= 2);
   for (const std::string& bytes : seen) {
@@ -552,6 +539,6 @@ TEST_CASE("recovery: a host ignores a malformed survey") {
       c.at(2).send(node_id(1), survey_service_number, shared_bytes::copy(bytes.substr(0, at)));
     }
   }
-  REQUIRE(c.await(c.begin(1, recovery_of({3}))).what == "");
+  REQUIRE(c.perform(1, recovery_of({3})).what == "");
   check_recovered_cluster(c);
 }

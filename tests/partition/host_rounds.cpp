@@ -118,20 +118,12 @@ TEST_CASE("shared round: cut or damaged bytes never yield other entries") {
 
 TEST_CASE("shared round: a host refuses a round that is cut short, and goes on") {
   calm_cluster c({.partitions = 1});
-  const raft_options& raft = c[1]->options().group.raft;
   const std::string bytes = sample_round();
   for (std::size_t at = 0; at < bytes.size(); at += at < 150 || at > 2050 ? 1 : 100) {
     const std::string cut = bytes.substr(0, at);
     bool complete = false;
     (void)messages_of_round(cut, complete);
-    const std::error_code code =
-        c.at(1).receive({raft.cluster,
-                         {},
-                         node_id(9),
-                         raft.self,
-                         incarnation_id(1),
-                         {},
-                         host_message{round_service_number, shared_bytes::copy(cut)}});
+    const std::error_code code = c.receive_from_stranger(round_service_number, cut);
     CHECK((code == errc::bad_frame) == !complete);
   }
   c.calm_down();
@@ -159,10 +151,7 @@ TEST_CASE("shared round: a large append keeps its place among the small ones") {
   };
   c.put(leader, 0);
   const std::string value(2 * round_writer::max_append_bytes, 'v');
-  command_view command;
-  command.key = "/large";
-  command.value = value;
-  c.submit(leader, 0, command, 100);
+  c.submit(leader, 0, command_to_put("/large", value), 100);
   c.put(leader, 0);
   c.settle();
   CHECK(all_round_writes_done(c));

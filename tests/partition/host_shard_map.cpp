@@ -43,12 +43,8 @@ std::pair<int, int> widest_gaps(const shard_map& map) {
 
 // Bypasses the checks, as only a bug could.
 void overwrite_shard_map(called_cluster& c, const shard_map& map) {
-  const std::string bytes = encode_shard_map(map);
-  command_view command;
-  command.key = reserved_config_key;
-  command.value = bytes;
   noted_write& write = c.writes.emplace_back();
-  write.command = encode(command);
+  write.command = encode(command_to_put(reserved_config_key, encode_shard_map(map)));
   write.deadline = c.at(1).now() + 500;
   c.at(1).wake_directory().submit(write);
   c.step(50);
@@ -137,7 +133,7 @@ TEST_CASE("shard map: changes that can't be made are refused") {
   shard_map worn = map;
   worn.shards[0].generations = max_generation;
   const failure last = begin_change(worn, move_of(0, 1, 4)).error();
-  CHECK((last.code == errc::bad_change && mentions(last.what, "the maximum number of moves")));
+  check_failure(last, errc::bad_change, "the maximum number of moves");
 }
 
 TEST_CASE("shard map: after any changes it keeps its rules, and a rebalance evens it out") {
@@ -243,26 +239,23 @@ TEST_CASE("shard map: with hosts of release 0.2.0, cancellations never lead back
 
 TEST_CASE("shard map: a host does not follow one that contradicts its earlier map or its disk") {
   calm_cluster c({.hosts = 2, .partitions = 2, .replicas = 1});
-  const auto is = [](const failure& f, errc code, const char* words) {
-    return mentions(f.what, words) && f.code == code;
-  };
   shard_map map = c[1]->shards();
   SUBCASE("another number of partitions") {
     map.shards.pop_back();
     overwrite_shard_map(c, map);
-    CHECK(is(c[1].failed, errc::bad_command, "its number of partitions has changed"));
+    check_failure(c[1].failed, errc::bad_command, "its number of partitions has changed");
   }
   SUBCASE("a restart at a used revision") {
     map.shards[1] = {{{node_id(1), 0}}, node_id(1), 0, true, true};
     overwrite_shard_map(c, map);
-    CHECK(is(c[1].events.at(0), errc::bad_command, "a revision that is already in use"));
+    check_failure(c[1].events.at(0), errc::bad_command, "a revision that is already in use");
     CHECK(!c[1]->serves(1));
   }
   SUBCASE("an unknown replica") {
     (void)c[1].disk->run(disk_job(host_write{{replica_write::action::create, {group_of(1), 7}, {}}}));
     c.restart(1);
     c.step(50);
-    CHECK(is(c[1].failed, errc::log_damaged, "the shard map has no record of that replica"));
+    check_failure(c[1].failed, errc::log_damaged, "the shard map has no record of that replica");
   }
 }
 
@@ -279,7 +272,7 @@ TEST_CASE("shard map: a move whose answer is lost succeeds only if the map still
     };
     noted_change& call = c.begin(asker.value(), move_of(0, 1, 2));
     c.step(300);
-    if (moves_on) REQUIRE(c.await(c.begin(2, move_of(0, 2, 3))).what == "");
+    if (moves_on) REQUIRE(c.perform(2, move_of(0, 2, 3)).what == "");
     c.loses = nullptr;
     const failure outcome = c.await(call);
     CHECK(outcome.code == (moves_on ? make_error_code(errc::outcome_unknown) : std::error_code()));

@@ -1,4 +1,5 @@
 // The shared log: its cost, its size, reads, replicas that come and go, and what it refuses.
+#include "lib/check_failure.hpp"
 #include "log_model.hpp"
 
 namespace confman_test::shared {
@@ -27,10 +28,6 @@ struct fresh_log {
 };
 
 const group_id one(1), two(2);
-
-bool says(const failure& f, std::string_view words) {
-  return f.what.find(words) != std::string::npos;
-}
 
 TEST_CASE("shared log: a round of 64 groups is one write and one sync") {
   fresh_log t(64, 64 << 10);
@@ -197,9 +194,7 @@ TEST_CASE("shared log: a step that doesn't continue its replica's log stops it, 
   SUBCASE("a truncation behind the end") {
     bad.batch = {{}, log_index(5), {}, {}, {}, {}};
   }
-  const failure refused = t.log->append({good, bad});
-  CHECK(refused.code == errc::storage_failed);
-  CHECK(says(refused, "this is a bug"));
+  check_failure(t.log->append({good, bad}), errc::storage_failed, "this is a bug");
   CHECK(t.log->append({}));
   CHECK(t.log->sync());
   CHECK_FALSE(t.log->maintain());
@@ -253,7 +248,7 @@ TEST_CASE("shared log: it stops if the copying can't read old entries") {
     error = t.log->append({t.model.append(one, std::string(300, 'b'), 1)});
     if (!error) error = t.log->sync();
   }
-  CHECK((error.code == errc::storage_failed && says(error, "log space can't be reclaimed")));
+  check_failure(error, errc::storage_failed, "log space can't be reclaimed");
 }
 
 TEST_CASE("shared log: it accepts no write after one has thrown") {
@@ -261,8 +256,7 @@ TEST_CASE("shared log: it accepts no write after one has thrown") {
   t.fs.dies_at = t.fs.effects + 1;
   t.fs.dying_write_lands = []() -> bool { throw std::bad_alloc(); };
   CHECK_THROWS_AS(t.write({host_model(t.model).append(one, "a")}), std::bad_alloc);
-  const failure error = t.log->append({});
-  CHECK((error.code == errc::storage_failed && says(error, "an earlier write threw an exception")));
+  check_failure(t.log->append({}), errc::storage_failed, "an earlier write threw an exception");
   t.restart_and_compare();
 }
 
@@ -314,18 +308,15 @@ TEST_CASE("shared log: a config_map and a partitioned_map refuse each other's di
   single.cluster = cluster_id(8);
   recovered_log found;
   crash_file_system fs;
-  failure refused;
   SUBCASE("the config_map was first") {
     REQUIRE(confman::log<crash_file_system>::open(fs, "data", single, found));
-    refused = open_log(fs, 4096).error();
-    CHECK(says(refused, "holds the data of a config_map"));
+    check_failure(open_log(fs, 4096).error(), errc::wrong_cluster, "holds the data of a config_map");
   }
   SUBCASE("the partitioned_map was first") {
     REQUIRE(open_log(fs, 4096));
-    refused = confman::log<crash_file_system>::open(fs, "data", single, found).error();
-    CHECK(says(refused, "holds the data of a partitioned_map"));
+    check_failure(confman::log<crash_file_system>::open(fs, "data", single, found).error(),
+                  errc::wrong_cluster, "holds the data of a partitioned_map");
   }
-  CHECK(refused.code == errc::wrong_cluster);
 }
 
 }  // namespace

@@ -254,7 +254,7 @@ TEST_CASE("routed hosts: a read doesn't go back when the replica here has moved 
   c.hosts.step(5);
   REQUIRE(c.plain_get(3, key) == "new");
   const std::uint64_t read_at = c.hosts[3].serving[0]->revision();
-  REQUIRE(!c.hosts.await(c.hosts.begin(1, {shard_change::action::move, 0, node_id(3), node_id(4)})));
+  REQUIRE(!c.hosts.perform(1, {shard_change::action::move, 0, node_id(3), node_id(4)}));
   REQUIRE(c.hosts.run_until([&] { return !c.hosts[3]->find(group_of(0)); }));
   CHECK(c.hosts[3].table->floors().revision(0) >= read_at);
   c.hosts.cut(3, 1);
@@ -311,8 +311,7 @@ TEST_CASE("routed hosts: after a recovery no key stays locked, and floors and se
     transaction t;
     c.begin(lives % 4 < 2 ? caller : first, route_kind::commit, {}, t.put(a, "new").put(b, "new").encoded());
     c.hosts.step(lives);
-    c.hosts.crash(first);
-    c.hosts.crash(first + 1);
+    c.hosts.crash({first, first + 1});
     c.hosts.loses = nullptr;
     testing::noted_change& call = c.hosts.begin(
         caller,
@@ -335,18 +334,16 @@ TEST_CASE("routed hosts: after a recovery no key stays locked, and floors and se
 TEST_CASE("routed hosts: a recovered partition is not read from lost hosts that return") {
   routed_cluster c(3, 5);
   const std::string key = key_in(2, c.partitions);
-  REQUIRE(!c.hosts.await(c.hosts.begin(1, {shard_change::action::lead, 2, node_id(4)})));
+  REQUIRE(!c.hosts.perform(1, {shard_change::action::lead, 2, node_id(4)}));
   c.hosts.calm_down();
   c.hosts.loses = [](const message& m) { return m.to == node_id(3) && group_of(m) == group_of(2); };
   REQUIRE(c.wait(c.begin(2, route_kind::put, key, "lost")).succeeded());
-  c.hosts.crash(4);
-  c.hosts.crash(5);
+  c.hosts.crash({4, 5});
   c.hosts.loses = [](const message& m) { return m.to >= node_id(4) && group_of(m) == meta_group; };
   c.hosts[3].snapshots_fail = true;
   REQUIRE(!c.hosts.ask(
       1, {.what = shard_change::action::recover, .force = true, .lost = {node_id(4), node_id(5)}}));
-  c.hosts.start(4);
-  c.hosts.start(5);
+  c.hosts.start({4, 5});
   REQUIRE(c.hosts.run_until([&] { return c.hosts.leader(group_of(2)) >= node_id(4); }));
   const asked& read = c.begin(2, route_kind::get, key, {}, route_freshness::read_index);
   c.hosts[3].snapshots_fail = false;

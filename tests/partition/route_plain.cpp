@@ -100,6 +100,12 @@ TEST_CASE("router: errors tell what is certainly not applied from what is unknow
   world w;
   w.timeout = 300;
   w.run(5, w.put(w.key(0), "old"));
+  const auto end_session = [&w] {
+    command_view close;
+    close.kind = command_kind::session_close;
+    close.session = 1;
+    w.append(0, encode(close));
+  };
   SUBCASE("no leader") {
     w.leaderless = {0};
     for (const std::size_t host : {5u, 1u}) {
@@ -127,20 +133,14 @@ TEST_CASE("router: errors tell what is certainly not applied from what is unknow
     CHECK(w.value(w.key(0)) == "third");
   }
   SUBCASE("the session has ended") {
-    command_view close;
-    close.kind = command_kind::session_close;
-    close.session = 1;
-    w.append(0, encode(close));
+    end_session();
     CHECK(w.run(5, w.put(w.key(0), "new")).succeeded());
   }
   SUBCASE("the session ends while an answer is lost") {
     w.copies = [](node_id, node_id to) { return to == node_id(5) ? 0 : 1; };
     asked& write = w.begin(5, w.put(w.key(0), "new"));
     w.pass(2);
-    command_view close;
-    close.kind = command_kind::session_close;
-    close.session = 1;
-    w.append(0, encode(close));
+    end_session();
     w.copies = [](node_id, node_id) { return 1; };
     CHECK(w.wait(write).code() == errc::outcome_unknown);
     CHECK(w.entry_of(w.key(0))->key_version() == 2);
@@ -283,9 +283,7 @@ TEST_CASE("router: more large values at once than a partition has room for uploa
 }
 
 TEST_CASE("router: refusals, bounds and ends") {
-  router_options few;
-  few.max_waiting = 3;
-  world w(0, few);
+  world w(0, {.max_waiting = 3});
   CHECK(w.begin(5, w.put("no path", "v")).code() == errc::key_not_a_path);
   CHECK(w.begin(5, w.put("/\xffk/a", "v")).code() == errc::key_not_a_path);
   CHECK(w.begin(5, w.read(route_kind::get, "/\xffk/a")).code() == errc::key_not_a_path);

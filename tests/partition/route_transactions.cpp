@@ -422,10 +422,7 @@ TEST_CASE("transactions: no money is made or lost, whatever is lost, late or kil
   std::size_t transfers = 0, sums = 0;
   for (std::uint64_t seed = 0; seed < 12; ++seed) {
     CAPTURE(seed);
-    router_options impatient;
-    impatient.abandoned_ticks = 10;
-    impatient.resend_ticks = 5;
-    world w(seed, impatient);
+    world w(seed, {.resend_ticks = 5, .abandoned_ticks = 10});
     std::vector<std::string> keys;
     for (partition_id p = 0; p < 4; ++p) keys.push_back(w.key(p)), w.run(1, w.put(keys.back(), "100"));
     w.shuffled = true;

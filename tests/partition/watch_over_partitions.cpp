@@ -56,17 +56,17 @@ class watched_hosts {
     command_view command;
     command.key = key;
     command.value = value;
-    entry e;
-    e.term = term_t(1);
-    e.index = log_index(++revision_);
-    e.type = entry_type::command;
-    e.payload = encode(command);
+    const entry e{term_t(1), log_index(++revision_), entry_type::command, encode(command), {}};
     log_.push_back(e);
     for (auto& [id, state] : states_) {
       if (stale.contains(id)) continue;
       state->apply(e);
       state->publish();
     }
+  }
+  void put_and_run(const std::string& key, std::chrono::milliseconds time = 0ms) {
+    put(key);
+    run(time);
   }
   void move_away(std::uint64_t id) {
     tables_[id].serve(0, nullptr);
@@ -182,30 +182,25 @@ TEST_CASE("a watch goes on at another replica, without gap or duplicate") {
   hosts.watch(std::nullopt);
   CHECK(hosts.begun);
   hosts.put("/a");
-  hosts.put("/\xff/lock");
-  hosts.run();
+  hosts.put_and_run("/\xff/lock");
   hosts.put("/b");
   SUBCASE("its replica moves away") {
     hosts.move_away(2);
-    hosts.put("/c");
-    hosts.run();
+    hosts.put_and_run("/c");
   }
   SUBCASE("a replica comes to the watcher's host") {
     hosts.move_to_watcher();
     hosts.run();
     CHECK(hosts.feeds(2).size() == 0);
-    hosts.put("/c");
-    hosts.run();
+    hosts.put_and_run("/c");
   }
   SUBCASE("its host falls silent") {
     hosts.cut_off = {2};
-    hosts.put("/c");
-    hosts.run(2s);
+    hosts.put_and_run("/c", 2s);
   }
   SUBCASE("no host answers for a minute") {
     hosts.cut_off = {1};
-    hosts.put("/c");
-    hosts.run(60s);
+    hosts.put_and_run("/c", 60s);
     CHECK(hosts.feeds(2).size() == 0);
     hosts.cut_off = {};
     hosts.run(2s);
@@ -225,12 +220,9 @@ TEST_CASE("a watch from now on hasn't begun until a replica has heard of it") {
 }
 
 TEST_CASE("a watch begins anew only if no replica knows the single changes") {
-  const std::size_t history_of_3 = 100;
-  const auto write = [](watched_hosts& hosts) {
-    for (const char* key : {"/z", "/c", "/b", "/a"}) hosts.put(key);
-  };
-  watched_hosts one_knows(1, history_of_3), none_knows(1, 1), strict(1, 1);
-  for (watched_hosts* hosts : {&one_knows, &none_knows, &strict}) write(*hosts);
+  watched_hosts one_knows(1, 100), none_knows(1, 1), strict(1, 1);
+  for (watched_hosts* hosts : {&one_knows, &none_knows, &strict})
+    for (const char* key : {"/z", "/c", "/b", "/a"}) hosts->put(key);
   one_knows.watch(1);
   CHECK(one_knows.keys == "/c/b/a");
   none_knows.watch(1);
@@ -246,8 +238,7 @@ TEST_CASE("a watch waits for a revision that no replica has reached") {
   watched_hosts hosts;
   hosts.watch(1);
   hosts.put("/a");
-  hosts.put("/b");
-  hosts.run(1s);
+  hosts.put_and_run("/b", 1s);
   CHECK(hosts.keys == "/b");
 }
 
@@ -283,10 +274,7 @@ TEST_CASE("a slow watcher holds one batch, an idle one keeps its feed, and one t
   hosts.run(60s);
   CHECK(hosts.feeds(2).size() == 1);
   CHECK(hosts.feeds(3).size() == 0);
-  for (const char* key : {"/a", "/b", "/c"}) {
-    hosts.put(key);
-    hosts.run();
-  }
+  for (const char* key : {"/a", "/b", "/c"}) hosts.put_and_run(key);
   CHECK(hosts.keys == "/a");
   hosts.take();
   hosts.run();
@@ -327,8 +315,7 @@ TEST_CASE("a watch misses nothing if a duplicated question opens its stream agai
         hosts.put("/b");
       };
       hosts.watch(from_now ? std::nullopt : std::optional<std::uint64_t>(0));
-      hosts.put("/c");
-      hosts.run();
+      hosts.put_and_run("/c");
       CHECK(hosts.keys == std::string(from_now ? "/b/c" : "/a/b/c"));
     }
   }
@@ -355,8 +342,7 @@ TEST_CASE("a stream continues after right receipts, and for a host that sends no
     hosts.omits_receipts = omits;
     for (const char* key : {"/a", "/b", "/c", "/d"}) hosts.put(key, std::string(100 << 10, 'v'));
     hosts.watch(0);
-    hosts.put("/e");
-    hosts.run();
+    hosts.put_and_run("/e");
     CHECK(hosts.keys == "/a/b/c/d/e");
     // There are two pages and a further batch, each after its question, and one question is open.
     CHECK(hosts.remote_messages == 7);
@@ -382,17 +368,14 @@ TEST_CASE("a watch leaves a replica that answers but gets no entries") {
     watched_hosts hosts(3, 3);
     if (feeding == 1) hosts.add_own_replica();
     hosts.watch(std::nullopt, true);
-    hosts.put("/a");
-    hosts.run();
+    hosts.put_and_run("/a");
     // The watch doesn't report these, and they push its last change out of the other replicas' history.
     for (int i = 0; i < 10; ++i) hosts.put("/\xff/lock");
     hosts.run(5s);
     hosts.stale = {feeding};
-    hosts.put("/b");
-    hosts.run(3s);
+    hosts.put_and_run("/b", 3s);
     CHECK(hosts.keys == "/a/b");
-    hosts.put("/c");
-    hosts.run();
+    hosts.put_and_run("/c");
     CHECK(hosts.keys == "/a/b/c");
     hosts.run(30s);
     CHECK(hosts.warnings.empty());
@@ -404,8 +387,7 @@ TEST_CASE("a watch doesn't return to a stale replica when the others have forgot
   for (const bool every_change : {false, true}) {
     watched_hosts hosts(100, 1);
     hosts.watch(std::nullopt, every_change);
-    hosts.put("/a");
-    hosts.run();
+    hosts.put_and_run("/a");
     hosts.stale = {2};
     for (const char* key : {"/d", "/c", "/b"}) hosts.put(key);
     hosts.run(5s);
@@ -424,8 +406,7 @@ TEST_CASE("a watch warns once while it reaches no majority of the replicas, and 
   SUBCASE("no replica answers") {
     hosts.cut_off = {1};
   }
-  hosts.put("/a");
-  hosts.run(60s);
+  hosts.put_and_run("/a", 60s);
   REQUIRE(hosts.warnings.size() == 1);
   CHECK(hosts.warnings[0].what.find("partition 0") != std::string::npos);
   hosts.cut_off = {};
@@ -449,8 +430,7 @@ TEST_CASE("a watch from now on begins after what its host has seen, and later re
   hosts.put("/seen");
   hosts.own_table().floors().raise(0, 2);
   hosts.watch(std::nullopt);
-  hosts.put("/a");
-  hosts.run();
+  hosts.put_and_run("/a");
   CHECK(hosts.keys == "/a");
   CHECK(hosts.own_table().floors().revision(0) == 3);
 }
@@ -463,8 +443,7 @@ TEST_CASE("a watch that began before its host had a replica reports only what ge
   hosts.stale = {1};
   std::optional<map_entry> found;
   SUBCASE("reads go elsewhere before the host is ready, and readiness waits") {
-    hosts.put("/a");
-    hosts.run();
+    hosts.put_and_run("/a");
     CHECK(hosts.keys == "/a");
     CHECK_FALSE(hosts.own_table().get("/a", found));
     CHECK_FALSE(hosts.own_table().keep_reads_local());
@@ -473,8 +452,7 @@ TEST_CASE("a watch that began before its host had a replica reports only what ge
   }
   SUBCASE("the batch waits for the replica of a ready host") {
     REQUIRE(hosts.own_table().keep_reads_local());
-    hosts.put("/a");
-    hosts.run(300ms);
+    hosts.put_and_run("/a", 300ms);
     CHECK(hosts.keys == "");
     hosts.catch_up(1);
     hosts.run(watch_merger::pause);
@@ -483,10 +461,8 @@ TEST_CASE("a watch that began before its host had a replica reports only what ge
   }
   SUBCASE("the watch continues when that replica is cut off") {
     REQUIRE(hosts.own_table().keep_reads_local());
-    hosts.put("/a");
-    hosts.run(1s);
-    hosts.put("/b");
-    hosts.run();
+    hosts.put_and_run("/a", 1s);
+    hosts.put_and_run("/b");
     CHECK(hosts.keys == "/a/b");
   }
   CHECK(hosts.own_table().get("/a", found));
@@ -533,8 +509,7 @@ TEST_CASE("a watch takes no changes from a host that a recovery has replaced") {
   recovered.shards.push_back({{{node_id(3)}}, node_id(3)});
   hosts.show_shards(recovered);
   hosts.stale = {3};
-  hosts.put("/forked");
-  hosts.run(3s);
+  hosts.put_and_run("/forked", 3s);
   CHECK(hosts.keys.empty());
   CHECK(hosts.feeds(2).size() == 0);
   CHECK(hosts.feeds(3).size() == 1);
