@@ -72,8 +72,7 @@ TEST_CASE("the name tells the format, or an option does") {
   CHECK(shown(read_file(dir / "a.YML")) == "a=1");
   CHECK(shown(read_file(dir / ".env.local")) == "A=1");
   CHECK(shown(read_file(dir / "app.conf")).find("set the option `format`") != std::string::npos);
-  read_options options;
-  options.format = file_format::ini;
+  read_options options{.format = file_format::ini};
   CHECK(shown(read_file(dir / "app.conf", options)).starts_with(dir / "app.conf:1:5: "));
   CHECK(read_file(dir / "none.json").error().code == std::errc::no_such_file_or_directory);
 #if !defined(_WIN32)  // where pipes are in no directory
@@ -102,8 +101,7 @@ TEST_CASE("a directory has a file for each key") {
 #else
   fs::create_symlink("a", dir / "d/link");
 #endif
-  read_options options;
-  options.prefix = "/p";
+  read_options options{.prefix = "/p"};
   CHECK(shown(read_file(dir / "d", options)) == "p/a=250 p/b/c=two\nlines p/link=250");
   dir.put("d/bad", "\xfc");
   CHECK(shown(read_file(dir / "d")).starts_with(dir / "d/bad:1:1: "));
@@ -147,11 +145,8 @@ TEST_CASE("a directory is refused as a whole for one file that can't be a key, o
   dir.put("d/gr\xfcn", "1");
   refused_for("gr\xfcn", "UTF-8");
 #endif
-  read_options options;
-  options.max_bytes = 10;
-  CHECK(read_file(dir / "d", options));
-  options.max_bytes = 9;
-  CHECK(read_file(dir / "d", options).error().code == std::errc::file_too_large);
+  CHECK(read_file(dir / "d", {.max_bytes = 10}));
+  CHECK(read_file(dir / "d", {.max_bytes = 9}).error().code == std::errc::file_too_large);
 }
 
 TEST_CASE("a file is replaced by the very bytes, or not at all") {
@@ -226,8 +221,7 @@ TEST_CASE("a file keeps its owner, and only a file is replaced") {
   fs::create_symlink("loop", dir / "loop");
   check_failure(replace_file(dir / "loop", "x"),
                 std::make_error_code(std::errc::too_many_symbolic_link_levels), "loop: too many");
-  write_options options;
-  options.format = file_format::env;
+  const write_options options{.format = file_format::env};
   CHECK(write_file(dir / "b/", {{{"/A", "x"}}}, options).code == std::errc::is_a_directory);
 }
 
@@ -332,8 +326,7 @@ TEST_CASE("what is written into a private directory stays private") {
 TEST_CASE("a tree goes into a new directory and comes back") {
   const scratch dir;
   const file_tree tree{{{"/a/b", "x\n"}, {"/a/c", ""}, {"/d", "ü"}}};
-  write_options options;
-  options.format = file_format::directory;
+  const write_options options{.format = file_format::directory};
   REQUIRE_MESSAGE(!write_file(dir / "new", tree, options), write_file(dir / "new", tree, options).what);
   CHECK(dir.get("new/a/b") == "x\n\n");
   CHECK(*read_file(dir / "new") == tree);
@@ -358,17 +351,14 @@ TEST_CASE("what is written to a directory is read again as the same tree, or ref
     drawer draw(seed);
     const file_tree tree = draw_tree(draw);
     if (tree.entries.empty()) continue;
-    write_options options;
-    options.format = file_format::directory;
+    const write_options options{.format = file_format::directory};
     const std::string path = dir / std::to_string(seed);
     if (const confman::failure failed = write_file(path, tree, options)) {
       REQUIRE(failed.code == std::errc::not_supported);
       REQUIRE_MESSAGE(failed.what.find("the key '/p/") != std::string::npos, failed.what);
       continue;
     }
-    read_options reading;
-    reading.prefix = "/p";
-    const auto again = read_file(path, reading);
+    const auto again = read_file(path, {.prefix = "/p"});
     REQUIRE_MESSAGE(again, shown(again));
     REQUIRE(*again == tree);
     ++held;

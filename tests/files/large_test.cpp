@@ -14,14 +14,8 @@ std::string numbered(std::string_view pattern, std::size_t count) {
   return all;
 }
 
-read_options with_max_keys(std::size_t max_keys) {
-  read_options options;
-  options.max_keys = max_keys;
-  return options;
-}
-
 std::size_t keys_in(file_format format, const std::string& text, std::size_t max_keys = 5'000'000) {
-  const confman::result<file_tree> tree = from_text(text, format, with_max_keys(max_keys));
+  const confman::result<file_tree> tree = from_text(text, format, {.max_keys = max_keys});
   REQUIRE_MESSAGE(tree, tree.error().what);
   return tree->entries.size();
 }
@@ -39,7 +33,7 @@ void check_too_large(const confman::result<file_tree>& tree, std::string_view ca
 void check_items(file_format format, const std::string& text, std::size_t items) {
   CAPTURE(text);
   (void)keys_in(format, text, items);
-  check_too_large(from_text(text, format, with_max_keys(items - 1)), "more than", "max_keys");
+  check_too_large(from_text(text, format, {.max_keys = items - 1}), "more than", "max_keys");
 }
 
 }  // namespace
@@ -51,7 +45,7 @@ TEST_CASE("YAML aliases are counted before they are expanded") {
   check_items(file_format::yaml, "a: &x {b: 1}\nc: {<<: *x}", 6);
   // Expanding line 1 would be refused for "no".
   const std::string doubling = "a: &a [no]\n" + numbered("b@: &b [*a, *a]\na@: &a [*b, *b]\n", 40);
-  check_too_large(from_text(doubling, file_format::yaml, with_max_keys(5'000'000)), "aliases",
+  check_too_large(from_text(doubling, file_format::yaml, {.max_keys = 5'000'000}), "aliases",
                   "use fewer aliases");
   const std::string merges = "a: &a {" + numbered("k@: no,", 1000) + "}\n" + numbered("m@: {<<: *a}\n", 1000);
   check_too_large(from_text(merges, file_format::yaml), "aliases", "use fewer aliases");
@@ -107,7 +101,7 @@ TEST_CASE("TOML values are counted exactly before they are parsed") {
               9);
   // The parser would report the syntax of the last line.
   for (const std::string& text : {numbered("k@.a.a.a.a = 1\n", 30), "a = [" + numbered("1,", 100) + "]\n"})
-    check_too_large(from_text(text + "?", file_format::toml, with_max_keys(100)), "more than 100", "split");
+    check_too_large(from_text(text + "?", file_format::toml, {.max_keys = 100}), "more than 100", "split");
 }
 
 TEST_CASE("TOML finds each of many tables again") {
@@ -128,7 +122,7 @@ TEST_CASE("JSON values are counted exactly before they are built") {
 
 TEST_CASE("a long name above very many keys is refused") {
   const std::string name(500, 'n');
-  const read_options many = with_max_keys(5'000'000);
+  const read_options many{.max_keys = 5'000'000};
   const std::string lines = "[" + name + "]\n" + numbered("k@=1\n", 120'000);
   check_too_large(from_text(lines, file_format::ini, many), "the full paths of", "shorten");
   // These are refused before the error of syntax at their end is reached.
@@ -157,11 +151,10 @@ TEST_CASE("links may repeat a directory, but not without limit") {
       std::filesystem::create_directory_symlink("../d" + std::to_string(i - 1), dir.at(name + link));
   }
   CHECK(read_file(dir / "d8")->entries.size() == 256);
-  check_too_large(read_file(dir / "d16", with_max_keys(5'000'000)), "links lead to the same files",
+  check_too_large(read_file(dir / "d16", {.max_keys = 5'000'000}), "links lead to the same files",
                   "remove some of the links");
   dir.put("d0/key", std::string(1 << 20, 'x'));
-  read_options large;
-  large.max_bytes = std::size_t{1} << 30;
+  const read_options large{.max_bytes = std::size_t{1} << 30};
   check_too_large(read_file(dir / "d6", large), "links lead to the same files", "remove some of the links");
 }
 #endif

@@ -12,10 +12,7 @@ namespace files_test::lines {
 
 inline confman::result<file_document> parsed(file_format format, std::string_view text,
                                              const std::string& dialect = {}) {
-  document_options options;
-  options.reading.name = "x";
-  options.dialect = dialect;
-  return parse_document(text, format, options);
+  return parse_document(text, format, {.reading = {.name = "x"}, .dialect = dialect});
 }
 
 inline file_document document(file_format format, std::string_view text, const std::string& dialect = {}) {

@@ -165,8 +165,7 @@ TEST_CASE("INI document: the dialects") {
 
   CHECK(again(ini, "a=B\"x\ny\"\n", "php") == "a=B\"x\ny\"\n");
 
-  document_options named;
-  named.reading.name = "conf/my.cnf";
+  const document_options named{.reading = {.name = "conf/my.cnf"}};
   const confman::result<file_document> read = parse_document("[s]\na=x#c", ini, named);
   REQUIRE(read);
   CHECK(read->layout.dialect == "mysql");
@@ -278,8 +277,7 @@ TEST_CASE("a .env layout without fingerprints lets references expand, but no com
 }
 
 TEST_CASE("line formats count repeated names and sections against max_keys") {
-  document_options options;
-  options.reading.max_keys = 3;
+  const document_options options{.reading = {.max_keys = 3}};
   for (const char* text : {"a=1\na=1\na=1\na=1", "[a]\n[b]\n[c]\n[d]"}) {
     const confman::result<file_document> read = parse_document(text, ini, options);
     REQUIRE_FALSE(read);

@@ -93,8 +93,7 @@ TEST_CASE("etcd and Consul: max_keys counts the store's keys") {
       etcd_answer(std::string(etcd_rate) + R"(,{"key":"YQ==","version":1,"value":"eA=="})");
   const std::string consul = R"([{"key":"a","flags":0,"value":"eA=="}, {"key":"b","flags":0,"value":""}])";
   for (const std::string& text : {etcd, consul}) {
-    document_options options;
-    options.reading.max_keys = 2;
+    document_options options{.reading = {.max_keys = 2}};
     const confman::result<file_document> read = parse_document(text, file_format::json, options);
     REQUIRE_MESSAGE(read, (read ? "" : read.error().what));
     CHECK(read->tree.entries.size() == 2);
@@ -107,8 +106,7 @@ TEST_CASE("etcd and Consul: max_keys counts the store's keys") {
 
 TEST_CASE("etcd: a note says when the target repeats the keys' own prefix") {
   for (const std::string prefix : {"/billing", "/bill/", "/"}) {
-    document_options options;
-    options.reading.prefix = prefix;
+    const document_options options{.reading = {.prefix = prefix}};
     const confman::result<file_document> read =
         parse_document(etcd_answer(etcd_rate), file_format::etcd, options);
     REQUIRE(read);

@@ -30,16 +30,13 @@ TEST_CASE("what is written is read again as the same tree, or refused with a key
   for (unsigned seed = 1; seed <= seeds; ++seed) {
     drawer draw(seed);
     const file_tree tree = draw_tree(draw);
-    write_options options;
-    options.bare_numbers = draw.below(2) == 0;
-    read_options reading;
-    reading.prefix = "/p";
+    const write_options options{.bare_numbers = draw.below(2) == 0};
     for (std::size_t i = 0; i < formats.size(); ++i) {
       CAPTURE(seed);
       CAPTURE(i);
       const auto text = to_text(tree, formats[i], options);
       if (text) {
-        const auto again = from_text(*text, formats[i], reading);
+        const auto again = from_text(*text, formats[i], {.prefix = "/p"});
         REQUIRE_MESSAGE(again, (*text + shown(again)));
         REQUIRE(*again == tree);
         held[i] += !tree.entries.empty();
@@ -75,8 +72,7 @@ TEST_CASE("how trees look in each format") {
     for (const file_format format : {file_format::json, file_format::yaml, file_format::toml})
       CHECK(read(format, written({{{"/x", value}}}, format)) == std::string("x=") + value);
   }
-  write_options options;
-  options.bare_numbers = true;
+  const write_options options{.bare_numbers = true};
   CHECK(written({{{"/a", "1.10"}, {"/b", "true"}, {"/c", "012"}}}, file_format::yaml, options) ==
         "a: 1.10\nb: true\nc: \"012\"\n");
   CHECK(written({{{"/app/A", "x y"}, {"/app/B", "1"}}, "/app"}, file_format::env, options) ==
