@@ -33,11 +33,6 @@ bool contains(const std::string& text, const std::string& part) {
 // One member with data on disk, stopped.
 struct prepared {
   prepared() {
-    const auto ports = free_ports(2);
-    o = quick_options(1, {{1, "127.0.0.1:" + std::to_string(ports[0])}}, directory / "data");
-    o.heartbeat_interval = 5ms;
-    o.election_timeout = 15ms;
-    spare_port = ports[1];
     run_once(o, [](config_map& map) {
       for (int i = 0; i < 50; ++i) map.put("/k/" + std::to_string(i), "value " + std::to_string(i));
     });
@@ -71,8 +66,9 @@ struct prepared {
   }
 
   temporary_directory directory;
-  options o;
-  std::uint16_t spare_port = 0;
+  options o = lone_options(directory / "data", 5ms);
+  std::uint16_t spare_port = free_ports(1)[0];
+  std::string spare_address = "127.0.0.1:" + std::to_string(spare_port);
 };
 
 // Changes the first byte of `value` where the log holds it: the segment, and where in it.
@@ -152,7 +148,7 @@ TEST_CASE("a port in use is named, before the directory is made") {
   const asio::ip::tcp::endpoint taken(asio::ip::address_v4::loopback(), p.spare_port);
   asio::ip::tcp::acceptor holder(io, taken);
   options o = p.o;
-  o.members[1] = "127.0.0.1:" + std::to_string(p.spare_port);
+  o.members[1] = p.spare_address;
   const failure f = p.refused(o);
   check_failure(f, errc::address_in_use, o.members[1]);
   CHECK(contains(f.what, "choose another port"));
@@ -179,7 +175,7 @@ TEST_CASE("a directory of another cluster or another node is refused") {
   CHECK(contains(f.what, "options.members"));
   CHECK(contains(f.what, "hoose another directory"));
   o = p.o;
-  o.members[2] = "127.0.0.1:" + std::to_string(p.spare_port);
+  o.members[2] = p.spare_address;
   o.self = 2;
   f = p.refused(o);
   check_failure(f, errc::wrong_node, o.directory);
@@ -207,7 +203,7 @@ TEST_CASE("a directory in use by another map of this process is refused, and tha
   REQUIRE_FALSE(first.start());
   (void)first.put("/first", "1");
   options o = p.o;
-  o.members[1] = "127.0.0.1:" + std::to_string(p.spare_port);
+  o.members[1] = p.spare_address;
   config_map second(o);
   check_failure(second.start(), errc::directory_in_use, o.directory);
   CHECK(first.put("/first", "2").existed);
@@ -230,7 +226,7 @@ TEST_CASE("a directory in use by another process is refused, and free once that 
   REQUIRE(::read(ready[0], &answer, 1) == 1);
   CHECK(answer == 's');
   options o = p.o;
-  o.members[1] = "127.0.0.1:" + std::to_string(p.spare_port);
+  o.members[1] = p.spare_address;
   config_map second(o);
   const failure f = second.start();
   check_failure(f, errc::directory_in_use, "another process");
@@ -270,7 +266,7 @@ TEST_CASE("damage to the very last acknowledged write is refused after a crash, 
   // A copy of the directory is what a crash at this moment leaves (the page cache survives a killed process).
   options crashed = p.o;
   crashed.directory = p.directory / "crashed";
-  crashed.listen = "127.0.0.1:" + std::to_string(p.spare_port);
+  crashed.listen = p.spare_address;
   const bool refused = eventually([&] {
     std::filesystem::remove_all(crashed.directory);
     std::filesystem::copy(p.o.directory, crashed.directory, std::filesystem::copy_options::recursive);
@@ -292,14 +288,12 @@ TEST_CASE("a missing segment or a damaged identity is refused") {
   }
   REQUIRE_FALSE(segment.empty());
   std::filesystem::rename(segment, p.directory / "kept");
-  failure f = p.refused(p.o);
-  check_failure(f, errc::log_damaged, p.o.directory);
+  check_failure(p.refused(p.o), errc::log_damaged, p.o.directory);
   std::filesystem::rename(p.directory / "kept", segment);
   REQUIRE_FALSE(identity.empty());
   std::filesystem::copy_file(identity, p.directory / "identity-kept");
   std::filesystem::resize_file(identity, 5);
-  f = p.refused(p.o);
-  check_failure(f, errc::log_damaged, identity);
+  check_failure(p.refused(p.o), errc::log_damaged, identity);
   std::filesystem::remove(identity);
   std::filesystem::rename(p.directory / "identity-kept", identity);
   p.still_works();
@@ -310,19 +304,16 @@ TEST_CASE("a directory that can't be read or made is named with the system's rea
   options o = p.o;
   std::ofstream(p.directory / "file") << "in the way";
   o.directory = p.directory / "file/data";
-  failure f = p.refused(o);
-  check_failure(f, errc::storage_failed, p.directory / "file");
+  check_failure(p.refused(o), errc::storage_failed, p.directory / "file");
   o.directory = p.directory / "file";
-  f = p.refused(o);
-  CHECK(f.code == errc::storage_failed);
+  CHECK(p.refused(o).code == errc::storage_failed);
 #if !defined(_WIN32)  // which has lists of rights instead
   if (::geteuid() == 0) {
     MESSAGE("skipped: root may read and write everything, so permissions can't be tested");
   } else {
     std::filesystem::permissions(p.o.directory, std::filesystem::perms::none);
     config_map map(p.o);
-    f = map.start();
-    check_failure(f, errc::storage_failed, p.o.directory);
+    check_failure(map.start(), errc::storage_failed, p.o.directory);
     std::filesystem::permissions(p.o.directory, std::filesystem::perms::owner_all);
   }
 #endif

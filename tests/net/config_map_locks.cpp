@@ -25,10 +25,7 @@ constexpr auto time_to_live = 10min;  // no test waits for it, and no busy machi
 constexpr auto time_to_run_out = CONFMAN_SLOWED_DOWN ? 10s : 3s;
 
 lock_options quickly(std::optional<std::chrono::milliseconds> wait = {}) {
-  lock_options how;
-  how.time_to_live = time_to_live;
-  how.wait = wait;
-  return how;
+  return {.time_to_live = time_to_live, .wait = wait};
 }
 
 struct locking_members {
@@ -111,9 +108,7 @@ TEST_CASE_FIXTURE(locking_members, "everybody sees who has a lock, and that nobo
   const watch_handle watch = cluster[3].watch_holder("/l", [&](const std::optional<map_entry>& who) {
     seen.add(who ? std::string(who->value()) : "nobody");
   });
-  lock_options how = quickly();
-  how.who = "one";
-  held_lock one = cluster[1].lock("/l", how);
+  held_lock one = cluster[1].lock("/l", lock_options{.time_to_live = time_to_live, .who = "one"});
   REQUIRE(eventually([&] { return cluster[2].holder("/l").has_value(); }));
   CHECK(cluster[2].holder("/l")->value() == "one");
   CHECK(cluster[2].holder("/l")->author() == node_id(1));
@@ -206,9 +201,7 @@ TEST_CASE_FIXTURE(locking_members,
 TEST_CASE_FIXTURE(locking_members,
                   "an observer that begins late is told the holder of now, and no earlier one") {
   const auto take = [&](const char* who) {
-    lock_options how = quickly();
-    how.who = who;
-    return cluster[1].lock("/l", how);
+    return cluster[1].lock("/l", lock_options{.time_to_live = time_to_live, .who = who});
   };
   take("first").release();
   held_lock lock = take("second");

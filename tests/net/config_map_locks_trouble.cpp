@@ -23,9 +23,7 @@ constexpr std::chrono::milliseconds longest_life = 10min;
 constexpr std::chrono::milliseconds shortest_life = CONFMAN_SLOWED_DOWN ? 8s : 2s;
 
 lock_options lock_for(std::chrono::milliseconds life) {
-  lock_options how;
-  how.time_to_live = life;
-  return how;
+  return {.time_to_live = life};
 }
 
 // Must outlive the map.

@@ -62,7 +62,7 @@ failure change_as_leader(tcp_cluster& c, const std::vector<member_change>& chang
 // successes.
 class writer {
  public:
-  explicit writer(config_map& map, std::string prefix = "/w/") : map_(map), prefix_(std::move(prefix)) {
+  explicit writer(config_map& map) : map_(map) {
     thread_ = std::thread([this] { run(); });
   }
   ~writer() { stop(); }
@@ -81,7 +81,7 @@ class writer {
     auto last = std::chrono::steady_clock::now();
     while (!stop_) {
       std::error_code error;
-      (void)map_.put(prefix_ + std::to_string(written_), "v", error);
+      (void)map_.put("/w/" + std::to_string(written_), "v", error);
       const auto now = std::chrono::steady_clock::now();
       if (error) {
         errors_.push_back(error);
@@ -93,7 +93,6 @@ class writer {
     }
   }
   config_map& map_;
-  std::string prefix_;
   std::atomic<bool> stop_{false};
   std::atomic<int> written_{0};
   std::chrono::steady_clock::duration longest_{};
@@ -192,42 +191,39 @@ TEST_CASE("several members are replaced in one change, while a client writes") {
   CHECK(c[4].get("/before")->value() == "1");
 }
 
-TEST_CASE("a leader that is removed lets another lead, and knows that it is no member any more") {
-  started_cluster c(3);
-  const std::uint64_t leader = c.leader(), other = c.follower();
+TEST_CASE_FIXTURE(led_cluster,
+                  "a leader that is removed lets another lead, and knows that it is no member any more") {
   c[leader].put("/a", "1");
-  writer w(c[other]);
+  writer w(c[follower]);
   CHECK_FALSE(change_as_leader(c, {removal(leader)}));
   CHECK(eventually([&] {
-    return c[other].status().leader.value() != leader && c[other].status().leader &&
-           !c[other].members().contains(node_id(leader));
+    return c[follower].status().leader.value() != leader && c[follower].status().leader &&
+           !c[follower].members().contains(node_id(leader));
   }));
   CHECK(eventually([&] { return c[leader].status().role == role::follower; }));
-  CHECK(c[other].put("/b", "2").revision > 0);
+  CHECK(c[follower].put("/b", "2").revision > 0);
   w.stop();
   for (const std::error_code& error : w.errors())
     CHECK((error == errc::outcome_unknown || error == errc::busy));
   CHECK(w.errors().size() <= 2);
   CHECK_FALSE(c[leader].members().contains(node_id(leader)));
   CHECK(c[leader].get("/a")->value() == "1");  // what it knew
-  const term_t term = c[other].status().term;
+  const term_t term = c[follower].status().term;
   std::this_thread::sleep_for(700ms);  // a removed member doesn't disturb the others
-  CHECK(c[other].status().term == term);
+  CHECK(c[follower].status().term == term);
   CHECK_FALSE(c.stop(leader));
 }
 
-TEST_CASE("a member that was removed comes back under its id, with a new directory") {
-  started_cluster c(3);
-  const std::uint64_t leader = c.leader(), victim = c.follower();
+TEST_CASE_FIXTURE(led_cluster, "a member that was removed comes back under its id, with a new directory") {
   c[leader].put("/a", "1");
-  REQUIRE_FALSE(change_as_leader(c, {removal(victim)}));
-  CHECK_FALSE(c.stop(victim));
-  options o = c.joining_options(victim, leader);
+  REQUIRE_FALSE(change_as_leader(c, {removal(follower)}));
+  CHECK_FALSE(c.stop(follower));
+  options o = c.joining_options(follower, leader);
   o.directory += "-new";
   REQUIRE_FALSE(c.start(o));
-  CHECK(becomes_voter(c[victim], victim));
-  CHECK(c[victim].put("/b", "2").revision > 0);
-  CHECK(c[victim].get("/a")->value() == "1");
+  CHECK(becomes_voter(c[follower], follower));
+  CHECK(c[follower].put("/b", "2").revision > 0);
+  CHECK(c[follower].get("/a")->value() == "1");
 }
 
 TEST_CASE("a wiped directory under an old id is refused, whether it asks to join or not") {
@@ -258,9 +254,7 @@ TEST_CASE("a wiped directory under an old id is refused, whether it asks to join
   CHECK(c[victim].get("/k1", linearizable, *std::make_unique<std::error_code>()));
 }
 
-TEST_CASE("changes that make no sense are refused with a reason, and nothing changes") {
-  started_cluster c(3);
-  const std::uint64_t leader = c.leader(), follower = c.follower();
+TEST_CASE_FIXTURE(led_cluster, "changes that make no sense are refused with a reason, and nothing changes") {
   c[leader].put("/a", "1");
   REQUIRE(eventually([&] { return !c[leader].status().change_under_way; }));
   const std::vector<std::uint64_t> before = voters(c[leader]);
@@ -331,13 +325,11 @@ TEST_CASE("leadership is handed over on request, to whom was asked for, without 
   CHECK(eventually([&] { return c[target].status().role == role::follower; }));
 }
 
-TEST_CASE("a transfer to a member that is down fails in time, and the leader leads on") {
-  started_cluster c(3);
-  const std::uint64_t leader = c.leader(), target = c.follower();
+TEST_CASE_FIXTURE(led_cluster, "a transfer to a member that is down fails in time, and the leader leads on") {
   c[leader].put("/a", "1");
-  CHECK_FALSE(c.stop(target));
+  CHECK_FALSE(c.stop(follower));
   const term_t term = c[leader].status().term;
-  CHECK(c[leader].transfer_leadership(target).code == errc::transfer_failed);
+  CHECK(c[leader].transfer_leadership(follower).code == errc::transfer_failed);
   CHECK(c[leader].put("/b", "1").revision > 0);
   CHECK(c[leader].status().role == role::leader);
   CHECK(c[leader].status().term == term);

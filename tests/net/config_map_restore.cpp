@@ -16,12 +16,14 @@
 #include "confman/detail/storage/log_format.hpp"
 #include "confman/detail/wire/crc32c.hpp"
 #include "confman/lock.hpp"
+#include "lib/check_failure.hpp"
 #include "lib/in_child.hpp"
 #include "net_harness.hpp"
 
 using namespace confman;
 using namespace confman::detail;
 using namespace confman::testing;
+using confman_test::check_failure;
 
 namespace {
 
@@ -119,9 +121,7 @@ TEST_CASE_FIXTURE(with_backup, "a restore that can't be right is refused, and ch
     CAPTURE(says);
     const auto before = image_of(directory.path());
     const auto old = image_of(c.directory(1));
-    const failure f = restore(from, o);
-    CHECK(f.code == code);
-    CHECK_MESSAGE(f.what.find(says) != std::string::npos, f.what);
+    check_failure(restore(from, o), code, says);
     CHECK(image_of(directory.path()) == before);
     CHECK(image_of(c.directory(1)) == old);
   };
@@ -247,8 +247,7 @@ TEST_CASE_FIXTURE(with_backup,
     const auto old = image_of(c.directory(1));
     const auto outcome = recover_lost_majority(from, o, confirmation);
     REQUIRE_FALSE(outcome);
-    CHECK(outcome.error().code == code);
-    CHECK_MESSAGE(outcome.error().what.find(says) != std::string::npos, outcome.error().what);
+    check_failure(outcome.error(), code, says);
     CHECK(image_of(directory.path()) == before);
     CHECK(image_of(c.directory(1)) == old);
   };
@@ -416,8 +415,7 @@ TEST_CASE("recovery: it applies only a log that continues the survivor's snapsho
   }
   into.directory = directory / "second";
   const failure why = recover_lost_majority(o.directory, into, confirmed).error();
-  CHECK(why.code == errc::log_damaged);
-  CHECK_MESSAGE(why.what.find("does not match its snapshot") != std::string::npos, why.what);
+  check_failure(why, errc::log_damaged, "does not match its snapshot");
 
   // This cluster has the same name and the same terms as the snapshot's, but other writes.
   o.directory = directory / "namesake";
@@ -451,8 +449,7 @@ TEST_CASE("a survivor that holds a command of a later format is refused, and say
   into.cluster = "another";
   const auto outcome = recover_lost_majority(o.directory, into, confirmed);
   REQUIRE_FALSE(outcome);
-  CHECK(outcome.error().code == errc::format_unsupported);
-  CHECK_MESSAGE(outcome.error().what.find("newer confman") != std::string::npos, outcome.error().what);
+  check_failure(outcome.error(), errc::format_unsupported, "newer confman");
   CHECK_FALSE(std::filesystem::exists(into.directory));
 }
 
@@ -551,9 +548,7 @@ TEST_CASE_FIXTURE(with_lost_writes, "restore_options that contradict each other 
                                          {.revisions_above = (std::uint64_t{1} << 52) - 1},
                                          {.revisions_above = ~std::uint64_t{0}}};
   for (const restore_options& how : all) {
-    const failure f = restore(file, named("next"), how);
-    CHECK(f.code == errc::bad_option);
-    CHECK_MESSAGE(f.what.find("restore_options.") != std::string::npos, f.what);
+    check_failure(restore(file, named("next"), how), errc::bad_option, "restore_options.");
     CHECK(recover_lost_majority(c.directory(1), named("next"), confirmed, how).error().code ==
           errc::bad_option);
     CHECK_FALSE(std::filesystem::exists(directory / "next"));

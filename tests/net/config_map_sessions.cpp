@@ -147,12 +147,10 @@ TEST_CASE_FIXTURE(with_session, "a session that ended says so, and its writes do
 
 TEST_CASE_FIXTURE(with_session, "tokens and times that make no sense are refused before anything is sent") {
   std::error_code error;
-  (void)c[leader].put("/a", "1", once{id, 0, 0}, error);
-  CHECK(error == errc::bad_option);
-  (void)c[leader].put("/a", "1", once{0, 1, 1}, error);
-  CHECK(error == errc::bad_option);
-  (void)c[leader].put("/a", "1", once{id, 1, 2}, error);
-  CHECK(error == errc::bad_option);
+  for (const once& token : {once{id, 0, 0}, once{0, 1, 1}, once{id, 1, 2}}) {
+    (void)c[leader].put("/a", "1", token, error);
+    CHECK(error == errc::bad_option);
+  }
   CHECK(c[leader].open_session(0ms, error) == 0);
   CHECK(error == errc::bad_option);
   CHECK(c[leader].open_session(std::chrono::hours(24 * 8), error) == 0);

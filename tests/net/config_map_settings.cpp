@@ -231,16 +231,12 @@ TEST_CASE("an update of a setting whose key holds a bad value says so, and leave
   c[1].put("/limits", R"({"rate": "fast"})");
   std::atomic<int> called{0};
   const auto count = [&called](job_limits&) { ++called; };
-  std::error_code error, later;
+  std::error_code error;
   c[1].update(limits, count, error);
   CHECK(error == errc::bad_value);
-  std::promise<void> done;
-  c[1].async_update(limits, count, [&](std::error_code e, const write_result&) {
-    later = e;
-    done.set_value();
-  });
-  done.get_future().wait();
-  CHECK(later == errc::bad_value);
+  std::promise<std::error_code> done;
+  c[1].async_update(limits, count, [&](std::error_code e, const write_result&) { done.set_value(e); });
+  CHECK(done.get_future().get() == errc::bad_value);
   CHECK(called == 0);
   CHECK(value_of(c[1].get("/limits")) == R"({"rate": "fast"})");
 }

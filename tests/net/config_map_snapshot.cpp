@@ -53,9 +53,7 @@ TEST_CASE("a snapshot is taken by hand while writes go on, and is what the next 
   temporary_directory directory;
   const options o = lone_options(directory / "1", 2ms);
   std::uint64_t hash = 0;
-  {
-    config_map map(o);
-    REQUIRE_FALSE(map.start());
+  run_once(o, [&](config_map& map) {
     put_many(map, 500, "/k/");
     std::atomic<bool> stop{false};
     std::thread writing([&] {
@@ -71,9 +69,7 @@ TEST_CASE("a snapshot is taken by hand while writes go on, and is what the next 
     writing.join();
     map.put("/last", "1");
     hash = map.read().state_hash();
-    map.stop();
-    CHECK_FALSE(map.wait());
-  }
+  });
   config_map map(o);
   REQUIRE_FALSE(map.start());
   CHECK(map.status().snapshot.value() > 500);

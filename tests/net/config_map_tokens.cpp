@@ -67,10 +67,9 @@ const std::error_code aborted = asio::error::operation_aborted;
 
 }  // namespace
 
-TEST_CASE("a callback gets the outcome, and is never called inline") {
-  polled_member f;
+TEST_CASE_FIXTURE(polled_member, "a callback gets the outcome, and is never called inline") {
   bool inside = true, done = false;
-  f.map.async_put("/a", "1", [&](std::error_code code, write_result outcome) {
+  map.async_put("/a", "1", [&](std::error_code code, write_result outcome) {
     CHECK_FALSE(inside);
     CHECK_FALSE(code);
     CHECK(outcome.revision > 0);
@@ -78,12 +77,11 @@ TEST_CASE("a callback gets the outcome, and is never called inline") {
     done = true;
   });
   inside = false;
-  REQUIRE(run_until(f.io, [&] { return done; }));
-  CHECK(f.map.get("/a")->value() == "1");
+  REQUIRE(run_until(io, [&] { return done; }));
+  CHECK(map.get("/a")->value() == "1");
 }
 
-TEST_CASE("what is refused at once is not completed inline either") {
-  polled_member f;
+TEST_CASE_FIXTURE(polled_member, "what is refused at once is not completed inline either") {
   int completed = 0;
   bool inside = true;
   const auto expect = [&](std::error_code wanted) {
@@ -93,31 +91,30 @@ TEST_CASE("what is refused at once is not completed inline either") {
       ++completed;
     };
   };
-  f.map.async_put("", "1", expect(errc::key_empty));
-  f.map.async_put("/a", std::string(max_large_value_bytes + 1, 'x'), expect(errc::value_too_large));
-  f.map.async_get("/a", local, expect({}));
-  f.map.async_read_barrier(local, expect({}));
-  f.map.async_run(expect(errc::stopped));
-  memory_map idle(f.io.get_executor(), memory_options(1), f.network);
+  map.async_put("", "1", expect(errc::key_empty));
+  map.async_put("/a", std::string(max_large_value_bytes + 1, 'x'), expect(errc::value_too_large));
+  map.async_get("/a", local, expect({}));
+  map.async_read_barrier(local, expect({}));
+  map.async_run(expect(errc::stopped));
+  memory_map idle(io.get_executor(), memory_options(1), network);
   idle.async_put("/a", "1", expect(errc::stopped));
   idle.async_get("/a", linearizable, expect(errc::stopped));
   inside = false;
   CHECK(completed == 0);
-  REQUIRE(run_until(f.io, [&] { return completed == 7; }));
+  REQUIRE(run_until(io, [&] { return completed == 7; }));
 }
 
-TEST_CASE("a handler that runs on the map's executor may call the map") {
-  polled_member f;
+TEST_CASE_FIXTURE(polled_member, "a handler that runs on the map's executor may call the map") {
   std::string value;
-  f.map.async_put("/a", "1", [&](std::error_code, write_result first) {
-    f.map.async_compare_exchange("/a", first.revision, "2", [&](std::error_code code, write_result) {
+  map.async_put("/a", "1", [&](std::error_code, write_result first) {
+    map.async_compare_exchange("/a", first.revision, "2", [&](std::error_code code, write_result) {
       CHECK_FALSE(code);
-      f.map.async_get("/a", linearizable, [&](std::error_code, std::optional<map_entry> entry) {
+      map.async_get("/a", linearizable, [&](std::error_code, std::optional<map_entry> entry) {
         value = entry ? entry->value() : "nothing";
       });
     });
   });
-  REQUIRE(run_until(f.io, [&] { return !value.empty(); }));
+  REQUIRE(run_until(io, [&] { return !value.empty(); }));
   CHECK(value == "2");
 }
 
@@ -145,28 +142,27 @@ TEST_CASE("use_future gives the outcome, or throws the error") {
 }
 
 #if defined(ASIO_HAS_CO_AWAIT)
-TEST_CASE("use_awaitable works in a coroutine, errors are exceptions") {
-  polled_member f;
+TEST_CASE_FIXTURE(polled_member, "use_awaitable works in a coroutine, errors are exceptions") {
   bool done = false;
   asio::co_spawn(
-      f.io,
+      io,
       [&]() -> asio::awaitable<void> {
-        const write_result put = co_await f.map.async_put("/a", "1", asio::use_awaitable);
-        const auto entry = co_await f.map.async_get("/a", at_least(put.at), asio::use_awaitable);
+        const write_result put = co_await map.async_put("/a", "1", asio::use_awaitable);
+        const auto entry = co_await map.async_get("/a", at_least(put.at), asio::use_awaitable);
         CHECK(entry->modify_revision() == put.revision);
-        co_await f.map.async_read_barrier(linearizable, asio::use_awaitable);
+        co_await map.async_read_barrier(linearizable, asio::use_awaitable);
         try {
-          co_await f.map.async_put("no slash", "1", asio::use_awaitable);
+          co_await map.async_put("no slash", "1", asio::use_awaitable);
           FAIL("a bad key throws");
         } catch (const std::system_error& e) {
           CHECK(e.code() == errc::key_not_a_path);
         }
-        co_await f.map.async_compare_erase("/a", put.revision, asio::use_awaitable);
+        co_await map.async_compare_erase("/a", put.revision, asio::use_awaitable);
         done = true;
       },
       asio::detached);
-  REQUIRE(run_until(f.io, [&] { return done; }));
-  CHECK_FALSE(f.map.get("/a"));
+  REQUIRE(run_until(io, [&] { return done; }));
+  CHECK_FALSE(map.get("/a"));
 }
 
 TEST_CASE("cancelling a coroutine ends the operation that it waits for") {
@@ -190,8 +186,7 @@ TEST_CASE("cancelling a coroutine ends the operation that it waits for") {
 }
 #endif
 
-TEST_CASE("a handler bound to an executor runs there and nowhere else") {
-  polled_member f;
+TEST_CASE_FIXTURE(polled_member, "a handler bound to an executor runs there and nowhere else") {
   asio::io_context other;
   const auto work = asio::make_work_guard(other);
   int called = 0;
@@ -199,13 +194,13 @@ TEST_CASE("a handler bound to an executor runs there and nowhere else") {
     CHECK(other.get_executor().running_in_this_thread());
     ++called;
   };
-  f.map.async_put("/a", "1", asio::bind_executor(other, check));
-  f.map.async_put("", "1", asio::bind_executor(other, check));
-  f.map.async_get("/a", linearizable, asio::bind_executor(other, check));
-  f.map.async_get("/a", local, asio::bind_executor(other, check));
-  f.map.async_read_barrier(linearizable, asio::bind_executor(other, check));
-  (void)run_until(f.io, [&] { return f.map.get("/a").has_value(); });
-  run_a_while(f.io, 50ms);
+  map.async_put("/a", "1", asio::bind_executor(other, check));
+  map.async_put("", "1", asio::bind_executor(other, check));
+  map.async_get("/a", linearizable, asio::bind_executor(other, check));
+  map.async_get("/a", local, asio::bind_executor(other, check));
+  map.async_read_barrier(linearizable, asio::bind_executor(other, check));
+  (void)run_until(io, [&] { return map.get("/a").has_value(); });
+  run_a_while(io, 50ms);
   CHECK(called == 0);
   REQUIRE(run_until(other, [&] { return called == 5; }));
 }
@@ -224,43 +219,42 @@ TEST_CASE("an operation under way is work for its handler's executor and for the
   CHECK(called);
 }
 
-TEST_CASE("a handler may be moved only") {
-  polled_member f;
+TEST_CASE_FIXTURE(polled_member, "a handler may be moved only") {
   bool done = false;
   auto owned = std::make_unique<int>(5);
-  f.map.async_put("/a", "1", [&done, owned = std::move(owned)](std::error_code code, write_result) {
+  map.async_put("/a", "1", [&done, owned = std::move(owned)](std::error_code code, write_result) {
     CHECK_FALSE(code);
     CHECK(*owned == 5);
     done = true;
   });
-  REQUIRE(run_until(f.io, [&] { return done; }));
+  REQUIRE(run_until(io, [&] { return done; }));
   bool read = false;
-  f.map.async_get("/a", linearizable,
-                  [&read, p = std::make_unique<int>(1)](std::error_code, std::optional<map_entry> e) {
-                    CHECK(e->value() == "1");
-                    read = *p == 1;
-                  });
-  REQUIRE(run_until(f.io, [&] { return read; }));
+  map.async_get("/a", linearizable,
+                [&read, p = std::make_unique<int>(1)](std::error_code, std::optional<map_entry> e) {
+                  CHECK(e->value() == "1");
+                  read = *p == 1;
+                });
+  REQUIRE(run_until(io, [&] { return read; }));
 }
 
-TEST_CASE("an operation uses its handler's allocator, and has given all of it back before the call") {
-  polled_member f;
+TEST_CASE_FIXTURE(polled_member,
+                  "an operation uses its handler's allocator, and has given all of it back before the call") {
   allocations stats;
   const auto check = [&](auto initiate) {
     stats = {};
     bool called = false;
     std::size_t live = 99;
     initiate(counting_handler{&stats, &called, &live});
-    REQUIRE(run_until(f.io, [&] { return called; }));
+    REQUIRE(run_until(io, [&] { return called; }));
     CHECK(stats.count >= 1);  // before the call the map's queue may still count
     CHECK(live == 0);
     CHECK(stats.live == 0);
   };
-  check([&](auto h) { f.map.async_put("/a", "1", h); });
-  check([&](auto h) { f.map.async_put("", "1", h); });
-  check([&](auto h) { f.map.async_get("/a", linearizable, h); });
-  check([&](auto h) { f.map.async_get("/a", local, h); });
-  check([&](auto h) { f.map.async_read_barrier(linearizable, h); });
+  check([&](auto h) { map.async_put("/a", "1", h); });
+  check([&](auto h) { map.async_put("", "1", h); });
+  check([&](auto h) { map.async_get("/a", linearizable, h); });
+  check([&](auto h) { map.async_get("/a", local, h); });
+  check([&](auto h) { map.async_read_barrier(linearizable, h); });
 }
 
 TEST_CASE("a cancelled write or read ends with operation_aborted, and the others go on") {
@@ -293,36 +287,33 @@ TEST_CASE("a cancelled write or read ends with operation_aborted, and the others
   CHECK_FALSE(other);
 }
 
-TEST_CASE("a watch calls back on the callback's own executor, one call at a time") {
-  polled_member f;
+TEST_CASE_FIXTURE(polled_member, "a watch calls back on the callback's own executor, one call at a time") {
   asio::thread_pool pool(2);
   std::atomic<int> seen = 0, elsewhere = 0;
   watch_handle watch =
-      f.map.watch("/", asio::bind_executor(pool.get_executor(), [&](const change_batch& batch) {
-                    if (!pool.get_executor().running_in_this_thread()) ++elsewhere;
-                    seen += static_cast<int>(batch.changes.size());
-                  }));
-  f.map.async_put("/a", "1", [](std::error_code, write_result) {});
-  f.map.async_put("/b", "1", [](std::error_code, write_result) {});
-  CHECK(run_until(f.io, [&] { return seen == 2; }));
+      map.watch("/", asio::bind_executor(pool.get_executor(), [&](const change_batch& batch) {
+                  if (!pool.get_executor().running_in_this_thread()) ++elsewhere;
+                  seen += static_cast<int>(batch.changes.size());
+                }));
+  map.async_put("/a", "1", [](std::error_code, write_result) {});
+  map.async_put("/b", "1", [](std::error_code, write_result) {});
+  CHECK(run_until(io, [&] { return seen == 2; }));
   CHECK(elsewhere == 0);
   watch = {};
   pool.join();
 }
 
-TEST_CASE("cancelling what has completed does nothing") {
-  polled_member f;
+TEST_CASE_FIXTURE(polled_member, "cancelling what has completed does nothing") {
   asio::cancellation_signal signal;
   int called = 0;
-  f.map.async_put("/a", "1",
-                  asio::bind_cancellation_slot(signal.slot(), [&](std::error_code c, write_result) {
-                    CHECK_FALSE(c);
-                    ++called;
-                  }));
-  REQUIRE(run_until(f.io, [&] { return called == 1; }));
+  map.async_put("/a", "1", asio::bind_cancellation_slot(signal.slot(), [&](std::error_code c, write_result) {
+                  CHECK_FALSE(c);
+                  ++called;
+                }));
+  REQUIRE(run_until(io, [&] { return called == 1; }));
   CHECK_FALSE(signal.slot().has_handler());
   signal.emit(asio::cancellation_type::all);
-  run_a_while(f.io, 20ms);
+  run_a_while(io, 20ms);
   CHECK(called == 1);
 }
 

@@ -253,45 +253,44 @@ struct next_result {
 
 }  // namespace
 
-TEST_CASE("a reader gets each batch when it asks, and waits if there is none") {
-  running_member f;
-  watch_reader reader = f.map.watch({.prefixes = {"/w/"}});
+TEST_CASE_FIXTURE(running_member, "a reader gets each batch when it asks, and waits if there is none") {
+  watch_reader reader = map.watch({.prefixes = {"/w/"}});
   next_result first, second, third;
   reader.next(first.handler());
   reader.next(second.handler());
-  CHECK(run_until(f.io, [&] { return second.code.has_value(); }));
+  CHECK(run_until(io, [&] { return second.code.has_value(); }));
   CHECK(*second.code == errc::busy);
   CHECK_FALSE(first.code);
-  f.put("/w/1");
-  CHECK(run_until(f.io, [&] { return first.code.has_value(); }));
+  put("/w/1");
+  CHECK(run_until(io, [&] { return first.code.has_value(); }));
   CHECK_FALSE(*first.code);
   REQUIRE(first.batch.changes.size() == 1);
-  f.put("/w/2"), f.put("/x"), f.put("/w/3");
+  put("/w/2"), put("/x"), put("/w/3");
   reader.next(third.handler());
   CHECK_FALSE(third.code);  // never within the call
-  CHECK(run_until(f.io, [&] { return third.code.has_value(); }));
+  CHECK(run_until(io, [&] { return third.code.has_value(); }));
   CHECK(third.batch.changes.size() == 2);
-  CHECK(third.batch.through == f.map.read().revision());
+  CHECK(third.batch.through == map.read().revision());
 }
 
-TEST_CASE("cancelling next() takes nothing: the changes are there for the next call") {
-  running_member f;
-  watch_reader reader = f.map.watch({.prefixes = {"/w/"}});
+TEST_CASE_FIXTURE(running_member,
+                  "cancelling next() takes nothing: the changes are there for the next call") {
+  watch_reader reader = map.watch({.prefixes = {"/w/"}});
   for (const bool change_first : {false, true}) {
     next_result cancelled, next;
     asio::cancellation_signal signal;
     reader.next(asio::bind_cancellation_slot(signal.slot(), cancelled.handler()));
     if (change_first) {
       // The member's own thread announces it, and this one hasn't looked yet.
-      f.map.async_put("/w/1", "v", [](std::error_code, write_result) {});
-      CHECK(eventually([&] { return f.map.get("/w/1").has_value(); }));
+      map.async_put("/w/1", "v", [](std::error_code, write_result) {});
+      CHECK(eventually([&] { return map.get("/w/1").has_value(); }));
     }
     signal.emit(asio::cancellation_type::total);
-    CHECK(run_until(f.io, [&] { return cancelled.code.has_value(); }));
+    CHECK(run_until(io, [&] { return cancelled.code.has_value(); }));
     CHECK(*cancelled.code == asio::error::operation_aborted);
-    if (!change_first) f.put("/w/0");
+    if (!change_first) put("/w/0");
     reader.next(next.handler());
-    CHECK(run_until(f.io, [&] { return next.code.has_value(); }));
+    CHECK(run_until(io, [&] { return next.code.has_value(); }));
     CHECK(next.batch.changes.size() == 1);
   }
 }
@@ -325,11 +324,11 @@ TEST_CASE("a reader that is too slow gets what the buffer held, then watch_lagge
   ended.get();
 }
 
-TEST_CASE("a reader calls on the handler's executor, and ends its wait when it is destroyed") {
-  running_member f;
+TEST_CASE_FIXTURE(running_member,
+                  "a reader calls on the handler's executor, and ends its wait when it is destroyed") {
   asio::thread_pool pool(1);
   std::promise<bool> there;
-  std::optional<watch_reader> reader(f.map.watch({.keys = {"/k"}}));
+  std::optional<watch_reader> reader(map.watch({.keys = {"/k"}}));
   reader->next(asio::bind_executor(pool, [&](std::error_code code, const watch_batch&) {
     there.set_value(code == asio::error::operation_aborted && pool.get_executor().running_in_this_thread());
   }));
@@ -339,14 +338,13 @@ TEST_CASE("a reader calls on the handler's executor, and ends its wait when it i
 }
 
 #if defined(ASIO_HAS_CO_AWAIT)
-TEST_CASE("a coroutine follows a key with co_await") {
-  running_member f;
+TEST_CASE_FIXTURE(running_member, "a coroutine follows a key with co_await") {
   std::string seen;
   std::error_code end;
   asio::co_spawn(
-      f.io,
+      io,
       [&]() -> asio::awaitable<void> {
-        watch_reader limits = f.map.watch({.keys = {"/limit"}, .after = 0});
+        watch_reader limits = map.watch({.keys = {"/limit"}, .after = 0});
         try {
           for (;;) {
             const watch_batch batch = co_await limits.next(asio::use_awaitable);
@@ -357,10 +355,10 @@ TEST_CASE("a coroutine follows a key with co_await") {
         }
       },
       asio::detached);
-  f.put("/limit", "1"), f.put("/limit", "2");
-  CHECK(run_until(f.io, [&] { return seen == "1 2 "; }));
-  f.map.stop();
-  CHECK(run_until(f.io, [&] { return end == errc::stopped; }));
+  put("/limit", "1"), put("/limit", "2");
+  CHECK(run_until(io, [&] { return seen == "1 2 "; }));
+  map.stop();
+  CHECK(run_until(io, [&] { return end == errc::stopped; }));
 }
 #endif
 

@@ -36,9 +36,7 @@ struct lanes_pair {
 
 TEST_CASE("a heartbeat overtakes 64 MiB of pieces and appends that are under way") {
   asio::io_context io;
-  tcp_options options;
-  options.max_bulk_bytes = std::size_t{40} << 20;
-  lanes_pair pair(io, options);
+  lanes_pair pair(io, {.max_bulk_bytes = std::size_t{40} << 20});
   const std::size_t each = 120;
   for (std::uint64_t i = 0; i < each; ++i) {
     send_piece(pair.a, 2, i);
@@ -63,9 +61,7 @@ TEST_CASE("a heartbeat overtakes 64 MiB of pieces and appends that are under way
 
 TEST_CASE("queued together, a heartbeat arrives first and appends before pieces, which still get a share") {
   asio::io_context io;
-  tcp_options options;
-  options.max_bulk_bytes = std::size_t{40} << 20;
-  lanes_pair pair(io, options);
+  lanes_pair pair(io, {.max_bulk_bytes = std::size_t{40} << 20});
   for (std::uint64_t i = 0; i < 100; ++i) send_piece(pair.a, 2, i);
   for (std::uint64_t i = 0; i < 200; ++i) pair.a.send(2, i, 100 * 1024);
   pair.a.send_body(2, heartbeat{log_index(0), 5});
@@ -119,8 +115,6 @@ TEST_CASE("pieces don't pile up for a peer that reads nothing, and heartbeats st
 
 TEST_CASE("a bulk lane too small for one piece is refused by listen") {
   asio::io_context io;
-  tcp_options options;
-  options.max_bulk_bytes = 100000;
-  tcp_node a(io, 1, options);
+  tcp_node a(io, 1, {.max_bulk_bytes = 100000});
   CHECK(a.transport.listen().code == errc::bad_option);
 }

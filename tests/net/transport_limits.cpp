@@ -23,6 +23,7 @@
 #include "confman/detail/transport/name_lookup.hpp"
 #include "confman/detail/transport/socket_calls.hpp"
 #include "confman/detail/transport/tcp_listener.hpp"
+#include "lib/check_failure.hpp"
 #include "lib/no_threads_left.hpp"
 #include "transport_harness.hpp"
 
@@ -30,17 +31,12 @@ using namespace confman_test;
 
 TEST_CASE("connections that say nothing can't keep a member out") {
   asio::io_context io;
-  tcp_options options;
-  options.max_incoming = 4;
-  options.hello_timeout = std::chrono::seconds(60);
-  listening a(io, 1, options), b(io, 2);
+  listening a(io, 1, {.max_incoming = 4, .hello_timeout = std::chrono::seconds(60)}), b(io, 2);
   connect(a, b);
   a.start();
-  std::vector<std::unique_ptr<asio::ip::tcp::socket>> strangers;
-  for (int i = 0; i < 20; ++i) {
-    strangers.push_back(std::make_unique<asio::ip::tcp::socket>(io));
-    strangers.back()->connect({asio::ip::make_address("127.0.0.1"), a.transport.port()});
-  }
+  std::vector<asio::ip::tcp::socket> strangers;
+  for (int i = 0; i < 20; ++i)
+    strangers.emplace_back(io).connect({asio::ip::make_address("127.0.0.1"), a.transport.port()});
   REQUIRE(run_until(io, [&] { return a.reported(errc::busy); }));
   b.start();
   CHECK(run_until(io, [&] { return b.transport.connected(node_id(1)); }));
@@ -71,11 +67,7 @@ TEST_CASE("without a free descriptor nothing is accepted for a while, a person i
   none.rlim_cur = static_cast<rlim_t>(free);
   REQUIRE(::setrlimit(RLIMIT_NOFILE, &none) == 0);
   stranger.connect({asio::ip::make_address("127.0.0.1"), a.transport.port()});
-  const auto told = [&] {
-    for (const failure& f : a.events)
-      if (f.what.find("ulimit -n") != std::string::npos) return true;
-    return false;
-  };
+  const auto told = [&] { return std::ranges::any_of(a.events, confman::testing::mentioning("ulimit -n")); };
   const bool said = run_until(io, told);
   const failure no_port = late.transport.listen();
   const std::size_t turns = [&] {
@@ -180,9 +172,7 @@ TEST_CASE("tcp_transport: listen() refuses limits that are out of range") {
   const auto refused = [&](std::size_t tcp_options::*limit, std::size_t value, const char* says) {
     tcp_options options;
     options.*limit = value;
-    const failure f = tcp_node(io, 1, options).transport.listen();
-    CHECK(f.code == errc::bad_option);
-    CHECK_HAS(f.what, says);
+    check_failure(tcp_node(io, 1, options).transport.listen(), errc::bad_option, says);
   };
   refused(&tcp_options::max_frame_bytes, 4095, "max_frame_bytes is 4095: it must be from 4096 to 2^31");
   refused(&tcp_options::max_handshakes, 0, "must be from 1 to 100,000,000");
@@ -196,8 +186,8 @@ TEST_CASE("tcp_listener: a member that no peer has reached for long is told what
   REQUIRE_FALSE(listener->listen());
   CHECK_FALSE(listener->unreached(asio::ip::address_v4::loopback(), false));
   const failure why = listener->unreached(asio::ip::address_v4::loopback(), true);
-  CHECK(why.code == errc::bad_address);
-  CHECK_HAS(why.what, "the address " + context->advertised + ". Check that the other members can reach");
+  check_failure(why, errc::bad_address,
+                "the address " + context->advertised + ". Check that the other members can reach");
   listener->stop();
 }
 
@@ -213,8 +203,7 @@ TEST_CASE("tcp_transport: listen() explains a port that needs privileges") {
     MESSAGE("skipped: this system lets every user listen on port 1023");
     return;
   }
-  CHECK(f.code == errc::bad_address);
-  CHECK_HAS(f.what, "permission denied; choose a port from 1024 up");
+  check_failure(f, errc::bad_address, "permission denied; choose a port from 1024 up");
 }
 #endif
 
@@ -226,8 +215,7 @@ TEST_CASE("tcp_transport: a name is not looked up if the process can start no th
   options.look_up = [](const std::string&) -> result<host_addresses> { return host_addresses{}; };
   const no_threads_left none;
   const failure f = tcp_node(io, 1, options).transport.listen();
-  CHECK(f.code == errc::bad_address);
-  CHECK_HAS(f.what, "'a.example' can't be looked up, because no thread could be started");
+  check_failure(f, errc::bad_address, "'a.example' can't be looked up, because no thread could be started");
 }
 #endif
 
@@ -364,12 +352,10 @@ TEST_CASE("out of memory: a large frame, a directory listing and a write fail wi
   reader.commit(header.copy(reader.prepare()[0].data(), header.size()));
   frame none;
   const failure received = with_refusals(1, [&] { return reader.next(none) ? failure() : reader.error(); });
-  CHECK(received.code == errc::bad_frame);
-  CHECK_HAS(received.what, "no memory left to receive a message of 65536 bytes");
+  check_failure(received, errc::bad_frame, "no memory left to receive a message of 65536 bytes");
   native_file_system fs;
   const failure listed = with_refusals(1, [&] { return fs.list_directory(".").error(); });
-  CHECK(listed.code == errc::storage_failed);
-  CHECK_HAS(listed.what, "list directory .: Cannot allocate memory");
+  check_failure(listed, errc::storage_failed, "list directory .: Cannot allocate memory");
   disk_queue<memory_storage> closed;  // Even the message that it is closed needs memory.
   const failure written = with_refusals(1000, [&] { return closed.write_here({}); });
   CHECK(written.code == errc::storage_failed);

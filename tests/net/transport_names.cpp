@@ -71,6 +71,11 @@ struct named_node : listening {
   }
 };
 
+struct with_name_server {
+  asio::io_context io;
+  std::shared_ptr<name_server> names = std::make_shared<name_server>();
+};
+
 std::string at(const char* host, const tcp_node& n) {
   return std::string(host) + ":" + std::to_string(n.transport.port());
 }
@@ -78,9 +83,8 @@ std::string at(const char* host, const tcp_node& n) {
 }  // namespace
 
 #if !defined(__APPLE__)  // macOS has no loopback address but 127.0.0.1
-TEST_CASE("of a name's addresses one is silent and one refuses: the peer is reached at the third") {
-  asio::io_context io;
-  const auto names = std::make_shared<name_server>();
+TEST_CASE_FIXTURE(with_name_server,
+                  "of a name's addresses one is silent and one refuses: the peer is reached at the third") {
   named_node a(io, 1, names), b(io, 2, names, at_reserved_port());
   asio::ip::tcp::acceptor silent(io, {ip("127.0.0.2"), b.transport.port()});  // connects, and says nothing
   names->set("b.example", {ip("127.0.0.2"), ip("127.0.0.3"), ip("127.0.0.1")});
@@ -99,9 +103,7 @@ TEST_CASE("a look-up that hangs holds up neither other peers, nor the host's loo
   names->hang("slow.example", true);
   {
     asio::io_context io;
-    tcp_options options;
-    options.connect_timeout = std::chrono::milliseconds(300);
-    named_node a(io, 1, names, options), b(io, 2, names);
+    named_node a(io, 1, names, {.connect_timeout = std::chrono::milliseconds(300)}), b(io, 2, names);
     names->set("b.example", {ip("127.0.0.1")});
     (void)a.transport.add_peer(node_id(3), "slow.example:1");
     (void)a.transport.add_peer(node_id(2), at("b.example", b));
@@ -124,9 +126,7 @@ TEST_CASE("a look-up that hangs holds up neither other peers, nor the host's loo
   names->hang("slow.example", false);  // it ends when all that asked for it has gone
 }
 
-TEST_CASE("where a name stood is remembered while the name server is away") {
-  asio::io_context io;
-  const auto names = std::make_shared<name_server>();
+TEST_CASE_FIXTURE(with_name_server, "where a name stood is remembered while the name server is away") {
   names->set("b.example", {ip("127.0.0.1")});
   named_node a(io, 1, names);
   auto b = std::make_unique<named_node>(io, 2, names, at_reserved_port());
@@ -140,18 +140,14 @@ TEST_CASE("where a name stood is remembered while the name server is away") {
   b->transport.stop();
   b.reset();
   REQUIRE(run_until(io, [&] { return !a.transport.connected(node_id(2)); }));
-  tcp_options options;
-  options.listen = address;
-  named_node again(io, 2, names, options);
+  named_node again(io, 2, names, {.listen = address});
   (void)again.transport.add_peer(node_id(1), "127.0.0.1:1");  // it can't call
   again.start();
   CHECK(run_until(io, [&] { return a.transport.connected(node_id(2)); }));
   names->hang("b.example", false);
 }
 
-TEST_CASE("an own name that isn't known yet is listened at when it is") {
-  asio::io_context io;
-  const auto names = std::make_shared<name_server>();
+TEST_CASE_FIXTURE(with_name_server, "an own name that isn't known yet is listened at when it is") {
   SUBCASE("it has no address") {}
   SUBCASE("it still has the machine's previous address") {
     names->set("me.example", {ip("192.0.2.1")});
@@ -215,9 +211,8 @@ TEST_CASE("members whose own names all stand for loopback find each other") {
   CHECK(a.text_of(errc::bad_address).find(detail::remedy.hosts_file) != std::string::npos);
 }
 
-TEST_CASE("a member that comes back elsewhere is found by what it says, and its address is told") {
-  asio::io_context io;
-  const auto names = std::make_shared<name_server>();
+TEST_CASE_FIXTURE(with_name_server,
+                  "a member that comes back elsewhere is found by what it says, and its address is told") {
   named_node a(io, 1, names);
   auto b = std::make_unique<named_node>(io, 2, names);
   connect_and_start(a, *b);
@@ -226,9 +221,7 @@ TEST_CASE("a member that comes back elsewhere is found by what it says, and its 
   b.reset();
   REQUIRE(run_until(io, [&] { return !a.transport.connected(node_id(2)); }));
   CHECK(a.found.empty());
-  tcp_options options;
-  options.listen = "127.0.0.2:0";
-  named_node again(io, 2, names, options);
+  named_node again(io, 2, names, {.listen = "127.0.0.2:0"});
   (void)again.transport.add_peer(node_id(1), a.address());
   again.start();
   REQUIRE(run_until(io, [&] { return a.transport.connected(node_id(2)) && !a.found.empty(); }));
@@ -243,13 +236,9 @@ TEST_CASE("a member that comes back elsewhere is found by what it says, and its 
 }
 #endif
 
-TEST_CASE("the options say where a peer is when the members' list is out of date") {
-  asio::io_context io;
-  const auto names = std::make_shared<name_server>();
+TEST_CASE_FIXTURE(with_name_server, "the options say where a peer is when the members' list is out of date") {
   named_node b(io, 2, names);
-  tcp_options options;
-  options.peers[node_id(2)] = b.address();
-  named_node a(io, 1, names, options);
+  named_node a(io, 1, names, {.peers = {{node_id(2), b.address()}}});
   (void)b.transport.add_peer(node_id(1), "127.0.0.1:1");
   a.start();
   b.start();
@@ -258,14 +247,11 @@ TEST_CASE("the options say where a peer is when the members' list is out of date
   CHECK(a.found[2] == b.address());
 }
 
-TEST_CASE(
+TEST_CASE_FIXTURE(
+    with_name_server,
     "a peer that is reached elsewhere before anybody knows the members' list is reported once they do") {
-  asio::io_context io;
-  const auto names = std::make_shared<name_server>();
   const std::string outdated = "127.0.0.1:1";
-  tcp_options options;
-  options.peers[node_id(2)] = outdated;
-  named_node a(io, 1, names, options);
+  named_node a(io, 1, names, {.peers = {{node_id(2), outdated}}});
   named_node b(io, 2, names);
   a.start();
   b.start();
@@ -296,9 +282,7 @@ result<cluster_id> ask(asio::io_context& io, const tcp_node& newcomer) {
 
 }  // namespace
 
-TEST_CASE("a newcomer is told the cluster's id by its name, or where it has none") {
-  asio::io_context io;
-  const auto names = std::make_shared<name_server>();
+TEST_CASE_FIXTURE(with_name_server, "a newcomer is told the cluster's id by its name, or where it has none") {
   const cluster_id billing{11}, orders{12};
   for (const bool named : {true, false}) {
     tcp_options mine;
@@ -309,10 +293,7 @@ TEST_CASE("a newcomer is told the cluster's id by its name, or where it has none
     named_node member(io, 1, names, mine);
     member.start(the_cluster);  // an id older than the name
     const auto newcomer = [&](cluster_id knows) {
-      tcp_options options;
-      options.peers[node_id(1)] = member.address();
-      options.named = knows;
-      return named_node(io, 4, names, options);
+      return named_node(io, 4, names, {.peers = {{node_id(1), member.address()}}, .named = knows});
     };
     const auto by_name = ask(io, newcomer(billing));
     REQUIRE(by_name);
@@ -333,12 +314,8 @@ TEST_CASE("a newcomer is told the cluster's id by its name, or where it has none
   }
 }
 
-TEST_CASE("a newcomer's question ends soon when it is cancelled") {
-  asio::io_context io;
-  const auto names = std::make_shared<name_server>();
-  tcp_options options;
-  options.peers[node_id(1)] = "127.0.0.1:1";
-  named_node newcomer(io, 4, names, options);
+TEST_CASE_FIXTURE(with_name_server, "a newcomer's question ends soon when it is cancelled") {
+  named_node newcomer(io, 4, names, {.peers = {{node_id(1), "127.0.0.1:1"}}});
   const std::atomic<bool> cancelled{true};
   const auto answer = newcomer.transport.ask_cluster(incarnation_id(9), cancelled);
   REQUIRE_FALSE(answer);

@@ -114,8 +114,7 @@ bool port_is_free_after_a_dial_met_itself() {
   const std::uint16_t for_listener =
       asio::ip::tcp::socket(io, {asio::ip::tcp::v4(), 0}).local_endpoint().port();
   const auto port = static_cast<std::uint16_t>(for_listener ^ 1U);
-  tcp_options options;
-  options.self = node_id(1);
+  const tcp_options options{.self = node_id(1)};
   const auto context = std::make_shared<detail::tcp_context>(io.get_executor(), options);
   const detail::dial_plan plan{node_id(2), {{"127.0.0.1", port}}, {}, false, {}, false};
   int dials = 0, refused = 0, met_itself = 0;
@@ -133,9 +132,7 @@ bool port_is_free_after_a_dial_met_itself() {
     io.restart();
     io.run();
   }
-  tcp_options of_peer;
-  of_peer.listen = "127.0.0.1:" + std::to_string(port);
-  const bool listens = !tcp_node(io, 2, of_peer).transport.listen();
+  const bool listens = !tcp_node(io, 2, {.listen = "127.0.0.1:" + std::to_string(port)}).transport.listen();
   context->stop();
   return refused == dials && met_itself == 1 && listens;
 }
@@ -192,9 +189,7 @@ TEST_CASE("a look-up that hangs keeps nothing of those who asked and have gone")
 
 TEST_CASE("where IPv6 is listened at, IPv4 peers are called by their own address") {
   asio::io_context io;
-  tcp_options options;
-  options.listen = "[::]:0";
-  tcp_node a(io, 1, options), b(io, 2);
+  tcp_node a(io, 1, {.listen = "[::]:0"}), b(io, 2);
   if (a.transport.listen()) return;  // a machine without IPv6
   REQUIRE_FALSE(b.transport.listen());
   (void)b.transport.add_peer(node_id(1), a.address());
@@ -266,10 +261,7 @@ TEST_CASE("a newcomer asks for its cluster with pauses, also where its connectio
 
 TEST_CASE("a newcomer doesn't wait for its own answer when all others have refused") {
   asio::io_context io, elsewhere;
-  tcp_options mine;
-  mine.cluster_name = "billing";
-  mine.named = cluster_id(11);
-  listening member(io, 1, mine);
+  listening member(io, 1, {.cluster_name = "billing", .named = cluster_id(11)});
   member.start();
   tcp_options options;
   options.peers[node_id(1)] = member.address();

@@ -12,6 +12,7 @@
 #include "confman/detail/transport/framing.hpp"
 #include "confman/transport/address.hpp"
 #include "confman/transport/host_addresses.hpp"
+#include "lib/check_failure.hpp"
 #include "transport_harness.hpp"
 
 using namespace confman_test;
@@ -28,11 +29,15 @@ struct connected_pair {
   listening a, b;
 };
 
+struct with_connected_pair {
+  asio::io_context io;
+  connected_pair pair{io};
+};
+
 }  // namespace
 
-TEST_CASE("two transports exchange thousands of messages, each once and in order") {
-  asio::io_context io;
-  connected_pair pair(io);
+TEST_CASE_FIXTURE(with_connected_pair,
+                  "two transports exchange thousands of messages, each once and in order") {
   const std::uint64_t count = 10000;
   for (std::uint64_t i = 0; i < count; ++i) {
     pair.a.send(2, i, i % 50);
@@ -49,9 +54,9 @@ TEST_CASE("two transports exchange thousands of messages, each once and in order
   CHECK(pair.b.batches > 0);
 }
 
-TEST_CASE("messages sent together arrive together, and flush sends without waiting for the executor") {
-  asio::io_context io;
-  connected_pair pair(io);
+TEST_CASE_FIXTURE(
+    with_connected_pair,
+    "messages sent together arrive together, and flush sends without waiting for the executor") {
   pair.b.batches = 0;
   for (std::uint64_t i = 0; i < 50; ++i) pair.a.send(2, i);
   pair.a.transport.flush();
@@ -59,9 +64,7 @@ TEST_CASE("messages sent together arrive together, and flush sends without waiti
   CHECK(pair.b.batches == 1);
 }
 
-TEST_CASE("large frames arrive unchanged between small ones") {
-  asio::io_context io;
-  connected_pair pair(io);
+TEST_CASE_FIXTURE(with_connected_pair, "large frames arrive unchanged between small ones") {
   const std::size_t large = std::size_t{20} << 20;
   pair.a.send(2, 1, 10);
   pair.a.send(2, 2, large);
@@ -72,9 +75,7 @@ TEST_CASE("large frames arrive unchanged between small ones") {
   CHECK(std::get<forward_request>(pair.b.received[1].body).command.view() == std::string(large, '\x02'));
 }
 
-TEST_CASE("a message with hundreds of large payloads is one frame") {
-  asio::io_context io;
-  connected_pair pair(io);
+TEST_CASE_FIXTURE(with_connected_pair, "a message with hundreds of large payloads is one frame") {
   append_request append;
   chain_hash hash;
   for (std::uint64_t i = 1; i <= 300; ++i) {
@@ -96,9 +97,7 @@ TEST_CASE("a message with hundreds of large payloads is one frame") {
 
 TEST_CASE("a message beyond max_frame_bytes is dropped and reported, and the connection stays") {
   asio::io_context io;
-  tcp_options options;
-  options.max_frame_bytes = 10000;
-  connected_pair pair(io, options);
+  connected_pair pair(io, {.max_frame_bytes = 10000});
   pair.a.send(2, 1, 20000);
   pair.a.send(2, 2, 9000);
   REQUIRE(run_until(io, [&] { return pair.b.received.size() == 1; }));
@@ -122,9 +121,7 @@ TEST_CASE("a peer that restarts is reached again, and what was queued for the de
   REQUIRE(run_until(io, [&] { return !a.unreachable.empty(); }));
   a.send(2, 2);  // nobody there: dropped
 
-  tcp_options options;
-  options.listen = address;
-  listening again(io, 2, options);
+  listening again(io, 2, {.listen = address});
   (void)again.transport.add_peer(node_id(1), a.address());
   again.start(the_cluster, 2);
   REQUIRE(run_until(io, [&] { return a.transport.connected(node_id(2)); }));
@@ -184,9 +181,7 @@ TEST_CASE("only the dialling side reports that it reached another node than it w
   CHECK(a.text_of(errc::wrong_node).find("refused a connection") == std::string::npos);
 }
 
-TEST_CASE("messages in another's name are dropped and reported") {
-  asio::io_context io;
-  connected_pair pair(io);
+TEST_CASE_FIXTURE(with_connected_pair, "messages in another's name are dropped and reported") {
   pair.a.incarnation_of = incarnation_id(99);
   pair.a.send(2, 1);
   pair.a.incarnation_of = incarnation_id(1);
@@ -198,9 +193,7 @@ TEST_CASE("messages in another's name are dropped and reported") {
 
 TEST_CASE("a full queue drops messages and says so once") {
   asio::io_context io;
-  tcp_options options;
-  options.max_queued_messages = 100;
-  listening a(io, 1, options), b(io, 2);
+  listening a(io, 1, {.max_queued_messages = 100}), b(io, 2);
   connect_and_start(a, b);
   REQUIRE(run_until(io, [&] { return a.transport.connected(node_id(2)); }));
   a.unreachable.clear();
@@ -218,9 +211,7 @@ TEST_CASE("a full queue drops messages and says so once") {
 TEST_CASE("the queue is bounded in bytes when the peer reads nothing") {
   asio::io_context io;
   asio::io_context frozen;  // never run after the hello: a stopped process
-  tcp_options options;
-  options.max_queued_bytes = std::size_t{8} << 20;
-  listening a(io, 1, options), b(frozen, 2);
+  listening a(io, 1, {.max_queued_bytes = std::size_t{8} << 20}), b(frozen, 2);
   connect_and_freeze(io, a, frozen, b);
   for (std::uint64_t i = 0; i < 400; ++i) {
     a.send(2, i, 100000);  // 40 MB in all
@@ -235,12 +226,9 @@ TEST_CASE("the queue is bounded in bytes when the peer reads nothing") {
 TEST_CASE("an address in use is said before anything starts") {
   asio::io_context io;
   listening a(io, 1);
-  tcp_options options;
-  options.listen = a.address();
-  tcp_node b(io, 2, options);
+  tcp_node b(io, 2, {.listen = a.address()});
   const failure f = b.transport.listen();
-  CHECK(f.code == errc::address_in_use);
-  CHECK(f.what.find(a.address()) != std::string::npos);
+  check_failure(f, errc::address_in_use, a.address());
   CHECK(f.what.find("choose another port") != std::string::npos);
 }
 
@@ -255,12 +243,8 @@ TEST_CASE("impossible addresses are refused by listen and add_peer") {
     tcp_node n(io, 1, options);
     CHECK(n.transport.listen().code == errc::bad_address);
   }
-  tcp_options options;
-  options.peers[node_id(2)] = "10.0.0.1";
-  tcp_node n(io, 1, options);
-  const failure f = n.transport.listen();
-  CHECK(f.code == errc::bad_address);
-  CHECK(f.what.find("node 2: address '10.0.0.1'") != std::string::npos);
+  tcp_node n(io, 1, {.peers = {{node_id(2), "10.0.0.1"}}});
+  check_failure(n.transport.listen(), errc::bad_address, "node 2: address '10.0.0.1'");
   listening m(io, 1);
   CHECK(m.transport.add_peer(node_id(2), "x").code == errc::bad_address);
 }
@@ -284,9 +268,7 @@ TEST_CASE("what people write in an address' stead is told for what it is, and sh
 
 TEST_CASE("peers named by a host name are found") {
   asio::io_context io;
-  tcp_options options;
-  options.listen = "localhost:0";
-  listening b(io, 2, options);
+  listening b(io, 2, {.listen = "localhost:0"});
   REQUIRE(b.transport.port() != 0);
   listening a(io, 1);
   (void)a.transport.add_peer(node_id(2), "localhost:" + std::to_string(b.transport.port()));
@@ -296,9 +278,7 @@ TEST_CASE("peers named by a host name are found") {
   CHECK(run_until(io, [&] { return a.transport.connected(node_id(2)); }));
 }
 
-TEST_CASE("bytes that are no frames close the connection and nothing else") {
-  asio::io_context io;
-  connected_pair pair(io);
+TEST_CASE_FIXTURE(with_connected_pair, "bytes that are no frames close the connection and nothing else") {
   for (const std::string& bytes : {std::string("GET / HTTP/1.1\r\n\r\n"), std::string(9, '\xFF'),
                                    std::string("\x05\0\0\0\x04xxxxhello", 14)}) {
     asio::ip::tcp::socket socket(io);
@@ -317,9 +297,7 @@ TEST_CASE("bytes that are no frames close the connection and nothing else") {
 
 TEST_CASE("who connects and says nothing is cut off") {
   asio::io_context io;
-  tcp_options options;
-  options.hello_timeout = std::chrono::milliseconds(50);
-  listening a(io, 1, options);
+  listening a(io, 1, {.hello_timeout = std::chrono::milliseconds(50)});
   a.start();
   asio::ip::tcp::socket socket(io);
   socket.connect({asio::ip::make_address("127.0.0.1"), a.transport.port()});
@@ -352,9 +330,7 @@ TEST_CASE("after stop with traffic in flight no handler is called, and the conte
   CHECK(std::chrono::steady_clock::now() - begin < std::chrono::seconds(1));
 }
 
-TEST_CASE("a handler may stop the transport") {
-  asio::io_context io;
-  connected_pair pair(io);
+TEST_CASE_FIXTURE(with_connected_pair, "a handler may stop the transport") {
   pair.b.on_message = [&] {
     if (pair.b.received.size() == 3) pair.b.transport.stop();
   };
