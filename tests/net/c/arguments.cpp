@@ -73,9 +73,7 @@ TEST_CASE("C API: a null handle gives an error or does nothing") {
 }
 
 TEST_CASE("C API: a null argument of a node's call gives an error that names it") {
-  for_each_kind([](subject& it) {
-    it.start();
-    confman_node* const node = it.node();
+  for_each_started([](subject&, confman_node* node) {
     check_calls_without("key", node, nullptr);
     confman_watch* watch = nullptr;
     refuses_null(confman_get(node, "/a", CONFMAN_LOCAL, nullptr), "entry");

@@ -158,4 +158,12 @@ inline void for_each_kind(const std::function<void(subject&)>& test, bool with_c
   }
 }
 
+// Calls `test` with a started subject of each kind, and its node.
+inline void for_each_started(const std::function<void(subject&, confman_node*)>& test) {
+  for_each_kind([&](subject& it) {
+    it.start();
+    test(it, it.node());
+  });
+}
+
 }  // namespace confman::testing::c_tests

@@ -249,9 +249,7 @@ TEST_CASE("C API: two callbacks may free each other's settings and nodes") {
 }
 
 TEST_CASE("C API: stopping a node ends the calls of other threads, even of a cancelled one") {
-  for_each_kind([](subject& it) {
-    it.start();
-    confman_node* const node = it.node();
+  for_each_started([](subject& it, confman_node* node) {
     process other;
     other.start({{"address", it.address}, {"timeout", "5s"}}, true);
     confman_lock *held = nullptr, *wanted = nullptr;

@@ -53,9 +53,7 @@ class change_list {
 };
 
 TEST_CASE("C API: each kind of node reads, writes and compares bytes") {
-  for_each_kind([](subject& it) {
-    it.start();
-    confman_node* const node = it.node();
+  for_each_started([](subject& it, confman_node* node) {
     CHECK(confman_kind(node) == it.kind);
     CHECK(confman_ready(node) == 1);
     const std::string bytes("a\0\xff", 3);
@@ -103,9 +101,7 @@ TEST_CASE("C API: each kind of node reads, writes and compares bytes") {
 }
 
 TEST_CASE("C API: a transaction applies all of its changes or none") {
-  for_each_kind([](subject& it) {
-    it.start();
-    confman_node* const node = it.node();
+  for_each_started([](subject&, confman_node* node) {
     std::uint64_t revision = 0;
     for (const char* const key : {"/old/a", "/gone", "/kept"}) succeeds(put_text(node, key, "1", &revision));
     const owned_transaction change(confman_transaction_new()), broken(confman_transaction_new());
@@ -132,9 +128,7 @@ TEST_CASE("C API: a transaction applies all of its changes or none") {
 }
 
 TEST_CASE("C API: a watch reports changes from now, after a revision, or for one key") {
-  for_each_kind([](subject& it) {
-    it.start();
-    confman_node* const node = it.node();
+  for_each_started([](subject& it, confman_node* node) {
     std::uint64_t first = 0, last = 0;
     succeeds(put_text(node, "/w/a", "1", &first));
     change_list from_now(node, "/w/");
@@ -169,9 +163,7 @@ TEST_CASE("C API: a watch reports changes from now, after a revision, or for one
 }
 
 TEST_CASE("C API: locks have growing fencing tokens, and announcements can be withdrawn") {
-  for_each_kind([](subject& it) {
-    it.start();
-    confman_node* const node = it.node();
+  for_each_started([](subject& it, confman_node* node) {
     confman_lock_options options{sizeof options, "first", nullptr, nullptr, 60'000};
     confman_lock *first = nullptr, *second = nullptr;
     confman_entry* holder = nullptr;

@@ -1,5 +1,5 @@
 // Every call of a client against members that work.
-#include "net/client/harness.hpp"
+#include "net/client/shorthands.hpp"
 
 #include <asio/use_future.hpp>
 
@@ -196,8 +196,7 @@ TEST_CASE("client: a watch tells of what follows it, by a function or when asked
 
   const client_watch too_old = c.watch("/w/", start, [&](const change_batch& b) { failed.add({b, {}}); });
   const client_watch no_path = c.watch("w", [](const change_batch&) {});
-  REQUIRE(failed.reaches(1));
-  CHECK_ENDS(failed.all()[0].error, errc::compacted);
+  CHECK_ENDS(once_reached(failed, 1)[0].error, errc::compacted);
   CHECK_ENDS(no_path.wait_until_begun().error(), errc::key_not_a_path);
 }
 
@@ -261,17 +260,13 @@ TEST_CASE("client: status of each member, and requests that find the leader") {
   CHECK(eventually([&] { return c.status(follower)->node.role == role::leader; }));
 
   // Without the addresses of the others there is no way to them.
-  client_options alone = patient({cluster.address(follower)});
-  alone.learn_members = false;
-  const failure no_way = client(alone).status(follower % 3 + 1).error();
+  const failure no_way = client(only_at({cluster.address(follower)})).status(follower % 3 + 1).error();
   CHECK_ENDS(no_way, errc::unreachable);
   CHECK_HAS(no_way.what, "client_options.addresses");
 }
 
-TEST_CASE("client: a backup is complete under its name, or absent") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
-  client c(behind(relay));
+TEST_CASE_FIXTURE(relayed_member, "client: a backup is complete under its name, or absent") {
+  client c(o);
   temporary_directory files;
   for (int i = 0; i < 20; ++i) c.put("/b/" + std::to_string(i), std::string(250'000, 'v'));
   CHECK(c.take_snapshot()->index >= c.get("/b/19")->at().index);
@@ -297,10 +292,10 @@ TEST_CASE("client: a backup is complete under its name, or absent") {
   CHECK(std::distance(std::filesystem::directory_iterator(files.path()), {}) == 2);
   CHECK(std::filesystem::file_size(files / "one") == steps.back().second);
 
-  options o = quick_options(1, {{1, free_address()}}, files / "restored");
-  o.cluster = "restored";
-  REQUIRE_GOOD(restore(files / "one", o));
-  config_map restored(o);
+  options anew = quick_options(1, {{1, free_address()}}, files / "restored");
+  anew.cluster = "restored";
+  REQUIRE_GOOD(restore(files / "one", anew));
+  config_map restored(anew);
   REQUIRE_GOOD(restored.start());
   CHECK(eventually([&] { return restored.list("/b/").size() == 20; }));
 }

@@ -1,5 +1,5 @@
 // Clients that outlive what they first met: members come and go, differ in what they know, or are all new.
-#include "net/client/harness.hpp"
+#include "net/client/shorthands.hpp"
 
 #include <asio/use_future.hpp>
 #include <random>
@@ -81,16 +81,13 @@ TEST_CASE("client: it begins afresh with a cluster that was wiped, and founded a
   }
   relay.cut();
 
-  REQUIRE(copy.reaches(2));
-  CHECK(copy.all() == lines{"anew", "/k/new=2"});
-  REQUIRE(ends.reaches(1));
-  CHECK_ENDS(ends.all()[0], errc::compacted);
+  CHECK(once_reached(copy, 2) == lines{"anew", "/k/new=2"});
+  CHECK_ENDS(once_reached(ends, 1)[0], errc::compacted);
   CHECK(value_of(c.get("/k/new", local)) == "2");
   c.put("/k/mine", "1");
   CHECK(value_of(other.get("/k/mine")) == "1");
   // The client can't tell this from a cluster whose members were all replaced, and that has the write.
-  REQUIRE(in_doubt.reaches(1));
-  CHECK(in_doubt.all()[0] == errc::outcome_unknown);
+  CHECK(once_reached(in_doubt, 1)[0] == errc::outcome_unknown);
   CHECK(!other.get("/doubt"));
   CHECK(events.gets(having_code(errc::history_lost)));
 }
@@ -123,8 +120,7 @@ TEST_CASE("client: what one member has forgotten is asked of the others") {
   CHECK(c.diff(then, std::nullopt)->size() == 1);
   CHECK(c.revert("/k", then)->size() != 0);
   const client_watch watch = c.watch("/k", then, noting(told));
-  REQUIRE(told.reaches(1));
-  CHECK(told.all() == lines{"/k=2"});
+  CHECK(once_reached(told, 1) == lines{"/k=2"});
   CHECK(c.status()->node.id == node_id(forgets));
 
   // One of the others is down, and the last one has forgotten it, too.
@@ -145,8 +141,7 @@ TEST_CASE("client: watches, locks and lists for which a member has no room go to
   client c(o);
   const client_watch one = c.watch("/a", noting(told)), two = c.watch("/b", noting(told));
   c.put("/b", "1");
-  REQUIRE(told.reaches(1));
-  CHECK(told.all() == lines{"/b=1"});
+  CHECK(once_reached(told, 1) == lines{"/b=1"});
   CHECK_ENDS(c.watch("/c", noting(told)).wait_until_begun().error(), errc::busy);
 
   // Only a lock that has to wait needs room.
@@ -182,8 +177,7 @@ TEST_CASE_FIXTURE(relayed_member, "client: a watch of a quiet key outlives the h
   restart_from_snapshot(cluster, 1);
   cluster[1].erase("/quiet");  // an erase is the first change that the new history has
   relay.cut();
-  REQUIRE(told.reaches(1));
-  CHECK(told.all() == lines{"/quiet gone"});
+  CHECK(once_reached(told, 1) == lines{"/quiet gone"});
 }
 
 namespace {
@@ -242,8 +236,7 @@ TEST_CASE_FIXTURE(replaced_member,
 
 TEST_CASE_FIXTURE(replaced_member, "client: it still knows its cluster after it has removed its own member") {
   // This client asks for no status after the change, like one whose member stops at once.
-  client_options o = patient({cluster.address(1), cluster.address(2)});
-  o.learn_members = false;
+  client_options o = only_at({cluster.address(1), cluster.address(2)});
   o.breaker_failures = 1000;
   client remover(o);
   const std::uint64_t seen = remover.put("/other", "1").revision;
@@ -275,8 +268,7 @@ TEST_CASE("client: a learner serves it as a voter does") {
 TEST_CASE("client: a name that has moved to another machine is looked up anew") {
   served_cluster cluster(1);
   const std::string port = cluster.address(1).substr(cluster.address(1).find(':'));
-  client_options o = patient({"member.test" + port});
-  o.learn_members = false;
+  client_options o = only_at({"member.test" + port});
   o.breaker_failures = 1000;
   std::atomic<bool> moved{false};
   o.look_up = [&](const std::string&) -> result<host_addresses> {
@@ -312,8 +304,7 @@ TEST_CASE("client: a backup isn't taken from a member that is cut off, unless th
   const write_result newest = cluster[other].put("/k", "1");
   REQUIRE(eventually([&] { return !cluster[lonely].status().leader; }));
   temporary_directory files;
-  client_options o = patient({cluster.address(lonely), cluster.address(other)});
-  o.learn_members = false;
+  client_options o = only_at({cluster.address(lonely), cluster.address(other)});
   const auto backup = [&](const char* name) {
     client c(o);
     REQUIRE_GOOD(c.status(cluster.address(lonely)).error());  // so this is the member that it has
@@ -328,8 +319,7 @@ TEST_CASE("client: a backup that has to begin anew gives the next member time fo
   served_cluster cluster(1);
   for (int i = 0; i < 8; ++i) cluster[1].put("/b/" + std::to_string(i), noise(100'000));
   std::array<faulty_relay, 2> ways{faulty_relay(cluster.address(1)), faulty_relay(cluster.address(1))};
-  client_options o = patient({ways[0].address(), ways[1].address()});
-  o.learn_members = false;
+  client_options o = only_at({ways[0].address(), ways[1].address()});
   o.request_timeout = 2s;
   client c(o);
   const bool second_serves = c.status()->address == ways[1].address();

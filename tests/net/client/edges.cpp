@@ -1,6 +1,6 @@
 // Ordinary use at its edges: empty values, odd keys, locks among other keys, a full map, a client's own
 // limits.
-#include "net/client/harness.hpp"
+#include "net/client/shorthands.hpp"
 
 #if defined(__linux__)
 #include <sys/prctl.h>
@@ -71,8 +71,7 @@ TEST_CASE("client: an empty value is not a missing key, for a transaction, a wat
   c.erase("/banner");
   CHECK(eventually([&] { return *banner == "default"; }));
   c.put("/banner", "");  // the same value again is news, too
-  REQUIRE(kinds.reaches(3));
-  CHECK(kinds.all() == std::vector{change_kind::put, change_kind::erase, change_kind::put});
+  CHECK(once_reached(kinds, 3) == std::vector{change_kind::put, change_kind::erase, change_kind::put});
 }
 
 TEST_CASE_FIXTURE(
@@ -131,8 +130,7 @@ TEST_CASE("client: on_log hears of a wildcard in a watch, and once of a margin t
   for (int i = 0; i < 2; ++i) CHECK(!lock.still_held(1min));
   const client_watch usual = c.watch("/a/", [](const change_batch&) {});
   const client_watch wild = c.watch("/a/*", [](const change_batch&) {});
-  REQUIRE(told.reaches(2));
-  const std::vector<std::string> all = told.all();
+  const std::vector<std::string> all = once_reached(told, 2);
   CHECK_HAS(all[0], "margin of 60000 ms");
   CHECK_HAS(all[1], "not a wildcard");
 }

@@ -77,11 +77,10 @@ TEST_CASE("client: with wait_for_cluster its calls and watches wait for a cluste
   CHECK(written.get().revision > *watch.wait_until_begun());
 }
 
-TEST_CASE("client: it reconnects while the name server is away, but not to a name that was withdrawn") {
-  served_cluster cluster(1);
-  faulty_relay proxy(cluster.address(1));
-  client_options o = patient({"member.test:" + std::to_string(parse_address(proxy.address())->port)});
-  o.learn_members = false;
+TEST_CASE_FIXTURE(
+    relayed_member,
+    "client: it reconnects while the name server is away, but not to a name that was withdrawn") {
+  o.addresses = {"member.test:" + std::to_string(parse_address(relay.address())->port)};
   enum class server : std::uint8_t { answers, refuses, hangs, denies };
   const auto state = std::make_shared<std::atomic<server>>(server::answers);  // Lookups outlive the client.
   o.look_up = [state](const std::string&) -> result<host_addresses> {
@@ -95,7 +94,7 @@ TEST_CASE("client: it reconnects while the name server is away, but not to a nam
   c.put("/k", "1");
   const auto read_after = [&](server next) {
     *state = next;
-    proxy.cut();
+    relay.cut();
     failure why;
     (void)c.get("/k", why);
     return why;

@@ -1,5 +1,5 @@
 // What a client keeps, drops and tells when a call has to go on over another connection.
-#include "net/client/harness.hpp"
+#include "net/client/shorthands.hpp"
 
 #include <asio/use_future.hpp>
 
@@ -65,8 +65,7 @@ TEST_CASE("client: writes in doubt stay in doubt, whatever their member says aft
   REQUIRE_GOOD(cluster.stop(1));
   REQUIRE_GOOD(cluster.start_ready(1, 60s));
   relay.cut();
-  REQUIRE(ends.reaches(2));
-  for (const std::error_code code : ends.all()) CHECK(code == errc::outcome_unknown);
+  for (const std::error_code code : once_reached(ends, 2)) CHECK(code == errc::outcome_unknown);
   for (const char* const key : {"/a", "/b"}) CHECK(c.get(key)->key_version() == 1);
 }
 
@@ -104,8 +103,7 @@ TEST_CASE_FIXTURE(relayed_member,
   CHECK_FALSE(eventually([&] { return cluster[1].get("/k").has_value(); }, 200ms));
   relay.cut();
   const std::uint64_t revision = written.get().revision;
-  REQUIRE(told.reaches(1));
-  CHECK(told.all()[0] == revision);
+  CHECK(once_reached(told, 1)[0] == revision);
 }
 
 TEST_CASE_FIXTURE(relayed_member,
@@ -142,8 +140,7 @@ TEST_CASE("client: a watch's difference comes whole over a broken connection, an
   collected<failure> told;
   client narrow(o);
   const client_watch watch = narrow.watch(since_empty, [&](const watch_batch& b) { told.add(b.error); });
-  REQUIRE(told.reaches(1));
-  CHECK_ENDS(told.all()[0], errc::value_too_large);
+  CHECK_ENDS(once_reached(told, 1)[0], errc::value_too_large);
 }
 
 TEST_CASE_FIXTURE(relayed_member,

@@ -1,5 +1,5 @@
 // A client's locks, elections and announcements belong to its process, and outlast members and connections.
-#include "net/client/harness.hpp"
+#include "net/client/shorthands.hpp"
 
 #include "confman/lock.hpp"
 #include "confman/restore.hpp"
@@ -141,12 +141,10 @@ TEST_CASE_FIXTURE(member_and_client, "client: a list of leases has all of its pa
   CHECK(c.leases("/here/")->size() == 30);
 }
 
-TEST_CASE(
+TEST_CASE_FIXTURE(
+    relayed_member,
     "client: an announcement follows its value, expires in silence, returns, and ends with the client") {
-  served_cluster cluster(1);
-  faulty_relay relay(cluster.address(1));
   collected<std::string> log;
-  client_options o = behind(relay);
   o.connect_timeout = own_lease / 3;
   o.on_log = [&](const event& e) {
     if (e.what.starts_with("announce(")) log.add(e.what);
@@ -157,8 +155,7 @@ TEST_CASE(
   };
   CHECK_ENDS(c->announce("here", "1"), errc::key_not_a_path);
   REQUIRE_GOOD(c->announce("/brief", "1", 1ms));
-  REQUIRE(log.reaches(2));
-  CHECK_HAS(log.all()[1], "time to live is 1 ms");
+  CHECK_HAS(once_reached(log, 2)[1], "time to live is 1 ms");
   c->withdraw("/brief");
 
   REQUIRE_GOOD(c->announce("/here", "1", own_lease / 3));
@@ -208,8 +205,7 @@ TEST_CASE_FIXTURE(member_and_client, "client: it is elected, and watches who is"
     first.release();
     CHECK((leaders.reaches(2) && eventually([&] { return bool(cluster[1].get("/done")); })));
   }
-  REQUIRE(leaders.reaches(3));
-  CHECK(leaders.all() == std::vector<std::string>{"member", "client", "(none)"});
+  CHECK(once_reached(leaders, 3) == std::vector<std::string>{"member", "client", "(none)"});
 }
 
 TEST_CASE("client: a lock fails like any call if the client has never reached a member") {

@@ -1,5 +1,5 @@
 // Clients that meet another cluster than their own: in its place, or beside it.
-#include "net/client/harness.hpp"
+#include "net/client/shorthands.hpp"
 
 #include "confman/lock.hpp"
 
@@ -57,8 +57,7 @@ TEST_CASE("client: it changes nothing while its addresses lead to two clusters")
 
 TEST_CASE("client: a cluster whose status it has asked for doesn't pass for its own later") {
   served_cluster own(1), other(1);
-  client_options o = patient({own.address(1)});
-  o.learn_members = false;
+  client_options o = only_at({own.address(1)});
   o.breaker_failures = 1000;
   std::atomic<bool> noticed{false};
   o.on_log = [&](const event& e) {

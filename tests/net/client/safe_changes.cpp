@@ -1,5 +1,5 @@
 // Members that name their program validate clients' writes, share their rows and drive rollouts.
-#include "net/client/harness.hpp"
+#include "net/client/shorthands.hpp"
 
 #include "confman/detail/client/command_line.hpp"
 #include "confman/detail/config_map/control_access.hpp"
@@ -40,11 +40,7 @@ struct billing_cluster {
         },
         40s);
   }
-  [[nodiscard]] client_options at(std::uint64_t id) const {
-    client_options o = patient({files.address(id)});
-    o.learn_members = false;
-    return o;
-  }
+  [[nodiscard]] client_options at(std::uint64_t id) const { return only_at({files.address(id)}); }
 
   tcp_cluster files;
   std::map<std::uint64_t, billing_settings> values;
@@ -131,8 +127,7 @@ TEST_CASE("safe changes: a cluster has none until it opts in, and then waits for
     o.clients.enabled = id != 2;
     c.start(o);
   }
-  REQUIRE(events.reaches(1));
-  CHECK_HAS(events.all()[0].what, "confman upgrade");
+  CHECK_HAS(once_reached(events, 1)[0].what, "confman upgrade");
   CHECK(c.maps[2]->metrics().awaits_upgrade);
   CHECK_FALSE(put_workers(through, "6oo"));
   REQUIRE_GOOD(command_line::ask(through, control::upgrade{}).error());

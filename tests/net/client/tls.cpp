@@ -1,5 +1,5 @@
 // Clients with certificates.
-#include "net/client/harness.hpp"
+#include "net/client/shorthands.hpp"
 
 #include "net/tls/certificates.hpp"
 
@@ -110,8 +110,7 @@ TEST_CASE("client: its watch waits while certificates are refused, and resumes a
   REQUIRE(eventually([&] { return c.status().error().code == errc::bad_certificate; }));
   cluster[1].put("/k", "1");
   renew("client-billing", *of_client);
-  REQUIRE(values.reaches(1));
-  CHECK(values.all() == std::vector<std::string>{"1"});
+  CHECK(once_reached(values, 1) == std::vector<std::string>{"1"});
 }
 
 #if !defined(_WIN32)  // where links need a privilege, and mingw-w64 makes none
@@ -159,8 +158,7 @@ TEST_CASE("client: its watch and lock go on while the authority changes, in file
   take_step("2");
   mount(next, {&next});
   take_step("3");
-  REQUIRE(values.reaches(4));
-  CHECK(values.all() == std::vector<std::string>{"0", "1", "2", "3"});
+  CHECK(once_reached(values, 4) == std::vector<std::string>{"0", "1", "2", "3"});
   const auto until = std::chrono::steady_clock::now() + lease;
   CHECK(eventually([&] { return lock.still_held(until - std::chrono::steady_clock::now()); }));
   const std::optional<map_entry> holder = c.holder("/lock");

@@ -1,5 +1,5 @@
 // Clients of members that stop, fall silent, lose their majority, or are no members at all.
-#include "net/client/harness.hpp"
+#include "net/client/shorthands.hpp"
 
 #include <asio/use_future.hpp>
 
@@ -54,8 +54,7 @@ TEST_CASE("client: a counter ends exact, and a watch sees each step once, while 
   std::vector<std::string> each;
   for (std::size_t n = 1; n <= counted; ++n) each.push_back(std::to_string(n));
   CHECK(seen.all() == each);
-  REQUIRE(events.reaches(1));
-  CHECK_HAS(events.all()[0].what, "node ");
+  CHECK_HAS(once_reached(events, 1)[0].what, "node ");
 }
 
 TEST_CASE_FIXTURE(
@@ -144,8 +143,7 @@ TEST_CASE("client: a silent member is left, by calls and by watches") {
   const write_result second = c.put("/k", "2");
   CHECK(c.status()->node.id != node_id(1));
   CHECK(c.get("/k")->key_version() == 2);
-  REQUIRE(revisions.reaches(2));
-  CHECK(revisions.all() == std::vector{first.revision, second.revision});
+  CHECK(once_reached(revisions, 2) == std::vector{first.revision, second.revision});
 
   // The connection to the black hole would be given up after 20 s.
   o.addresses = {relay.address(), cluster.address(2)};
@@ -158,8 +156,7 @@ TEST_CASE("client: a member that is cut off from its majority is left, and never
   served_cluster cluster(3, through_relays(relays));
   const std::uint64_t lonely = cluster.follower(), other = cluster.leader();
   faulty_relay to_other(cluster.address(other), fault::hang_up);
-  client_options o = patient({cluster.address(lonely), to_other.address()});
-  o.learn_members = false;
+  client_options o = only_at({cluster.address(lonely), to_other.address()});
   o.silence_timeout = 600ms;
   o.request_timeout = 6s;  // less than the member takes to give up
   o.close_timeout = 1ms;
@@ -172,8 +169,7 @@ TEST_CASE("client: a member that is cut off from its majority is left, and never
   relays.isolate(lonely);
   to_other.cut();
   c.put("/k", "new");
-  REQUIRE(values.reaches(1));
-  CHECK(values.all() == std::vector<std::string>{"new"});
+  CHECK(once_reached(values, 1) == std::vector<std::string>{"new"});
 
   // Only the member that is behind is left.
   to_other.cut(fault::hang_up);
@@ -219,8 +215,7 @@ TEST_CASE_FIXTURE(relayed_member,
     CHECK_ENDS(why, errc::unreachable);
     cluster[1].put("/k", "meanwhile");
     relay.cut();
-    REQUIRE(values.reaches(1));
-    CHECK(values.all()[0] == "meanwhile");
+    CHECK(once_reached(values, 1)[0] == "meanwhile");
     CHECK(value_of(c.get("/k")) == "meanwhile");
   }
 }
@@ -303,8 +298,7 @@ TEST_CASE("client: it keeps to the cluster that answers first, though another wa
   client c(o);
   CHECK(!c.status().error());
   answers.set_value();
-  REQUIRE(events.reaches(1));
-  CHECK(events.all()[0].code == errc::wrong_cluster);
+  CHECK(once_reached(events, 1)[0].code == errc::wrong_cluster);
 }
 
 TEST_CASE_FIXTURE(relayed_member,

@@ -1,5 +1,5 @@
 // Tests what a client's watch reports when it has missed changes, has no member, or ends.
-#include "harness.hpp"
+#include "net/client/shorthands.hpp"
 
 #include <asio/use_future.hpp>
 
@@ -51,9 +51,9 @@ TEST_CASE("client: an across_snapshots watch reports the erases that its member 
   write_unseen(relay, map, [&] { map.erase("/w/old"), map.erase("/w/own"), map.put("/w/new", "4"); });
   REQUIRE(told.reaches(2));
   write_unseen(relay, map, [&] { map.erase("/w/new"), map.erase("/w/same"); });
-  REQUIRE(told.reaches(3));
-  CHECK(told.all() == std::vector<std::string>{"+/w/own=3 ", "difference +/w/new=4 -/w/old=1 -/w/own=3 ",
-                                               "difference -/w/new=4 -/w/same=2 "});
+  CHECK(once_reached(told, 3) == std::vector<std::string>{"+/w/own=3 ",
+                                                          "difference +/w/new=4 -/w/old=1 -/w/own=3 ",
+                                                          "difference -/w/new=4 -/w/same=2 "});
 }
 
 TEST_CASE("client: an across_snapshots watch waits until its member has room for the listing") {
@@ -92,8 +92,7 @@ TEST_CASE("client: an across_snapshots watch lists a large prefix over a broken 
   map.put("/w/8", "1");
   REQUIRE(told.reaches(1));
   write_unseen(relay, map, [&] { map.erase("/w/0"), map.erase("/w/7"); });
-  REQUIRE(told.reaches(2));
-  CHECK(told.all()[1] == expected);
+  CHECK(once_reached(told, 2)[1] == expected);
 }
 
 TEST_CASE("client: a watch that ends with an error raises one event, and a cancelled one raises none") {

@@ -177,12 +177,7 @@ TEST_CASE("client of hosts: a partition without a majority does not stop the oth
     while (!shards.shards.at(p).find(node_id(host))) ++p;
     return key_in(p);
   };
-  const auto writes = [&](const std::string& key) {
-    failure why;
-    c.put(key, "1", why);
-    return !why;
-  };
-  REQUIRE(eventually([&] { return writes(key_on(1)); }));
+  REQUIRE(put_succeeds_within(15s, c, key_on(1)));
   hosts.destroy(3);
   // A write that host 1 has sent before it notices the loss would be in doubt.
   REQUIRE(eventually([&] {
@@ -198,11 +193,11 @@ TEST_CASE("client of hosts: a partition without a majority does not stop the oth
   pausing.silence_timeout = 1min;
   client(pausing).put(key_on(3), "1", why);
   CHECK_ENDS(why, errc::no_leader);
-  CHECK(eventually([&] { return writes(key_on(2)); }));
+  CHECK(put_succeeds_within(15s, c, key_on(2)));
   // The directory group now loses its majority too.
   hosts.destroy(2);
   REQUIRE(eventually([&] { return !hosts[1].config().status().leader; }));
-  CHECK(eventually([&] { return writes(key_on(1)); }));
+  CHECK(put_succeeds_within(15s, c, key_on(1)));
   o.connect_timeout = 1s;
   CHECK(eventually([&] { return value_of(client(o).get(key_on(1), why)) == "1"; }));
 }

@@ -84,9 +84,7 @@ TEST_CASE("config(): a host's port is closed to readers until its options open i
 
 TEST_CASE("config(): a relay and its reader follow the hosts, and the reader's lock outlasts all restarts") {
   shop_settings of_reader;
-  socket_hosts hosts;
-  hosts.change = open_port;
-  hosts.start_founders();
+  founded_hosts hosts(3, 3, open_port);
   hosts[1].config().put("/shop/workers", "5");
   const std::string relay_address = free_address();
   reader relay({.addresses = {hosts.address(1)}, .cluster = "test", .listen = relay_address});

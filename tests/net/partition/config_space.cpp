@@ -20,9 +20,7 @@ bool all_hosts_rest(socket_hosts& hosts, std::uint64_t count) {
 }
 
 TEST_CASE("config(): every host reads and writes one space, apart from the partitioned keys") {
-  socket_hosts hosts;
-  hosts.change = [](options& o) { o.history_bytes = 1 << 20; };
-  hosts.start_founders();
+  founded_hosts hosts(3, 3, [](options& o) { o.history_bytes = 1 << 20; });
   any_config_map &one = hosts[1].config(), &two = hosts[2].config(), &three = hosts[3].config();
   CHECK(one.ready());
   CHECK(one.timeline() == hosts[2].timeline());
@@ -70,9 +68,7 @@ TEST_CASE("config(): every host reads and writes one space, apart from the parti
 TEST_CASE("config(): settings and data survive a failover, a restart, and a snapshot for a new host") {
   settings all;
   const setting<int> workers{all, "/app/workers", 4};
-  socket_hosts hosts;
-  hosts.change = [](options& o) { o.log_tail_entries = 0; };
-  hosts.start_founders();
+  founded_hosts hosts(3, 3, [](options& o) { o.log_tail_entries = 0; });
   hosts[1].config().put("/app/workers", "5");
   hosts[1].config().put("/zone", "after the shard map's key");
   const timeline_id timeline = hosts[1].config().timeline();
@@ -114,10 +110,8 @@ TEST_CASE("config(): settings and data survive a failover, a restart, and a snap
 }
 
 TEST_CASE("config(): a lock survives a rolling restart of the other hosts, and ends with its own host") {
-  socket_hosts hosts;
   // A host that stops has one election timeout to end its leases.
-  hosts.change = [](options& o) { o.election_timeout += 400ms; };
-  hosts.start_founders();
+  founded_hosts hosts(3, 3, [](options& o) { o.election_timeout += 400ms; });
   held_lock held = hosts[1].config().lock("/locks/job", {.time_to_live = 60s, .who = "one"});
   REQUIRE_GOOD(hosts[1].config().announce("/services/one", "here", 60s));
   REQUIRE(eventually([&] { return hosts[1].config().get("/services/one").has_value(); }));
@@ -237,8 +231,7 @@ TEST_CASE("config(): no write changes the shard map, and no read sees it") {
   config.put("/shardsx", "x");
   transaction below;
   config.commit(below.erase_below("/shards/"));
-  hosts.destroy(1);
-  hosts.start_founders();
+  hosts.restart(1);
   CHECK(hosts[1].status().shards == before);
   CHECK(hosts[1].config().get("/shardsx"));
 }

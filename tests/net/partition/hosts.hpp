@@ -110,8 +110,10 @@ class socket_hosts {
 // Hosts whose founders are ready.
 class founded_hosts : public socket_hosts {
  public:
-  explicit founded_hosts(std::uint64_t founders = 3, std::uint32_t replicas = 3)
+  explicit founded_hosts(std::uint64_t founders = 3, std::uint32_t replicas = 3,
+                         const std::function<void(options&)>& adjust = {})
       : socket_hosts(founders, replicas) {
+    change = adjust;
     start_founders();
   }
 };
@@ -121,6 +123,18 @@ inline std::string key_in(partition_id partition, const std::string& stem = "/k/
   for (int i = 0;; ++i)
     if (std::string key = stem + std::to_string(i); partition_of(key, socket_hosts::partitions) == partition)
       return key;
+}
+
+// Repeats a put through a host or a client until it succeeds.
+template <class Writer>
+bool put_succeeds_within(std::chrono::milliseconds limit, Writer& writer, const std::string& key,
+                         const std::string& value = "1") {
+  const auto succeeds = [&] {
+    std::error_code error;
+    (void)writer.put(key, value, error);
+    return !error;
+  };
+  return eventually(succeeds, limit);
 }
 
 // Collects the changes that a watch tells.

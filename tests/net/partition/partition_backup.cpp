@@ -148,13 +148,7 @@ TEST_CASE("a config_map's backup becomes a partitioned cluster, which its client
   CHECK(value_of(hosts[1].config().get("/limit", linearizable)) == "5");
   CHECK(
       eventually([&] { return copy.get("/limit").value().value() == "5" && !copy.get("/users/ann"); }, 60s));
-  CHECK(eventually(
-      [&] {
-        failure error;
-        (void)remote.put("/followed", "yes", error);
-        return !error;
-      },
-      60s));
+  CHECK(put_succeeds_within(60s, remote, "/followed", "yes"));
 }
 
 TEST_CASE("config() keeps its settings, catalogs and history through a restore and an offline recovery") {

@@ -150,30 +150,23 @@ TEST_CASE("a write doesn't pass a watch of which a replica hasn't heard yet") {
 }
 
 TEST_CASE("a watch that a partition hasn't heard of stops only the writes that it would miss") {
-  socket_hosts hosts(2, 1);
-  hosts.change = [](options& o) {
+  founded_hosts hosts(2, 1, [](options& o) {
     o.request_timeout = 2s;
     // On a busy machine a host drops short ticks, and the caller's own time limit would end the commit.
     o.heartbeat_interval = 150ms;
     o.election_timeout = 600ms;
-  };
-  hosts.start_founders();
+  });
   const std::string here = key_not_on(hosts[2]), there = key_not_on(hosts[1]);
   hosts.destroy(2);
   const told seen;
   const partitioned_watch watch = hosts[1].watch("/", seen.function());
-  const auto succeeds = [&](const std::string& key) {
-    std::error_code error;
-    hosts[1].put(key, "1", error);
-    return !error;
-  };
-  CHECK(eventually([&] { return succeeds(here); }, 60s));
+  CHECK(put_succeeds_within(60s, hosts[1], here));
   std::error_code error;
   transaction t;
   CHECK(says(hosts[1].commit(t.put(here, "2").put(there, "2"), error).what, "would miss the write"));
   CHECK(error == errc::no_leader);
   hosts.start(2);
-  CHECK(eventually([&] { return succeeds(there); }, 60s));
+  CHECK(put_succeeds_within(60s, hosts[1], there));
   CHECK(eventually([&] { return seen.values().contains(there); }, 60s));
 }
 

@@ -100,12 +100,10 @@ TEST_CASE("three hosts found a cluster, share the leaders, rest, and have all af
 }
 
 TEST_CASE("no write fails while a host is lost, and it catches up by snapshots") {
-  socket_hosts hosts;
-  hosts.change = [](options& o) {
+  founded_hosts hosts(3, 3, [](options& o) {
     o.snapshot_log_entries = 8;
     o.log_tail_entries = 0;
-  };
-  hosts.start_founders();
+  });
   const told seen;
   const partitioned_watch watch = hosts[1].watch("/count/", seen.function());
   counting_writers writers(hosts[1]);

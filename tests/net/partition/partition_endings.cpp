@@ -6,15 +6,13 @@ using namespace confman::detail;
 using namespace confman::testing;
 
 TEST_CASE("a partitioned watch that ends with an error raises a warning") {
-  socket_hosts hosts(1);
   std::atomic<int> warnings{0};
-  hosts.change = [&](options& o) {
+  founded_hosts hosts(1, 3, [&](options& o) {
     o.watch_history_changes = 1;
     o.on_log = [&](const event& e) {
       if (e.severity == severity::warning && e.what.starts_with("a watch has ended")) ++warnings;
     };
-  };
-  hosts.start_founders();
+  });
   const version_vector old = hosts[1].put("/a", "0").versions;
   for (int i = 0; i < 5; ++i) hosts[1].put("/a", "1");
   const told compacted, refused;

@@ -102,8 +102,7 @@ TEST_CASE("a host hears of a wrong partitioning, of the largest value, and of wh
 
   hosts.how.partitions = 5;
   hosts.how.replicas = 7;
-  hosts.destroy(1);
-  hosts.start_founders();
+  hosts.restart(1);
   CHECK(hosts.logs("partitioning.partitions is 5, but the cluster was bootstrapped with 8"));
   CHECK(hosts.logs("partitioning.replicas is 7, but the cluster was bootstrapped with 3"));
 

@@ -8,11 +8,9 @@ using namespace confman::testing;
 
 TEST_CASE("hosts speak TLS, and one without a certificate can't join") {
   const authority certificates("1 2 3");
-  socket_hosts hosts(2, 1);
-  hosts.change = [&](options& o) {
+  founded_hosts hosts(2, 1, [&](options& o) {
     if (o.self != 4) o.tls = certificates.member(o.self);
-  };
-  hosts.start_founders();
+  });
   for (partition_id p = 0; p < socket_hosts::partitions; ++p) hosts[1].put(key_in(p), "secret");
   hosts.start(4);
   hosts.start_ready(3);

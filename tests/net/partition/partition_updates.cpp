@@ -34,9 +34,7 @@ TEST_CASE("a partitioned update retries after a conflict, also on a host without
 }
 
 TEST_CASE("a partitioned update writes nothing after a bad edit, a cancellation or the map's destruction") {
-  socket_hosts hosts(1);
-  hosts.change = [](options& o) { o.max_value_bytes = 1000; };
-  hosts.start_founders();
+  founded_hosts hosts(1, 3, [](options& o) { o.max_value_bytes = 1000; });
   asio::io_context io;
   asio::cancellation_signal cancel;
   std::error_code ended;
