@@ -64,8 +64,7 @@ TEST_CASE("what is committed may be left on the disk at the start, and is all th
       confman::log_options options = small_options();
       options.committed_bytes = random() % 2000;
       recovered_log found;
-      result<test_log> log = test_log::open(fs, "data", options, found);
-      REQUIRE_MESSAGE(log, (log ? "" : log.error().what));
+      test_log log = open_log(fs, found, options);
       const content& all = model.now();
       CHECK(found.state == all.state);
       const std::uint64_t first = found.base.index.value() + 1, begin = found.before().at.index.value() + 1;
@@ -74,7 +73,7 @@ TEST_CASE("what is committed may be left on the disk at the start, and is all th
       if (found.left) {
         left += begin - first;
         CHECK(found.left->end.at.index.value() < all.last());
-        const auto read = log->read(log_index(first), found.left->end.at.index, no_limit);
+        const auto read = log.read(log_index(first), found.left->end.at.index, no_limit);
         REQUIRE_MESSAGE(read, (read ? "" : read.error().what));
         REQUIRE(*read == range(all, first, begin - 1));
         std::vector<confman::version> terms;
@@ -84,12 +83,12 @@ TEST_CASE("what is committed may be left on the disk at the start, and is all th
       }
       for (int step = 0; step < 40; ++step) {
         if (random() % 50 == 0)
-          write(*log,
+          write(log,
                 model.reset({{term_t(3), log_index(model.now().last() + 7)}, confman::chain_hash(random())}));
-        write(*log, model.random_batch(random, 9000, model.now().start.at.index.value() + 1));
+        write(log, model.random_batch(random, 9000, model.now().start.at.index.value() + 1));
         const content& now = model.now();
         if (random() % 10 == 0)  // a truncation may yet come before that
-          write(*log, model.batch({}, {}, hard_state{now.state.term, node_id(1), log_index(now.last())}));
+          write(log, model.batch({}, {}, hard_state{now.state.term, node_id(1), log_index(now.last())}));
       }
     }
   }
@@ -117,9 +116,8 @@ TEST_CASE_FIXTURE(opened_log, "a read ends at its limit of bytes but gives at le
   CHECK(beyond->empty());
 }
 
-TEST_CASE("entries that share the reader's window outlive later reads and the log, also across its end") {
-  crash_file_system fs;
-  log_model model;
+TEST_CASE_FIXTURE(
+    log_disk, "entries that share the reader's window outlive later reads and the log, also across its end") {
   std::vector<entry> kept;
   {
     test_log log = open_log(fs);
@@ -170,6 +168,9 @@ TEST_CASE(
   const disk_image image = whole.image();
   const std::string second = "data/log-0000000000000002";
   REQUIRE(image.count(second) == 1);
+  write_batch last_again;
+  last_again.entries = batches.back().entries;
+  last_again.truncate_from = last_again.entries.front().index;
   std::size_t refusals = 0;
   for (std::size_t at = 0; at < image.at(second).size(); at += 3) {
     crash_file_system fs(image);
@@ -187,13 +188,7 @@ TEST_CASE(
       REQUIRE(read.error().what.find("data/log-") != std::string::npos);
       REQUIRE(read.error().what.find("at offset") != std::string::npos);
     }
-    const write_batch& last = batches.back();
-    REQUIRE_FALSE(log.append({.seq = {},
-                              .truncate_from = last.entries.front().index,
-                              .entries = last.entries,
-                              .state = {},
-                              .reset = {},
-                              .release_before = {}}));
+    REQUIRE_FALSE(log.append(last_again));
   }
   CHECK(refusals > 500);
 }

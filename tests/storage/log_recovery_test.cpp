@@ -207,15 +207,12 @@ TEST_CASE("a missing segment is refused, be it the first, one in the middle or t
   std::vector<write_batch> batches;
   for (int i = 0; i < 30; ++i) batches.push_back(model.batch({std::string(500, 'a')}));
   const disk_image image = written({}, batches);
-  std::vector<std::string> segments;
-  for (const auto& entry : image)
-    if (entry.first.rfind("data/log-", 0) == 0) segments.push_back(entry.first);
+  const std::vector<std::string> segments = names_with(crash_file_system(image), "data/log-");
   REQUIRE(segments.size() >= 4);
   for (const std::string& gone : segments) {
     disk_image damaged = image;
     damaged.erase(gone);
-    const outcome o = open_image(damaged);
-    CHECK_MESSAGE(refused(o, damaged), gone);
+    CHECK_MESSAGE(refused(open_image(damaged), damaged), gone);
   }
   disk_image swapped = image;
   std::swap(swapped[segments[1]], swapped[segments[2]]);
@@ -226,10 +223,9 @@ TEST_CASE("a segment of another directory is refused even where ids and places a
   log_model model;
   const disk_image ours = written({}, {model.batch({"ours"})});
   crash_file_system fs;
-  recovered_log found;
   confman::log_options options = small_options();
   options.fresh_incarnation = confman::incarnation_id(99);
-  REQUIRE(test_log::open(fs, "data", options, found));
+  (void)open_log(fs, options);
   disk_image mixed = ours;
   mixed[first_segment] = fs.image().at(first_segment);
   CHECK(refused(open_image(mixed), mixed));
@@ -327,15 +323,11 @@ TEST_CASE(
   for (const std::uint64_t index : {highest + 1, ~std::uint64_t{0} - 1, ~std::uint64_t{0}}) {
     CHECK(open_with_reset(index).error.code == make_error_code(errc::log_damaged));
     crash_file_system fs;
-    recovered_log found;
     const confman::log_place reset{{term_t(1), log_index(index)}, {}};
     confman::log_options options = small_options();
     options.begin_at = reset;
-    CHECK(test_log::open(fs, "data", options, found).error().code == make_error_code(errc::bad_option));
-    auto log = test_log::open(fs, "data", small_options(), found);
-    REQUIRE(log);
-    log_model model;
-    CHECK(log->append(model.reset(reset)).code == make_error_code(errc::storage_failed));
+    (void)refusal(fs, errc::bad_option, options);
+    CHECK(open_log(fs).append(log_model().reset(reset)).code == make_error_code(errc::storage_failed));
   }
 }
 
@@ -345,10 +337,7 @@ TEST_CASE("a disk that can't be read is an error of the disk, not damage, and no
   for (const char* path : {"data/identity", first_segment}) {
     crash_file_system fs(image);
     fs.unreadable = path;
-    recovered_log found;
-    const result<test_log> opened = test_log::open(fs, "data", small_options(), found);
-    REQUIRE_FALSE(opened);
-    CHECK(opened.error().code == make_error_code(errc::storage_failed));
+    (void)refusal(fs, errc::storage_failed);
     CHECK(fs.image() == image);
   }
 }

@@ -17,12 +17,6 @@ log_place place(std::uint64_t term, std::uint64_t index) {
   return {{term_t(term), log_index(index)}, chain_hash(term * 1000003 + index)};
 }
 
-std::size_t files(const crash_file_system& fs, const std::string& prefix) {
-  std::size_t count = 0;
-  for (const auto& file : fs.image()) count += file.first.rfind("data/" + prefix, 0) == 0 ? 1 : 0;
-  return count;
-}
-
 bool begins_at(const recovered_log& found, const log_place& at) {
   return log_place{found.base, found.base_hash} == at;
 }
@@ -41,8 +35,8 @@ TEST_CASE("after a reset the log is empty, begins at its place, and its segments
     CHECK(log.segment_count() == 1);
     CHECK(log.first_index() == log_index(index + 1));
     CHECK(log.last_index() == log_index(index));
-    CHECK(files(fs, "log-") == 1);
-    CHECK(files(fs, "spare-") >= 1);
+    CHECK(names_with(fs, "data/log-").size() == 1);
+    CHECK_FALSE(names_with(fs, "data/spare-").empty());
     for (int i = 0; i < 12; ++i) write(log, model.batch({std::string(900, 'b')}));
     fs.lose_power([] { return false; });
     (void)open_log(fs, found);
@@ -85,16 +79,16 @@ TEST_CASE("reset, entries and hard state of one batch are found together or not 
         CHECK((is_old || now == content()));
       else
         CHECK((is_new || (done == 1 && is_old)));
-      CHECK(files(fs, "log-") <= 3);
-      if (is_new) CHECK(files(fs, "log-") == 1);  // what a crash had left unfreed is freed by the open
+      const std::size_t segments = names_with(fs, "data/log-").size();
+      CHECK(segments <= 3);
+      if (is_new) CHECK(segments == 1);  // what a crash had left unfreed is freed by the open
     }
   CHECK(seen_old);
   CHECK(seen_new);
 }
 
-TEST_CASE("a log can be reset again and again, also when empty, and truncated back to its base") {
-  crash_file_system fs;
-  log_model model;
+TEST_CASE_FIXTURE(log_disk,
+                  "a log can be reset again and again, also when empty, and truncated back to its base") {
   for (std::uint64_t round = 0; round < 12; ++round) {
     recovered_log found;
     test_log log = open_log(fs, found);
@@ -109,13 +103,11 @@ TEST_CASE("a log can be reset again and again, also when empty, and truncated ba
 
 TEST_CASE("a batch that does not fit its reset is refused") {
   const auto refused = [](auto change) {
-    crash_file_system fs;
-    test_log log = open_log(fs);
-    log_model model;
-    write(log, model.batch({"a", "b", "c"}));
-    write_batch batch = model.reset(place(2, 2), {"d"});
+    opened_log o;
+    write(o.log, o.model.batch({"a", "b", "c"}));
+    write_batch batch = o.model.reset(place(2, 2), {"d"});
     change(batch);
-    return log.append(batch).code == make_error_code(errc::storage_failed);
+    return o.log.append(batch).code == make_error_code(errc::storage_failed);
   };
   CHECK_FALSE(refused([](write_batch&) {}));
   CHECK(refused([](write_batch& b) { b.entries.front().index = log_index(4); }));
@@ -154,9 +146,7 @@ TEST_CASE_FIXTURE(opened_log,
 TEST_CASE("a new directory can begin after a snapshot, and an old one is not touched by that") {
   crash_file_system fs(disk_image{{"data/snapshot-0000000000000005-0000000000000002.snap", "s"}});
   recovered_log found;
-  const result<test_log> refused = test_log::open(fs, "data", small_options(), found);
-  REQUIRE_FALSE(refused);  // without saying so: these may be the remains of something else
-  CHECK(refused.error().code == make_error_code(errc::bad_option));
+  (void)refusal(fs, errc::bad_option);  // without saying so: these may be the remains of something else
   confman::log_options options = small_options();
   options.begin_at = place(2, 5);
   log_model model;

@@ -10,19 +10,6 @@ using namespace confman_test;
 using confman::log_options;
 using confman::recovered_log;
 
-namespace {
-
-// Opens and expects this refusal.
-failure refusal(crash_file_system& fs, errc expected, const log_options& options = small_options()) {
-  recovered_log found;
-  result<test_log> opened = test_log::open(fs, "data", options, found);
-  REQUIRE_FALSE(opened);
-  CHECK_MESSAGE(opened.error().code == make_error_code(expected), opened.error().what);
-  return opened.error();
-}
-
-}  // namespace
-
 TEST_CASE_FIXTURE(opened_log, "a new directory opens as an empty log of the first boot") {
   CHECK(found.entries.empty());
   CHECK(found.state == hard_state{});
@@ -31,9 +18,8 @@ TEST_CASE_FIXTURE(opened_log, "a new directory opens as an empty log of the firs
   CHECK(found.cluster == small_options().cluster);
 }
 
-TEST_CASE("what was synced is found again, and each open counts a boot and keeps the incarnation") {
-  crash_file_system fs;
-  log_model model;
+TEST_CASE_FIXTURE(log_disk,
+                  "what was synced is found again, and each open counts a boot and keeps the incarnation") {
   for (std::uint64_t boot = 1; boot <= 5; ++boot) {
     recovered_log found;
     log_options options = small_options();
@@ -55,13 +41,11 @@ TEST_CASE_FIXTURE(opened_log, "an empty batch writes nothing, and a sync with no
   CHECK(fs.effects == before);
 }
 
-TEST_CASE("a batch costs one write and one sync, whatever is in it") {
-  crash_file_system fs;
+TEST_CASE_FIXTURE(log_disk, "a batch costs one write and one sync, whatever is in it") {
   log_options options = small_options();
   options.segment_bytes = std::uint64_t{1} << 20;
   options.prepare_ahead = false;
   test_log log = open_log(fs, options);
-  log_model model;
   const std::uint64_t writes = fs.writes, syncs = fs.syncs;
   std::vector<std::string> payloads(100, std::string(300, 'x'));
   payloads.insert(payloads.end(), 20, std::string(5000, 'y'));
@@ -70,9 +54,8 @@ TEST_CASE("a batch costs one write and one sync, whatever is in it") {
   CHECK(fs.syncs == syncs + 1);
 }
 
-TEST_CASE("a log of many segments is found again, also by a node with another segment size") {
-  crash_file_system fs;
-  log_model model;
+TEST_CASE_FIXTURE(log_disk,
+                  "a log of many segments is found again, also by a node with another segment size") {
   {
     test_log log = open_log(fs);
     for (int i = 0; i < 300; ++i) write(log, model.batch({std::string(static_cast<std::size_t>(i), 'p')}));
@@ -81,19 +64,13 @@ TEST_CASE("a log of many segments is found again, also by a node with another se
   }
   log_options options = small_options();
   options.segment_bytes = 64 * 1024;
-  recovered_log found;
-  test_log log = open_log(fs, found, options);
-  CHECK(content_of(found) == model.now());
+  test_log log = open_checked(options);
   write(log, model.batch({std::string(30000, 'q')}));
 }
 
-TEST_CASE("entries larger than a segment get a segment of their own and survive") {
-  crash_file_system fs;
-  log_model model;
+TEST_CASE_FIXTURE(log_disk, "entries larger than a segment get a segment of their own and survive") {
   for (const std::size_t size : {3400u, 3456u, 3457u, 4096u, 5000u, 100000u, 10u}) {
-    recovered_log found;
-    test_log log = open_log(fs, found);
-    CHECK(content_of(found) == model.now());
+    test_log log = open_checked();
     write(log, model.batch({std::string(size, 'L')}));
     write(log, model.batch({"small", std::string(size, 'M')}));
   }
@@ -111,9 +88,7 @@ TEST_CASE("an entry above the limit is refused before anything happens, and the 
   write(log, model.batch({std::string(1000, 'x')}));
 }
 
-TEST_CASE("a truncation voids entries, within a segment, across segments and wholly") {
-  crash_file_system fs;
-  log_model model;
+TEST_CASE_FIXTURE(log_disk, "a truncation voids entries, within a segment, across segments and wholly") {
   const auto append = [&](const write_batch& batch) {
     test_log log = open_log(fs);
     write(log, batch);
@@ -132,13 +107,11 @@ TEST_CASE("a truncation voids entries, within a segment, across segments and who
   CHECK(reopened(fs).entries.empty());
 }
 
-TEST_CASE("voiding the whole log frees its segments for reuse, and old bytes in them are never found again") {
-  crash_file_system fs;
-  log_model model;
+TEST_CASE_FIXTURE(
+    log_disk,
+    "voiding the whole log frees its segments for reuse, and old bytes in them are never found again") {
   for (int round = 0; round < 6; ++round) {
-    recovered_log found;
-    test_log log = open_log(fs, found);
-    CHECK(content_of(found) == model.now());
+    test_log log = open_checked();
     for (int again = 0; again < 2; ++again) {
       for (int i = 0; i < 30; ++i) write(log, model.batch({std::string(400, 'a')}));
       CHECK(log.segment_count() > 3);
@@ -146,19 +119,14 @@ TEST_CASE("voiding the whole log frees its segments for reuse, and old bytes in 
       CHECK(log.segment_count() == 1);
     }
   }
-  std::size_t spares = 0, segments = 0;
-  for (const auto& [path, bytes] : fs.image()) {
-    spares += path.rfind("data/spare-", 0) == 0 ? 1u : 0u;
-    segments += path.rfind("data/log-", 0) == 0 ? 1u : 0u;
-  }
-  CHECK(segments == 1);
+  CHECK(names_with(fs, "data/log-").size() == 1);
+  const std::size_t spares = names_with(fs, "data/spare-").size();
   CHECK(spares >= 1);
   CHECK(spares <= small_options().recycled_segments + 1);  // and one that is being prepared
 }
 
-TEST_CASE("entries before a place can be released; what is kept is found again and can be continued") {
-  crash_file_system fs;
-  log_model model;
+TEST_CASE_FIXTURE(
+    log_disk, "entries before a place can be released; what is kept is found again and can be continued") {
   {
     test_log log = open_log(fs);
     for (int i = 0; i < 50; ++i)
@@ -202,15 +170,12 @@ TEST_CASE_FIXTURE(opened_log,
 TEST_CASE("a batch that does not continue the log is refused and stops it") {
   log_model model;
   const auto refused = [](const write_batch& bad) {
-    crash_file_system fs;
-    log_model good;
-    test_log log = open_log(fs);
-    write(log, good.batch({"a", "b"}));
-    const failure f = log.append(bad);
-    CHECK(f.code == make_error_code(errc::storage_failed));
-    CHECK(log.append(good.batch({"c"})).code == make_error_code(errc::storage_failed));
-    fs.kill();
-    return reopened(fs).entries.size() == 2;
+    opened_log good;
+    write(good.log, good.model.batch({"a", "b"}));
+    CHECK(good.log.append(bad).code == make_error_code(errc::storage_failed));
+    CHECK(good.log.append(good.model.batch({"c"})).code == make_error_code(errc::storage_failed));
+    good.fs.kill();
+    return reopened(good.fs).entries.size() == 2;
   };
   write_batch gap = model.batch({"a", "b", "c", "d"});
   gap.entries.erase(gap.entries.begin(), gap.entries.begin() + 3);
@@ -244,9 +209,8 @@ TEST_CASE_FIXTURE(
   CHECK(fs.effects == effects);
 }
 
-TEST_CASE("what a failed sync left in the page cache only is durable once a restart has found it") {
-  crash_file_system fs;
-  log_model model;
+TEST_CASE_FIXTURE(log_disk,
+                  "what a failed sync left in the page cache only is durable once a restart has found it") {
   {
     test_log log = open_log(fs);
     write(log, model.batch({"kept"}));
@@ -259,9 +223,7 @@ TEST_CASE("what a failed sync left in the page cache only is durable once a rest
   CHECK(reopened(fs) == model.now());
 }
 
-TEST_CASE("what a killed process had not synced is durable once a restart has found it") {
-  crash_file_system fs;
-  log_model model;
+TEST_CASE_FIXTURE(log_disk, "what a killed process had not synced is durable once a restart has found it") {
   {
     test_log log = open_log(fs);
     CHECK_FALSE(log.append(model.batch({"never synced"})));
@@ -272,9 +234,8 @@ TEST_CASE("what a killed process had not synced is durable once a restart has fo
   CHECK(reopened(fs) == model.now());
 }
 
-TEST_CASE("a full disk stops the log at the change of segment, and a restart with space goes on") {
-  crash_file_system fs;
-  log_model model;
+TEST_CASE_FIXTURE(log_disk,
+                  "a full disk stops the log at the change of segment, and a restart with space goes on") {
   {
     test_log log = open_log(fs);
     fs.space = 10000;
@@ -288,13 +249,10 @@ TEST_CASE("a full disk stops the log at the change of segment, and a restart wit
     CHECK(mentions(f, "free space"));
     CHECK(model.batches() > 10);  // both segments were used up: preparing ahead didn't stop it earlier
   }
-  const content acknowledged = model.history()[model.batches() - 1];
+  model.restart(model.history()[model.batches() - 1]);  // The last batch was not acknowledged.
   fs.space = ~std::uint64_t{0};
   fs.lose_power([] { return false; });
-  recovered_log found;
-  test_log log = open_log(fs, found);
-  CHECK(content_of(found) == acknowledged);
-  model.restart(acknowledged);
+  test_log log = open_checked();
   write(log, model.batch({"goes on"}));
 }
 

@@ -27,13 +27,8 @@ kibibytes sizes_of(const crash_file_system& fs, const std::string& prefix) {
   return sizes;
 }
 
-struct growth_fixture {
-  test_log open(const confman::log_options& options = growing_options()) {
-    confman::recovered_log found;
-    test_log log = open_log(fs, found, options);
-    CHECK(content_of(found) == model.now());
-    return log;
-  }
+struct growth_fixture : log_disk {
+  test_log open() { return open_checked(growing_options()); }
   static void prepare(test_log& log) {
     while (log.wants_preparation()) (void)log.prepare();
   }
@@ -46,9 +41,6 @@ struct growth_fixture {
       write(log);
     }
   }
-
-  crash_file_system fs;
-  log_model model;
 };
 
 // Writes the batches with `steps` steps of preparation before each. Returns how many were acknowledged.
@@ -80,7 +72,7 @@ TEST_CASE_FIXTURE(growth_fixture, "growth: it continues after a restart, and oth
     grow_to(log, segments);
   }
   {
-    test_log fixed = open(small_options());
+    test_log fixed = open_checked();
     grow_to(fixed, 4);
   }
   test_log log = open();
@@ -133,10 +125,7 @@ TEST_CASE("growth: an invalid first size is refused") {
     confman::log_options options = growing_options();
     options.first_segment_bytes = first;
     crash_file_system fs;
-    confman::recovered_log found;
-    const result<test_log> log = test_log::open(fs, "data", options, found);
-    REQUIRE_FALSE(log);
-    CHECK(log.error().what.find("first_segment_bytes") != std::string::npos);
+    CHECK(mentions(refusal(fs, errc::bad_option, options), "first_segment_bytes"));
   }
 }
 
@@ -156,10 +145,9 @@ TEST_CASE("growth: a power loss at any effect loses no acknowledged batch") {
         fs.dies_at = at;
         const std::size_t acknowledged = grow_until_crash(fs, batches, steps);
         fs.lose_power(surviving(survivors));
-        confman::recovered_log found;
-        (void)open_log(fs, found, growing_options());
+        const content found = reopened(fs, growing_options());
         REQUIRE((found.entries.size() == acknowledged || found.entries.size() == acknowledged + 1));
-        REQUIRE(content_of(found) == model.history()[found.entries.size()]);
+        REQUIRE(found == model.history()[found.entries.size()]);
       }
   }
 }

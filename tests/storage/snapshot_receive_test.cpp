@@ -17,9 +17,8 @@ struct offered {
 // What a peer has to send: read through the same calls that it will use.
 offered offer(std::uint64_t index, const std::vector<std::string>& blocks,
               const snapshot_options& options = sample_options()) {
-  crash_file_system fs;
+  crash_file_system fs = disk_with_snapshot(index, blocks, options);
   test_store store = open_store(fs, options);
-  REQUIRE(save(store, sample_meta(index), blocks));
   result<test_reader> reader = store.read(store.newest()->meta.at);
   REQUIRE(reader);
   offered made{reader->meta(), reader->digest(), {}};
@@ -94,10 +93,8 @@ TEST_CASE("receiving goes on where it was after a broken connection and after a 
   CHECK(fs.image().at(store.newest()->path) == from.bytes);
 }
 
-TEST_CASE("going on with a part can be given up while it is read; the part stays") {
+TEST_CASE_FIXTURE(opened_store, "going on with a part can be given up while it is read; the part stays") {
   const offered from = offer(16, {std::string(1000, 'a'), std::string(1000, 'b'), std::string(1000, 'c')});
-  crash_file_system fs;
-  test_store store = open_store(fs);
   { REQUIRE_FALSE(send(*receive(store, from), from.bytes, 300, 2500)); }
   const disk_image before = fs.image();
   int asked = 0;
@@ -176,12 +173,10 @@ TEST_CASE("another snapshot than the one that was offered is refused") {
   CHECK(refused(a, c));
 }
 
-TEST_CASE("a snapshot of another cluster is refused as soon as its header is there") {
+TEST_CASE_FIXTURE(opened_store, "a snapshot of another cluster is refused as soon as its header is there") {
   snapshot_options theirs = sample_options();
   theirs.cluster = confman::cluster_id(8);
   const offered from = offer(16, {std::string(200000, 'a')}, theirs);
-  crash_file_system fs;
-  test_store store = open_store(fs);
   auto receiver = receive(store, from);
   const failure f = send(*receiver, from.bytes, 200);
   CHECK(f.code == make_error_code(errc::wrong_cluster));
@@ -189,10 +184,9 @@ TEST_CASE("a snapshot of another cluster is refused as soon as its header is the
   CHECK(fs.image().empty());
 }
 
-TEST_CASE("pieces at another place or beyond the end do nothing, and receiving goes on") {
+TEST_CASE_FIXTURE(opened_store,
+                  "pieces at another place or beyond the end do nothing, and receiving goes on") {
   const offered from = offer(16, {"one", "two"});
-  crash_file_system fs;
-  test_store store = open_store(fs);
   auto receiver = receive(store, from);
   const std::string_view bytes = from.bytes;
   REQUIRE_FALSE(receiver->write(0, bytes.substr(0, 100)));
@@ -225,10 +219,8 @@ TEST_CASE("a size that a peer claims takes no memory or disk, and impossible one
   CHECK(small.receive(sample_meta(17).at, 1, 1000));
 }
 
-TEST_CASE("only one part is kept, and none that is older than the newest snapshot") {
+TEST_CASE_FIXTURE(opened_store, "only one part is kept, and none that is older than the newest snapshot") {
   const offered a = offer(16, sample_blocks()), b = offer(32, sample_blocks());
-  crash_file_system fs;
-  test_store store = open_store(fs);
   { REQUIRE_FALSE(send(*receive(store, a), a.bytes, 500, 1000)); }
   { REQUIRE_FALSE(send(*receive(store, b), b.bytes, 500, 1000)); }
   CHECK(names_with(fs, ".part").size() == 1);

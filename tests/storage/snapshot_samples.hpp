@@ -97,13 +97,6 @@ inline result<std::vector<std::string>> load_newest(test_store& store) {
   return load(*reader);
 }
 
-inline std::vector<std::string> names_with(const crash_file_system& fs, std::string_view part) {
-  std::vector<std::string> found;
-  for (const auto& file : fs.image())
-    if (file.first.find(part) != std::string::npos) found.push_back(file.first);
-  return found;
-}
-
 // Restores a backup with arbitrary blocks. restore() differs only in that it interprets them as a map.
 template <class FileSystem>
 confman::result<snapshot_info> import_snapshot(FileSystem& fs, const std::string& file,

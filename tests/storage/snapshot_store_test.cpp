@@ -72,9 +72,8 @@ TEST_CASE("save, load, save gives the same bytes, in another directory and at an
 
 TEST_CASE("the digest names the content: another place, block or order of blocks has another") {
   const auto digest = [](const snapshot_meta& meta, const std::vector<std::string>& blocks) {
-    crash_file_system fs;
-    test_store store = open_store(fs);
-    return save(store, meta, blocks)->digest;
+    opened_store fresh;
+    return save(fresh.store, meta, blocks)->digest;
   };
   const std::uint64_t one = digest(sample_meta(16), {"aa", "b"});
   CHECK(digest(sample_meta(16), {"aa", "b"}) == one);

@@ -24,9 +24,7 @@ std::uint64_t bytes_of(const crash_file_system& fs, const std::string& path) {
   return found == all.end() ? 0 : found->second.size();
 }
 
-struct log_of_large_segments {
-  crash_file_system fs;
-  log_model model;
+struct log_of_large_segments : log_disk {
   test_log log = open_log(fs, large_segments());
 };
 
@@ -95,9 +93,7 @@ TEST_CASE_FIXTURE(
   CHECK(log.wants_preparation());  // the one after it
 }
 
-TEST_CASE("a sync of the next segment that fails costs that file alone") {
-  crash_file_system fs;
-  log_model model;
+TEST_CASE_FIXTURE(log_disk, "a sync of the next segment that fails costs that file alone") {
   {
     test_log log = open_log(fs, large_segments());
     write(log, model.batch({"kept"}));
@@ -109,12 +105,10 @@ TEST_CASE("a sync of the next segment that fails costs that file alone") {
   CHECK(reopened(fs, large_segments()) == model.now());
 }
 
-TEST_CASE("a log under steady load with snapshots goes on in the files that it has") {
-  crash_file_system fs;
+TEST_CASE_FIXTURE(log_disk, "a log under steady load with snapshots goes on in the files that it has") {
   log_options options = small_options();
   options.recycled_segments = 6;
   test_log log = open_log(fs, options);
-  log_model model;
   std::uint64_t filled = 0;
   for (int i = 1; i <= 400; ++i) {
     write(log, model.batch({std::string(400, 'a')}));

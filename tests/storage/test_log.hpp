@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "lib/from_environment.hpp"
 #include "storage/crash_file_system.hpp"
@@ -30,6 +31,16 @@ inline test_log open_log(crash_file_system& fs, const confman::log_options& opti
   return open_log(fs, found, options);
 }
 
+// Opens the log in "data", and expects this refusal.
+inline failure refusal(crash_file_system& fs, errc expected,
+                       const confman::log_options& options = small_options()) {
+  confman::recovered_log found;
+  const result<test_log> opened = test_log::open(fs, "data", options, found);
+  REQUIRE_FALSE(opened);
+  CHECK_MESSAGE(opened.error().code == make_error_code(expected), opened.error().what);
+  return opened.error();
+}
+
 inline void write(test_log& log, const write_batch& batch) {
   const confman::failure appended = log.append(batch);
   REQUIRE_MESSAGE(!appended, appended.what);
@@ -44,13 +55,32 @@ inline content reopened(crash_file_system& fs, const confman::log_options& optio
   return content_of(found);
 }
 
-// A new log on an empty disk, and its model.
-struct opened_log {
+// An empty disk, and the model of its log.
+struct log_disk {
+  // Opens the log, and checks that it holds what the model does.
+  test_log open_checked(const confman::log_options& options = small_options()) {
+    confman::recovered_log recovered;
+    test_log opened = open_log(fs, recovered, options);
+    CHECK(content_of(recovered) == model.now());
+    return opened;
+  }
+
   crash_file_system fs;
   log_model model;
+};
+
+// A new log on an empty disk, and its model.
+struct opened_log : log_disk {
   confman::recovered_log found;
   test_log log = open_log(fs, found);
 };
+
+inline std::vector<std::string> names_with(const crash_file_system& fs, std::string_view part) {
+  std::vector<std::string> found;
+  for (const auto& file : fs.image())
+    if (file.first.find(part) != std::string::npos) found.push_back(file.first);
+  return found;
+}
 
 inline bool mentions(const failure& f, std::string_view text) {
   return f.what.find(text) != std::string::npos;
