@@ -11,7 +11,7 @@
 #include "confman/api/map/difference.hpp"
 #include "lib/effort.hpp"
 #include "unit/map/random_keys.hpp"
-#include "unit/map/replicas.hpp"
+#include "unit/map/system.hpp"
 
 using namespace map_test;
 
@@ -84,11 +84,9 @@ TEST_CASE("a difference outlives its versions and the map") {
   std::vector<difference> all;
   {
     map_state map;
-    put(map, "/a", "1");
-    map.publish();
+    write_plain(map, "/a", "1");
     const map_snapshot before = map.snapshot();
-    put(map, "/a", "2");
-    map.publish();
+    write_plain(map, "/a", "2");
     all = diff(before, map.read());
   }
   REQUIRE(all.size() == 1);

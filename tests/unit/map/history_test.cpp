@@ -12,7 +12,7 @@
 #include "confman/api/map/difference.hpp"
 #include "lib/effort.hpp"
 #include "unit/map/random_keys.hpp"
-#include "unit/map/replicas.hpp"
+#include "unit/map/system.hpp"
 
 using namespace map_test;
 
@@ -91,10 +91,8 @@ TEST_CASE("a key's history has each put and erase, and what it had before them")
 
 TEST_CASE("without a history only the current version is there") {
   map_state map;
-  put(map, "/a", "1");
-  map.publish();
-  put(map, "/a", "2");
-  map.publish();
+  write_plain(map, "/a", "1");
+  write_plain(map, "/a", "2");
   CHECK(map.oldest_revision() == 2);
   CHECK(contents(map.at(2)) == "/a=2 ");
   CHECK(map.at(1).error().code == errc::compacted);
@@ -164,8 +162,7 @@ TEST_CASE("an earlier version can be read, compared and copied while the map goe
   for (int i = 0; i < 300; ++i) put(map, "/" + std::to_string(i % 100), std::to_string(i));
   map.publish();
   adopt(later, save(map));
-  put(later, "/5", "new");
-  later.publish();
+  write_plain(later, "/5", "new");
   std::optional<map_snapshot> past = *map.at(200);
   const std::string before = contents(*past);
   adopt(map, save(later));

@@ -9,6 +9,7 @@
 
 #include "confman/transaction.hpp"
 #include "unit/map/commit.hpp"
+#include "unit/map/system.hpp"
 
 using namespace map_test;
 
@@ -85,8 +86,7 @@ TEST_CASE("the history keeps the note of many erases once, so that it still has 
   map.publish();
   transaction t;
   t.note("alice", std::string(max_comment_bytes, 'c')).erase_below("/d/");
-  commit(map, t);
-  map.publish();
+  commit_published(map, t);
   CHECK(map.at(2000));
 }
 
@@ -98,8 +98,7 @@ TEST_CASE("a branch has its own note, or else that of the transaction") {
     other.put("/a", "2");
     if (own) other.note("other", "because");
     t.expect_present("/first").put("/a", "1").otherwise(other).note("main", "");
-    commit(map, t);
-    map.publish();
+    commit_published(map, t);
     return std::string(map.get("/a")->value()) + " " + std::string(map.get("/a")->actor());
   };
   CHECK(applied(true, true) == "1 main");
@@ -139,8 +138,7 @@ TEST_CASE("a note is text within bounds, and the last one counts") {
   t.note("first", "1").put("/a", "1").note("second", "2");
   CHECK(t.size() == 1);
   CHECK(t.bytes() == t.encoded().size());
-  commit(map, t);
-  map.publish();
+  commit_published(map, t);
   CHECK(map.get("/a")->actor() == "second");
   transaction alone;
   CHECK(alone.note("a", "b").problem().what.find("empty") != std::string::npos);
@@ -181,8 +179,7 @@ TEST_CASE("notes of present values are part of the state: snapshots keep them, a
   }
   transaction large;
   large.note("large", "goes over several blocks").put("/large", pattern(600'000));
-  commit(one, large);
-  one.publish();
+  commit_published(one, large);
   const blocks saved = save(one);
   adopt(other, saved);
   CHECK(other.read().replica_hash() == one.read().replica_hash());
@@ -222,14 +219,12 @@ TEST_CASE("a value without a note takes no byte more, and one with a note counts
     t.put("/many/" + std::to_string(i), std::string(static_cast<std::size_t>(i), 'v'));
   const std::string items = t.encoded();
   const std::size_t before = map.state_bytes(), growth = map_state::growth(committing(items));
-  commit(map, t);
-  map.publish();
+  commit_published(map, t);
   const std::size_t grown = map.state_bytes() - before;
   CHECK(grown > 100 * 300);
   CHECK(grown <= growth + 4096);  // nodes are counted by their average
   transaction erases;
   erases.erase_below("/many/");
-  commit(map, erases);
-  map.publish();
+  commit_published(map, erases);
   CHECK(map.state_bytes() < before + 4096);
 }

@@ -9,20 +9,12 @@
 #include "confman/detail/map/system_state.hpp"
 #include "confman/transaction.hpp"
 #include "lib/effort.hpp"
-#include "unit/map/replicas.hpp"
+#include "unit/map/system.hpp"
 
 using namespace map_test;
 
 namespace {
 
-apply_result commit(map_state& map, const transaction& t) {
-  REQUIRE_MESSAGE(!t.problem(), t.problem().what);
-  const std::string items = t.encoded();
-  command_view c;
-  c.kind = command_kind::transaction;
-  c.value = items;
-  return map_test::apply(map, c);
-}
 result<transaction> revert(const map_state& map, std::string_view directory, std::uint64_t to) {
   return confman::detail::make_revert(*map.at(to), map.snapshot(), directory);
 }
@@ -46,8 +38,7 @@ TEST_CASE("a directory gets back its values, its erased keys, and loses new ones
         "expect '/d/changed' at revision 7\nput '/d/changed' = '1'\n"
         "expect no '/d/erased'\nput '/d/erased' = '1'\n"
         "expect '/d/new' at revision 9\nerase '/d/new'\n");
-  CHECK_FALSE(commit(map, *back).code);
-  map.publish();
+  CHECK_FALSE(commit_published(map, *back).code);
   CHECK(listing_of(map.read(), "/d/") == listing_of(*map.at(then), "/d/"));
   CHECK(value_of(map, "/d2/x") == "2");
   CHECK(value_of(map, "/d") == "2");
@@ -73,7 +64,7 @@ TEST_CASE("a newer write makes a revert fail, whatever it did to the key") {
       REQUIRE(back);
       const bool there = map.get(key).has_value();
       erases ? erase(map, key) : put(map, key, "newer");
-      CHECK(static_cast<bool>(commit(map, *back).code) == (there || !erases));
+      CHECK(static_cast<bool>(commit_published(map, *back).code) == (there || !erases));
     }
 }
 
@@ -139,8 +130,7 @@ TEST_CASE("after any history a revert gives what was there, and touches nothing 
       const result<transaction> back = revert(map, "/a/", to);
       REQUIRE(back);
       if (back->size() != 0) {
-        REQUIRE_FALSE(commit(map, *back).code);
-        map.publish();
+        REQUIRE_FALSE(commit_published(map, *back).code);
         ++reverted;
       }
       REQUIRE(listing_of(map.read(), "/a/") == wanted);

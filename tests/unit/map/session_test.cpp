@@ -131,12 +131,10 @@ TEST_CASE("one session too many closes the one that was used longest ago") {
   CHECK_FALSE(put_in_session(map, first, 2, "/a", "2").code);
   apply(map, session_command(command_kind::session_close, first));
   map.publish();
-  state_loader loader;
-  for (std::string block; encoder.next(block);) REQUIRE_FALSE(loader.append(block));
-  auto loaded = loader.finish();
-  REQUIRE(loaded);
+  blocks captured;
+  for (std::string block; encoder.next(block);) captured.push_back(block);
   map_state other;
-  other.adopt(std::move(*loaded));
+  adopt(other, captured);
   CHECK(other.memory().sessions == max_sessions);
   CHECK(put_in_session(other, first, 1, "/a", "1").replayed);
 }

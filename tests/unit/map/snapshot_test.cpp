@@ -160,24 +160,21 @@ TEST_CASE("every prefix and every flipped bit of a stream is refused") {
   map.publish();
   const blocks good = save(map);
   REQUIRE(good.size() == 2);
+  const auto is_damaged = [](const blocks& all) {
+    const auto loaded = load(all);
+    return !loaded && loaded.error().code == errc::snapshot_damaged;
+  };
   for (std::size_t b = 0; b < good.size(); ++b) {
-    blocks cut(good.begin(), good.begin() + static_cast<std::ptrdiff_t>(b));
-    const auto short_of_blocks = load(cut);
-    REQUIRE_FALSE(short_of_blocks);
-    CHECK(short_of_blocks.error().code == errc::snapshot_damaged);
+    CHECK(is_damaged(blocks(good.begin(), good.begin() + static_cast<std::ptrdiff_t>(b))));
     for (std::size_t size = 0; size < good[b].size(); size += size < 700 ? 1 : 4999) {
       blocks damaged = good;
       damaged[b].resize(size);
-      const auto refused = load(damaged);
-      REQUIRE_FALSE(refused);
-      REQUIRE(refused.error().code == errc::snapshot_damaged);
+      REQUIRE(is_damaged(damaged));
     }
     for (std::size_t at = 0; at < good[b].size(); at += at < 700 ? 1 : 4999) {
       blocks damaged = good;
       damaged[b][at] = static_cast<char>(damaged[b][at] ^ (1 << (at % 8)));
-      const auto refused = load(damaged);
-      REQUIRE_FALSE(refused);
-      REQUIRE(refused.error().code == errc::snapshot_damaged);
+      REQUIRE(is_damaged(damaged));
     }
   }
   CHECK_FALSE(load({good[1], good[0]}));

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "unit/map/entries.hpp"
+#include "unit/map/system.hpp"
 
 using namespace map_test;
 
@@ -56,8 +56,7 @@ TEST_CASE("put, overwrite and erase keep revisions, versions and origin") {
   CHECK(map.read().size() == 1);
   CHECK(map.read().revision() == 5);
 
-  put(map, "/a", "3");
-  map.publish();
+  write_plain(map, "/a", "3");
   CHECK(map.get("/a")->create_revision() == 6);
   CHECK(map.get("/a")->key_version() == 1);
 }
@@ -192,8 +191,7 @@ TEST_CASE("the state hash depends on the content alone, not on batches or on wha
     one.read().for_each_prefix("", [&](const record& r) { return recomputed += r.content_hash(), true; });
     CHECK(recomputed == one.read().state_hash());
     const std::uint64_t before = one.read().state_hash();
-    put(one, "/0", "something else");
-    one.publish();
+    write_plain(one, "/0", "something else");
     CHECK(one.read().state_hash() != before);
     std::vector<std::string> keys;
     one.read().for_each_prefix("", [&](const record& r) { return keys.emplace_back(r.key()), true; });
@@ -290,8 +288,7 @@ TEST_CASE("a writer that publishes frees as it goes, in bounded portions") {
 
 TEST_CASE("a guard holds back what is replaced while it lives, and nothing after that") {
   map_state map(history_limits{0, 0});
-  put(map, "/a", "old");
-  map.publish();
+  write_plain(map, "/a", "old");
   {
     const auto guard = map.read();
     const record* const old = guard.find("/a");
@@ -397,8 +394,7 @@ TEST_CASE("entries and snapshots outlive the map") {
   std::optional<map_snapshot> snapshot;
   {
     map_state map;
-    put(map, "/a", "1");
-    map.publish();
+    write_plain(map, "/a", "1");
     entry = map.get("/a");
     snapshot = map.snapshot();
     put(map, "/a", "2");  // applied, never published

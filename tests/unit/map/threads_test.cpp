@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "confman/detail/platform/thread_object.hpp"
-#include "unit/map/entries.hpp"
+#include "unit/map/system.hpp"
 
 using namespace map_test;
 
@@ -174,8 +174,7 @@ TEST_CASE(
 
 TEST_CASE("many guards at once on many threads hold back the oldest, and the table grows for them") {
   map_state map(history_limits{0, 0});
-  put(map, "/k", "0");
-  map.publish();
+  write_plain(map, "/k", "0");
   constexpr int threads = 40;
   std::atomic<int> reading{0};
   std::atomic<bool> leave{false};
@@ -241,12 +240,10 @@ TEST_CASE("one thread reads many maps, and they may die while it still remembers
 TEST_CASE("a map is born and dies in each round of a thread that reads it: no slot is mixed up") {
   for (int i = 0; i < 200; ++i) {
     map_state map;
-    put(map, "/k", std::to_string(i));
-    map.publish();
+    write_plain(map, "/k", std::to_string(i));
     const auto outer = map.read();
     REQUIRE(outer.find("/k")->value() == std::to_string(i));
-    put(map, "/k", "x");
-    map.publish();
+    write_plain(map, "/k", "x");
     REQUIRE(map.collect(1000) == 0);
     REQUIRE(outer.find("/k")->value() == std::to_string(i));
   }
@@ -267,8 +264,7 @@ struct reads_at_thread_exit {
 
 TEST_CASE("a thread may read the map as late as in the destructors of its thread-local objects") {
   map_state map;
-  put(map, "/k", "value");
-  map.publish();
+  write_plain(map, "/k", "value");
   std::string seen;
   std::thread([&] {
     // Made before the first read, so it is destroyed after the slots.
@@ -278,16 +274,14 @@ TEST_CASE("a thread may read the map as late as in the destructors of its thread
     CHECK(map.read().size() == 1);
   }).join();
   CHECK(seen == "value");
-  put(map, "/k", "2");
-  map.publish();
+  write_plain(map, "/k", "2");
   CHECK(map.collect(1000) > 0);
 }
 
 TEST_CASE("watches are taken by another thread while the writer runs, without gap or duplicate") {
   map_state map(history_limits{100, 1 << 20});
   std::atomic<bool> pending{false};
-  watch_limits limits;
-  limits.max_changes = 10000000, limits.max_bytes = std::size_t{1} << 40;
+  const watch_limits limits{.max_changes = 10000000, .max_bytes = std::size_t{1} << 40};
   const auto id = map.watches().add("/w/", std::nullopt, limits, [&] { pending = true; });
   REQUIRE(id);
   constexpr int total = 20000;

@@ -11,6 +11,7 @@
 
 #include "confman/transaction.hpp"
 #include "unit/map/commit.hpp"
+#include "unit/map/system.hpp"
 
 using namespace map_test;
 
@@ -34,18 +35,16 @@ TEST_CASE("a transaction changes many keys in one revision, or none") {
   put(map, "/billing/old", "x");
   transaction t;
   t.expect("/billing/rate", rate).put("/billing/rate", "3").put("/billing/burst", "9").erase("/billing/old");
-  const apply_result done = commit(map, t);
+  const apply_result done = commit_published(map, t);
   CHECK_FALSE(done.code);
-  map.publish();
   CHECK(value_of(map, "/billing/rate") == "3");
   CHECK(value_of(map, "/billing/old") == "(absent)");
   CHECK(map.get("/billing/rate")->modify_revision() == done.revision);
   CHECK(map.get("/billing/burst")->modify_revision() == done.revision);
   CHECK(map.read().size() == 2);
 
-  const apply_result again = commit(map, t);
+  const apply_result again = commit_published(map, t);
   CHECK(again.code == errc::compare_failed);
-  map.publish();
   CHECK(map.get("/billing/burst")->modify_revision() == done.revision);
   const commit_result why = explained(t, again);
   CHECK(why.failed == 0);
@@ -80,9 +79,8 @@ TEST_CASE("the first branch whose expectations hold is applied, and the answer s
   last.put("/branch", "2");
   second.expect_value("/owner", "you").put("/branch", "1").otherwise(last);
   first.expect_present("/owner").expect("/owner", 77).put("/branch", "0").otherwise(second);
-  const apply_result done = commit(map, first);
+  const apply_result done = commit_published(map, first);
   CHECK_FALSE(done.code);
-  map.publish();
   CHECK(value_of(map, "/branch") == "2");
   const commit_result what = explained(first, done);
   CHECK(what.branch == 2);
@@ -96,8 +94,7 @@ TEST_CASE("erase_below erases a directory, and what the transaction put there be
   for (const char* key : {"/billing/a", "/billing/b/c", "/billing2/x", "/billing"}) put(map, key);
   transaction t;
   t.put("/billing/new", "gone").erase_below("/billing/").put("/billing/a", "again");
-  CHECK_FALSE(commit(map, t).code);
-  map.publish();
+  CHECK_FALSE(commit_published(map, t).code);
   CHECK(map.read().size() == 3);
   CHECK(value_of(map, "/billing/a") == "again");
   CHECK(map.get("/billing/a")->create_revision() == 1);
@@ -114,14 +111,12 @@ TEST_CASE("a directory of too many keys is refused as a whole, on every member a
   for (std::size_t i = 0; i < max_transaction_keys; ++i) put(map, "/d/" + std::to_string(i));
   transaction most, more;
   more.put("/one", "more").erase_below("/d/");
-  const apply_result refused = commit(map, more);
+  const apply_result refused = commit_published(map, more);
   CHECK(refused.code == errc::bad_option);
   CHECK(explained(more, refused).what.find("more than 4096 keys") != std::string::npos);
-  map.publish();
   CHECK(map.read().size() == max_transaction_keys);
   most.erase_below("/d/");
-  CHECK_FALSE(commit(map, most).code);
-  map.publish();
+  CHECK_FALSE(commit_published(map, most).code);
   CHECK(map.read().size() == 0);
 }
 
@@ -179,16 +174,13 @@ TEST_CASE("bytes that are no transaction are bad_command, whatever they are") {
 
 TEST_CASE("a watch gets a transaction in one batch, whatever its buffer") {
   map_state map;
-  watch_limits small;
-  small.max_changes = 2;
-  small.max_bytes = 2000;  // the first alone fits
+  const watch_limits small{.max_changes = 2, .max_bytes = 2000};  // the first alone fits
   const auto watch = map.watches().add("/w/", std::nullopt, small, {});
   REQUIRE(watch);
   transaction t;
   for (int i = 0; i < 50; ++i) t.put("/w/" + std::to_string(i), std::string(1000, 'v'));
   t.put("/w/1", "last").put("/elsewhere", "1");
-  const std::uint64_t revision = commit(map, t).revision;
-  map.publish();
+  const std::uint64_t revision = commit_published(map, t).revision;
   const change_batch batch = map.watches().take(*watch, 1);
   CHECK_FALSE(batch.error);
   CHECK(batch.changes.size() == 50);
@@ -372,9 +364,8 @@ TEST_CASE("the map can be read as it was between two transactions, never within 
     transaction t;
     if (round % 3 == 2) t.erase_below("/many/");
     for (int i = 0; i < 150; ++i) t.put("/many/" + std::to_string(i * (round + 1)), std::to_string(round));
-    const apply_result done = commit(map, t);
+    const apply_result done = commit_published(map, t);
     REQUIRE_FALSE(done.code);
-    map.publish();
     hashes[done.revision] = map.read().state_hash();
   }
   std::size_t found = 0;
@@ -396,10 +387,8 @@ TEST_CASE("a transaction may not look at the same keys again and again") {
   transaction once, often;
   once.erase_below("/d/");
   for (int i = 0; i < 4000; ++i) often.erase_below("/d/");
-  CHECK(commit(map, often).code == errc::bad_option);
-  map.publish();
+  CHECK(commit_published(map, often).code == errc::bad_option);
   CHECK(map.read().size() == 4000);
-  CHECK_FALSE(commit(map, once).code);
-  map.publish();
+  CHECK_FALSE(commit_published(map, once).code);
   CHECK(map.read().size() == 0);
 }

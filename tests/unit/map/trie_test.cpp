@@ -31,6 +31,7 @@ struct tree {
   confman::detail::trie_editor<keep_everything> editor{pool, retired};
   std::uint64_t edit = 1;
   std::uint64_t revision = 0;
+  model expected;
 
   tree() { editor.begin_edit(edit); }
   ~tree() {
@@ -52,9 +53,11 @@ struct tree {
     const record* const old = editor.seek(key);
     editor.put(record::create(key, "value of " + key, from, 1));
     if (old) retired.retire(trie_ref(old));
+    expected[key] = revision;
   }
   bool erase(const std::string& key) {
     const record* const old = editor.seek(key);
+    REQUIRE((old != nullptr) == (expected.erase(key) == 1));
     if (!old) return false;
     editor.erase();
     retired.retire(trie_ref(old));
@@ -120,30 +123,31 @@ std::string random_key(std::mt19937_64& random, int style) {
   return key;
 }
 
+confman::map_entry entry_from(std::string_view key, std::string_view value, const record::origin& from) {
+  return confman::map_entry::adopt(record::create(key, value, from, 1));
+}
+
 void run_seed(std::uint64_t seed, int style, int steps) {
   CAPTURE(seed);
   CAPTURE(style);
   std::mt19937_64 random(seed * 8 + static_cast<std::uint64_t>(style));
   tree t;
-  model m;
   const unsigned erase_share = static_cast<unsigned>(random() % 6);  // of 8: some runs grow, some shrink
   for (int step = 0; step < steps; ++step) {
     const std::string key = random_key(random, style);
-    if (random() % 8 < erase_share) {
-      REQUIRE(t.erase(key) == (m.erase(key) == 1));
-    } else {
+    if (random() % 8 < erase_share)
+      t.erase(key);
+    else
       t.put(key);
-      m[key] = t.revision;
-    }
     if (random() % 5 == 0) t.next_batch();
     const std::string probe = random_key(random, style);
     const record* const found = confman::detail::find_record(t.editor.root(), probe);
-    REQUIRE((found != nullptr) == (m.count(probe) == 1));
+    REQUIRE((found != nullptr) == (t.expected.count(probe) == 1));
     const std::string prefix = probe.substr(0, random() % (probe.size() + 1));
     const std::string after = random() % 2 ? random_key(random, style) : std::string();
-    REQUIRE(scanned(t.editor.root(), prefix, after) == expected_scan(m, prefix, after));
+    REQUIRE(scanned(t.editor.root(), prefix, after) == expected_scan(t.expected, prefix, after));
   }
-  check_same(t.editor.root(), m);
+  check_same(t.editor.root(), t.expected);
 }
 
 }  // namespace
@@ -164,20 +168,16 @@ TEST_CASE("old versions stay as they were, whatever happens after them") {
     std::mt19937_64 random(seed);
     const int style = static_cast<int>(seed % 5);
     tree t;
-    model m;
     std::vector<std::pair<trie_ref, model>> versions;
     for (int batch = 0; batch < 25; ++batch) {
       for (auto n = random() % 20; n != 0; --n) {
         const std::string key = random_key(random, style);
-        if (random() % 3 == 0) {
+        if (random() % 3 == 0)
           t.erase(key);
-          m.erase(key);
-        } else {
+        else
           t.put(key);
-          m[key] = t.revision;
-        }
       }
-      versions.emplace_back(t.editor.root(), m);
+      versions.emplace_back(t.editor.root(), t.expected);
       t.next_batch();
     }
     for (const auto& [root, then] : versions) check_same(root, then);
@@ -200,13 +200,8 @@ TEST_CASE("a node is edited in place within a batch and copied once per batch") 
 
 TEST_CASE("a chain of keys up to the longest, each a prefix of the next, is scanned without recursion") {
   tree t;
-  model m;
-  for (std::size_t size = 1; size <= confman::max_key_bytes; ++size) {
-    const std::string key = "/" + std::string(size - 1, 'k');
-    t.put(key);
-    m[key] = t.revision;
-  }
-  check_same(t.editor.root(), m);
+  for (std::size_t size = 1; size <= confman::max_key_bytes; ++size) t.put("/" + std::string(size - 1, 'k'));
+  check_same(t.editor.root(), t.expected);
   const std::string middle = "/" + std::string(255, 'k');
   CHECK(scanned(t.editor.root(), middle, "").size() == 512 - 255);
   CHECK(scanned(t.editor.root(), "/", middle).size() == 512 - 256);
@@ -245,13 +240,9 @@ TEST_CASE("lookups and scans take any bytes, also what can't be a key") {
 
 TEST_CASE("paging with seek-after-key meets every key once, also when keys vanish in between") {
   tree t;
-  model m;
   std::mt19937_64 random(5);
-  for (int i = 0; i < 300; ++i) {
-    const std::string key = random_key(random, static_cast<int>(random() % 5));
-    t.put(key);
-    m[key] = 0;
-  }
+  for (int i = 0; i < 300; ++i) t.put(random_key(random, static_cast<int>(random() % 5)));
+  const std::vector<std::string> wanted = expected_scan(t.expected, "", "");
   std::vector<std::string> all;
   for (std::string last;;) {
     const auto page = scanned(t.editor.root(), "/", last, 7);
@@ -260,8 +251,6 @@ TEST_CASE("paging with seek-after-key meets every key once, also when keys vanis
     last = page.back();
     t.erase(last);
   }
-  std::vector<std::string> wanted;
-  for (const auto& [key, revision] : m) wanted.push_back(key);
   CHECK(all == wanted);
 }
 
@@ -272,10 +261,7 @@ TEST_CASE("a record keeps key, value and origin, and its hash depends on each of
   from.key_version = 3;
   from.timestamp = -1;
   from.author = confman::node_id(7);
-  const auto make = [](std::string_view key, std::string_view value, const record::origin& o) {
-    return confman::map_entry::adopt(record::create(key, value, o, 1));
-  };
-  const auto entry = make("/k", "v", from);
+  const auto entry = entry_from("/k", "v", from);
   CHECK(entry.key() == "/k");
   CHECK(entry.value() == "v");
   CHECK(entry.create_revision() == 5);
@@ -285,10 +271,10 @@ TEST_CASE("a record keeps key, value and origin, and its hash depends on each of
   CHECK(entry.timestamp() == -1);
   CHECK(entry.author() == confman::node_id(7));
   CHECK(entry->use_count() == 1);
-  CHECK(entry->content_hash() == make("/k", "v", from)->content_hash());
+  CHECK(entry->content_hash() == entry_from("/k", "v", from)->content_hash());
 
   const auto differs = [&](std::string_view key, std::string_view value, const record::origin& o) {
-    return make(key, value, o)->content_hash() != entry->content_hash();
+    return entry_from(key, value, o)->content_hash() != entry->content_hash();
   };
   CHECK(differs("/l", "v", from));
   CHECK(differs("/k", "w", from));
@@ -320,7 +306,7 @@ TEST_CASE("a record keeps numbers of any size exactly") {
     from.author = confman::node_id(which == 3 ? big : 0xffffffffu);
     from.timestamp =
         which == 4 ? std::numeric_limits<std::int64_t>::min() : std::numeric_limits<std::int64_t>::max();
-    const auto entry = confman::map_entry::adopt(record::create("/key", value, from, 1));
+    const auto entry = entry_from("/key", value, from);
     CHECK(entry.key() == "/key");
     CHECK(entry.value() == value);
     CHECK(entry.create_revision() == from.create_revision);
@@ -332,10 +318,8 @@ TEST_CASE("a record keeps numbers of any size exactly") {
     CHECK(entry->allocated_bytes() == record::allocation_size("/key", value, from));
     auto other = from;
     ++other.create_revision;
-    CHECK(confman::map_entry::adopt(record::create("/key", value, other, 1))->content_hash() !=
-          entry->content_hash());
-    CHECK(confman::map_entry::adopt(record::create("/key", value + "x", from, 1))->content_hash() !=
-          entry->content_hash());
+    CHECK(entry_from("/key", value, other)->content_hash() != entry->content_hash());
+    CHECK(entry_from("/key", value + "x", from)->content_hash() != entry->content_hash());
   }
 }
 
@@ -343,9 +327,7 @@ TEST_CASE("the hash of a value depends on each of its bytes, at every length") {
   const record::origin from;
   for (const std::size_t size : {1u, 8u, 15u, 16u, 17u, 31u, 32u, 33u, 255u, 256u, 257u, 300u}) {
     std::string value(size, 'v');
-    const auto hash = [&] {
-      return confman::map_entry::adopt(record::create("/k", value, from, 1))->content_hash();
-    };
+    const auto hash = [&] { return entry_from("/k", value, from)->content_hash(); };
     const std::uint64_t before = hash();
     for (std::size_t i = 0; i < size; ++i) {
       value[i] = 'w';

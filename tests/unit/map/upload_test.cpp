@@ -60,8 +60,7 @@ TEST_CASE("an unfinished upload is invisible, and the final write makes it the v
 
 TEST_CASE("a large value reaches a watch whose buffer is smaller, and one that starts from the history") {
   map_state map;
-  watch_limits limits;
-  limits.max_bytes = 1000;
+  const watch_limits limits{.max_bytes = 1000};
   const auto watch = map.watches().add("/", std::nullopt, limits, nullptr);
   const std::string huge = pattern(20u << 20);
   put(map, "/a"), map.publish();

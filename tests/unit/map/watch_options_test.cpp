@@ -69,8 +69,7 @@ TEST_CASE("a watch of several prefixes and keys gets one order, and nothing twic
 
 TEST_CASE("watches of one key or of one prefix leave the others alone when they fall behind") {
   map_state map;
-  watch_limits tiny;
-  tiny.max_changes = 1;
+  const watch_limits tiny{.max_changes = 1};
   const auto slow = begin_watch(map, {.keys = {"/a"}, .prefixes = {"/b/", "/c/"}}, tiny, {});
   const watch_id other = begin(map, {.keys = {"/a"}, .prefixes = {"/b/"}});
   REQUIRE(slow);

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "lib/effort.hpp"
-#include "unit/map/entries.hpp"
+#include "unit/map/system.hpp"
 
 using namespace map_test;
 
@@ -38,8 +38,7 @@ std::string text(const change_batch& batch) {
 
 TEST_CASE("a live watch gets the changes of its prefix after it was added, once they are published") {
   map_state map;
-  put(map, "/a/1", "old");
-  map.publish();
+  write_plain(map, "/a/1", "old");
   int notified = 0;
   std::uint64_t seen_by_callback = 0;
   const auto id = add(map, "/a/", std::nullopt, {}, [&] {
@@ -96,8 +95,7 @@ TEST_CASE("a watch from a revision gets the history after it, then what is new, 
   const auto id = add(map, "/odd", 1);
   const auto all = add(map, "", 0);
   const auto none = add(map, "/", 6);
-  put(map, "/odd", "7");
-  map.publish();
+  write_plain(map, "/odd", "7");
   CHECK(text(map.watches().take(id)) == "+/odd=3@3 +/odd=5@5 +/odd=7@7");
   CHECK(map.watches().take(all).changes.size() == 7);
   CHECK(text(map.watches().take(none)) == "+/odd=7@7");
@@ -156,8 +154,7 @@ TEST_CASE("a callback that reads the map's revision can watch from it at once") 
 TEST_CASE(
     "a watch added between a publication and its dispatch gets nothing that its revision already contains") {
   map_state map;
-  put(map, "/a", "1");
-  map.publish();
+  write_plain(map, "/a", "1");
   watch_hub hub;
   const auto change_at = [&](std::uint64_t revision) {
     hub.stage({change_kind::put, {term_t(1), log_index(revision)}, *map.get("/a")});
@@ -180,8 +177,7 @@ TEST_CASE(
 
 TEST_CASE("a watch that falls behind delivers what it had, then says that it lagged, and where to go on") {
   map_state map;
-  watch_limits limits;
-  limits.max_changes = 3;
+  const watch_limits limits{.max_changes = 3};
   int notified = 0;
   const auto id = add(map, "/a", std::nullopt, limits, [&] { ++notified; });
   put(map, "/x");
@@ -208,9 +204,7 @@ TEST_CASE("a watch lags by bytes as well, and what was replayed doesn't count ag
   map_state map;
   for (int i = 0; i < 50; ++i) put(map, "/a", std::string(100, 'x'));
   map.publish();
-  watch_limits limits;
-  limits.max_changes = 2;
-  limits.max_bytes = 2000;
+  const watch_limits limits{.max_changes = 2, .max_bytes = 2000};
   const auto id = add(map, "/a", 0, limits);
   put(map, "/a", "1"), put(map, "/a", "2"), map.publish();
   auto batch = map.watches().take(id);
@@ -225,8 +219,7 @@ TEST_CASE("a watch lags by bytes as well, and what was replayed doesn't count ag
 
 TEST_CASE("a slow watch doesn't hold back or disturb the others") {
   map_state map;
-  watch_limits tiny;
-  tiny.max_changes = 1;
+  const watch_limits tiny{.max_changes = 1};
   const auto slow = add(map, "/", std::nullopt, tiny), fast = add(map, "/");
   for (int i = 0; i < 100; ++i) put(map, "/a"), map.publish();
   CHECK(map.watches().take(slow).error.code == errc::watch_lagged);
@@ -303,8 +296,7 @@ TEST_CASE("many watches are told elsewhere: the writer hands their list over and
 
 TEST_CASE("watches that ended at different places each get what they had") {
   map_state map;
-  watch_limits limits;
-  limits.max_changes = 100;
+  const watch_limits limits{.max_changes = 100};
   const auto first = add(map, "/", std::nullopt, limits), second = add(map, "/", std::nullopt, limits);
   const auto quick = add(map, "/", std::nullopt, limits);
   for (int i = 0; i < 90; ++i) put(map, "/k"), map.publish();
@@ -329,8 +321,7 @@ TEST_CASE("watches that ended at different places each get what they had") {
 
 TEST_CASE("what a watch has taken, and what came after its end, is not kept in memory for it") {
   map_state map(history_limits{0, 0});
-  watch_limits limits;
-  limits.max_changes = 2;
+  const watch_limits limits{.max_changes = 2};
   const auto write = [&map](const std::string& key) {
     put(map, key), map.publish();
     return *map.get(key);
