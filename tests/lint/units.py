@@ -113,7 +113,8 @@ class Source:
             self.lines = [f'#include "{root / path}"']
         self.body = self.end_of_includes()
         # A macro that configures a header has no effect if another source has included that header.
-        self.alone = any(line.startswith('#define') for line in self.lines[: self.body])
+        # Boost.Asio must come before confman's Asio.
+        self.alone = any(line.startswith(('#define', '#include <boost/')) for line in self.lines[: self.body])
         self.wrapped = path.endswith('.cpp') and not NEEDS_GLOBAL_SCOPE.search(self.text)
         self.brings, self.avoids = set(), set()  # find_conflicts() fills these sets of paths.
 
