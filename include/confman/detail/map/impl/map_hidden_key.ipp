@@ -1,6 +1,7 @@
 // These functions keep the key of map_state::hide_key() outside the map's trie.
 #pragma once
 
+#include "confman/detail/map/impl/command.ipp"
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/map/state_loader.hpp"
 

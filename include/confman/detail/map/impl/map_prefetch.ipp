@@ -6,6 +6,7 @@
 #include <span>
 #include <string_view>
 
+#include "confman/detail/map/impl/command.ipp"
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/map/published_state.hpp"
 #include "confman/detail/map/trie.hpp"

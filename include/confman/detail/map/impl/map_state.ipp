@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "confman/detail/map/clear_batch.hpp"
+#include "confman/detail/map/impl/command.ipp"
 #include "confman/detail/map/intents.hpp"
 #include "confman/detail/map/map_state.hpp"
 #include "confman/detail/map/state_loader.hpp"
