@@ -63,6 +63,18 @@ struct transaction_plan;
 
 struct loaded_state;
 class loaded_map;
+class map_state;
+
+// A follower gets each version of a map on the writer's thread, before any write of that version completes.
+class state_follower {
+ public:
+  // `latest` leads from the revision `after` to the version that `map` has just published. The map's watch
+  // history does not have these changes yet.
+  virtual void on_version(map_state& map, std::uint64_t after, std::span<const kept_change> latest) = 0;
+
+ protected:
+  ~state_follower() = default;
+};
 
 // Memory that a map's writer no longer uses and that takes long to give back: large values, whole tables.
 // Destroy it on any thread, also after the map.
@@ -219,6 +231,13 @@ class map_state : public map_reader {
   CONFMAN_DECL void take(change made);
   // The same writer: no change up to `to` is missing. Precondition: it isn't earlier than the last change.
   CONFMAN_DECL void reach(version to);
+  // The same writer: replaces a record by `twin` if the two are equal, so that both maps use one copy.
+  CONFMAN_DECL void share(const record& twin);
+  // Writer: the memory that the records of plain keys take.
+  [[nodiscard]] std::uint64_t record_bytes() const noexcept { return next_.record_bytes; }
+
+  // Writer: passes each later version to `follower`, which must live for as long as the map is written.
+  void set_follower(state_follower& follower) noexcept { follower_ = &follower; }
 
   // Writer: the last entry applied, published or not.
   [[nodiscard]] version applied() const noexcept { return next_.at; }
@@ -318,6 +337,7 @@ class map_state : public map_reader {
   const format_number reads_;
   std::string_view hidden_key_;
   map_entry hidden_;
+  state_follower* follower_ = nullptr;
   std::vector<std::weak_ptr<timed_capture>> timed_;
   std::unique_ptr<detail::session_table> sessions_;
   detail::upload_table uploads_;

@@ -11,6 +11,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -134,6 +135,12 @@ class watch_hub {
     if (before && before.value().size() > max_piece_bytes) before = {};
     staged_.push_back({std::move(c), std::move(before), previous});
   }
+  // Writer: the changes of the batch being applied.
+  [[nodiscard]] std::span<const kept_change> staged() const noexcept { return staged_; }
+  // Writer of both hubs: takes the history of `twin`, a hub of the same map, if that has the same revision
+  // and reaches further back.
+  CONFMAN_DECL void extend_history(const watch_hub& twin);
+
   // Writer: the next dispatch() shortens the history until it has no change up to `revision` of the key
   // `what`, or of the keys below it if it ends in '/'. Running watches still get these changes.
   void purge(std::string what, std::uint64_t revision) { purges_.emplace_back(std::move(what), revision); }

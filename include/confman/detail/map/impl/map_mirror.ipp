@@ -44,6 +44,19 @@ CONFMAN_DECL void map_state::take(change made) {
   watches_.stage(std::move(made), std::move(replaced), previous);
 }
 
+CONFMAN_DECL void map_state::share(const record& twin) {
+  const record* const existing = core_->tree.seek(twin.key());
+  if (!existing || existing == &twin || existing->content_hash() != twin.content_hash()) return;
+  core_->tree.put(&twin);
+  twin.acquire();
+  ++records_created_;
+  index_.replace(twin.key(), existing, &twin);
+  next_.record_bytes += twin.heap_bytes();
+  next_.record_bytes -= existing->heap_bytes();
+  core_->garbage.retire(detail::trie_ref(existing));
+  changed_ = true;
+}
+
 CONFMAN_DECL void map_state::reach(version to) {
   CONFMAN_ASSERT(to.index >= next_.at.index, "a mirror never goes back");
   if (to.index != next_.at.index) advance(to);

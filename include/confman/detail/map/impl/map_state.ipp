@@ -349,8 +349,9 @@ CONFMAN_DECL void map_state::publish() {
   watches_.announce(state->revision());
   epochs.publish(state, epoch);
   core_->garbage.superseded(old, epoch);
-  published_revision_ = state->revision();
+  const std::uint64_t after = std::exchange(published_revision_, state->revision());
   core_->begin_edit(epoch + 1);
+  if (follower_) follower_->on_version(*this, after, watches_.staged());
   watches_.dispatch();
   system_.changes().dispatch();
   for (map_entry& forgotten : watches_.forgotten()) core_->records.release(forgotten.detach());
@@ -454,6 +455,7 @@ CONFMAN_DECL void map_state::adopt(loaded_map&& loaded) {
   published_revision_ = state->revision();
   core_->begin_edit(epoch + 1);
   watches_.restart(before, snapshot(), std::move(erased));
+  if (follower_) follower_->on_version(*this, published_revision_, {});
   system_.changes().dispatch();
   for (map_entry& forgotten : watches_.forgotten()) core_->records.release(forgotten.detach());
   detail::clear_batch(watches_.forgotten());

@@ -114,6 +114,16 @@ CONFMAN_DECL erasure_bounds watch_hub::erasures(std::string_view prefix, std::ui
   return all;
 }
 
+CONFMAN_DECL void watch_hub::extend_history(const watch_hub& twin) {
+  const std::scoped_lock both(mutex_, twin.mutex_);
+  if (twin.current_ != current_ || twin.floor_ >= floor_) return;
+  std::deque<kept_change> history = twin.history_;
+  erasures_ = twin.erasures_;
+  history_.swap(history);
+  history_bytes_ = twin.history_bytes_;
+  floor_ = twin.floor_;
+}
+
 // --- timelines ---
 
 CONFMAN_DECL failure watch_hub::check_timeline(watch_entry& w) const {
