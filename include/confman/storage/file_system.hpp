@@ -69,6 +69,14 @@ concept file_system =
 
 namespace detail {
 
+// This struct shows what a native file system knows beyond the file_system concept.
+struct file_system_access {
+  template <class FileSystem>
+  [[nodiscard]] static bool has_failed_sync(const FileSystem& fs, const std::string& directory) {
+    return fs.locked_.has_failed_sync(directory);
+  }
+};
+
 // While this guard lives, opening a file on this thread waits for a free descriptor instead of failing, so
 // that a temporary shortage does not count as a disk failure. Threads and lifetime: Destroy guards on the
 // thread that created them, in reverse order.
@@ -175,6 +183,7 @@ class windows_file_system {
   // Converts a path to the form that Win32 calls take.
   [[nodiscard]] CONFMAN_DECL result<std::wstring> place_of(const std::string& path) const;
 
+  friend detail::file_system_access;
   detail::locked_directories<file> locked_;
 };
 
@@ -266,6 +275,7 @@ class posix_file_system {
   };
   [[nodiscard]] CONFMAN_DECL place place_of(const std::string& path) const;
 
+  friend detail::file_system_access;
   detail::locked_directories<file> locked_;
 };
 

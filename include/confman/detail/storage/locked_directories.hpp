@@ -20,7 +20,7 @@ class locked_directories {
   // Begins without a loss: the new holder of the lock looks at what is there.
   void hold(const std::string& name, const std::shared_ptr<const File>& directory) {
     const std::lock_guard lock(mutex_);
-    held_[name] = {directory, {}};
+    held_[name] = {directory, {}, false};
   }
 
   // Null: no lock is held in it.
@@ -40,7 +40,20 @@ class locked_directories {
     if (!disk_is_full)
       note_loss(parent_directory(path),
                 {why.code, why.what + ". Other files in that directory may also have lost data"});
+    // Any other file is a draft, which its writer discards.
+    if (const std::string name = split_path(path).second; name.starts_with("log-") || name == "identity") {
+      const std::lock_guard lock(mutex_);
+      if (const auto found = held_.find(parent_directory(path)); found != held_.end())
+        found->second.log_unsynced = true;
+    }
     return why;
+  }
+
+  // Returns whether a sync has failed in a way that may have lost stored data, since the lock was last taken.
+  [[nodiscard]] bool has_failed_sync(const std::string& directory) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = held_.find(without_slashes(directory));
+    return found != held_.end() && (found->second.lost || found->second.log_unsynced);
   }
 
   struct directory_sync {
@@ -87,6 +100,7 @@ class locked_directories {
   struct held_directory {
     std::weak_ptr<const File> directory;  // that the lock keeps open
     failure lost;                         // the sync that failed for all files in it
+    bool log_unsynced;
   };
   std::map<std::string, held_directory> held_;
   std::atomic<bool> any_lost_{false};  // one of them ever had a loss

@@ -238,7 +238,8 @@ class log_directory {
     for (const std::string& n : names) {
       if (options_.begin_at && n.rfind(log_format::snapshot_prefix, 0) == 0) continue;
       if (options_.group == all_groups && n == log_format::restoring_name) continue;
-      if (n != log_format::lock_name && n != log_format::new_identity_name && !detail::made_by_the_system(n))
+      if (n != log_format::lock_name && n != log_format::new_identity_name &&
+          n != log_format::membership_name && !detail::made_by_the_system(n))
         return {errc::bad_option, path_ + " is not a confman data directory and holds other files (" + n +
                                       "). Nothing was changed. Choose an empty or new directory"};
     }

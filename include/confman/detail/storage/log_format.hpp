@@ -29,6 +29,8 @@ inline constexpr std::size_t alignment = 8;  // of frames
 inline constexpr const char* identity_name = "identity";
 inline constexpr const char* new_identity_name = "identity.new";
 inline constexpr const char* lock_name = "LOCK";
+// A confman::node keeps its own files in this subdirectory.
+inline constexpr const char* membership_name = "membership";
 // A host's directory has this empty file until its restore is complete.
 inline constexpr const char* restoring_name = "restoring";
 // Files of a snapshot_store in the same directory begin so; the log leaves them alone.

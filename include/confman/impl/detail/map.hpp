@@ -41,6 +41,7 @@
 #include "confman/detail/map/impl/watch.ipp"
 #include "confman/detail/map/impl/watch_resume.ipp"
 #include "confman/detail/platform/impl/futex.ipp"
+#include "confman/detail/platform/impl/inherited.ipp"
 #include "confman/detail/platform/impl/lost_threads.ipp"
 #include "confman/detail/platform/impl/process_barrier.ipp"
 #include "confman/detail/platform/impl/this_thread.ipp"

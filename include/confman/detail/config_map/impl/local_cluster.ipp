@@ -13,6 +13,7 @@
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/file_paths.hpp"
 #include "confman/detail/storage/memory_directory.hpp"
+#include "confman/detail/transport/free_port.hpp"
 #include "confman/detail/transport/socket_calls.hpp"
 #include "confman/local_cluster.hpp"
 
@@ -66,12 +67,10 @@ class local_machine {
   // port for another socket, and still lets the member listen there (socket(7)). Other systems would refuse
   // the member, so there the port is only known to have been free.
   [[nodiscard]] std::uint16_t reserve_port() {
-    std::error_code error = open_socket(reservation_, asio::ip::tcp::v4());
-    if (!error) error = take_address(reservation_, {asio::ip::address_v4::loopback(), 0});
-    const std::uint16_t port = error ? 0 : reservation_.local_endpoint(error).port();
-    if (error) throw_failure({error, "can't get a free port on 127.0.0.1: " + socket_error_text(error)});
+    const std::uint16_t port = *bind_free_port(reservation_);
 #if !defined(__linux__)
-    reservation_.close(error);
+    std::error_code ignored;
+    reservation_.close(ignored);
 #endif
     return port;
   }

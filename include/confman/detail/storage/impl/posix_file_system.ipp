@@ -17,6 +17,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "confman/detail/platform/inherited.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/platform/posix_files.hpp"
 #include "confman/detail/storage/real_disks.hpp"
@@ -143,6 +144,25 @@ inline void make_private(int directory, const std::string& name) {
   ::close(file);
 }
 
+// Root gives what it creates in a data directory to that directory's owner, who would otherwise be locked
+// out. A failure shows when the owner uses the file.
+inline void give_to_owner(int directory, int made) noexcept {
+  struct stat info {};
+  if (::geteuid() == 0 && ::fstat(directory, &info) == 0 && info.st_uid != 0)
+    (void)!::fchown(made, info.st_uid, info.st_gid);
+}
+
+// Works like open_with_retry() with O_RDWR and O_CREAT. With O_EXCL no link is followed, so the directory's
+// owner cannot make root give away another file.
+inline int create_for_owner(const std::string& path, int directory, const std::string& name) {
+  if (::geteuid() == 0) {
+    const int made = open_with_retry("open", path, directory, name, O_RDWR | O_CREAT | O_EXCL);
+    if (made >= 0) give_to_owner(directory, made);
+    if (made >= 0 || errno != EEXIST) return made;
+  }
+  return open_with_retry("open", path, directory, name, O_RDWR | O_CREAT);
+}
+
 inline bool holds_more_than(const std::string& directory, const std::string& name) {
   std::error_code unreadable;
   for (const auto& entry : std::filesystem::directory_iterator(directory, unreadable))
@@ -172,8 +192,13 @@ CONFMAN_DECL failure posix_file_system::make_directory(const std::string& path, 
   const std::string parent = detail::parent_directory(path);
   if (parent != path && parent != "." && parent != "/")
     if (failure f = make_directory(parent, 0777)) return f;
-  if (detail::posix_files::make_directory(path.c_str(), static_cast<mode_t>(mode)) != 0 && errno != EEXIST)
-    return detail::disk_failure("make directory", path, errno);
+  const bool made = detail::posix_files::make_directory(path.c_str(), static_cast<mode_t>(mode)) == 0;
+  if (!made && errno != EEXIST) return detail::disk_failure("make directory", path, errno);
+  if (const place where = place_of(path); made && where.directory) {
+    const file own(::openat(where.at, where.name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC),
+                   path);
+    detail::give_to_owner(where.at, own.descriptor());
+  }
   return sync_directory(parent);
 }
 
@@ -231,7 +256,9 @@ CONFMAN_DECL result<posix_file_system::file> posix_file_system::open_file(const 
   const auto open = [&](int flags) {
     return detail::open_with_retry("open", path, where.at, where.name, flags);
   };
-  int descriptor = open(O_RDWR | (mode == open_mode::create ? O_CREAT : 0));
+  int descriptor = mode == open_mode::existing ? open(O_RDWR)
+                   : where.directory           ? detail::create_for_owner(path, where.at, where.name)
+                                               : open(O_RDWR | O_CREAT);
   // Outside of a locked directory the library only reads the files that exist, and a backup may be read-only.
   // Without O_NONBLOCK a named pipe would wait for a writer.
   if (descriptor < 0 && mode == open_mode::existing && !where.directory && detail::no_writing(errno))
@@ -275,9 +302,11 @@ CONFMAN_DECL result<posix_file_system::file> posix_file_system::lock(const std::
   if (descriptor < 0 && errno == EROFS)
     descriptor = detail::open_with_retry("open", path, held, name, O_RDONLY);
   const bool made = descriptor < 0 && errno == ENOENT;
-  if (made) descriptor = detail::open_with_retry("open", path, held, name, O_RDWR | O_CREAT);
+  if (made) descriptor = detail::create_for_owner(path, held, name);
   if (descriptor < 0) return detail::disk_failure("open", path, errno);
   file opened(descriptor, path);
+  detail::keep_from_children(descriptor);
+  detail::keep_from_children(held);
   if (::flock(descriptor, LOCK_EX | LOCK_NB) != 0)
     return errno == EWOULDBLOCK ? detail::directory_in_use(path) : detail::disk_failure("lock", path, errno);
   // Lock the directory too, because somebody may have removed the lock file of a running process. Not every

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "confman/detail/platform/inherited.hpp"
 #include "confman/detail/transport/socket_calls.hpp"
 
 #if !defined(_WIN32)
@@ -87,6 +88,7 @@ CONFMAN_DECL native_socket new_descriptor(int family, int type, int protocol,
                                           std::error_code& error) noexcept {
   const int descriptor = private_socket(family, type, protocol);
   error = descriptor < 0 ? last_socket_error() : std::error_code();
+  keep_from_children(descriptor);
   return descriptor;
 }
 
@@ -97,6 +99,7 @@ CONFMAN_DECL native_socket accept_descriptor(native_socket listener, std::error_
                                 EOPNOTSUPP, ENETUNREACH, machine_is_offline};
   const int descriptor = private_accept(listener);
   error = descriptor < 0 ? last_socket_error() : std::error_code();
+  keep_from_children(descriptor);
   if (std::find(harmless.begin(), harmless.end(), error.value()) != harmless.end())
     error = asio::error::would_block;
   return descriptor;
