@@ -1,4 +1,5 @@
 #include "openssl.hpp"
+#include "confman/detail/platform/lost_threads.hpp"
 
 #if !defined(_WIN32)
 #include <dlfcn.h>
@@ -13,12 +14,27 @@ namespace {
 
 std::atomic<bool> openssl_has_ended{false};
 std::atomic<unsigned> openssl_uses{0};
+std::atomic<unsigned> forks_under_way{0};
+thread_local unsigned uses_of_this_thread = 0;
+
+// A child would inherit the locks that a use holds, OpenSSL's and ours. The wait is limited, because a use
+// may be reading a file.
+void before_fork() {
+  ++forks_under_way;
+  for (int waits = 0; waits < 10'000 && openssl_uses != uses_of_this_thread; ++waits)
+    std::this_thread::sleep_for(std::chrono::microseconds(100));
+}
+
+void enter_child() {
+  forks_under_way = 0;
+  openssl_uses = uses_of_this_thread;
+}
 
 // OpenSSL 4 no longer cleans up at exit, and has no OPENSSL_atexit().
 #if OPENSSL_VERSION_MAJOR < 4
 std::atomic<bool> cleanup_is_watched{false};
 
-// The wait is limited, because the child of a fork() inherits uses that never end.
+// The wait is limited, because a thread may be stuck in a use.
 void end_openssl_uses() {
   openssl_has_ended = true;
   for (int waits = 0; waits < 1000 && openssl_uses != 0; ++waits)
@@ -39,6 +55,9 @@ void keep_handler_loaded() {
 }  // namespace
 
 bool start_openssl() {
+  [[maybe_unused]] static const bool registered = (call_around_forks(
+                                                       before_fork, [] { --forks_under_way; }, enter_child),
+                                                   true);
   // Only the first initialization in a process decides whether OpenSSL cleans up at exit.
   if (OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr) != 1) return false;
 #if OPENSSL_VERSION_MAJOR < 4
@@ -53,10 +72,17 @@ bool start_openssl() {
 // The count precedes the check, so either the cleanup waits for this use or this thread sees the cleanup.
 openssl_use::openssl_use() noexcept {
   ++openssl_uses;
+  while (uses_of_this_thread == 0 && forks_under_way != 0) {
+    --openssl_uses;
+    std::this_thread::sleep_for(std::chrono::microseconds(100));
+    ++openssl_uses;
+  }
+  ++uses_of_this_thread;
   is_allowed_ = !openssl_has_ended;
 }
 
 openssl_use::~openssl_use() {
+  --uses_of_this_thread;
   --openssl_uses;
 }
 

@@ -18,7 +18,7 @@ namespace confman::detail::tls {
 
 // If the application has used OpenSSL before start_openssl(), exit() frees OpenSSL's tables while confman's
 // threads still run. So OpenSSL may only be called while an object of this class exists and is true. The
-// cleanup waits for these objects, so they must not exist during a call of the application.
+// cleanup and fork() wait for these objects, so they must not exist during a call of the application.
 class openssl_use {
  public:
   openssl_use() noexcept;

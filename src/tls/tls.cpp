@@ -30,7 +30,7 @@ constexpr std::int64_t seconds_between_warnings = 24 * 3600;
 // Subscriptions share this, since they may outlive the security.
 struct observer_list {
   std::mutex mutex;  // held during calls
-  std::list<std::function<void(const event&)>> all;
+  std::list<std::pair<fork_mark, std::function<void(const event&)>>> all;
 };
 
 // Calls a function, which says when it is to be called again.
@@ -119,8 +119,8 @@ class file_security final : public security {
   ~file_security() override { leave_lost_thread(); }
 
   std::unique_ptr<secure_channel> make_channel(side which) override {
-    watch_files();
     const openssl_use use;
+    watch_files();
     return std::make_unique<guarded_channel>(use ? tls::make_channel(current_, which) : nullptr);
   }
 
@@ -152,7 +152,7 @@ class file_security final : public security {
       note_warning(*warning);
     }
     std::unique_lock lock(observers_->mutex);
-    const auto place = observers_->all.insert(observers_->all.end(), std::move(observer));
+    const auto place = observers_->all.emplace(observers_->all.end(), fork_mark(), std::move(observer));
     lock.unlock();
     return {observers_.get(), [list = observers_, place](void*) {
               const std::lock_guard leaving(list->mutex);
@@ -179,6 +179,7 @@ class file_security final : public security {
   }
 
   std::chrono::milliseconds look() {
+    const openssl_use no_fork;
     const std::lock_guard lock(loading_);
     const result<file_contents> files = read_files(options_);
     const std::string state = files ? files->digest() : files.error().what;
@@ -253,7 +254,8 @@ class file_security final : public security {
 
   void tell(const event& news) {
     const std::lock_guard lock(observers_->mutex);
-    for (const auto& observer : observers_->all) observer(news);
+    for (const auto& [process, observer] : observers_->all)
+      if (!process.forked_since()) observer(news);
   }
 
   const tls_options options_;
