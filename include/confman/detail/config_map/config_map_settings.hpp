@@ -53,6 +53,8 @@ class settings_of_map : public std::enable_shared_from_this<settings_of_map> {
   // not called afterwards. Call it when the map stops in an orderly way, before the connections close. end()
   // calls it too. It waits for no callback or health function.
   CONFMAN_DECL void leave() noexcept;
+  // Makes the process check whether its row has changed.
+  CONFMAN_DECL void report_again() noexcept;
   // Returns how many keys have a value that an attached setting refuses now. It needs no report_process(),
   // and never blocks.
   [[nodiscard]] std::size_t refused() const noexcept { return refused_->load(); }

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -96,6 +97,8 @@ struct process_row {
   std::uint32_t more_exceptions = 0;            // This many are not listed.
   std::vector<candidate_report> candidates{};
   bool left = false;  // The process has stopped in an orderly way.
+  // A process that gives its row to two tables sets their known_process::token here. It is not sent.
+  std::uint64_t token = 0;
 
   friend bool operator==(const process_row&, const process_row&) = default;
   template <class Archive>
@@ -104,6 +107,29 @@ struct process_row {
             more_exceptions, candidates, left);
   }
 };
+
+// A confman::node on a listed machine reports this about that machine's member. It travels as the report of
+// rollout 0, which does not exist, so that release 0.3.0 passes it on and ignores it.
+struct member_report {
+  std::uint64_t id = 0;
+  bool has_problem = false;
+  std::string problem{};  // It is empty for a caller who may not read all keys.
+
+  friend bool operator==(const member_report&, const member_report&) = default;
+};
+
+inline void add_member_report(process_row& row, const member_report& report) {
+  if (row.candidates.size() >= max_candidate_reports) return;
+  row.candidates.push_back({0, report.id,
+                            report.has_problem ? candidate_state::refused : candidate_state::accepted, true,
+                            report.problem});
+}
+
+[[nodiscard]] inline std::optional<member_report> member_report_of(const process_row& row) {
+  if (row.candidates.empty() || row.candidates.back().rollout != 0) return std::nullopt;
+  const candidate_report& last = row.candidates.back();
+  return member_report{last.stage_revision, last.state == candidate_state::refused, last.reason};
+}
 
 enum class presence : std::uint8_t {
   live,

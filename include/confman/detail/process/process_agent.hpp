@@ -56,6 +56,9 @@ struct process_host {
   std::function<std::optional<std::chrono::milliseconds>()> age{};
   // This function returns whether the member is the leader. A reader leaves it empty.
   std::function<bool()> leads{};
+  // A reader with a member in the background sets `member` and `machine` here, and reports their changes
+  // through settings_of_map::report_again().
+  std::function<void(process_reporter::situation&)> describe{};
 };
 
 // An agent runs a process_reporter on one thread, and the health function on another. Neither thread runs

@@ -54,6 +54,9 @@ class process_reporter {
     fleet::instant now{};
     std::optional<fleet::duration> age{};  // See process_host::age. Read it before the call.
     bool leads = false;
+    // A process with a member in the background sets these two. The first replaces identity::member.
+    std::uint64_t member = 0;
+    std::optional<fleet::member_report> machine{};
     bool settings_changed = false;  // A source's changed() has been called since the last step began.
     health_record health{};         // It is ignored if the options have no health function.
   };

@@ -30,6 +30,10 @@ CONFMAN_DECL void settings_of_map::report_process(const process_options& options
   for (const auto& one : all_) one->report_to(agent_);
 }
 
+CONFMAN_DECL void settings_of_map::report_again() noexcept {
+  if (reports_.load(std::memory_order_acquire)) agent_->on_settings_change();
+}
+
 CONFMAN_DECL void settings_of_map::leave() noexcept {
   if (reports_.load(std::memory_order_acquire)) agent_->leave();
 }

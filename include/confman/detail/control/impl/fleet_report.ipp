@@ -366,6 +366,8 @@ CONFMAN_DECL process_page describe_processes(const rollout::surroundings& at, co
     std::erase_if(listed.status.row.exceptions, [&who](const auto& one) { return !who.may_read(one.key); });
     for (fleet::setting_exception& one : listed.status.row.exceptions)
       one.reason = shown_reason(catalogs, *process.row, one);
+    // A silent process may be dead, and its successor may vote.
+    if (process.silent && fleet::member_report_of(*process.row)) listed.status.row.candidates.pop_back();
     // A reason may quote a candidate. list_rollouts has it for those who may read it.
     if (who.reads)
       for (fleet::candidate_report& report : listed.status.row.candidates) report.reason.clear();

@@ -152,6 +152,7 @@ CONFMAN_DECL receipt receiver::confirm() const {
 CONFMAN_DECL void receiver::dismiss(instant now) {
   const known_process* const known = rows_.find(own_);
   if (known == nullptr || known->state != presence::live || known->silent) return;
+  if (member_report_of(*known->row)) return;  // The process continues as a reader.
   known_process last = *known;
   process_row row = *last.row;
   ++row.sequence;

@@ -210,9 +210,9 @@ CONFMAN_DECL void table::set_own(process_row row, std::shared_ptr<const std::str
   fit(row, "/");
   const bool sendable = catalog && !catalog->empty() && catalog->size() <= max_catalog_bytes;
   own_catalog_ = {row.catalog, sendable ? std::move(catalog) : nullptr};
+  own_.token = row.token != 0 ? row.token : token_;
   own_.row = std::make_shared<const process_row>(std::move(row));
   own_.absent_since = now;
-  own_.token = token_;
   own_.from = table_rules::own_origin;
   add(own_);
 }

@@ -134,6 +134,7 @@ CONFMAN_DECL void process_agent::step() {
     if (const std::optional<std::chrono::milliseconds> age = host_.age ? host_.age() : std::nullopt)
       at.age = *age;
     at.leads = host_.leads && host_.leads();
+    if (host_.describe) host_.describe(at);
   }
   std::unique_lock lock(mutex_);
   process_reporter& reporter = reporter_ ? *reporter_ : reporter_.emplace(options_, identity_, *map_);

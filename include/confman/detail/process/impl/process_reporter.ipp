@@ -58,6 +58,7 @@ CONFMAN_DECL process_reporter::outcome process_reporter::step(const situation& a
   outcome out;
   if (row_.sequence != 0 || std::none_of(groups_.begin(), groups_.end(), waits)) {
     fleet::process_row next = row_;
+    if (at.machine) next.member = at.member;
     const map_snapshot view = map_.snapshot();
     // The state must have every write from before the start, or else a restarted process could take the
     // candidate that has killed it. A member has proved that when it became ready.
@@ -66,6 +67,7 @@ CONFMAN_DECL process_reporter::outcome process_reporter::step(const situation& a
     if (options_.health) next.unhealthy = at.health.verdict(at.now);
     update_candidates(at, view, next, has_new_group, out);
     next.candidates = canary_.reports();
+    if (at.machine) fleet::add_member_report(next, *at.machine);
     update_catalog(at.now, next, out);
     update_progress(next);
     out.row_changed = row_.sequence == 0 || next != row_;
