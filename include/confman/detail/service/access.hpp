@@ -21,10 +21,11 @@ struct caller {
   const client_role* rights = nullptr;  // part of the options
 };
 
-// `certificate`: null for a plain client. `access` must outlive the result. Errors: not_allowed,
-// bad_certificate.
+// `certificate`: null for a plain client. `access` must outlive the result. With `admits_members`, a member's
+// certificate has all rights, as it has between members. Errors: not_allowed, bad_certificate.
 [[nodiscard]] CONFMAN_DECL result<caller> identify(const client_access& access,
-                                                   const tls_identity* certificate);
+                                                   const tls_identity* certificate,
+                                                   bool admits_members = false);
 
 // Nothing if the caller may ask for this. Errors: not_allowed; key_* and bad_command, since rights can be
 // judged only of keys that can exist.

@@ -166,16 +166,17 @@ class authorizer {
   const caller& who_;
 };
 
-CONFMAN_DECL result<caller> identify(const client_access& access, const tls_identity* certificate) {
+CONFMAN_DECL result<caller> identify(const client_access& access, const tls_identity* certificate,
+                                     bool admits_members) {
   if (!access.enabled)
     return failure(errc::not_allowed,
                    worded("this member doesn't accept client connections: use another member, or "
                           "[[enable_clients|set options.clients.enabled]] on this member"));
-  if (certificate == nullptr) {
-    // Never destroyed: a member may still serve while the process ends.
-    static const client_role* const everything = new client_role(client_role::everything());
-    return caller{{}, {}, access.plain ? &*access.plain : everything};
-  }
+  // Never destroyed: a member may still serve while the process ends.
+  static const client_role* const everything = new client_role(client_role::everything());
+  if (certificate == nullptr) return caller{{}, {}, access.plain ? &*access.plain : everything};
+  if (certificate->member && admits_members)
+    return caller{"member", "member/" + std::to_string(certificate->member.value()), everything};
   if (certificate->member)
     return failure(
         errc::not_allowed,

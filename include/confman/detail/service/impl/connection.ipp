@@ -81,7 +81,7 @@ CONFMAN_DECL void connection::opened(const failure& error) {
 CONFMAN_DECL void connection::greet(const protocol::request& asked) {
   const auto* const hello = std::get_if<protocol::hello>(&asked.body);
   if (hello == nullptr || asked.id != 0) return dismiss(not_a_hello());
-  result<caller> known = identify(home.settings.clients, stream_->peer());
+  result<caller> known = identify(home.settings.clients, stream_->peer(), home.settings.auto_join);
   if (!known) return dismiss(known.error());
   who_ = *std::move(known);
   result<protocol::welcome> welcome = make_welcome(home, who_, *hello);
