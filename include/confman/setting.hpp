@@ -6,6 +6,8 @@
 #pragma once
 
 #include <array>
+#include <atomic>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <string>
@@ -151,8 +153,9 @@ class setting {
   friend std::tuple<Values...> read_together(const setting<Values>&... which);
 
   [[nodiscard]] detail::typed_value<T>& value() const noexcept {
-    if (value_ == nullptr) [[unlikely]]
-      detail::read_too_early();
+    if (reinterpret_cast<std::uintptr_t>(value_) <
+        detail::checked_reads_below.load(std::memory_order_relaxed)) [[unlikely]]
+      detail::check_read(value_);
     return *value_;
   }
 

@@ -1,6 +1,8 @@
 // settings_registry handles the values of all setting types through this interface.
 #pragma once
 
+#include <atomic>
+#include <cstdint>
 #include <exception>
 #include <memory>
 #include <span>
@@ -9,6 +11,7 @@
 #include <vector>
 
 #include "confman/detail/settings/pins.hpp"
+#include "confman/detail/settings/shared.hpp"
 #include "confman/detail/settings/type_description.hpp"
 #include "confman/error.hpp"
 #include "confman/settings/setting_key.hpp"
@@ -142,6 +145,12 @@ CONFMAN_DECL void release(setting_value& value) noexcept;
 // From now on `value` has this one, until end_override() with the same `id`. Calls the followers.
 CONFMAN_DECL void begin_override(setting_value& value, const void* id, setting_value::content with);
 CONFMAN_DECL void end_override(setting_value& value, const void* id) noexcept;
+
+// A read calls check_read() if the address of its value is below this limit. One comparison thus finds both a
+// setting that is not constructed yet and the first read in a forked child.
+[[CONFMAN_SHARED]] inline constinit std::atomic<std::uintptr_t> checked_reads_below{1};
+[[CONFMAN_SHARED]] inline constinit std::atomic<void (*)() noexcept> on_checked_read{nullptr};
+[[gnu::cold]] CONFMAN_DECL void check_read(const void* value) noexcept;
 
 // Ends the process with a sentence: a setting was read before its constructor ran.
 [[noreturn, gnu::cold]] CONFMAN_DECL void read_too_early() noexcept;

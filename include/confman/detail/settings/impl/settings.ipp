@@ -371,6 +371,12 @@ CONFMAN_DECL subscription follow(setting_value& value, std::unique_ptr<setting_f
   return own;
 }
 
+CONFMAN_DECL void check_read(const void* value) noexcept {
+  if (value == nullptr) read_too_early();
+  if (checked_reads_below.exchange(1) == 1) return;
+  if (const auto tell = on_checked_read.load()) tell();
+}
+
 CONFMAN_DECL void read_too_early() noexcept {
   std::fputs(
       "confman: a global variable's constructor read a global setting before the setting was constructed. "
