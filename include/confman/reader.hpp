@@ -51,8 +51,12 @@ class reader_access {
   [[nodiscard]] static const std::shared_ptr<any_node>& node_that_calls(const any_config_map& map) {
     return map.node_that_calls();
   }
+  [[nodiscard]] static const std::shared_ptr<any_node>& node_of(const any_config_map& map) {
+    return map.node_;
+  }
   [[nodiscard]] static bool may_block(const any_config_map& map) { return map.may_block(); }
   [[nodiscard]] static settings_of_map& settings_of(const any_config_map& map) { return *map.settings_; }
+  [[nodiscard]] static std::shared_ptr<lock_manager> locks_of(any_config_map& map) { return map.locks(); }
   // Returns the map's own callback thread, or null.
   [[nodiscard]] static std::shared_ptr<void> context_of(const any_config_map& map) {
     return map.owned_ ? map.owned_->keep_alive() : nullptr;

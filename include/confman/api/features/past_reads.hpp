@@ -41,6 +41,7 @@ class past_reads {
   // snapshot keeps the current state and those changes in memory for as long as it exists.
   [[nodiscard]] result<map_snapshot> at(std::uint64_t revision) const {
     if (self().node_->forked()) return failure(errc::process_forked);
+    if (const auto member = self().node_->own_member()) return member->at(revision);
     return self().node_->map().at(revision);
   }
 
@@ -51,6 +52,7 @@ class past_reads {
   [[nodiscard]] result<std::vector<difference>> diff(std::uint64_t from, std::uint64_t to,
                                                      key_prefix prefix = {}) const {
     if (self().node_->forked()) return failure(errc::process_forked);
+    if (const auto member = self().node_->own_member()) return member->diff(from, to, prefix);
     const std::string_view text = prefix;
     if (failure wrong = text.empty() ? failure() : validate_key(text)) return wrong;
     return self().node_->map().diff(from, to, prefix);
@@ -74,6 +76,7 @@ class past_reads {
   // Further errors: key_*, value_too_large (one value is too large for a transaction), and bad_option (`to`
   // is 0, no such keys exist at either revision, or the changes exceed one transaction).
   [[nodiscard]] result<transaction> revert(key_prefix what, std::uint64_t to) const {
+    if (const auto member = self().node_->own_member()) return member->revert(what, to);
     if (failure wrong = validate_key(what)) return wrong;
     if (to == 0)
       return failure(errc::bad_option,
@@ -100,6 +103,7 @@ class past_reads {
   // ends in '/' and has no history), process_forked.
   [[nodiscard]] result<std::vector<change>> history(std::string_view key) const {
     if (self().node_->forked()) return failure(errc::process_forked);
+    if (const auto member = self().node_->own_member()) return member->history(key);
     if (failure wrong = validate_key(key)) return wrong;
     if (self().options_.history_bytes == 0 &&
         detail::written_format(self().node_->map().read()) < detail::system_keys_format)
@@ -114,7 +118,10 @@ class past_reads {
   }
 
   // Returns the oldest revision that at() can read on this member. It advances as the map is written.
-  [[nodiscard]] std::uint64_t oldest_revision() const { return self().node_->map().oldest_revision(); }
+  [[nodiscard]] std::uint64_t oldest_revision() const {
+    const auto member = self().node_->own_member();
+    return member ? member->oldest_revision() : self().node_->map().oldest_revision();
+  }
 
  protected:
   past_reads() = default;

@@ -19,6 +19,8 @@ struct once;
 
 namespace confman::detail {
 
+struct process_host;
+
 // Any thread may call these functions while the map lives. confman/config_map.hpp provides their bodies.
 struct control_access {
   using handler = std::function<void(result<control::answer>)>;
@@ -49,6 +51,10 @@ struct control_access {
   // member.
   CONFMAN_DECL static void is_decided(any_config_map& map, const once& token,
                                       std::function<void(std::error_code, bool)> done);
+
+  // Returns the functions through which a member publishes its process's row. Precondition: the map is a
+  // member, and outlives each call of them.
+  [[nodiscard]] CONFMAN_DECL static process_host host_of(any_config_map& map);
 
   // Gives the attached settings the stored values now, unless the map has caught up.
   CONFMAN_DECL static void take_stored_settings(any_config_map& map);

@@ -25,6 +25,10 @@
 #include "confman/error.hpp"
 #include "confman/metrics.hpp"
 
+namespace confman {
+class any_config_map;
+}  // namespace confman
+
 namespace confman::detail {
 
 class control_bridge;
@@ -59,6 +63,13 @@ class any_node : public node_base {
   // Counts a write that failed before it was queued.
   void count_refused_write(std::error_code why) noexcept { requests_.refused_write(why); }
   [[nodiscard]] request_meter& requests() noexcept { return requests_; }
+
+  // --- Only a reader with a member in the same process overrides these functions.
+
+  // Returns that member while it runs. It has the history and the catalogs.
+  [[nodiscard]] virtual std::shared_ptr<any_config_map> own_member() const { return nullptr; }
+  // Returns that member's node if it takes this node's calls now.
+  [[nodiscard]] virtual std::shared_ptr<any_node> call_target() const { return nullptr; }
 
   // --- Only a partition host overrides these functions.
 
@@ -101,7 +112,13 @@ class any_node : public node_base {
   }
 
   // Returns the clock that gives the application the cluster's time.
-  [[nodiscard]] hybrid_clock& clock() noexcept { return clock_; }
+  [[nodiscard]] hybrid_clock& clock() noexcept { return *used_clock_; }
+  // Prepares this member, before its start, for the calls of `front`. It corrects that node's clock, and its
+  // operation numbers differ from that node's.
+  void serve_for(any_node& front) noexcept {
+    used_clock_ = &front.clock();
+    numbers_.skip_lower_half();
+  }
   [[nodiscard]] std::uint64_t next_upload() noexcept { return numbers_.next_upload(); }
 
  protected:
@@ -120,6 +137,7 @@ class any_node : public node_base {
 
  private:
   map_reader& map_;
+  hybrid_clock* used_clock_ = &clock_;
   const watch_limits watch_limits_;
 };
 

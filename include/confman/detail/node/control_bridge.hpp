@@ -38,6 +38,8 @@ class control_bridge final : private read_operation {
 
   // Call this before the member runs.
   void listen(std::weak_ptr<control_listener> listener) noexcept { listener_ = std::move(listener); }
+  // Keeps age() current even if the member names no program. Call this before the member runs.
+  void keep_age() noexcept { confirms_ = true; }
 
   // --- Any thread may call these functions.
 
@@ -47,6 +49,8 @@ class control_bridge final : private read_operation {
   // Returns the time since the start of the last linearizable read that has confirmed the member's state.
   // Precondition: the member names its program, and is ready.
   [[nodiscard]] CONFMAN_DECL std::chrono::milliseconds age() const noexcept;
+  // Returns the start of that read.
+  [[nodiscard]] boot_time fresh_as_of() const noexcept { return boot_time(fresh_at_.load()); }
   // Returns whether the peer was last heard with a release before 0.3.
   [[nodiscard]] CONFMAN_DECL bool is_old(node_id peer) const;
   void said_goodbye() noexcept { said_goodbye_ = true; }
@@ -85,6 +89,7 @@ class control_bridge final : private read_operation {
   }
 
   const bool reports_;
+  bool confirms_ = reports_;
   const std::chrono::milliseconds tick_;
   std::weak_ptr<control_listener> listener_;
   std::tuple<format_number, node_id, term_t, log_index, std::uint64_t, bool, bool> told_{};

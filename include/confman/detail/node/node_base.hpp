@@ -31,6 +31,7 @@ class operation_numbers {
   [[nodiscard]] std::uint64_t next_upload() noexcept {
     return (upload_salt_ ^ next()) | std::uint64_t{1} << 63;
   }
+  void skip_lower_half() noexcept { last_ = std::uint64_t{1} << 63; }
 
  private:
   [[nodiscard]] CONFMAN_DECL static std::uint64_t random_salt();

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -80,6 +81,23 @@ class mirror {
   CONFMAN_DECL void abandon() noexcept;
   // Precondition: the state has only keys of the prefix, and isn't older than this one.
   CONFMAN_DECL void adopt(loaded_map&& state);
+  // --- A mirror of all keys can also follow a member of the same process, and then shares its records.
+
+  // Takes the member's state, unless the mirror is ahead. state_follower describes the arguments; without new
+  // changes, `after` is the member's revision. Returns false, and changes nothing, if the member has another
+  // past. Precondition: this is the member's thread.
+  [[nodiscard]] CONFMAN_DECL bool follow(map_state& member, std::uint64_t after,
+                                         std::span<const kept_change> latest);
+  // Replaces the state by the member's, unless that is older. It takes time in proportion to the keys.
+  CONFMAN_DECL void copy(map_reader& member);
+  // Replaces some of the records that have come from elsewhere by the member's. Returns whether more remain.
+  [[nodiscard]] CONFMAN_DECL bool share_some(const map_reader& member);
+  // Declares that the next member has its own records.
+  void forget_member() noexcept {
+    followed_ = 0;
+    unshared_after_.emplace();
+  }
+
   // Frees some of what was replaced. Returns after how long to go on, if something is left.
   [[nodiscard]] CONFMAN_DECL std::optional<duration> collect();
 
@@ -90,7 +108,8 @@ class mirror {
   CONFMAN_DECL void begin(const feed_page& page);
   [[nodiscard]] CONFMAN_DECL static failure merge(delivery& d, const change& c);
   CONFMAN_DECL static void keep_until(delivery& d, std::optional<std::string_view> key);
-  [[nodiscard]] CONFMAN_DECL failure finish_changes(delivery& d, std::vector<change> system);
+  [[nodiscard]] CONFMAN_DECL failure finish_changes(std::vector<change>& changes, const feed_page& head,
+                                                    std::vector<change> system);
   CONFMAN_DECL void note_system_keys(bool has_them);
   [[nodiscard]] CONFMAN_DECL failure finish_state(delivery& d, const std::vector<change>& system,
                                                   std::string_view erasures, timeline_id timeline);
@@ -104,10 +123,13 @@ class mirror {
   bool has_system_keys_ = false;
   bool replaced_ = false;  // The mirror waits for a successor's state.
   std::unique_ptr<delivery> delivery_;
+  std::uint64_t followed_ = 0;                 // The mirror has last matched its member at this revision.
+  std::optional<std::string> unshared_after_;  // The records of later keys may not be the member's.
 };
 
 }  // namespace confman::detail::readers
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/reader/impl/mirror.ipp"
+#include "confman/detail/reader/impl/mirror_of_member.ipp"
 #endif

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -80,6 +81,14 @@ struct core_status {
   failure problem;          // why there is no fresh source; nothing while there is one
 };
 
+// A reader's owner reports this about the member of the same process (ADR 64).
+struct member_news {
+  bool runs = false;
+  bool is_fresh = false;                 // It is in the cluster, and has confirmed its state recently.
+  bool is_expected = false;              // It will probably have a fresh state sooner than a source.
+  std::optional<instant> fresh_as_of{};  // Its map has every write that had ended by then.
+};
+
 // The first answer from an address in core_options::sources pins the reader's cluster and timeline, even if
 // it is a refusal. Any other address may have passed to another cluster, so its answers must match the pin.
 //
@@ -137,6 +146,26 @@ class reader_core {
   [[nodiscard]] bool has_old_source() const noexcept { return news_.old; }
   // Tells the source of new tickets, and of the lowest revision that a local request waits for (0: none).
   CONFMAN_DECL void send_demand(std::uint64_t revision);
+
+  // --- from a member of this process. It writes to the mirror besides the source, and while it is fresh, the
+  // reader needs no source. The reader must hold all keys, and must not be a relay.
+
+  // Call this before start(). The reader then looks for no source until the first on_member().
+  void expect_member() noexcept { expects_member_ = true; }
+  // Takes the member's state on any thread, as mirror::copy() does, if the reader has none.
+  CONFMAN_DECL void begin_with_member(map_reader& member, const cluster_identity& theirs, instant now);
+  // Works like mirror::follow(), if the member belongs to the reader's cluster. It calls the owner only to
+  // report an event. `theirs` need not have the timeline.
+  CONFMAN_DECL void follow_member(map_state& member, const cluster_identity& theirs, std::uint64_t after,
+                                  std::span<const kept_change> latest, instant now);
+  // Returns whether the mirror has all that the member has published.
+  [[nodiscard]] bool follows_member() const noexcept { return follows_member_ && !successor_; }
+  // Call this at least twice a second while the member runs, and when it has stopped.
+  CONFMAN_DECL void on_member(const member_news& news, instant now);
+  // Returns whether the reader does without a source, because of its member.
+  [[nodiscard]] bool relies_on_member(instant now) const noexcept { return now < relies_until_; }
+  // Works like mirror::share_some().
+  [[nodiscard]] CONFMAN_DECL bool share_with_member(const map_reader& member, instant now);
 
   // --- to a relay: as those of member_feed
   CONFMAN_DECL void on_request(link_id reader, feed_request request, instant now);
@@ -224,6 +253,10 @@ class reader_core {
   [[nodiscard]] demand_table& demands() noexcept { return relay_ ? relay_->source.demands() : own_demands_; }
   [[nodiscard]] CONFMAN_DECL feed_demand demand() noexcept;
   CONFMAN_DECL void amend_request();
+  [[nodiscard]] CONFMAN_DECL bool admit_member(const map_reader& member, const cluster_identity& theirs,
+                                               instant now);
+  CONFMAN_DECL void on_member_state(std::uint64_t before, instant now);
+
   // The rows.
   CONFMAN_DECL void expect_rows(const feed_page& page, instant now) noexcept;
   CONFMAN_DECL void add_rows(feed_request& request, instant now);
@@ -312,6 +345,8 @@ class reader_core {
   std::optional<history_end> history_end_;  // A fresh source or a successor clears it.
 
   std::optional<link> source_;
+  instant relies_until_ = instant::min();
+  bool expects_member_ = false, follows_member_ = false;
   source_news news_;
   bool silent_ = false;  // the source is suspect, and stays until another one answers
   bool ever_fed_ = false;
@@ -336,6 +371,7 @@ class reader_core {
 
 #if !defined(CONFMAN_COMPILED)
 #include "confman/detail/reader/impl/cluster_pin.ipp"
+#include "confman/detail/reader/impl/member_source.ipp"
 #include "confman/detail/reader/impl/reader_core.ipp"
 #include "confman/detail/reader/impl/reader_rows.ipp"
 #include "confman/detail/reader/impl/source_search.ipp"

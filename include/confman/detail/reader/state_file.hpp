@@ -57,6 +57,15 @@ struct saved_state {
   }
 };
 
+// A reader that shares its directory with other processes loads and saves through this interface. load() runs
+// once, on the reader's thread, and save() runs on another thread. After an error the reader continues.
+class state_store {
+ public:
+  virtual ~state_store() = default;
+  [[nodiscard]] virtual result<std::optional<saved_state>> load() = 0;
+  [[nodiscard]] virtual failure save(const state_to_save& what) = 0;
+};
+
 // The file's bytes, from the first to the last. `read` fills all of its argument unless the file ends, and
 // tells how much that was.
 using file_sink = std::function<failure(std::string_view bytes)>;

@@ -239,8 +239,8 @@ CONFMAN_DECL confman::metrics any_config_map::metrics() const {
   m.keys = map_->read().size();
   if (node_->forked()) return m;  // the parent's threads may have held any lock
   const detail::watch_hub::figures watches = node_->map().watches().measure();
-  m.watches += watches.watches;  // A host has already counted the watches of its partitioned keys.
-  m.watches_lagged = watches.lagged;
+  m.watches += watches.watches;  // The node has counted those of partitioned keys, or of its own member.
+  m.watches_lagged += watches.lagged;
   m.watch_history_bytes = watches.history_bytes;
   events_->counts().add_to(m);
   if (connections_) detail::add_connections(*connections_, m);

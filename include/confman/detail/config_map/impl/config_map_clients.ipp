@@ -513,6 +513,7 @@ CONFMAN_DECL void control_access::ask_any(any_config_map& map, control::request 
 
 CONFMAN_DECL failure control_access::check(const any_config_map& map, const transaction& t,
                                            control::skipped_checks skipped) {
+  if (const auto member = map.node_->own_member()) return check(*member, t, skipped);
   if (failure wrong = t.problem()) return wrong;
   if (failure wrong = client_service::node_of(map).check_transaction(t.encoded())) return wrong;
   return client_service::validate(map, [&](control::write_validator& validator, const map_view& now) {
@@ -527,6 +528,10 @@ CONFMAN_DECL result<transaction> control_access::forced(const transaction& t) {
 CONFMAN_DECL void control_access::is_decided(any_config_map& map, const once& token,
                                              std::function<void(std::error_code, bool)> done) {
   client_service::read_decided(map, token, std::move(done));
+}
+
+CONFMAN_DECL process_host control_access::host_of(any_config_map& map) {
+  return static_cast<client_service&>(*map.clients_).as_process_host();
 }
 
 CONFMAN_DECL void control_access::take_stored_settings(any_config_map& map) {

@@ -10,8 +10,7 @@
 namespace confman::detail {
 
 CONFMAN_DECL std::chrono::milliseconds control_bridge::age() const noexcept {
-  const boot_time fresh_at(fresh_at_.load());
-  return std::chrono::duration_cast<std::chrono::milliseconds>(boot_now() - fresh_at);
+  return std::chrono::duration_cast<std::chrono::milliseconds>(boot_now() - fresh_as_of());
 }
 
 CONFMAN_DECL bool control_bridge::is_old(node_id peer) const {
@@ -36,7 +35,7 @@ CONFMAN_DECL void control_bridge::work(group& raft, const map_state& map, bool r
 
 // Heartbeats would prove less: they also reach a follower that gets no entries, or has a deposed leader.
 CONFMAN_DECL void control_bridge::confirm_state(group& raft) {
-  if (!reports_ || asked_at_ || raft.now() < ask_at_ || !raft.core().leader()) return;
+  if (!confirms_ || asked_at_ || raft.now() < ask_at_ || !raft.core().leader()) return;
   asked_at_ = boot_now();
   ask_at_ = raft.now() + ticks(std::chrono::seconds(1));
   deadline = raft.now() + ticks(std::chrono::seconds(5));

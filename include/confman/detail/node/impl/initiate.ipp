@@ -18,6 +18,8 @@ namespace confman::detail {
 
 CONFMAN_DECL std::error_code send_write(const std::shared_ptr<any_node>& node, write_operation& operation,
                                         node_request& request, prepared_write&& write) {
+  if (const std::shared_ptr<any_node> member = write.value.empty() ? nullptr : node->call_target())
+    return send_write(member, operation, request, std::move(write));
   std::error_code refused;
   upload_queue* const uploads = write.value.empty() ? nullptr : node->uploads();
   if (uploads) {

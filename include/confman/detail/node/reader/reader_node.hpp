@@ -37,8 +37,8 @@ class reader_with_runtime : public reader_runtime::owner {
   reader_runtime runtime_;
 };
 
-// node_base describes the threads and the lifetime.
-class reader_node final : private reader_with_runtime, public any_node, private request_receiver {
+// node_base describes the threads and the lifetime. confman::node derives from it to add a member.
+class reader_node : protected reader_with_runtime, public any_node, protected request_receiver {
  public:
   // `of_map` holds the same options in the map's form, with the event handlers. If `invalid` is an error, the
   // run fails with it.
@@ -53,6 +53,8 @@ class reader_node final : private reader_with_runtime, public any_node, private 
   [[nodiscard]] CONFMAN_DECL std::optional<std::chrono::milliseconds> age() const noexcept;
   [[nodiscard]] CONFMAN_DECL reader_status own_status() const;
   CONFMAN_DECL void when_fresh(read_operation& who, std::chrono::milliseconds max_age);
+  // Replaces the exclusive use of the directory. Call it before the start.
+  void use_store(std::shared_ptr<readers::state_store> store) noexcept { store_ = std::move(store); }
   // The result refers to this node.
   [[nodiscard]] CONFMAN_DECL process_host as_process_host();
 
@@ -64,7 +66,7 @@ class reader_node final : private reader_with_runtime, public any_node, private 
   [[nodiscard]] CONFMAN_DECL node_status status() const override;
   [[nodiscard]] CONFMAN_DECL confman::metrics metrics() const override;
 
- private:
+ protected:
   class freshness_request;
   class relay;
 
@@ -105,11 +107,16 @@ class reader_node final : private reader_with_runtime, public any_node, private 
   CONFMAN_DECL void report(readers::reader_event what, severity level, const failure& why) override;
   using node_base::report;
 
+  // Ends the locks and the session, and waits until the members know that. It may be called again.
+  CONFMAN_DECL void close_client();
+
   const reader_options& options_ = runtime_.options();
   const map_reader& copy_ = runtime_.map();
   options of_relay_;  // The relay sets the cluster's name when the reader learns it.
   asio_loop loop_;
   mailbox<node_request> incoming_;
+
+ private:
   std::unique_ptr<client> client_;
   const std::shared_ptr<reader_locks> locks_;
   std::once_flag locks_used_;
@@ -125,6 +132,7 @@ class reader_node final : private reader_with_runtime, public any_node, private 
   std::optional<relay_port> port_;
   std::shared_ptr<void> observes_certificate_;
   native_file_system files_;
+  std::shared_ptr<readers::state_store> store_;
   std::optional<native_file_system::file> lock_;
   background_thread saver_{"confman save"};  // It is last, because its work uses the other fields.
 };

@@ -31,6 +31,12 @@ namespace confman::detail {
   return std::chrono::duration_cast<readers::instant>(on.boot_now());
 }
 
+// Returns whether only a member can take this command, because it uses a session or a lease.
+[[nodiscard]] inline bool needs_member(const command_view& command) noexcept {
+  return command.session != 0 ||
+         (command.kind > command_kind::compare_erase && command.kind != command_kind::transaction);
+}
+
 // A reader sends its writes through this interface of its client. The client copies the arguments, enforces
 // the deadlines, and calls each handler once, later, on the reader's loop.
 class write_sender {
@@ -78,6 +84,8 @@ class reader_requests {
   [[nodiscard]] std::uint64_t awaited_revision() const noexcept {
     return for_revision_.empty() ? 0 : static_cast<std::uint64_t>(for_revision_.begin()->first);
   }
+  // Returns whether a write awaits the client's answer.
+  [[nodiscard]] bool is_writing() const noexcept { return !sent_.empty(); }
   // Fails all pending requests. The client's answers are ignored from now on.
   CONFMAN_DECL void end();
 

@@ -3,7 +3,9 @@
 
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -19,7 +21,8 @@
 namespace confman::detail {
 
 // It has no thread, socket, file or clock of its own, so the same seed and inputs give the same run. Any
-// thread may use map() and options(). Only the loop's thread may call the other functions.
+// thread may use map() and options(). Only the loop's thread may call the other functions, except those for a
+// member of the same process.
 class reader_runtime final : private readers::reader_owner, private reader_links::receiver {
  public:
   using gossip_message = confman::detail::gossip::message;
@@ -77,6 +80,26 @@ class reader_runtime final : private readers::reader_owner, private reader_links
   // Takes the row of the reader's process. It is ignored unless the runtime runs.
   CONFMAN_DECL void set_row(fleet::process_row row, std::shared_ptr<const std::string> catalog);
   CONFMAN_DECL void on_saved(const failure& outcome);
+  // --- for a member of this process; reader_core describes them
+
+  // Call this before start(). The runtime then becomes ready only with a fresh state, as a member does.
+  void expect_member() noexcept {
+    requires_fresh_ = true;
+    core_.expect_member();
+  }
+  // The member's thread calls these two after start(). begin_with_member() may also run on another thread.
+  CONFMAN_DECL void begin_with_member(map_reader& member, const readers::cluster_identity& theirs);
+  CONFMAN_DECL bool follow_member(map_state& member, const readers::cluster_identity& theirs,
+                                  std::uint64_t after, std::span<const kept_change> latest);
+  // Lets watches resume at each revision that the member remembers. Only the member's thread may call it.
+  CONFMAN_DECL void extend_history(map_state& member);
+  // Returns whether the member should take the calls, because it is at least as likely to succeed as a
+  // source. Call settle() afterwards.
+  [[nodiscard]] CONFMAN_DECL bool on_member(const readers::member_news& news);
+  [[nodiscard]] CONFMAN_DECL bool share_with_member(const map_reader& member);
+  // Returns whether a write is on its way through the client.
+  [[nodiscard]] bool is_writing() const noexcept { return waiting_ && waiting_->is_writing(); }
+
   // A relay's port passes its input to these functions.
   CONFMAN_DECL void on_request(readers::link_id reader, readers::feed_request&& request);
   CONFMAN_DECL void on_gone(readers::link_id reader);
@@ -116,6 +139,8 @@ class reader_runtime final : private readers::reader_owner, private reader_links
   const reader_options options_;
   owner& owner_;
   readers::reader_core core_;
+  // It guards core_, whose mirror a member writes on its own thread. Completions call settle() again.
+  std::recursive_mutex core_mutex_;
 
   // start() sets these four, because a node's loop is constructed after its map, and because a process may
   // fork before it starts a reader.
@@ -126,6 +151,7 @@ class reader_runtime final : private readers::reader_owner, private reader_links
 
   phase phase_ = phase::idle;
   bool ready_ = false;
+  bool requires_fresh_ = false;
   bool had_state_ = false;  // The map had a state when settle() last ran.
   readers::instant timer_due_ = readers::instant::max();
   readers::instant started_at_{0}, leaves_by_{0};

@@ -92,6 +92,7 @@ CONFMAN_DECL failure mirror::take(const feed_page& page, timeline_id timeline) {
 CONFMAN_DECL void mirror::begin(const feed_page& page) {
   const bool one_by_one = page.kind == delivery_kind::changes;
   delivery_ = std::make_unique<delivery>();
+  unshared_after_.emplace();
   delivery_->next = {page.kind, page.after, page.through, page.hash, 0, false, {}, {}};
   // The changes that a reader has missed may be many times its state: as much as a source remembers.
   delivery_->budget = one_by_one ? std::max(max_bytes_, std::size_t{256} << 20) : max_bytes_;
@@ -147,8 +148,8 @@ CONFMAN_DECL failure mirror::take_items(const feed_page& page, timeline_id timel
   if (d.items.unfinished()) return bad_page("the last value is truncated");
   result<std::vector<change>> system = d.system->finish(state_.snapshot(), system_sum, page.through);
   if (!system) return system.error();
-  failure failed =
-      one_by_one ? finish_changes(d, *std::move(system)) : finish_state(d, *system, page.erasures, timeline);
+  failure failed = one_by_one ? finish_changes(d.changes, d.next, *std::move(system))
+                              : finish_state(d, *system, page.erasures, timeline);
   if (!failed) note_system_keys(page.system.has_value());
   return failed;
 }
@@ -215,13 +216,14 @@ CONFMAN_DECL failure mirror::finish_state(delivery& d, const std::vector<change>
 }
 
 // A map can't take a change back, so the hash is worked out before the first one is made.
-CONFMAN_DECL failure mirror::finish_changes(delivery& d, std::vector<change> system) {
+CONFMAN_DECL failure mirror::finish_changes(std::vector<change>& changes, const feed_page& head,
+                                            std::vector<change> system) {
   std::uint64_t hash = hash_, bytes = bytes_;
   {
     const read_guard old = state_.read();
     std::unordered_set<std::string_view> seen;
-    for (auto c = d.changes.rbegin(); c != d.changes.rend(); ++c) {
-      if (d.changes.size() > 1 && !seen.insert(c->key()).second) continue;
+    for (auto c = changes.rbegin(); c != changes.rend(); ++c) {
+      if (changes.size() > 1 && !seen.insert(c->key()).second) continue;
       if (const record* const had = old.find(c->key())) {
         hash -= had->content_hash();
         bytes -= had->heap_bytes();
@@ -232,11 +234,11 @@ CONFMAN_DECL failure mirror::finish_changes(delivery& d, std::vector<change> sys
       }
     }
   }
-  if (hash != d.next.hash) return refusals::other_past(d.next.after);
+  if (hash != head.hash) return refusals::other_past(head.after);
   if (bytes > max_bytes_) return too_many_keys();
   for (change& c : system) state_.take(std::move(c));
-  for (change& c : d.changes) state_.take(std::move(c));
-  state_.reach(d.next.through);
+  for (change& c : changes) state_.take(std::move(c));
+  state_.reach(head.through);
   hash_ = hash;
   bytes_ = bytes;
   state_.publish();
@@ -246,6 +248,7 @@ CONFMAN_DECL failure mirror::finish_changes(delivery& d, std::vector<change> sys
 CONFMAN_DECL void mirror::adopt(loaded_map&& state) {
   abandon();
   state_.adopt(std::move(state));
+  unshared_after_.emplace();
   note_system_keys(true);
   const read_guard now = state_.read();
   hash_ = now.state_hash();

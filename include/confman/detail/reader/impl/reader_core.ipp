@@ -35,6 +35,7 @@ CONFMAN_DECL reader_core::~reader_core() = default;
 CONFMAN_DECL void reader_core::start(instant now, std::optional<saved_state> saved) {
   running_ = true;
   started_ = next_sample_ = next_climb_ = next_save_ = now;
+  if (expects_member_) relies_until_ = now + std::chrono::seconds(1);
   if (saved && saved->matches(options_.cluster)) keep_saved(*std::move(saved));
   settle(now);
 }
@@ -365,6 +366,7 @@ CONFMAN_DECL void reader_core::settle(instant now) {
   due_ = std::min({silent_at(), search_due(now), next_collect_});
   if (saved_ && may_start) due_ = std::min(due_, started_ + options_.first_timeout);
   if (history_end_) due_ = std::min(due_, history_end_->next_interruption);
+  if (relies_on_member(now)) due_ = std::min(due_, relies_until_);
   if (!saving_ && unsaved()) due_ = std::min(due_, next_save_);
 }
 
@@ -395,7 +397,7 @@ CONFMAN_DECL void reader_core::start_from_disk(instant now) {
 }
 
 CONFMAN_DECL bool reader_core::unsaved() const noexcept {
-  return options_.save_every && mirror_.revision() != 0 &&
+  return options_.save_every && mirror_.revision() != 0 && !follows_member_ &&
          (saved_hash_ != mirror_.saved_hash() || saved_obsolete_ != obsolete_);
 }
 

@@ -16,6 +16,7 @@ CONFMAN_DECL bool reader_core::is_deep() const noexcept {
 }
 
 CONFMAN_DECL reader_core::reason reader_core::why_search(instant now) const noexcept {
+  if (relies_on_member(now)) return reason::none;
   if (!source_ || silent_) return reason::lost;
   if (news_.stale) return reason::stale;
   if (news_.crowded) return reason::crowded;

@@ -215,14 +215,19 @@ CONFMAN_DECL failure reader_node::open_port() {
 
 CONFMAN_DECL result<std::optional<readers::saved_state>> reader_node::open_directory() {
   using nothing = std::optional<readers::saved_state>;
-  if (options_.directory.empty()) return nothing();
-  if (failure refused = files_.make_directory(options_.directory)) return refused;
-  // A member locks the same file, so a reader and a member cannot share a directory either.
-  result<native_file_system::file> lock =
-      files_.lock(options_.directory + '/' + std::string(log_format::lock_name));
-  if (!lock) return lock.error();
-  lock_ = *std::move(lock);
-  auto saved = readers::load_state(files_, options_.directory, options_.prefix, options_.max_state_bytes);
+  if (!store_) {
+    if (options_.directory.empty()) return nothing();
+    if (failure refused = files_.make_directory(options_.directory)) return refused;
+    // A member locks the same file, so a reader and a member cannot share a directory either.
+    result<native_file_system::file> lock =
+        files_.lock(options_.directory + '/' + std::string(log_format::lock_name));
+    if (!lock) return lock.error();
+    lock_ = *std::move(lock);
+  }
+
+  auto saved =
+      store_ ? store_->load()
+             : readers::load_state(files_, options_.directory, options_.prefix, options_.max_state_bytes);
   if (saved && *saved && !(*saved)->matches(options_.cluster))
     saved = failure(errc::wrong_cluster, "'" + options_.directory +
                                              "' holds the state of another cluster, not of '" +
@@ -247,6 +252,7 @@ CONFMAN_DECL bool reader_node::release() {
   observes_certificate_.reset();
   saver_.close();
   lock_.reset();
+  store_.reset();
   const failure why = last_failure();
   const std::lock_guard lock(mutex_);
   shown_.source.clear();
@@ -261,10 +267,14 @@ CONFMAN_DECL void reader_node::on_stopped() {
   map().watches().close();
 }
 
-CONFMAN_DECL void reader_node::on_closed() {
+CONFMAN_DECL void reader_node::close_client() {
   locks_->end_soon();  // On its own thread, the node has not stopped yet.
   // The client object stays, because a callback that is still running may call reader::client().
   client_->engine_->close();
+}
+
+CONFMAN_DECL void reader_node::on_closed() {
+  close_client();
   if (state_ != state::stopped) return;
   // Late handlers of the client and of closed sockets refer to this node, so they must run now.
   const auto context = queue_.keep_alive();
@@ -375,8 +385,9 @@ CONFMAN_DECL void reader_node::hang_up(readers::link_id reader) {
 
 CONFMAN_DECL void reader_node::save(readers::state_to_save&& what) {
   const auto write = [this, last = std::move(what)] {
-    return caught("to save a reader's state",
-                  [&] { return readers::save_state(files_, options_.directory, last); });
+    return caught("to save a reader's state", [&] {
+      return store_ ? store_->save(last) : readers::save_state(files_, options_.directory, last);
+    });
   };
   (void)saver_.run(queue(), write, [this](const failure& outcome) { runtime_.on_saved(outcome); });
 }

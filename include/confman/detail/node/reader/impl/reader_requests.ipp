@@ -69,7 +69,7 @@ CONFMAN_DECL void reader_requests::accept(write_operation& write, const failure&
 
 CONFMAN_DECL failure reader_requests::send(write_operation& write, const command_view& command) {
   const command_kind kind = command.kind;
-  if (command.session != 0 || (kind > command_kind::compare_erase && kind != command_kind::transaction))
+  if (needs_member(command))
     return only_for_members("explicit sessions (a reader's writes are already applied exactly once)");
   const bool held_here = kind == command_kind::transaction || command.key.starts_with(options_.prefix);
   // update() would retry forever, because it cannot see the key that it compares.

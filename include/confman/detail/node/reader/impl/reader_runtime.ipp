@@ -34,6 +34,7 @@ CONFMAN_DECL reader_runtime::reader_runtime(reader_options o, owner& of, std::ui
 // --- the life cycle
 
 CONFMAN_DECL void reader_runtime::start(event_loop& on, std::optional<readers::saved_state> saved) {
+  const std::lock_guard lock(core_mutex_);
   loop_ = &on;
   timer_ = on.make_timer([this] { on_time(); });
   links_ = std::make_shared<reader_links>(on, options_, static_cast<reader_links::receiver&>(*this));
@@ -45,10 +46,12 @@ CONFMAN_DECL void reader_runtime::start(event_loop& on, std::optional<readers::s
   phase_ = phase::running;
   started_at_ = now();
   core_.start(started_at_, std::move(saved));
+  core_.issue_ticket();  // The first source then confirms the state without waiting for a heartbeat.
   settle();
 }
 
 CONFMAN_DECL void reader_runtime::leave() {
+  const std::lock_guard lock(core_mutex_);
   if (phase_ != phase::running) return;
   phase_ = phase::leaving;
   waiting_->end();
@@ -67,6 +70,7 @@ CONFMAN_DECL void reader_runtime::close() {
 // --- each input ends with these functions
 
 CONFMAN_DECL void reader_runtime::settle() {
+  const std::lock_guard lock(core_mutex_);
   if (phase_ == phase::leaving) {
     if (core_.says_goodbye()) return wake_by(core_.next_time());
     if (links_->gossip_pending() && now() < leaves_by_) return wake_by(leaves_by_);
@@ -77,10 +81,12 @@ CONFMAN_DECL void reader_runtime::settle() {
   direct_client();
   const readers::instant time = now(), anything_from = started_at_ + options_.start_timeout;
   const std::optional<readers::instant> fresh_as_of = core_.fresh_as_of();
-  ready_ = ready_ || fresh_as_of >= started_at_ || (time >= anything_from && core_.revision() != 0);
+  const bool is_confirmed = fresh_as_of >= started_at_ || (fresh_as_of && core_.proved_ticket() != 0);
+  ready_ = ready_ || is_confirmed || (!requires_fresh_ && time >= anything_from && core_.revision() != 0);
   owner_.publish(core_.status(), ready_);
   if (!ready_ && time < anything_from) wake_by(anything_from);
-  const auto proved = core_.has_old_source() ? std::nullopt : std::optional(core_.proved_ticket());
+  const bool has_proofs = !core_.has_old_source() && !core_.relies_on_member(time);
+  const auto proved = has_proofs ? std::optional(core_.proved_ticket()) : std::nullopt;
   wake_by(waiting_->complete_due(ready_ ? fresh_as_of : std::nullopt, proved, time));
   core_.send_demand(waiting_->awaited_revision());
   wake_by(core_.next_time());
@@ -110,6 +116,7 @@ CONFMAN_DECL void reader_runtime::wake_by(readers::instant due) {
 // --- inputs
 
 CONFMAN_DECL void reader_runtime::on_time() {
+  const std::lock_guard lock(core_mutex_);
   timer_due_ = readers::instant::max();
   core_.on_time(now());
   links_->close_idle();
@@ -117,15 +124,18 @@ CONFMAN_DECL void reader_runtime::on_time() {
 }
 
 CONFMAN_DECL void reader_runtime::accept(write_operation& write) {
+  const std::lock_guard lock(core_mutex_);
   waiting_->accept(write, core_.status().problem);
 }
 
 CONFMAN_DECL void reader_runtime::accept(read_operation& read) {
+  const std::lock_guard lock(core_mutex_);
   waiting_->accept(read, read.mode == read_mode::read_index ? core_.issue_ticket() : 0);
 }
 
 // If the state is too old, a ticket makes the source send a fresh one without waiting for a heartbeat.
 CONFMAN_DECL void reader_runtime::accept(read_operation& read, readers::duration max_age) {
+  const std::lock_guard lock(core_mutex_);
   if (const auto fresh_as_of = core_.fresh_as_of(); fresh_as_of && now() - *fresh_as_of > max_age)
     core_.issue_ticket();
   waiting_->accept(read, max_age);
@@ -137,12 +147,14 @@ CONFMAN_DECL void reader_runtime::cancel(std::uint64_t operation, std::error_cod
 
 CONFMAN_DECL void reader_runtime::set_row(fleet::process_row row,
                                           std::shared_ptr<const std::string> catalog) {
+  const std::lock_guard lock(core_mutex_);
   if (phase_ != phase::running) return;
   core_.set_row(std::move(row), std::move(catalog), now());
   settle();
 }
 
 CONFMAN_DECL void reader_runtime::on_saved(const failure& outcome) {
+  const std::lock_guard lock(core_mutex_);
   if (phase_ != phase::running) {
     if (outcome) owner_.report(readers::reader_event::save_failed, severity::warning, outcome);
     return;
@@ -152,18 +164,21 @@ CONFMAN_DECL void reader_runtime::on_saved(const failure& outcome) {
 }
 
 CONFMAN_DECL void reader_runtime::on_request(readers::link_id reader, readers::feed_request&& request) {
+  const std::lock_guard lock(core_mutex_);
   if (phase_ != phase::running) return owner_.hang_up(reader);
   core_.on_request(reader, std::move(request), now());
   settle();
 }
 
 CONFMAN_DECL void reader_runtime::on_gone(readers::link_id reader) {
+  const std::lock_guard lock(core_mutex_);
   core_.on_gone(reader);
   settle();
 }
 
 CONFMAN_DECL std::optional<reader_runtime::gossip_message> reader_runtime::on_gossip(
     const gossip_message& m) {
+  const std::lock_guard lock(core_mutex_);
   if (phase_ != phase::running) return std::nullopt;
   std::optional<gossip_message> reply = core_.on_gossip(m, now());
   settle();
@@ -171,6 +186,7 @@ CONFMAN_DECL std::optional<reader_runtime::gossip_message> reader_runtime::on_go
 }
 
 CONFMAN_DECL void reader_runtime::on_feed(readers::link_id source, const readers::feed_answer& what) {
+  const std::lock_guard lock(core_mutex_);
   core_.on_answer(source, what, now());
   // The client drops the addresses that its own member does not list, so it hears each list again.
   if (!what.others.empty()) members_of_client_.clear();
@@ -178,13 +194,48 @@ CONFMAN_DECL void reader_runtime::on_feed(readers::link_id source, const readers
 }
 
 CONFMAN_DECL void reader_runtime::on_lost(readers::link_id source, const failure& why) {
+  const std::lock_guard lock(core_mutex_);
   core_.on_lost(source, why, now());
   settle();
 }
 
 CONFMAN_DECL void reader_runtime::on_gossip_answer(const gossip_message* reply) {
+  const std::lock_guard lock(core_mutex_);
   if (reply) (void)core_.on_gossip(*reply, now());
   settle();
+}
+
+// --- a member of this process
+
+CONFMAN_DECL void reader_runtime::begin_with_member(map_reader& member,
+                                                    const readers::cluster_identity& theirs) {
+  const std::lock_guard lock(core_mutex_);
+  core_.begin_with_member(member, theirs, now());
+}
+
+CONFMAN_DECL bool reader_runtime::follow_member(map_state& member, const readers::cluster_identity& theirs,
+                                                std::uint64_t after, std::span<const kept_change> latest) {
+  const std::lock_guard lock(core_mutex_);
+  core_.follow_member(member, theirs, after, latest, now());
+  return core_.follows_member();
+}
+
+CONFMAN_DECL void reader_runtime::extend_history(map_state& member) {
+  const std::lock_guard lock(core_mutex_);
+  if (core_.follows_member()) core_.map().watches().extend_history(member.watches());
+}
+
+CONFMAN_DECL bool reader_runtime::on_member(const readers::member_news& news) {
+  const std::lock_guard lock(core_mutex_);
+  core_.on_member(news, now());
+  if (!core_.follows_member()) return false;
+  const readers::core_status seen = core_.status();
+  return seen.source.empty() || seen.problem;
+}
+
+CONFMAN_DECL bool reader_runtime::share_with_member(const map_reader& member) {
+  const std::lock_guard lock(core_mutex_);
+  return core_.share_with_member(member, now());
 }
 
 }  // namespace confman::detail
