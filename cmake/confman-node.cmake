@@ -22,8 +22,10 @@ endif()
 # Compiling the common headers once for each file would take most of the time. confmand links only the first
 # batch, and so neither a reader nor a local_map.
 set_target_properties(confman_node PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
-set_source_files_properties(${confman_node_sources} PROPERTIES UNITY_GROUP options)
-set_source_files_properties(src/startup/node.cpp src/startup/node_config.cpp PROPERTIES UNITY_GROUP node)
+set_source_files_properties(${confman_node_sources} PROPERTIES UNITY_GROUP node)
+foreach(name config_file given_options member_options this_host unknown_variables)
+  set_source_files_properties(src/startup/${name}.cpp PROPERTIES UNITY_GROUP options)
+endforeach()
 target_compile_options(confman_node PRIVATE ${confman_small_code} ${confman_sections})
 confman_own_target(confman_node)
 

@@ -13,6 +13,7 @@
 
 #include "confman/api/core/ids.hpp"
 #include "confman/api/monitor/cluster_summary.hpp"
+#include "confman/api/monitor/membership.hpp"
 #include "confman/detail/base/containers_check.hpp"
 #include "confman/event.hpp"
 
@@ -246,6 +247,10 @@ struct metrics {
   bool is_reader = false;          // A reader has no leader, log or peers, so their fields are 0.
   bool reader_is_current = false;  // It has a source that has recently confirmed its state.
   std::optional<std::chrono::milliseconds> reader_age;  // reader::age() returns this value.
+
+  // --- a confman::node on a listed machine ---
+  // This is the state of node::membership(). Only the node's own map has it, and a client's copy does not.
+  std::optional<member_state> membership;
 
   // --- shortcuts ---
 

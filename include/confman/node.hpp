@@ -11,6 +11,7 @@
 #include <string>
 #include <utility>
 
+#include "confman/api/monitor/membership.hpp"
 #include "confman/node_config.hpp"
 #include "confman/setting.hpp"
 
@@ -19,17 +20,23 @@ namespace confman {
 class any_config_map;  // Callers of node::map() must include confman/confman.hpp.
 class reader;          // Callers of node::as_reader() must include confman/reader.hpp.
 
-// A node is a running member or reader, whichever its options say. Its construction attaches the settings,
-// starts it, and blocks until it is ready or node_config::ready_timeout has passed. A server can therefore
-// start while its cluster is down: the log says why, and the settings keep their stored or default values
-// until the node has caught up. Callbacks run on a thread that the node owns.
+// A node gives a process its cluster's values, for as long as a majority of the members is reachable. On a
+// listed machine it also runs a member in the background. If that member fails, the node reads from the other
+// members, and restarts or repairs it. Settings, watches, locks and map() are not interrupted. Any number of
+// processes may share a machine's options; one of them runs the member. Callbacks run on a thread that the
+// node owns.
+//
+// The constructor attaches the settings, and blocks until the node has current values and its member has
+// caught up or failed. After node_config::ready_timeout it returns anyway, so a server can start while its
+// cluster is down: the log says why, and the settings keep their stored or default values for now.
 //
 // Errors: The constructors throw failure_exception, and start() returns the same failure: those of
-// read_node_config(), any_config_map::attach() and any_config_map::start().
+// read_node_config() and any_config_map::attach(). Those of any_config_map::start() occur if the member has
+// failed and the node has found no values by the end of the wait.
 // Thread safety: Any thread may call the const functions. The node's threads block all signals.
-// Lifetime: Settings may be destroyed before or after the node, and the process may exit while it runs.
-// Construct it after the last fork(), because a child process does not inherit its threads. A node that has
-// been moved from may only be destroyed or assigned to.
+// Lifetime: Settings may be destroyed before or after the node, and the process may exit while it runs. After
+// a fork(), the child calls after_fork(). A node that has been moved from may only be destroyed or assigned
+// to.
 class node {
  public:
   // Starts the node of `program` with options from the environment. Name the node, because a temporary stops
@@ -54,14 +61,29 @@ class node {
   // Stops the node. A leader first hands over, and options::snapshot_on_stop takes effect.
   ~node();
 
-  // Returns what this process is to its cluster.
+  // Gives a forked child a running node, which begins with the inherited values. Call it once in the child,
+  // also after daemon(), while no other thread uses this node. It does nothing in the process that started
+  // the node. It blocks and fails like the constructor, but waits only a second for a majority. Settings and
+  // their callbacks continue. Call map() again, because watches and locks stay with the parent.
+  // Precondition: The `settings` object that the node has attached still exists.
+  void after_fork();
+
+  // Returns what the options make this process. It is `member` on a listed machine; see membership().
   [[nodiscard]] node_kind kind() const noexcept;
-  // Returns whether the node has caught up since its start, and has not failed. Use it for a readiness probe.
-  // A joining voter is ready only when its vote is committed.
+  // Returns whether the settings have values of the cluster, and not just their defaults. They are the stored
+  // ones if the node has not reached a majority yet. Use it to decide whether to serve requests.
+  [[nodiscard]] bool has_values() const;
+  // Returns whether a deployment may proceed to the next machine. The node needs values, and its member must
+  // have caught up, unless another process runs it or an operator has removed it. Without a majority, an
+  // intact voter becomes ready with its stored values when the constructor's wait ends. The result stays true
+  // if the member fails later.
   [[nodiscard]] bool ready() const;
-  // Returns the map. On a reader, the calls that need a member fail with not_a_member.
+  // Returns what the member does, and why it does not vote.
+  [[nodiscard]] membership_status membership() const;
+  // Returns the map. While this process runs no member, the calls that need one fail with not_a_member, and
+  // the members validate its writes. The map's wait() and last_failure() do not report a background member.
   [[nodiscard]] any_config_map& map() const noexcept;
-  // Returns the reader, for its status, age and client, or null if this node is not a reader.
+  // Returns the reader, for its status, age and client, or null if kind() is not `reader`.
   [[nodiscard]] reader* as_reader() const noexcept;
 
  private:

@@ -53,9 +53,9 @@ template <class Char>
 
 // The kind says what a process is to its cluster.
 enum class node_kind : std::uint8_t {
-  member,       // It votes, and stores the log.
+  member,       // Its machine is listed, and so votes and stores the log.
   reader,       // It follows the members.
-  development,  // It is a local_map: a cluster of one member, whose data ends with the process.
+  development,  // It has a cluster of one member, whose data ends with the process and its forked workers.
 };
 
 // A node_config describes a confman::node. Change any option before you start the node, or pass `member` or
@@ -67,6 +67,14 @@ struct node_config {
   std::string settings_prefix = "/";   // The settings follow the keys below this directory; see attach().
   // The node's start waits this long for readiness, and then continues with a warning. With 0 it never waits.
   std::chrono::milliseconds ready_timeout{10'000};
+  // If this is set, a node that has stored values waits only this long for current ones.
+  std::optional<std::chrono::milliseconds> stored_timeout{};
+  // If this is set, node::ready() turns true at the end of the wait even without values, provided that the
+  // member has not failed. A first rolling deployment needs it, because the cluster needs all its members.
+  bool ready_on_defaults = false;
+  // If this is set, the node keeps running when its member fails; see node. read_node_config() sets it unless
+  // the option `kind` is `member`. It has no effect if the member serves no clients.
+  bool background_member = false;
 };
 
 // Reads and validates the options, decides whether this process is a member or a reader, and loads its

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <limits>
 #include <new>
 #include <optional>
 #include <system_error>
@@ -9,16 +10,26 @@
 #include "confman/detail/base/throw_if_failed.hpp"
 #include "confman/detail/config_map/config_map_events.hpp"
 #include "confman/detail/config_map/control_access.hpp"
+#include "confman/detail/platform/fork_mark.hpp"
+#include "confman/detail/platform/inherited.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/reader/state_file.hpp"
 #include "confman/detail/startup/member_options.hpp"
 #include "confman/detail/storage/log_format.hpp"
+#include "confman/detail/transport/free_port.hpp"
 #include "confman/local_cluster.hpp"
 #include "confman/reader.hpp"
+#include "confman/transport/host_addresses.hpp"
+#include "development_place.hpp"
+#include "fork_warning.hpp"
+#include "member_manager.hpp"
 
 namespace confman {
 
 namespace {
+
+using detail::readers::saved_state;
+using std::chrono::milliseconds;
 
 // A member refuses a new directory that holds other files. A reader's state is only a cache, so a reader that
 // has become a member drops it. The lock protects a reader that is still running.
@@ -33,96 +44,272 @@ void drop_reader_state(const std::string& directory) {
   }
 }
 
+// Gives a development member its address. For port 0 it chooses one that is free now.
+void listen_at(options& member, const std::string& listen) {
+  result<host_port> place = parse_address(listen);
+  if (!place)
+    throw failure_exception({errc::bad_address, detail::worded("[[options.listen]]: ") + place.error().what});
+  if (place->port == 0) place->port = *detail::find_free_port();
+  member.listen = to_string(*place);
+  if (const auto ip = detail::numeric_address(place->host); ip && ip->is_unspecified())
+    place->host = "127.0.0.1";
+  member.members = {{member.self, to_string(*place)}};
+}
+
 }  // namespace
 
 class node::running {
  public:
-  running(node_config config, settings& attached) : kind(config.kind) {
+  // `inherited` is the parent's last state, in a forked child.
+  running(const node_config& given, settings& attached, std::optional<saved_state> inherited)
+      : kind(given.kind),
+        given_(given),
+        attached_(attached),
+        fork_warning_(kind == node_kind::reader ? given.reader.on_log : given.member.on_log) {
+    detail::release_in_children();
+    // The process may change its working directory before it calls after_fork().
+    for (std::string* const directory : {&given_.member.directory, &given_.reader.directory})
+      if (!directory->empty()) *directory = detail::from_here(*directory);
+    node_config config = given_;
     // The gate keeps the node's own events from running concurrently with the map's.
     auto& on_log = kind == node_kind::reader ? config.reader.on_log : config.member.on_log;
     on_log = log_ =
         detail::event_gate::guard(std::make_shared<detail::event_gate>(), {.on_log = on_log}).on_log;
-    if (kind == node_kind::development) {
-      develop(config, attached);
-    } else if (kind == node_kind::reader) {
-      // A reader uses its saved state only after start_timeout, which must therefore end within the wait.
-      if (config.ready_timeout.count() > 0)
-        config.reader.start_timeout =
-            std::min(config.reader.start_timeout, config.ready_timeout - config.ready_timeout / 2);
-      map = &as_reader.emplace(std::move(config.reader)).as_map();
-      run(*as_reader, config, attached);
-    } else {
-      detail::throw_if_failed(validate(config.member));
-      drop_reader_state(config.member.directory);
-      takes_last_snapshot_ = config.member.snapshot_on_stop;
-      map = &member_.emplace(std::move(config.member));
-      run(*member_, config, attached);
-    }
+    if (kind == node_kind::development)
+      develop(config);
+    else if (kind == node_kind::reader)
+      start_reader(config, std::move(inherited));
+    else if (config.background_member && config.member.clients.enabled)
+      start_in_background(config, std::move(inherited));
+    else
+      start_member(config);
   }
   running(const running&) = delete;
   running& operator=(const running&) = delete;
   ~running() {
-    if (!takes_last_snapshot_) return;
-    map->stop();
-    (void)map->wait();  // A failure is in the log.
+    if (process_.forked_since()) {
+      detail::keep_for_ever(std::move(manager_));
+      if (place_) place_->release_name();
+      detail::keep_for_ever(std::move(place_));
+    } else if (member_ && given_.member.snapshot_on_stop) {
+      map->stop();
+      (void)map->wait();  // A failure is in the log.
+    }
+  }
+
+  [[nodiscard]] bool is_inherited() const noexcept { return process_.forked_since(); }
+
+  [[nodiscard]] bool has_values() const {
+    if (!runs() || !(map->ready() || (manager_ && manager_->uses_stored_values()))) return false;
+    const std::error_code problem = linked_     ? linked_->link()->own_status().problem.code
+                                    : as_reader ? as_reader->status().problem.code
+                                                : std::error_code();
+    return problem != errc::history_lost && problem != errc::wrong_cluster;
+  }
+
+  [[nodiscard]] bool ready() const {
+    if (!runs()) return false;
+    return manager_ ? manager_->is_ready() : map->ready() || (as_reader && given_.ready_on_defaults);
+  }
+
+  [[nodiscard]] membership_status membership() const {
+    if (linked_) return linked_->link()->membership();
+    if (as_reader) return {};
+    if (failure why = map->last_failure()) return {member_state::suspended, std::move(why)};
+    node_status now = map->status();
+    if (!map->ready()) return {member_state::joining, std::move(now.problem)};
+    return {now.members.is_voter(now.id)   ? member_state::voting
+            : now.members.contains(now.id) ? member_state::learner
+                                           : member_state::removed};
+  }
+
+  // Starts the node of a forked child, which takes over the settings.
+  [[nodiscard]] std::unique_ptr<running> succeed() {
+    fork_warning_.withdraw();
+    if (place_) place_->release_name();
+    detail::reader_access::settings_of(*map).detach_after_fork();
+    node_config config = given_;
+    config.background_member = true;  // The parent may still run the member.
+    config.stored_timeout =
+        std::min(config.stored_timeout.value_or(config.ready_timeout), milliseconds(1000));
+    return std::make_unique<running>(config, attached_, last_state());
   }
 
   const node_kind kind;
   any_config_map* map = nullptr;
-  std::optional<reader> as_reader;
 
  private:
+  [[nodiscard]] bool runs() const { return !is_inherited() && !map->last_failure(); }
+
+  // A development cluster may have ended with the parent.
+  [[nodiscard]] std::optional<saved_state> last_state() const {
+    const map_snapshot now = map->snapshot();
+    if (kind == node_kind::development || now.revision() == 0) return std::nullopt;
+    detail::readers::state_builder built;
+    const auto add = [&built](const record& r) {
+      built.add(r);
+      return true;
+    };
+    now.for_each_prefix("", add);
+    detail::scan_system(now, detail::system_key(detail::key_tag::last_good, "/"), add);
+    const bool reads = kind == node_kind::reader;
+    return saved_state{{reads ? given_.reader.cluster : given_.member.cluster,
+                        {},
+                        detail::control_access::state(*map).timeline()},
+                       reads ? given_.reader.prefix : "/",
+                       built.finish(now.at())};
+  }
+
+  void start_reader(node_config& config, std::optional<saved_state> inherited) {
+    reader_options& o = config.reader;
+    // A reader uses its saved state only after start_timeout, which must therefore end within the wait.
+    if (config.ready_timeout.count() > 0)
+      o.start_timeout = std::min(o.start_timeout, config.ready_timeout - config.ready_timeout / 2);
+    if (config.stored_timeout)
+      o.start_timeout =
+          std::clamp(*config.stored_timeout, milliseconds(1), std::max(o.start_timeout, milliseconds(1)));
+    auto directory = std::make_shared<detail::startup::machine_directory>(
+        o.directory, false, o.prefix, o.max_state_bytes, std::move(inherited));
+    map = &as_reader.emplace(std::move(o)).as_map();
+    static_cast<detail::reader_node&>(*detail::reader_access::node_of(*map)).use_store(std::move(directory));
+    run(*as_reader, config, config.ready_timeout);
+  }
+
+  void start_member(node_config& config) {
+    detail::throw_if_failed(validate(config.member));
+    drop_reader_state(config.member.directory);
+    map = &member_.emplace(std::move(config.member));
+    run(*member_, config, config.ready_timeout);
+  }
+
   template <class Map>
-  void run(Map& own, const node_config& config, settings& attached) {
-    detail::throw_if_failed(own.attach(attached, config.settings_prefix));
+  void run(Map& own, const node_config& config, milliseconds limit) {
+    detail::throw_if_failed(own.attach(attached_, config.settings_prefix));
     failure refused = own.start();
     if (kind == node_kind::member && refused.code == errc::address_in_use)
       refused.what += ". If this member is already running on this machine, set CONFMAN_KIND=reader";
     detail::throw_if_failed(refused);
+    if (member_ && config.stored_timeout && map->snapshot().revision() != 0)
+      limit = std::min(limit, *config.stored_timeout);
     // A member's own timer for the stored values may be longer than the wait.
-    if (config.ready_timeout.count() <= 0) return detail::control_access::take_stored_settings(*map);
-    const failure late = own.wait_until_ready(config.ready_timeout);
+    if (limit.count() <= 0) return detail::control_access::take_stored_settings(*map);
+    const failure late = own.wait_until_ready(limit);
     if (late.code != errc::timed_out) return detail::throw_if_failed(late);
     detail::control_access::take_stored_settings(*map);
     warn(late.what + ". The program continues, and its settings keep their stored or default values for now",
          late.code);
   }
 
+  void start_in_background(const node_config& config, std::optional<saved_state> inherited) {
+    using verdict = detail::startup::membership_rules::start_verdict;
+    const options& member = config.member;
+    detail::throw_if_failed(validate(member));
+    detail::startup::membership_options rules{node_id(member.self), member.directory,
+                                              member.members.size() == 1};
+    rules.ready_timeout = std::clamp<milliseconds>(config.ready_timeout, {}, std::chrono::hours(24 * 365));
+    rules.stored_timeout =
+        std::clamp(config.stored_timeout.value_or(rules.ready_timeout), {}, rules.ready_timeout);
+    rules.ready_on_defaults = config.ready_on_defaults;
+    if (kind == node_kind::development) rules.failure_timeout = {};
+
+    const auto directory = std::make_shared<detail::startup::machine_directory>(
+        member.directory, true, "/", std::numeric_limits<std::size_t>::max() / 4, std::move(inherited));
+    map = &linked_.emplace(member, directory);
+    detail::throw_if_failed(map->attach(attached_, config.settings_prefix));
+    detail::throw_if_failed(map->start());
+    const auto began = std::chrono::steady_clock::now();
+    manager_ = std::make_unique<detail::startup::member_manager>(*linked_, member, rules, directory);
+
+    const verdict outcome = manager_->wait_for_start();
+    const membership_status now = membership();
+    if (outcome == verdict::fail)
+      throw failure_exception(map->last_failure() ? map->last_failure() : now.cause);
+    const bool is_current = map->ready() && !map->wait_until_ready({});  // The settings get the values here.
+    if (outcome == verdict::proceed || rules.ready_timeout.count() == 0) return;
+    const milliseconds waited = std::chrono::steady_clock::now() - began < rules.ready_timeout && has_values()
+                                    ? rules.stored_timeout
+                                    : rules.ready_timeout;
+    warn("node " + std::to_string(member.self) + " is not ready after " + std::to_string(waited.count()) +
+             " ms: " + what_is_awaited(now) + ". The program continues" +
+             (is_current ? " with the cluster's values"
+                         : ", and its settings keep their stored or default values for now"),
+         errc::timed_out);
+  }
+
+  [[nodiscard]] std::string what_is_awaited(const membership_status& now) const {
+    if (now.cause) return now.cause.what;
+    if (const node_id leader = map->status().leader)
+      return "it is catching up with the leader, node " + std::to_string(leader.value());
+    return "no leader is known; check that a majority of the voters are running and can reach each other (to "
+           "bootstrap a new cluster, all members must be running)";
+  }
+
   // At the default address, the command line needs no flag. Any other port serves if that one is taken.
-  void develop(node_config& config, settings& attached) {
-    if (config.member.listen.empty()) {
-      options usual = config.member;
-      usual.listen = "127.0.0.1:" + std::to_string(detail::startup::default_port);
-      usual.on_log = [log = log_](const event& e) {
-        if (log && e.code != errc::address_in_use) log(e);
-      };
-      try {
-        local_.emplace(attached, std::move(usual), config.settings_prefix);
-      } catch (const failure_exception& refused) {
-        if (refused.code() != errc::address_in_use) throw;
-      }
+  void develop(node_config& config) {
+    if (config.member.clients.enabled) place_ = detail::startup::development_place::enter();
+    const std::string of_workers = place_ ? place_->listen_address() : std::string();
+    const std::string wanted = of_workers.empty() ? config.member.listen : of_workers;
+    config.member.on_log = [log = log_](const event& e) {
+      if (log && e.code != errc::address_in_use) log(e);  // The start fails or recovers.
+    };
+    try {
+      develop_at(config,
+                 wanted.empty() ? "127.0.0.1:" + std::to_string(detail::startup::default_port) : wanted);
+    } catch (const failure_exception& refused) {
+      if (refused.code() != errc::address_in_use || !wanted.empty()) throw;
+      manager_.reset();
+      linked_.reset();
+      develop_at(config, "127.0.0.1:0");
     }
-    if (!local_) local_.emplace(attached, std::move(config.member), config.settings_prefix);
-    map = &*local_;
+  }
+
+  void develop_at(node_config config, const std::string& listen) {
+    options& member = config.member;
+    std::string address;
+    if (place_) {
+      member.self = 1;
+      member.directory = place_->data_directory();
+      if (member.cluster.empty()) member.cluster = "local";
+      if (member.process.program.empty()) member.process.program = "local";
+      listen_at(member, listen);
+      address = member.members.at(1);
+      config.ready_timeout = std::chrono::minutes(1);
+      config.stored_timeout.reset();
+      start_in_background(config, std::nullopt);
+      place_->end_start(member.listen);
+    } else {  // Without a directory, or without clients, each process has a map of its own.
+      member.listen = listen;
+      map = &local_.emplace(attached_, std::move(member), config.settings_prefix);
+      address = local_->address();
+    }
     warn(
         "development mode: one member without TLS, whose data ends with this process. Reach it with "
         "CONFMAN_ADDRESS=" +
-        local_->address());
+        address);
   }
 
   void warn(std::string what, std::error_code code = {}) const {
     if (log_) log_({severity::warning, event_kind::life, code, std::move(what)});
   }
 
+  const detail::fork_mark process_;
+  node_config given_;
+  settings& attached_;
+  detail::startup::fork_warning fork_warning_;
   std::function<void(const event&)> log_;
+  std::unique_ptr<detail::startup::development_place> place_;
   std::optional<config_map> member_;
   std::optional<local_map> local_;
-  bool takes_last_snapshot_ = false;
+  std::optional<detail::startup::linked_map> linked_;
+  std::unique_ptr<detail::startup::member_manager> manager_;
+
+ public:
+  std::optional<reader> as_reader;
 };
 
 node::node(node_config config, settings& attached) {
   const detail::vocabulary_scope words(detail::startup::host_vocabulary());
-  running_ = std::make_unique<running>(std::move(config), attached);
+  running_ = std::make_unique<running>(config, attached, std::nullopt);
 }
 
 result<node> node::start(result<node_config> config, settings& attached) {
@@ -140,12 +327,27 @@ node::node(node&& other) noexcept = default;
 node& node::operator=(node&& other) noexcept = default;
 node::~node() = default;
 
+// References to the inherited map stay valid, because that map is never destroyed.
+void node::after_fork() {
+  if (!running_->is_inherited()) return;
+  const detail::vocabulary_scope words(detail::startup::host_vocabulary());
+  detail::keep_for_ever(std::exchange(running_, running_->succeed()));
+}
+
 node_kind node::kind() const noexcept {
   return running_->kind;
 }
 
+bool node::has_values() const {
+  return running_->has_values();
+}
+
 bool node::ready() const {
-  return running_->map->ready() && !running_->map->last_failure();
+  return running_->ready();
+}
+
+membership_status node::membership() const {
+  return running_->membership();
 }
 
 any_config_map& node::map() const noexcept {

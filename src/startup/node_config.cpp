@@ -207,6 +207,9 @@ node_config read_node(const option_sources& from, const given_options& given, co
   node_config config;
   if (given.find("settings-prefix")) config.settings_prefix = given.text("settings-prefix");
   given.read_duration("ready-timeout", {}, config.ready_timeout);
+  if (given.find("stored-timeout"))
+    given.read_duration("stored-timeout", {}, config.stored_timeout.emplace());
+  config.ready_on_defaults = given.is_on("ready-on-defaults");
   options common;
   common.cluster = given.find("cluster") ? given.text("cluster") : from.process.program;
   common.process = from.process;
@@ -225,6 +228,7 @@ node_config read_node(const option_sources& from, const given_options& given, co
     read_development_access(given, config.member.clients);
   } else {
     config.member.auto_join = true;
+    config.background_member = given.text("kind") != "member";
     read_member(given, host, config.member);
   }
   return config;

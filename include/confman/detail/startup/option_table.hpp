@@ -168,6 +168,8 @@ inline constexpr known_option known_options[] = {
     {"kind", of_host},
     {"dev", of_host | is_switch},
     {"ready-timeout", of_host},
+    {"stored-timeout", of_host},
+    {"ready-on-defaults", of_host | is_switch},
     {"settings-prefix", of_host},
     {"prefix", of_host, "reader_options.prefix"},
     {"relay", of_host, "reader_options.listen"},

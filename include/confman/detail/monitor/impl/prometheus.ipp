@@ -282,6 +282,11 @@ inline void add_reader_families(family_list& f, const metrics& m) {
       .add_if(m.is_reader, m.reader_is_current);
   f.gauge("confman_reader_age_seconds", "Time since this reader's state was last known to be current.")
       .add_if(m.reader_age.has_value(), m.reader_age.value_or(std::chrono::milliseconds(0)));
+  f.gauge("confman_member_state", "1 for the state of this node's member, and 0 for the other states.");
+  for (std::size_t i = 0; m.membership && i < member_state_count; ++i) {
+    const auto state = static_cast<member_state>(i);
+    f.add(std::uint64_t{state == m.membership}, {{"state", std::string(to_string(state))}});
+  }
 }
 
 inline void add_event_families(family_list& f, const metrics& m) {

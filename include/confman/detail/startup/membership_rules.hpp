@@ -1,0 +1,161 @@
+// These rules decide when a node starts, stops and repairs its member, and when it is ready (ADR 64).
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "confman/api/monitor/membership.hpp"
+#include "confman/api/monitor/node_status.hpp"
+#include "confman/error.hpp"
+
+namespace confman::detail::startup {
+
+// A directory that replaces a damaged one must join, and must never bootstrap a cluster.
+enum class rejoin : std::uint8_t { no, as_voter, as_learner };
+
+struct directory_facts {
+  bool has_data = false;
+  bool has_joined = false;       // It has data, and no record says that it is still joining.
+  incarnation_id incarnation{};  // This and the timeline are 0 if they are unknown.
+  timeline_id timeline{};
+  rejoin mark = rejoin::no;
+};
+
+struct member_facts {
+  std::optional<failure> ended{};
+  bool sync_failed = false;
+  bool is_open = false;
+  bool is_linked = false;  // The reader has been offered its state.
+  bool is_ready = false;   // It has caught up, and the reader has its state.
+  bool is_fresh = false;   // It has confirmed its state within the last few seconds.
+  node_status status{};
+  failure warning{};  // It works now, but will fail later.
+};
+
+enum class value_state : std::uint8_t { none, stored, current };
+
+struct reader_facts {
+  value_state values = value_state::none;
+  std::uint64_t revision = 0;
+  timeline_id timeline{};
+  std::optional<std::chrono::microseconds> fresh_as_of{};
+};
+
+struct membership_options {
+  node_id self{};
+  std::string directory{};  // Messages name it.
+  bool is_alone = false;    // The list has no other member.
+  std::chrono::milliseconds ready_timeout{10'000};
+  std::chrono::milliseconds stored_timeout{10'000};  // It is at most ready_timeout.
+  // A start without values waits at least this long for them, before it fails with the member's error.
+  std::chrono::milliseconds failure_timeout{1000};
+  bool ready_on_defaults = false;
+};
+
+// The owner does the I/O. No function calls the rules before it returns.
+class membership_owner {
+ public:
+  // A missing directory has no data, and is no error.
+  [[nodiscard]] virtual result<directory_facts> inspect() = 0;
+  // Takes the machine's lock unless this process has it, and finishes an interrupted set_aside(). The process
+  // keeps the lock until it ends. Errors: directory_in_use; those of the disk.
+  [[nodiscard]] virtual failure lock() = 0;
+  // The outcome shows in the member_facts of later steps.
+  virtual void start_member(rejoin how) = 0;
+  // Returns when the member has stopped.
+  virtual void stop_member() = 0;
+  // Asks another member for its status, and later passes it to on_peer() with `question`.
+  virtual void ask_peer(std::uint64_t question) = 0;
+  // Marks the directory durably, and then moves its data into a subdirectory.
+  [[nodiscard]] virtual failure set_aside(rejoin how) = 0;
+  // Removes the mark and the reader's saved state.
+  virtual void on_joined() = 0;
+
+ protected:
+  ~membership_owner() = default;
+};
+
+// The class does no I/O. One thread may use it at a time. `now` never goes back.
+class membership_rules {
+ public:
+  using instant = std::chrono::microseconds;
+  using duration = std::chrono::microseconds;
+
+  static constexpr std::chrono::milliseconds poll_interval{250};
+  // A lost directory has this long to return, before the machine rejoins with a new one.
+  static constexpr std::chrono::seconds directory_wait{15};
+
+  enum class start_verdict : std::uint8_t {
+    wait,
+    proceed,
+    proceed_late,  // The process lacks current values, or its member is still joining.
+    fail,          // The member has failed, and the process has no values.
+  };
+
+  // The owner must outlive the rules.
+  membership_rules(membership_options options, membership_owner& owner, instant now)
+      : options_(std::move(options)), owner_(owner), started_(now), next_try_(now) {}
+
+  // Call this at least once in each poll_interval. `member` is set if start_member() has been called since
+  // the last stop_member().
+  void step(const std::optional<member_facts>& member, const reader_facts& reader, instant now);
+  void on_peer(std::uint64_t question, const result<node_status>& answer, instant now);
+
+  [[nodiscard]] const membership_status& status() const noexcept { return status_; }
+  // Returns whether a deployment may proceed to the next machine. The result never returns to false.
+  [[nodiscard]] bool is_ready() const noexcept { return ready_; }
+  [[nodiscard]] start_verdict verdict(instant now) const noexcept;
+
+  // Returns whether the reader should get the member's state.
+  [[nodiscard]] bool should_link(instant now) const noexcept;
+  // Returns whether the member can replace the reader's source.
+  [[nodiscard]] bool member_is_fresh() const noexcept {
+    return member_ && member_->is_ready && !unsure_since_;
+  }
+  // Returns whether the reader should not search yet, because it would only load the member's keys again.
+  [[nodiscard]] bool member_is_expected(instant now) const noexcept;
+  // Returns whether the member's state is only the beginning of its cluster's log.
+  [[nodiscard]] bool member_is_partial() const noexcept {
+    return member_ && !member_->is_ready && !directory_.has_joined;
+  }
+
+ private:
+  void try_start(instant now);
+  void observe(instant now);
+  void on_failure(const failure& why, bool sync_failed, instant now);
+  void retry(const failure& why, instant now);
+  void stop(instant now);
+  void ask_if_due(instant now);
+  void repair(const node_status& peer, instant now);
+  [[nodiscard]] bool was_member() const noexcept;
+  [[nodiscard]] bool has_failed() const noexcept;
+  [[nodiscard]] bool may_become_ready(instant now) const noexcept;
+
+  const membership_options options_;
+  membership_owner& owner_;
+  const instant started_;
+  membership_status status_{member_state::joining};
+  bool ready_ = false;
+  reader_facts reader_;
+
+  directory_facts directory_;  // The directory was like this at the last start, or at the last success.
+  bool had_joined_ = false;    // This process has seen the directory as a member's.
+  std::optional<instant> missing_since_;
+
+  std::optional<member_facts> member_;
+  unsigned starts_ = 0;
+  instant tried_at_{0};
+  std::optional<instant> opened_at_;
+  instant next_try_;
+  duration backoff_ = poll_interval;
+
+  // The member has not been a confirmed part of its cluster since this time.
+  std::optional<instant> unsure_since_;
+  instant asked_at_ = instant::min();
+  std::uint64_t question_ = 0;
+  std::optional<std::uint64_t> asked_after_;  // The pending question needs an answer with this revision.
+};
+
+}  // namespace confman::detail::startup

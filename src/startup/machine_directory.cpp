@@ -1,0 +1,195 @@
+#include "machine_directory.hpp"
+
+#include <algorithm>
+#include <filesystem>
+#include <string_view>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/node/metadata_file.hpp"
+#include "confman/detail/platform/path.hpp"
+#include "confman/detail/storage/file_paths.hpp"
+#include "confman/detail/storage/log_format.hpp"
+#include "confman/detail/storage/real_disks.hpp"
+#include "confman/storage/storage_traits.hpp"
+#include "this_user.hpp"
+
+namespace confman::detail::startup {
+
+namespace {
+
+// The marks are empty files, so that they fit on a full disk.
+constexpr const char* voter_mark = "/rejoin";
+constexpr const char* learner_mark = "/rejoin-as-learner";
+constexpr const char* moving_name = "/damaged.new";
+
+// A path that cannot be examined counts as present, so that its use reports the cause.
+bool is_present(const std::string& path) {
+  const result<std::filesystem::path> native = to_path(path);
+  std::error_code error;
+  return !native || std::filesystem::exists(*native, error) || error;
+}
+
+std::string in(const std::string& directory, std::string_view name) {
+  return directory + '/' + std::string(name);
+}
+
+// Other files may be the application's, so a repair leaves them alone.
+bool belongs_to_member(const std::string& name) {
+  if (name.starts_with(readers::state_file_name)) return false;
+  const std::string stem = name.ends_with(".new") ? name.substr(0, name.size() - 4) : name;
+  return holds_values(name) || stem == log_format::identity_name || stem == metadata_file_name ||
+         stem == cluster_record::file_name || stem == "replaces";
+}
+
+}  // namespace
+
+machine_directory::machine_directory(std::string path, bool is_listed, std::string prefix,
+                                     std::size_t max_bytes, std::optional<readers::saved_state> inherited)
+    : files_(storage_on_disk::make_file_system()),
+      path_(without_slashes(path)),
+      own_(in(path_, log_format::membership_name)),
+      is_listed_(is_listed),
+      prefix_(std::move(prefix)),
+      max_bytes_(max_bytes),
+      inherited_(std::move(inherited)) {}
+
+// --- the saved state
+
+result<std::optional<readers::saved_state>> machine_directory::load() {
+  if (const std::lock_guard lock(mutex_); inherited_ || path_.empty())
+    return std::exchange(inherited_, std::nullopt);
+  for (const std::string& place : {own_, path_})
+    if (is_present(in(place, readers::state_file_name)))
+      return readers::load_state(*files_, place, prefix_, max_bytes_);
+  return std::optional<readers::saved_state>();
+}
+
+bool machine_directory::holds_lock() {
+  if (lock_ && files_->check_place(*lock_, log_format::lock_name)) lock_.reset();
+  return lock_.has_value();
+}
+
+failure machine_directory::save(const readers::state_to_save& what) {
+  if (std::unique_lock lock(mutex_); is_listed_) {
+    if (!holds_lock()) return {};
+  } else if (is_present(own_) || is_present(in(path_, log_format::identity_name))) {
+    lock_.reset();  // A job that only reads must not keep its machine's member from starting.
+    return {};
+  } else if (!holds_lock()) {
+    if (failure refused = files_->make_directory(path_)) return refused;
+    result<native_file_system::file> taken = files_->lock(in(path_, log_format::lock_name));
+    if (!taken) return taken.error().code == errc::directory_in_use ? failure() : taken.error();
+    lock_ = *std::move(taken);
+  }
+  return readers::save_state(*files_, is_listed_ ? own_ : path_, what);
+}
+
+// --- the member's data
+
+result<directory_facts> machine_directory::inspect() const {
+  directory_facts facts;
+  if (!is_present(path_)) return facts;
+  const result<std::vector<std::string>> names = files_->list_directory(path_);
+  if (!names) return names.error();
+  facts.has_data = std::any_of(names->begin(), names->end(), [](const std::string& name) {
+    return name == log_format::identity_name || name.starts_with("log-");
+  });
+  facts.mark = is_present(own_ + learner_mark) ? rejoin::as_learner
+               : is_present(own_ + voter_mark) ? rejoin::as_voter
+                                               : rejoin::no;
+  log_format::identity who;
+  std::uint32_t version = 0;
+  const std::optional<std::string> bytes = read_small_file(*files_, in(path_, log_format::identity_name));
+  if (bytes && log_format::decode(*bytes, who, version) == log_format::decoded::good)
+    facts.incarnation = who.incarnation;
+  const cluster_metadata known = load_metadata(*files_, path_, facts.incarnation);
+  facts.timeline = known.timeline;
+  facts.has_joined = facts.has_data && !known.joining;
+  return facts;
+}
+
+// The member's own lock is taken briefly too. A reader or an older release may hold it, and while this
+// process does, root gives what it creates to the directory's owner.
+failure machine_directory::lock() {
+  const std::lock_guard lock(mutex_);
+  const auto lock_machine = [this]() -> failure {
+    result<native_file_system::file> taken = files_->lock(in(own_, log_format::lock_name));
+    if (taken) lock_ = *std::move(taken);
+    return taken.error();
+  };
+  if (!holds_lock() && is_present(own_))
+    if (failure refused = lock_machine()) return refused;
+  if (failure refused = files_->make_directory(path_)) return refused;
+  const result<native_file_system::file> of_member = files_->lock(in(path_, log_format::lock_name));
+  if (!of_member) return of_member.error();
+  if (!lock_) {
+    if (failure refused = files_->make_directory(own_)) return refused;
+    if (failure refused = lock_machine()) return refused;
+  }
+
+  // A member refuses a new directory that holds a reader's files.
+  const std::string state = in(path_, readers::state_file_name);
+  if (is_present(state + ".new")) (void)files_->remove(state + ".new");
+  if (is_present(state))
+    if (failure refused = files_->rename(state, in(own_, readers::state_file_name))) return refused;
+  return is_present(own_ + moving_name) ? move_aside() : failure();
+}
+
+failure machine_directory::set_aside(rejoin how) {
+  const std::lock_guard lock(mutex_);
+  const result<native_file_system::file> of_member = files_->lock(in(path_, log_format::lock_name));
+  if (!of_member) return of_member.error();
+  if (const auto mark = files_->open_file(own_ + (how == rejoin::as_learner ? learner_mark : voter_mark),
+                                          open_mode::create);
+      !mark)
+    return mark.error();
+  if (failure refused = files_->sync_directory(own_)) return refused;
+  const result<std::vector<std::string>> names = files_->list_directory(path_);
+  if (!names) return names.error();
+  if (std::none_of(names->begin(), names->end(), belongs_to_member)) return {};  // The earlier copy stays.
+  if (failure refused = files_->make_directory(own_ + moving_name)) return refused;
+  return move_aside();
+}
+
+// The directory itself may be a mount point, so its files move one by one.
+failure machine_directory::move_aside() {
+  const std::string moving = own_ + moving_name;
+  const result<std::vector<std::string>> names = files_->list_directory(path_);
+  if (!names) return names.error();
+  for (const std::string& name : *names)
+    if (belongs_to_member(name))
+      if (failure refused = files_->rename(in(path_, name), in(moving, name))) return refused;
+  for (const std::string& changed : {moving, path_})
+    if (failure refused = files_->sync_directory(changed)) return refused;
+  remove_tree(damaged_path());
+  if (failure refused = files_->rename(moving, damaged_path())) return refused;
+  return files_->sync_directory(own_);
+}
+
+// A mark that survives a crash has no effect on a directory that has joined.
+void machine_directory::on_joined() {
+  for (const std::string& path : {own_ + voter_mark, own_ + learner_mark, in(own_, readers::state_file_name)})
+    if (is_present(path)) (void)files_->remove(path);
+}
+
+void machine_directory::unlock() {
+  const std::lock_guard lock(mutex_);
+  lock_.reset();
+}
+
+bool machine_directory::has_failed_sync() const {
+  return file_system_access::has_failed_sync(*files_, path_);
+}
+
+failure machine_directory::check_access() const {
+  const std::string who = user_without_access(path_);
+  if (who.empty()) return {};
+  return {errc::storage_failed,
+          who + " has no permission to write to the data directory " + detail::quoted(path_, 1024) +
+              ", so the member will stop when it needs a new file. Give that directory and its files to this "
+              "user, or change the user before you start the node"};
+}
+
+}  // namespace confman::detail::startup

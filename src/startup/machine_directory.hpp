@@ -1,0 +1,57 @@
+// All processes of a machine share its data directory. docs/format/log.md lists the files.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "confman/detail/reader/state_file.hpp"
+#include "confman/detail/startup/membership_rules.hpp"
+#include "confman/storage/file_system.hpp"
+
+namespace confman::detail::startup {
+
+// Every process reads the saved state. Only the one that holds the lock saves it, or runs the member. A
+// listed machine keeps both files in a subdirectory, so that its lock outlasts each member. Thread safety:
+// any thread may call any function.
+class machine_directory final : public readers::state_store {
+ public:
+  // `path` is absolute, or empty for a reader without a directory. `inherited` replaces the saved state.
+  machine_directory(std::string path, bool is_listed, std::string prefix, std::size_t max_bytes,
+                    std::optional<readers::saved_state> inherited);
+
+  [[nodiscard]] result<std::optional<readers::saved_state>> load() override;
+  // It succeeds without writing if another process has the lock.
+  [[nodiscard]] failure save(const readers::state_to_save& what) override;
+
+  // membership_owner describes these functions.
+  [[nodiscard]] result<directory_facts> inspect() const;
+  [[nodiscard]] failure lock();
+  [[nodiscard]] failure set_aside(rejoin how);
+  void on_joined();
+
+  void unlock();
+  [[nodiscard]] bool has_failed_sync() const;
+  // Returns an error if the process may no longer write to the directory.
+  [[nodiscard]] failure check_access() const;
+  // Returns where set_aside() keeps the files.
+  [[nodiscard]] std::string damaged_path() const { return own_ + "/damaged"; }
+
+ private:
+  // The caller holds mutex_ for these two functions.
+  [[nodiscard]] bool holds_lock();
+  [[nodiscard]] failure move_aside();
+
+  const std::shared_ptr<native_file_system> files_;
+  const std::string path_, own_;
+  const bool is_listed_;
+  const std::string prefix_;
+  const std::size_t max_bytes_;
+  std::mutex mutex_;  // It guards the fields below.
+  std::optional<readers::saved_state> inherited_;
+  std::optional<native_file_system::file> lock_;
+};
+
+}  // namespace confman::detail::startup

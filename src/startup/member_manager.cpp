@@ -1,0 +1,389 @@
+#include "member_manager.hpp"
+
+#include <chrono>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "confman/detail/async/caught.hpp"
+#include "confman/detail/config_map/control_access.hpp"
+#include "confman/detail/node/boot_clock.hpp"
+#include "confman/detail/node/control_bridge.hpp"
+#include "confman/detail/platform/detach_thread.hpp"
+#include "confman/detail/platform/this_thread.hpp"
+#include "confman/detail/transport/quiet_thread.hpp"
+
+namespace confman::detail::startup {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+// A member confirms its state once a second.
+constexpr milliseconds fresh_for{2500};
+
+membership_rules::instant manager_time() noexcept {
+  return std::chrono::duration_cast<membership_rules::instant>(boot_now());
+}
+
+std::string explain(const membership_status& now) {
+  const std::string cause = now.cause.what;
+  switch (now.state) {
+    case member_state::standby:
+      return "another process of this machine runs the member. This process reads from the cluster, and "
+             "takes over when that one ends";
+    case member_state::removed:
+      return cause +
+             ". This process continues as a reader. Its member starts again after `confman members add`";
+    case member_state::retrying:
+      return "this machine does not vote: " + cause +
+             ". This process reads from the other members meanwhile, and starts its member again by itself, "
+             "so it needs no restart";
+    case member_state::damaged:
+      return "this machine does not vote: " + cause +
+             ". This process reads from the other members meanwhile. When they prove that they have a "
+             "majority, it rejoins with a new directory by itself";
+    case member_state::suspended:
+      return "this machine does not vote until this process is restarted: " + cause +
+             ". This process reads from the other members meanwhile";
+    default:
+      return cause;
+  }
+}
+
+}  // namespace
+
+// Other threads wake the manager through this object, which they may keep after the manager has ended.
+struct member_manager::inbox {
+  void wake() {
+    const std::lock_guard lock(mutex);
+    is_woken = true;
+    changed.notify_all();
+  }
+
+  std::mutex mutex;
+  std::condition_variable changed;
+  bool is_woken = false;
+  std::vector<std::pair<std::uint64_t, result<node_status>>> answers;
+  membership_rules::start_verdict verdict = membership_rules::start_verdict::wait;
+};
+
+// This operation wakes the manager when it completes.
+class member_manager::signal final : public read_operation {
+ public:
+  explicit signal(std::shared_ptr<inbox> to) noexcept : to_(std::move(to)) {}
+  virtual ~signal() = default;
+
+  // Returns an operation that deletes itself.
+  [[nodiscard]] static read_operation& once(std::shared_ptr<inbox> to) {
+    auto* const made = new signal(std::move(to));
+    made->is_owner_ = true;
+    return *made;
+  }
+
+  void complete(std::error_code code) override {
+    const std::unique_ptr<signal> self(is_owner_ ? this : nullptr);
+    const std::shared_ptr<inbox> to = to_;
+    succeeded = !code;
+    is_complete = true;
+    to->wake();
+  }
+
+  std::atomic<bool> succeeded{false}, is_complete{false};
+
+ private:
+  const std::shared_ptr<inbox> to_;
+  bool is_owner_ = false;
+};
+
+// A member that is started again and again would repeat its first events.
+struct member_manager::member_log {
+  [[nodiscard]] bool is_new(const std::string& text) {
+    const std::lock_guard lock(mutex);
+    if (is_ready) return true;
+    const bool was_seen = seen.contains(text);
+    if (seen.size() < 64) seen.insert(text);
+    return !was_seen || !is_repeated;
+  }
+
+  std::mutex mutex;
+  std::set<std::string> seen;
+  bool is_ready = false, is_repeated = false, has_started = false;
+  std::weak_ptr<any_node> member;
+};
+
+struct member_manager::running_member {
+  std::shared_ptr<config_map> map;
+  std::shared_ptr<any_node> node;
+  std::shared_ptr<signal> opened, ended;
+  bool is_offered = false;
+  membership_rules::instant next_check{0};
+  failure no_access{};
+};
+
+member_manager::member_manager(linked_map& map, options of_member, membership_options rules,
+                               std::shared_ptr<machine_directory> directory)
+    : map_(map),
+      node_(*map.link()),
+      options_(std::move(of_member)),
+      directory_(std::move(directory)),
+      inbox_(std::make_shared<inbox>()),
+      log_(std::make_shared<member_log>()),
+      rules_(std::move(rules), *this, manager_time()) {
+  node_.when_ready(signal::once(inbox_));
+  node_.begin_management([to = inbox_] { to->wake(); });
+  try {
+    thread_ = start_quiet_thread([this] { run(); });
+  } catch (const std::exception&) {
+    node_.on_manager_ended();
+    throw failure_exception(no_more_threads());
+  }
+}
+
+member_manager::~member_manager() {
+  map_.stop();
+  // A setting's `check` function may call exit() on the manager's thread.
+  if (thread_.get_id() == std::this_thread::get_id()) {
+    detach_thread(std::move(thread_));
+    finish();
+  } else {
+    thread_.join();
+  }
+}
+
+membership_rules::start_verdict member_manager::wait_for_start() {
+  std::unique_lock lock(inbox_->mutex);
+  inbox_->changed.wait(lock, [this] { return inbox_->verdict != membership_rules::start_verdict::wait; });
+  return inbox_->verdict;
+}
+
+// --- the thread
+
+void member_manager::run() noexcept {
+  name_this_thread("confman manager");
+  while (!node_.is_released()) {
+    try {
+      step();
+    } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): the next step has memory again, or not
+    }
+    const bool hurries = !has_started_ || node_.is_sharing();
+    std::unique_lock lock(inbox_->mutex);
+    (void)inbox_->changed.wait_for(lock, hurries ? milliseconds(20) : membership_rules::poll_interval,
+                                   [this] { return inbox_->is_woken; });
+    inbox_->is_woken = false;
+  }
+  finish();
+}
+
+// The locks and the row end first, because this member may be needed to commit or pass on their end.
+void member_manager::finish() noexcept {
+  try {
+    reader_access::settings_of(map_).leave();
+    node_.close_client();
+    stop_member();
+  } catch (const std::exception&) {
+    member_.reset();
+  }
+  directory_->unlock();
+  node_.on_manager_ended();
+  const std::lock_guard lock(inbox_->mutex);
+  if (!has_started_) inbox_->verdict = membership_rules::start_verdict::fail;
+  inbox_->changed.notify_all();
+}
+
+void member_manager::step() {
+  decltype(inbox::answers) answers;
+  {
+    const std::lock_guard lock(inbox_->mutex);
+    answers.swap(inbox_->answers);
+  }
+  for (const auto& [question, answer] : answers) rules_.on_peer(question, answer, manager_time());
+  const std::optional<member_facts> member = look_at_member();
+  const reader_facts reader = look_at_reader();
+  const membership_rules::instant now = manager_time();
+  rules_.step(member, reader, now);
+  tell_reader(now);
+  log_change();
+  ready_ = rules_.is_ready();
+
+  const membership_rules::start_verdict verdict = rules_.verdict(now);
+  if (has_started_ || verdict == membership_rules::start_verdict::wait) return;
+  has_started_ = true;
+  const std::lock_guard lock(inbox_->mutex);
+  inbox_->verdict = verdict;
+  inbox_->changed.notify_all();
+}
+
+std::optional<member_facts> member_manager::look_at_member() {
+  if (!member_) return std::nullopt;
+  member_facts facts;
+  any_node& member = *member_->node;
+  if (member_->ended->is_complete) {
+    facts.ended = member.last_failure();
+    facts.sync_failed = directory_->has_failed_sync();
+    return facts;
+  }
+  facts.is_open = member_->opened->succeeded;
+  if (!facts.is_open) return facts;
+  if (!std::exchange(member_->is_offered, true)) node_.set_member(member_->map);
+  facts.is_linked = node_.is_linked();
+  facts.is_ready = node_.is_in_step();
+  facts.is_fresh = facts.is_ready && !member.stops() && member.bridge()->age() < fresh_for;
+  facts.status = member.status();
+  if (!facts.status.problem && member.ready() && !facts.is_ready)
+    facts.status.problem = node_.own_status().problem;
+  if (const membership_rules::instant now = manager_time(); now >= member_->next_check) {
+    member_->no_access = directory_->check_access();
+    member_->next_check = now + std::chrono::seconds(1);
+  }
+  facts.warning = member_->no_access;
+  return facts;
+}
+
+reader_facts member_manager::look_at_reader() {
+  reader_facts facts;
+  // The freshness is read first, because it must hold for the revision.
+  facts.fresh_as_of = node_.fresh_as_of();
+  facts.revision = node_.map().revision();
+  facts.timeline = node_.timeline();
+  if (node_.ready()) {
+    facts.values = value_state::current;
+    return facts;
+  }
+  const bool is_partial =
+      member_ && rules_.member_is_partial() && member_->node->map().revision() >= facts.revision;
+  if (facts.revision > stored_revision_ && !is_partial) {
+    control_access::take_stored_settings(map_);
+    stored_revision_ = facts.revision;
+  }
+  if (stored_revision_ != 0) facts.values = value_state::stored;
+  return facts;
+}
+
+// The row comes first, so that the process reports as a member from the moment that it is ready.
+void member_manager::tell_reader(membership_rules::instant now) {
+  const bool is_open = member_ && member_->is_offered;
+  if (is_open && !node_.is_in_step() && (member_->node->ready() || rules_.should_link(now))) node_.link();
+  const member_state state = rules_.status().state;
+  const bool is_member = is_open && (state == member_state::voting || state == member_state::learner);
+  if (node_.show(rules_.status(), is_member)) reader_access::settings_of(map_).report_again();
+
+  readers::member_news news{is_open, rules_.member_is_fresh(), rules_.member_is_expected(now)};
+  if (is_member)
+    news.fresh_as_of = std::chrono::duration_cast<readers::instant>(member_->node->bridge()->fresh_as_of());
+  node_.tell(news);
+}
+
+void member_manager::log_change() {
+  const membership_status& now = rules_.status();
+  if (now.state == member_state::joining) return;  // The member itself says what it waits for.
+  if (now.state == logged_.state && now.cause.what == logged_.cause.what) return;
+  logged_ = now;
+  if (now.cause || now.state == member_state::standby) {
+    const severity level = now.lacks_vote() ? severity::error
+                           : now.cause      ? severity::warning
+                                            : severity::info;
+    has_warned_ = has_warned_ || now.cause;
+    node_.report({level, event_kind::life, now.cause.code, explain(now)});
+  } else if (std::exchange(has_warned_, false)) {
+    node_.report(
+        {severity::warning,
+         event_kind::life,
+         {},
+         now.state == member_state::voting ? "this machine votes again" : "this machine is a learner again"});
+  }
+}
+
+// --- the member
+
+void member_manager::start_member(rejoin how) {
+  options o = options_;
+  if (how != rejoin::no) {
+    o.join = true;
+    o.join_as_learner = o.join_as_learner || how == rejoin::as_learner;
+    o.auto_join = !o.cluster.empty();
+    o.first_election_by_majority = false;
+  }
+  // The member's callbacks run none of the application's code, because its destructor waits for them.
+  o.on_log = [log = log_, to = std::weak_ptr(map_.link())](const event& what) {
+    std::unique_lock lock(log->mutex);
+    const std::shared_ptr<any_node> member = log->member.lock();
+    lock.unlock();
+    // log_change() reports the failure that has stopped the member, with what happens next.
+    if (what.severity == severity::error && (!member || member->last_failure().code == what.code) &&
+        what.code)
+      return;
+    if (const auto node = to.lock(); node && log->is_new(what.what)) node->report(what);
+  };
+  if (o.on_event)
+    o.on_event = [executor = map_.get_executor(), tell = map_.given_options().on_event](const failure& what) {
+      (void)post_to_application(executor, [tell, what] { tell(what); });
+    };
+
+  auto made = std::make_unique<running_member>();
+  made->map = std::make_shared<config_map>(map_.get_executor(), std::move(o));
+  made->node = reader_access::node_that_calls(*made->map);
+  made->opened = std::make_shared<signal>(inbox_);
+  made->ended = std::make_shared<signal>(inbox_);
+  reader_access::settings_of(*made->map).end();  // The linked map reports this process.
+  made->node->serve_for(node_);
+  made->node->bridge()->keep_age();
+  {
+    const std::lock_guard lock(log_->mutex);
+    log_->member = made->node;
+    log_->is_ready = false;
+    log_->is_repeated = std::exchange(log_->has_started, true);
+  }
+  member_ = std::move(made);
+  member_->node->run(*member_->ended, member_->ended, member_->opened);
+  member_->node->when_ready(signal::once(inbox_));
+}
+
+void member_manager::stop_member() {
+  if (!member_) return;
+  node_.tell({});
+  member_->map->stop();
+  {
+    std::unique_lock lock(inbox_->mutex);
+    inbox_->changed.wait(lock, [this] { return member_->ended->is_complete.load(); });
+  }
+  node_.clear_member();
+  member_.reset();
+}
+
+// Each question goes to the next listed member, because one of them may be cut off or lag behind.
+void member_manager::ask_peer(std::uint64_t question) {
+  std::vector<std::string> others;
+  for (const auto& [id, address] : options_.members)
+    if (id != options_.self) others.push_back(address);
+  const std::size_t turn = peers_asked_++ % (others.size() + 1);
+  const auto answered = [to = inbox_, question](std::error_code code, const member_status& answer) {
+    const std::lock_guard lock(to->mutex);
+    to->answers.emplace_back(question, code ? result<node_status>(failure(code, {})) : answer.node);
+    to->is_woken = true;
+    to->changed.notify_all();
+  };
+  // The answer must not wait for the application's callbacks.
+  node_.members().async_status(turn == 0 ? which_member() : which_member(others[turn - 1]),
+                               asio::bind_executor(node_.own_queue(), answered));
+}
+
+failure member_manager::set_aside(rejoin how) {
+  if (failure refused = directory_->set_aside(how)) return refused;
+  node_.report({severity::warning,
+                event_kind::disk,
+                {},
+                "the other members have a majority, so this machine rejoins with a new directory. Any files "
+                "of the old one are now in " +
+                    detail::quoted(directory_->damaged_path(), 1024) + ", which you may delete"});
+  return {};
+}
+
+void member_manager::on_joined() {
+  directory_->on_joined();
+  const std::lock_guard lock(log_->mutex);
+  log_->is_ready = true;
+}
+
+}  // namespace confman::detail::startup

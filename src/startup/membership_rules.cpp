@@ -1,0 +1,247 @@
+#include "confman/detail/startup/membership_rules.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "confman/detail/base/error_text.hpp"
+
+namespace confman::detail::startup {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+void membership_rules::step(const std::optional<member_facts>& member, const reader_facts& reader,
+                            instant now) {
+  reader_ = reader;
+  if (member_ && member) {
+    const bool was_ready = std::exchange(*member_, *member).is_ready;
+    if (member->is_ready && !was_ready) {
+      owner_.on_joined();
+      directory_.has_joined = had_joined_ = true;
+      directory_.mark = rejoin::no;
+    }
+    observe(now);
+  }
+  const member_state state = status_.state;
+  const bool may_start = state == member_state::joining || state == member_state::standby ||
+                         state == member_state::retrying ||
+                         (state == member_state::damaged && missing_since_);
+  if (!member_ && may_start && now >= next_try_) try_start(now);
+  ask_if_due(now);
+  ready_ = ready_ || may_become_ready(now);
+}
+
+// --- starting and failing
+
+void membership_rules::try_start(instant now) {
+  tried_at_ = now;
+  opened_at_.reset();
+  next_try_ = now + poll_interval;
+  const result<directory_facts> found = owner_.inspect();
+  if (!found) return retry(found.error(), now);
+  // A new directory in its place could bootstrap an empty cluster, or hide a volume that is mounted again.
+  if (had_joined_ && !found->has_data && found->mark == rejoin::no) {
+    if (!missing_since_) missing_since_ = unsure_since_ = now;
+    status_ = {now < *missing_since_ + directory_wait ? member_state::retrying : member_state::damaged,
+               {errc::directory_lost, "the data directory " + detail::quoted(options_.directory, 1024) +
+                                          " was removed, renamed or emptied. Put it back, but never an "
+                                          "older copy"}};
+    return;
+  }
+  missing_since_.reset();
+  had_joined_ = had_joined_ || (found->has_joined && found->timeline);
+  if (const failure refused = owner_.lock()) return retry(refused, now);
+  const result<directory_facts> locked = owner_.inspect();
+  if (!locked) return retry(locked.error(), now);
+
+  directory_ = *locked;
+  if (status_.state != member_state::retrying) status_ = {member_state::joining};
+  member_.emplace();
+  ++starts_;
+  unsure_since_ = now;
+  asked_after_.reset();
+  owner_.start_member(directory_.mark);
+}
+
+void membership_rules::observe(instant now) {
+  const member_facts& member = *member_;
+  if (member.ended) return on_failure(failure(*member.ended), member.sync_failed, now);
+  if (!member.is_open) return;
+  if (!opened_at_) {
+    opened_at_ = now;
+    if (const result<directory_facts> opened = owner_.inspect()) directory_.incarnation = opened->incarnation;
+  }
+  const configuration& members = member.status.members;
+  const bool has_place = member.is_ready && members.contains(options_.self);
+  if (has_place && member.is_fresh)
+    unsure_since_.reset();
+  else if (!unsure_since_)
+    unsure_since_ = now;
+
+  if (has_place)
+    status_ = {members.is_voter(options_.self) ? member_state::voting : member_state::learner,
+               member.warning};
+  else if (!member.is_ready && (status_.state != member_state::retrying || now >= *opened_at_ + seconds(2)))
+    status_ = {member_state::joining, member.status.problem};
+  if (has_place && now >= *opened_at_ + seconds(30)) backoff_ = poll_interval;
+}
+
+void membership_rules::stop(instant now) {
+  if (!std::exchange(member_, std::nullopt)) return;
+  owner_.stop_member();
+  unsure_since_ = now;
+  asked_after_.reset();
+}
+
+void membership_rules::on_failure(const failure& why, bool sync_failed, instant now) {
+  stop(now);
+  // After a failed sync, the kernel shows data that the disk may lack. With another history, this member may
+  // have the only copy of a write.
+  if (sync_failed || why.code == errc::sync_failed || why.code == errc::history_lost ||
+      why.code == errc::log_diverged || why.code == errc::format_unsupported)
+    status_ = {member_state::suspended, why};
+  else if (why.code == errc::log_damaged || why.code == errc::snapshot_damaged)
+    status_ = {member_state::damaged, why};
+  else
+    retry(why, now);
+}
+
+// Each start replays the log, so a member that keeps failing spends at most a fifth of the time on that.
+void membership_rules::retry(const failure& why, instant now) {
+  if (why.code == errc::directory_in_use) {
+    status_ = {member_state::standby};
+    next_try_ = now + poll_interval;
+    return;
+  }
+  status_ = {member_state::retrying, why};
+  const duration cost = std::min<duration>(opened_at_.value_or(now) - tried_at_, seconds(10));
+  next_try_ = now + std::max(backoff_, 4 * cost);
+  backoff_ = std::min<duration>(2 * backoff_, seconds(4));
+}
+
+// --- what the other members say
+
+// The reader's freshness comes from a linearizable read. If it is later than the member's last sign of life,
+// the others have a majority without this member, and the reader's revision covers all of their changes.
+void membership_rules::ask_if_due(instant now) {
+  const bool waits = status_.state == member_state::damaged || status_.state == member_state::removed;
+  const bool doubts = member_ && member_->is_open && unsure_since_ && now >= *unsure_since_ + seconds(1);
+  if (!(waits || doubts) || !unsure_since_ || asked_after_ || now < asked_at_ + seconds(1)) return;
+  if (!(reader_.fresh_as_of > std::max(*unsure_since_, asked_at_))) return;
+  asked_at_ = now;
+  asked_after_ = reader_.revision;
+  owner_.ask_peer(++question_);
+}
+
+bool membership_rules::was_member() const noexcept {
+  return had_joined_ || directory_.mark != rejoin::no ||
+         (directory_.has_joined && (!member_ || member_->status.last));
+}
+
+void membership_rules::on_peer(std::uint64_t question, const result<node_status>& answer, instant now) {
+  if (question != question_ || !asked_after_) return;
+  const std::uint64_t needed = *std::exchange(asked_after_, std::nullopt);
+  if (!answer || answer->id == options_.self || answer->applied.value() < needed || answer->change_under_way)
+    return;
+
+  const member* const listed = answer->members.find_member(options_.self);
+  if (!listed && was_member()) {
+    stop(now);
+    missing_since_.reset();
+    status_ = {member_state::removed,
+               {errc::not_a_member, "an operator has removed node " + std::to_string(options_.self.value()) +
+                                        " from the cluster"}};
+  } else if (status_.state == member_state::removed) {
+    status_ = {member_state::joining};
+  } else if (!member_) {
+    if (status_.state == member_state::damaged) repair(*answer, now);
+  } else if (listed && directory_.has_joined && member_->status.last && listed->incarnation &&
+             directory_.incarnation && listed->incarnation != directory_.incarnation) {
+    const bool is_ahead = member_->status.applied > answer->applied;
+    on_failure({is_ahead ? errc::history_lost : errc::log_damaged,
+                "the cluster has replaced the data directory " + detail::quoted(options_.directory, 1024) +
+                    (is_ahead ? ", but lacks some of its writes. Keep the directory, and find out whether "
+                                "the other members have lost data"
+                              : " with a newer one, so this one is an old copy")},
+               false, now);
+  }
+}
+
+void membership_rules::repair(const node_status& peer, instant now) {
+  if (directory_.timeline && reader_.timeline && directory_.timeline != reader_.timeline) {
+    missing_since_.reset();
+    status_ = {member_state::suspended,
+               {errc::history_lost,
+                "the data directory " + detail::quoted(options_.directory, 1024) +
+                    " is unusable, and belongs to another history than the running cluster. Move it away if "
+                    "you no longer need its data"}};
+    return;
+  }
+  if (options_.is_alone) return;  // A new directory would know nobody to join.
+  const bool was_demoted = directory_.has_joined && !peer.members.is_voter(options_.self);
+  const rejoin how = directory_.mark != rejoin::no ? directory_.mark
+                     : was_demoted                 ? rejoin::as_learner
+                                                   : rejoin::as_voter;
+  failure refused = owner_.lock();
+  if (!refused) refused = owner_.set_aside(how);
+  missing_since_.reset();
+  if (refused) return retry(refused, now);
+  status_ = {member_state::joining};
+  opened_at_.reset();
+  next_try_ = now + backoff_;
+  backoff_ = std::min<duration>(2 * backoff_, seconds(4));
+}
+
+// --- the reader and the application
+
+bool membership_rules::has_failed() const noexcept {
+  return status_.lacks_vote() && status_.state != member_state::joining;
+}
+
+// A reader cannot give its first state back, and an old directory may be of a cluster that is gone. The other
+// members therefore get some time to answer.
+bool membership_rules::should_link(instant now) const noexcept {
+  if (!member_ || !opened_at_) return false;
+  return reader_.revision != 0 || now >= *opened_at_ + seconds(1) ||
+         now >= started_ + options_.stored_timeout * 3 / 4;
+}
+
+bool membership_rules::member_is_expected(instant now) const noexcept {
+  if (!member_ || starts_ != 1 || !directory_.has_joined || reader_.revision != 0) return false;
+  return now < started_ + options_.stored_timeout / 3 &&
+         (!opened_at_ || now < *opened_at_ + milliseconds(300));
+}
+
+bool membership_rules::may_become_ready(instant now) const noexcept {
+  const bool on_defaults = options_.ready_on_defaults && now >= started_ + options_.ready_timeout;
+  if (reader_.values == value_state::none && !on_defaults) return false;
+  if (!status_.lacks_vote()) return true;
+  if (status_.state != member_state::joining || !member_ || !member_->is_open) return false;
+
+  // Without a majority, the next machine must start before this member can catch up.
+  const node_status& own = member_->status;
+  if (own.leader || own.refused_by || reader_.values == value_state::current) return false;
+  const bool is_intact_voter = directory_.has_joined && own.last && own.members.is_voter(options_.self);
+  return on_defaults || (is_intact_voter && now >= started_ + options_.stored_timeout);
+}
+
+membership_rules::start_verdict membership_rules::verdict(instant now) const noexcept {
+  const duration waited = now - started_;
+  const bool joins = status_.state == member_state::joining;
+  if (reader_.values == value_state::current) {
+    if (!joins) return start_verdict::proceed;
+    return waited >= options_.stored_timeout ? start_verdict::proceed_late : start_verdict::wait;
+  }
+  if (joins && member_ && !member_->is_linked)
+    return start_verdict::wait;  // It is loading its stored values.
+  if (reader_.values == value_state::none && has_failed()) {
+    const duration limit = options_.is_alone ? options_.failure_timeout
+                                             : std::max(options_.failure_timeout, options_.ready_timeout);
+    return waited >= limit ? start_verdict::fail : start_verdict::wait;
+  }
+  const duration limit =
+      reader_.values == value_state::none ? options_.ready_timeout : options_.stored_timeout;
+  return waited >= limit ? start_verdict::proceed_late : start_verdict::wait;
+}
+
+}  // namespace confman::detail::startup
