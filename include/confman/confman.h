@@ -252,7 +252,7 @@ enum confman_node_kind {
 
 // Starts a member or a reader of `program`, whichever its flags, variables and file say. It removes its flags
 // from `argc` and `argv`, which are optional, as `options` is. It waits until the settings have the cluster's
-// values, or logs a warning after the option ready-timeout. Call it after the last fork().
+// values, or logs a warning after the option ready-timeout. A forked child calls confman_after_fork().
 // Ownership: Free `*node` with confman_free(). Threads: Any, unless another changes the environment.
 // Errors: BAD_OPTION, BAD_ADDRESS, BAD_CERTIFICATE, ADDRESS_IN_USE, and those of the data directory.
 CONFMAN_API int confman_start(const char* program, int* argc, char** argv, const confman_options* options,
@@ -263,9 +263,34 @@ CONFMAN_API int confman_start(const char* program, int* argc, char** argv, const
 CONFMAN_API int confman_connect(int* argc, char** argv, const confman_options* options, confman_node** node);
 // Returns a confman_node_kind. Ownership: Unchanged. Threads: Any. Errors: None.
 CONFMAN_API int confman_kind(const confman_node* node);
-// Returns 1 if the node has caught up since its start, and has neither failed nor stopped. A client is ready
-// once it has found a ready member. The call never blocks. Ownership: Unchanged. Threads: Any. Errors: None.
+// Gives a forked child a running node, which begins with the inherited values; see node::after_fork(). It
+// does nothing in the process that started the node. Watches and locks stay with the parent. Ownership:
+// Unchanged. Threads: No other may use the node meanwhile. Errors: Those of confman_start(); UNSUPPORTED for
+// a client.
+CONFMAN_API int confman_after_fork(confman_node* node);
+// Returns 1 if a deployment may proceed to the next machine; see node::ready(). A client is ready once it has
+// found a ready member. The call never blocks. Ownership: Unchanged. Threads: Any. Errors: None.
 CONFMAN_API int confman_ready(confman_node* node);
+// Returns 1 if the settings have values of the cluster, and not just their defaults. It is 0 for a client.
+// The call never blocks. Ownership: Unchanged. Threads: Any. Errors: None.
+CONFMAN_API int confman_has_values(confman_node* node);
+
+// The state says what the member of this machine does; see member_state. Later versions add values.
+typedef enum confman_member_state {
+  CONFMAN_MEMBER_UNLISTED = 0,  // The process is a reader or a client.
+  CONFMAN_MEMBER_STANDBY = 1,   // Another process of this machine runs the member.
+  CONFMAN_MEMBER_JOINING = 2,   // The member is starting or catching up.
+  CONFMAN_MEMBER_VOTING = 3,    // The member has caught up, and has a vote.
+  CONFMAN_MEMBER_LEARNER = 4,   // The member has caught up, and has no vote.
+  CONFMAN_MEMBER_REMOVED = 5,   // An operator has removed the member.
+  CONFMAN_MEMBER_RETRYING = 6,  // The member has failed, and starts again by itself.
+  CONFMAN_MEMBER_DAMAGED = 7,   // The member waits for the repair of its directory.
+  CONFMAN_MEMBER_SUSPENDED = 8  // The member stays stopped until the process is restarted.
+} confman_member_state;
+
+// Gets a confman_member_state. Unless `size` is 0, it also writes why the member does not vote to `cause`,
+// truncated to `size` bytes with the final NUL. Ownership: Unchanged. Threads: Any. Errors: STOPPED.
+CONFMAN_API int confman_membership(confman_node* node, int* state, char* cause, size_t size);
 // Waits until the node is ready, for at most `limit_ms` unless that is negative. Ownership: Unchanged.
 // Threads: Any. Errors: TIMED_OUT, WOULD_DEADLOCK, and the error with which the node has failed.
 CONFMAN_API int confman_wait_until_ready(confman_node* node, int64_t limit_ms);

@@ -95,6 +95,19 @@ int start_node(const char* function, const confman_options* options, confman_nod
   });
 }
 
+// A probe has no errors, so the thread's last message stays.
+template <class Ask>
+int probe(confman_node* node, Ask ask) {
+  if (node == nullptr) return 0;
+  const uncancellable throughout;
+  try {
+    const running_node::use active(node->running);
+    return ask(*active) ? 1 : 0;
+  } catch (const std::exception&) {
+    return 0;
+  }
+}
+
 }  // namespace
 
 extern "C" {
@@ -176,15 +189,31 @@ int confman_kind(const confman_node* node) {
   return node != nullptr ? node->running->kind() : 0;
 }
 
+int confman_after_fork(confman_node* node) {
+  return attempt(__func__, [&] {
+    std::shared_ptr<running_node>& running = required(node, "node")->running;
+    if (running->is_inherited())
+      confman::detail::keep_for_ever(std::exchange(running, std::make_shared<running_node>(*running)));
+  });
+}
+
 int confman_ready(confman_node* node) {
-  if (node == nullptr) return 0;
-  const uncancellable throughout;
-  try {
-    const running_node::use active(node->running);
-    return (*active).ready() ? 1 : 0;
-  } catch (const std::exception&) {
-    return 0;  // This is no error, so the thread's last message stays.
-  }
+  return probe(node, [](running_node& of) { return of.ready(); });
+}
+
+int confman_has_values(confman_node* node) {
+  return probe(node, [](running_node& of) { return of.has_values(); });
+}
+
+int confman_membership(confman_node* node, int* state, char* cause, size_t size) {
+  static_assert(CONFMAN_MEMBER_SUSPENDED == static_cast<int>(confman::member_state::suspended));
+  clear_output(state);
+  if (cause != nullptr && size != 0) *cause = '\0';
+  return attempt_on(__func__, node, [&](running_node& of) {
+    const confman::membership_status now = of.membership();
+    *required(state, "state") = static_cast<int>(now.state);
+    if (size != 0) cause[now.cause.what.copy(required(cause, "cause"), size - 1)] = '\0';
+  });
 }
 
 int confman_wait_until_ready(confman_node* node, int64_t limit_ms) {

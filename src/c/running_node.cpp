@@ -32,6 +32,16 @@ running_node::running_node(std::shared_ptr<callback_gate> gate, client_options o
   (void)ready();
 }
 
+running_node::running_node(running_node& inherited)
+    : gate_(inherited.gate_), kind_(inherited.kind_), reach_(inherited.reach_) {
+  if (inherited.stopping_) throw failure_exception(failure(errc::stopped));
+  if (!inherited.node_)
+    fail(CONFMAN_ERR_UNSUPPORTED,
+         "a client cannot continue after fork(): call confman_connect() in the child");
+  inherited.node_->after_fork();
+  node_ = std::exchange(inherited.node_, std::nullopt);
+}
+
 void running_node::leave() noexcept {
   if (--uses_ != 0 || !stopping_) return;
   const std::lock_guard lock(mutex_);
@@ -93,16 +103,19 @@ bool running_node::ready() {
 }
 
 void running_node::wait_until_ready(std::chrono::milliseconds limit) {
+  const auto deadline = std::chrono::steady_clock::now() + limit;
   if (node_) {
     throw_if_failed(node_->map().last_failure());
-    return throw_if_failed(as_reader() ? as_reader()->wait_until_ready(limit)
-                                       : map()->wait_until_ready(limit));
+    throw_if_failed(as_reader() ? as_reader()->wait_until_ready(limit) : map()->wait_until_ready(limit));
   }
-  const auto deadline = std::chrono::steady_clock::now() + limit;
   while (!ready()) {
     if (stopping_) throw failure_exception(failure(errc::stopped));
     if (callback_gate::in_callback()) throw failure_exception(failure(errc::would_deadlock));
     if (std::chrono::steady_clock::now() >= deadline) {
+      if (const membership_status now = membership(); node_)
+        fail(CONFMAN_ERR_TIMED_OUT, "the node has its values, but its member is " +
+                                        std::string(to_string(now.state)) + ": " +
+                                        (now.cause ? now.cause.what : "wait longer"));
       const failure last = client_->last_failure();
       fail(CONFMAN_ERR_TIMED_OUT,
            "the client has found no ready member after " + std::to_string(limit.count()) + " ms: " +

@@ -43,11 +43,18 @@ class running_node : public std::enable_shared_from_this<running_node> {
 
   running_node(std::shared_ptr<callback_gate> gate, node_config config, settings& attached);
   running_node(std::shared_ptr<callback_gate> gate, client_options options);
+  // Takes over the node of `inherited` in a forked child. After an exception, `inherited` still has it.
+  explicit running_node(running_node& inherited);
 
   void stop() noexcept;
 
   [[nodiscard]] confman_node_kind kind() const noexcept { return kind_; }
   [[nodiscard]] bool ready();
+  [[nodiscard]] bool is_inherited() const noexcept { return process_.forked_since(); }
+  [[nodiscard]] bool has_values() const { return node_ && node_->has_values(); }
+  [[nodiscard]] membership_status membership() const {
+    return node_ ? node_->membership() : membership_status();
+  }
   void wait_until_ready(std::chrono::milliseconds limit);
 
   // Exactly one of map() and as_client() is not null.
