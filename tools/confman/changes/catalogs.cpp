@@ -127,4 +127,20 @@ std::shared_ptr<const fleet_report> report_on_fleet(cluster& in, std::chrono::mi
                    attempt([&] { return check_stored_values(in, read_catalogs(in)); })});
 }
 
+std::vector<machine_problem> machine_problems(cluster& in, const survey& all) {
+  std::vector<machine_problem> found;
+  if (!is_upgraded(all) || !all.leader_id() || all.is_partitioned()) return found;
+  for (control::list_processes asked;;) {
+    const result<control::process_page> page = in.ask(asked);
+    if (!page) return found;
+    for (const control::listed_process& one : page->processes) {
+      const auto report = detail::fleet::member_report_of(one.status.row);
+      if (report && report->has_problem && one.status.state == detail::fleet::presence::live)
+        found.push_back({node_id(report->id), one.status.row.name, report->problem});
+    }
+    if (!page->truncated || page->processes.empty()) return found;
+    asked.start_after = page->processes.back().status.row.id;
+  }
+}
+
 }  // namespace confman::cli

@@ -52,4 +52,7 @@ template <class Ask>
 [[nodiscard]] std::shared_ptr<const fleet_report> report_on_fleet(cluster& in,
                                                                   std::chrono::milliseconds wait);
 
+// Returns what the processes report about their members, or nothing if the cluster cannot tell.
+[[nodiscard]] std::vector<machine_problem> machine_problems(cluster& in, const survey& all);
+
 }  // namespace confman::cli

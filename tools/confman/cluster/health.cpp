@@ -293,6 +293,9 @@ class examination {
   }
 
   std::string members() {
+    for (const machine_problem& one : all_.machines)
+      problem(fmt::format("the process {} reports a problem with {}: {}", word(one.process), node(one.id),
+                          one.text.empty() ? "see its log" : one.text));
     if (members_.joint() || all_.best().node.change_under_way)
       problem("a membership change is in progress: if it doesn't finish, look for an unreachable member");
     for (const member_report& r : all_.reports) {

@@ -42,6 +42,13 @@ struct member_report {
   std::shared_ptr<const host_view> host{};
 };
 
+// A running confman::node says that its machine's member does not vote, or is about to fail.
+struct machine_problem {
+  node_id id;
+  std::string process;
+  std::string text;  // It is empty if the client may not read all keys.
+};
+
 struct fleet_report;
 
 // All that was answered. At least one report isn't silent.
@@ -53,6 +60,7 @@ struct survey {
   // The caller sets this to the authority_id that everything must use by now, to check a CA rotation.
   std::optional<std::uint64_t> rotated_to{};
   std::shared_ptr<const fleet_report> fleet{};  // It is null unless the caller has asked for it.
+  std::vector<machine_problem> machines{};      // The caller sets it.
 
   // Null unless a member says of itself that it leads, in the highest term that a leader claims.
   [[nodiscard]] const member_report* leader() const;
