@@ -20,7 +20,8 @@ stage_shell() {
 # These come first, so that the tests of processes can run while the suites compile.
 stage_build_programs() {
   build_targets test confmand{,_test_shop} confman_{load,cli,cli_host,kill,check,state_bench,metrics_tests} \
-    confman_rollout_process parcels_{1,2} follow_c boost_server confman_boost_first billing
+    confman_rollout_process parcels_{1,2} follow_c boost_server confman_boost_first billing \
+    confman_node_server
 }
 
 stage_build_suites() { build_targets test all; }

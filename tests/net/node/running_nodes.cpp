@@ -51,7 +51,8 @@ TEST_CASE("node: both forms report a failure in the terms of the options") {
   {
     const node first(*read_node_config(log.sources(alone)), own);
     settings others;
-    const auto second = read_node_config(log.sources(alone, {"--confman-directory", place / "second"}));
+    const auto second = read_node_config(
+        log.sources(alone, {"--confman-directory", place / "second", "--confman-kind=member"}));
     check_says(node::start(second, others).error().what, "CONFMAN_KIND=reader");
   }
   alone["CONFMAN_CLUSTER"] = "other";
@@ -79,58 +80,6 @@ TEST_CASE("node: a forked child can read and destroy it, and the parent continue
 // Only Linux has all of 127.0.0.0/8, which gives each machine its own address.
 #if defined(__linux__)
 
-// The machines differ only in their host names and in what their disks hold.
-class billing_fleet {
- public:
-  struct machine {
-    settings own;
-    setting<int> workers{own, "/workers", 4};
-    std::optional<node> running;
-  };
-
-  billing_fleet() { list(3); }
-
-  void list(int members) {
-    std::string all;
-    for (int i = 1; i <= members; ++i) all += host(i) + ":" + std::to_string(port_) + ",";
-    shared["CONFMAN_MEMBERS"] = all;
-  }
-  [[nodiscard]] std::string directory(int i) const { return place / std::to_string(i); }
-  [[nodiscard]] result<node_config> config(int i) {
-    return read_node_config(
-        log.sources(shared, {"--confman-host-name", host(i), "--confman-directory", directory(i)}));
-  }
-  void start(int i) {
-    machine& m = machines_[i];
-    m.running.reset();
-    m.running.emplace(*config(i), m.own);
-  }
-  void stop(int i) { machines_.erase(i); }
-  [[nodiscard]] node& operator[](int i) { return *machines_.at(i).running; }
-  // Returns whether all running machines take `value` after one of them has written it.
-  [[nodiscard]] bool agree_on(int value) {
-    put_surely(machines_.begin()->second.running->map(), "/workers", std::to_string(value));
-    return eventually(
-        [&] {
-          return std::all_of(machines_.begin(), machines_.end(), [value](const auto& m) {
-            return m.second.running->ready() && *m.second.workers == value;
-          });
-        },
-        60s);
-  }
-
-  const temporary_directory place{place_without_stalls()};
-  node_log log;
-  variables shared{{"CONFMAN_READY_TIMEOUT", "0s"},
-                   {"CONFMAN_ELECTION_MS", CONFMAN_SLOWED_DOWN ? "600" : "200"}};
-
- private:
-  [[nodiscard]] static std::string host(int i) { return "127.0.0." + std::to_string(i); }
-
-  const std::uint16_t port_ = free_ports(1)[0];
-  std::map<int, machine> machines_;
-};
-
 TEST_CASE("node: one configuration gives three members and a reader") {
   billing_fleet fleet;
   fleet.shared["CONFMAN_READY_TIMEOUT"] = "20ms";
@@ -155,8 +104,11 @@ TEST_CASE("node: a directory passes from a reader to a member, but not silently 
   REQUIRE(eventually([&] { return std::filesystem::exists(fleet.directory(4) + "/reader.state"); }));
   fleet.list(4);
   fleet.shared["CONFMAN_JOIN"] = "true";
-  settings unused;
-  CHECK(node::start(fleet.config(4), unused).error().code == errc::directory_in_use);
+  {
+    settings unused;  // The reader still has the directory.
+    const node second(*fleet.config(4), unused);
+    CHECK(second.membership().state == member_state::standby);
+  }
   fleet.start(4);
   CHECK(fleet[4].kind() == node_kind::member);
   CHECK_MESSAGE(fleet.agree_on(9), fleet.log.text());
@@ -211,7 +163,9 @@ TEST_CASE("node: without its cluster it starts with the stored values, even afte
     config.member.request_timeout = config.reader.request_timeout = config.reader.start_timeout = 1min;
     billing_fleet::machine alone;
     alone.running.emplace(std::move(config), alone.own);
-    CHECK(alone.running->ready() == (i == 4));  // A reader is ready with its saved state.
+    CHECK(alone.running->ready());
+    CHECK(alone.running->has_values());
+    CHECK(alone.running->map().ready() == (i == 4));  // A member's map is ready only when it is current.
     CHECK(*alone.workers == 5);
   }
 }

@@ -24,6 +24,10 @@ if(NOT LINUX OR CMAKE_CROSSCOMPILING OR NOT (CONFMAN_CLI AND CONFMAN_TLS AND CON
   message(STATUS "confman: CTest runs real processes only on Linux, with CONFMAN_CLI, _TLS and _DAEMON")
   return()
 endif()
+add_executable(confman_node_server net/system/node_server.cpp)
+target_link_libraries(confman_node_server PRIVATE confman::node)
+confman_own_target(confman_node_server)
+
 file(GLOB_RECURSE files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_LIST_DIR}" net/system/test_*.py)
 # These need an installation, a browser, other readers or other platforms, which their stages provide.
 list(FILTER files EXCLUDE REGEX "^(test_transcripts|page/|cli/test_exports|platforms/test_(mixed|windows))")

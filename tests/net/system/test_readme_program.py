@@ -47,5 +47,5 @@ def test_an_error_of_the_disk_thread_names_the_variable(cluster):
     c = cluster().start().wait_healthy()
     c.kill(3)
     Path(c.data(3), "identity").unlink()
-    c.start(3).members[3].wait(20)
+    assert c.start(3, kind="member").members[3].wait(20) == 1
     assert "start it with CONFMAN_JOIN" in c.members[3].output()

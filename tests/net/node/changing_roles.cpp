@@ -1,0 +1,166 @@
+// What a program holds of its node survives the failure and the return of its member.
+#include <atomic>
+#include <filesystem>
+#include <mutex>
+#include <thread>
+
+#include "confman/lock.hpp"
+#include "confman/prometheus.hpp"
+#include "confman/reader.hpp"
+#include "harness.hpp"
+
+#if defined(__linux__)
+
+namespace confman::testing {
+namespace {
+
+// Machine 3 loses its member whenever its directory is moved away.
+class fleet_with_failures : public billing_fleet {
+ public:
+  fleet_with_failures() {
+    for (const int i : {1, 2, 3}) start(i);
+    REQUIRE_MESSAGE(agree_on(5), log.text());
+    await(member_state::voting);
+  }
+  void take_directory() {
+    std::filesystem::rename(directory(3), place / "away");
+    await(member_state::retrying);
+  }
+  void return_directory() {
+    std::filesystem::rename(place / "away", directory(3));
+    await(member_state::voting);
+  }
+  void await(member_state state) {
+    REQUIRE_MESSAGE(eventually([&] { return (*this)[3].membership().state == state; }, 60s), log.text());
+  }
+};
+
+TEST_CASE("node: a watch, a lock and ordered writes continue while the member fails and returns") {
+  fleet_with_failures fleet;
+  any_config_map& map = fleet[3].map();
+  const held_lock lock = map.lock("/locks/job", {.time_to_live = 1min});
+  collected<int> watched;
+  const watch_handle watch = map.watch("/count", [&](const change_batch& batch) {
+    for (const change& c : batch.changes) watched.sink()(std::stoi(std::string(c.entry.value())));
+  });
+
+  std::atomic<bool> ending{false};
+  std::vector<int> acknowledged;
+  std::atomic<int> written{0}, invisible{0};
+  std::thread writer([&] {
+    for (int next = 1; !ending; ++next) {
+      failure error;
+      (void)map.put("/count", std::to_string(next), error);
+      if (error) continue;
+      if (value_of(map.get("/count")) != std::to_string(next)) ++invisible;
+      acknowledged.push_back(next);
+      ++written;
+      std::this_thread::sleep_for(1ms);
+    }
+  });
+  const auto writes_continue = [&] {
+    const int before = written;
+    return eventually([&] { return written > before + 20; }, 60s);
+  };
+  CHECK(writes_continue());
+  fleet.take_directory();
+  CHECK(writes_continue());
+  fleet.return_directory();
+  CHECK(writes_continue());
+  ending = true;
+  writer.join();
+
+  CHECK(invisible == 0);
+  REQUIRE(eventually([&] { return !watched.all().empty() && watched.all().back() >= acknowledged.back(); }));
+  const std::vector<int> seen = watched.all();
+  CHECK(std::adjacent_find(seen.begin(), seen.end(), std::greater_equal<>()) == seen.end());
+  CHECK(std::includes(seen.begin(), seen.end(), acknowledged.begin(), acknowledged.end()));
+  CHECK(lock.held());
+  CHECK(fleet[3].ready());
+  CHECK(!map.last_failure());
+}
+
+TEST_CASE("node: the calls of a member work only while it runs, and the node says why it does not") {
+  fleet_with_failures fleet;
+  any_config_map& map = fleet[3].map();
+  const auto exports = [&](const std::string& state) {
+    check_says(to_prometheus(map.metrics()), "confman_member_state{state=\"" + state + "\"} 1");
+  };
+  const auto opens_session = [&] {
+    std::error_code error;
+    (void)map.open_session(1min, error);
+    return error;
+  };
+  exports("voting");
+
+  fleet.take_directory();
+  exports("retrying");
+  CHECK(opens_session() == errc::not_a_member);
+  CHECK(map.take_snapshot().error().code == errc::not_a_member);
+  CHECK(map.status().problem.code == errc::directory_lost);
+  CHECK(fleet[3].membership().lacks_vote());
+  put_surely(fleet[1].map(), "/workers", "6");
+  CHECK(value_of(map.get("/workers", linearizable)) == "6");
+  const std::string large(max_piece_bytes * 2, 'x');
+  put_surely(map, "/large", large);
+
+  fleet.return_directory();
+  CHECK(eventually([&] { return !opens_session(); }));
+  CHECK(map.take_snapshot());
+  put_surely(map, "/large", large + "y");
+  CHECK(map.get("/large")->value().size() == large.size() + 1);
+  CHECK(fleet.workers(3) == 6);
+  CHECK(eventually([&] { return fleet.log.text().find("this machine votes again") != std::string::npos; }));
+}
+
+TEST_CASE("node: the map and the returned member share one copy of each value") {
+  fleet_with_failures fleet;
+  any_config_map& map = fleet[3].map();
+  fleet.take_directory();
+  put_surely(map, "/shared", "from the network");
+  fleet.return_directory();
+  CHECK(eventually([&] {
+    const result<map_snapshot> of_member = map.at(map.snapshot().revision());
+    return of_member && of_member->find("/shared") == map.snapshot().find("/shared");
+  }));
+}
+
+TEST_CASE("node: after a restart, a watch resumes with each change that the member's log has") {
+  billing_fleet fleet;
+  fleet.list(1);
+  fleet.shared["CONFMAN_READY_TIMEOUT"] = "1m";
+  fleet.start(1);
+  const std::uint64_t seen = fleet[1].map().put("/count", "1").revision;
+  for (const char* const next : {"2", "3"}) fleet[1].map().put("/count", next);
+  fleet.start(1);
+  collected<std::string> watched;
+  const watch_handle watch = fleet[1].map().watch("/count", seen, [&](const change_batch& batch) {
+    for (const change& c : batch.changes) watched.sink()(std::string(c.entry.value()));
+  });
+  CHECK(eventually([&] { return watched.all() == std::vector<std::string>{"2", "3"}; }));
+}
+
+TEST_CASE("node: stopping its map frees the port and the directory for the next process") {
+  billing_fleet fleet;
+  fleet.list(1);
+  fleet.shared["CONFMAN_READY_TIMEOUT"] = "1m";
+  fleet.start(1);
+  fleet[1].map().stop();
+  CHECK(!fleet[1].map().wait());
+  settings own;
+  CHECK(node(*fleet.config(1), own).membership().state == member_state::voting);
+}
+
+TEST_CASE("node: with restricted clients, it still takes locks through its member") {
+  billing_fleet fleet;
+  fleet.list(1);
+  fleet.shared.insert_or_assign("CONFMAN_PLAIN_CLIENTS", "read:/");
+  fleet.shared["CONFMAN_READY_TIMEOUT"] = "1m";
+  fleet.start(1);
+  CHECK(fleet[1].map().lock("/locks/job").held());
+}
+
+}  // namespace
+}  // namespace confman::testing
+
+#endif

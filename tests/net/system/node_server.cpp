@@ -1,0 +1,78 @@
+// This server has a confman::node, and prints its probes and its setting whenever they change. Its arguments
+// are the steps of its start. While the file that FAIL_SYNC names exists, the next sync fails.
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <optional>
+#include <span>
+#include <stdexcept>
+#include <string>
+
+#include "confman/node.hpp"
+
+extern "C" int fdatasync(int file) {  // NOLINT(readability-inconsistent-declaration-parameter-name)
+  static const char* const trigger = std::getenv("FAIL_SYNC");
+  if (trigger == nullptr || ::unlink(trigger) != 0) return static_cast<int>(::syscall(SYS_fdatasync, file));
+  errno = EIO;
+  return -1;
+}
+
+namespace {
+
+const confman::setting<int> workers{"/billing/workers", 4, {.min = 1}};
+volatile std::sig_atomic_t ending = 0;
+
+void serve(const std::string& name, const std::optional<confman::node>& node) {
+  for (std::string last; ending == 0; ::usleep(10'000)) {
+    std::string now = name + ": " + std::to_string(*workers) + " workers";
+    if (node)
+      now += std::string(node->has_values() ? ", values" : ", defaults") +
+             (node->ready() ? ", ready, " : ", unready, ") + std::string(to_string(node->membership().state));
+    if (now == last) continue;
+    last = now;
+    (void)::dprintf(STDOUT_FILENO, "%s\n", now.c_str());
+  }
+}
+
+// Returns the name of this process afterwards.
+std::string fork_workers(int count) {
+  for (int number = 1; number <= count; ++number)
+    if (::fork() == 0) return "worker" + std::to_string(number);
+  return "master";
+}
+
+}  // namespace
+
+int main(int argc, char** argv) try {
+  (void)std::signal(SIGTERM, [](int) { ending = 1; });
+  std::optional<confman::node> node;
+  std::string name = "server";
+  for (const std::string step : std::span(argv, static_cast<std::size_t>(argc)).subspan(1)) {
+    if (step == "start") {
+      node.emplace("billing");
+    } else if (step == "after-fork" && node) {
+      node->after_fork();
+    } else if (step == "workers") {
+      name = fork_workers(3);
+      if (name == "master") break;
+    } else if (step == "daemon") {
+      if (::fork() != 0) ::_exit(0);
+      name = "daemon";
+    } else if (step == "nobody") {
+      if (::setgid(65534) != 0 || ::setuid(65534) != 0) throw std::runtime_error("the user cannot change");
+    } else if (step == "return") {
+      return 0;
+    } else {
+      throw std::runtime_error("there is no step " + step);
+    }
+  }
+  (void)::dprintf(STDOUT_FILENO, "%s has the id %d\n", name.c_str(), ::getpid());
+  serve(name, node);
+} catch (const std::exception& error) {
+  (void)std::fprintf(stderr, "%s\n", error.what());
+  return 1;
+}
