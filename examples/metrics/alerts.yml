@@ -14,6 +14,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has ended or knows no leader: its log says why"
 
+      # The sum keeps the alert pending while the member alternates between these states.
+      - alert: ConfmanMachineDoesNotVote
+        expr: sum without (state) (confman_member_state{state=~"joining|retrying|damaged|suspended"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} should vote and does not: its log says why"
+
       - alert: ConfmanReaderStale
         expr: confman_reader_is_current == 0 or confman_reader_age_seconds > 60
         for: 2m

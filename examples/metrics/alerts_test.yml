@@ -38,6 +38,22 @@ tests:
           - exp_labels: {severity: critical, job: bad}
             exp_annotations: {summary: 5% of the writes to bad fail}
 
+  # The member of `bad` alternates between two states. In `good`, one member joins, and one process waits.
+  - interval: 1m
+    input_series:
+      - {series: 'confman_member_state{job="bad",instance="a",state="retrying"}', values: 1 1 0 1 0 1 1}
+      - {series: 'confman_member_state{job="bad",instance="a",state="joining"}', values: 0 0 1 0 1 0 0}
+      - {series: 'confman_member_state{job="good",instance="a",state="joining"}', values: 1 1 0x4}
+      - {series: 'confman_member_state{job="good",instance="a",state="voting"}', values: 0 0 1x4}
+      - {series: 'confman_member_state{job="good",instance="b",state="standby"}', values: 1x6}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ConfmanMachineDoesNotVote}
+      - eval_time: 5m
+        alertname: ConfmanMachineDoesNotVote
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad, instance: a}
+            exp_annotations: {summary: "a should vote and does not: its log says why"}
+
   # The leader changes in the middle: the wait doesn't begin anew.
   - interval: 1m
     input_series:
