@@ -13,6 +13,8 @@ CONFMAN_DECL void release_in_children() noexcept;
 // Makes each child replace its copy of the descriptor by a harmless one. The mark ends when the descriptor is
 // closed. A negative descriptor is ignored. Any thread may call it. Windows has no fork.
 CONFMAN_DECL void keep_from_children(int descriptor) noexcept;
+// Ends the mark. Call it before closing a file that the application may open under the same number.
+CONFMAN_DECL void leave_to_children(int descriptor) noexcept;
 
 }  // namespace confman::detail
 

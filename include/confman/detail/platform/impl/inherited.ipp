@@ -20,6 +20,7 @@ namespace confman::detail {
 #if defined(_WIN32)
 
 CONFMAN_DECL void keep_from_children(int) noexcept {}
+CONFMAN_DECL void leave_to_children(int) noexcept {}
 CONFMAN_DECL void release_in_children() noexcept {}
 
 #else
@@ -40,6 +41,11 @@ class marked_descriptors {
   void add(int descriptor) {
     const std::lock_guard lock(mutex_);
     files_[descriptor] = file_of(descriptor);
+  }
+
+  void remove(int descriptor) {
+    const std::lock_guard lock(mutex_);
+    files_.erase(descriptor);
   }
 
   static inline std::atomic<bool> releases{false};
@@ -74,6 +80,13 @@ CONFMAN_DECL void keep_from_children(int descriptor) noexcept {
   try {
     if (descriptor >= 0 && marked_descriptors::releases) marked_descriptors::get().add(descriptor);
   } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): a child then keeps this descriptor
+  }
+}
+
+CONFMAN_DECL void leave_to_children(int descriptor) noexcept {
+  try {
+    if (marked_descriptors::releases) marked_descriptors::get().remove(descriptor);
+  } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): no descriptor has a mark then
   }
 }
 

@@ -177,6 +177,7 @@ CONFMAN_DECL posix_file_system::file::~file() {
   // Closing alone would leave the lock with a child that was forked meanwhile and still has the descriptor;
   // and such a child must not take it from this process (flock(2)).
   if (locked_by_ != 0 && locked_by_ == ::getpid()) (void)::flock(descriptor_, LOCK_UN);
+  detail::leave_to_children(descriptor_);
   ::close(descriptor_);
 }
 
