@@ -233,6 +233,8 @@ class map_state : public map_reader {
   CONFMAN_DECL void reach(version to);
   // The same writer: replaces a record by `twin` if the two are equal, so that both maps use one copy.
   CONFMAN_DECL void share(const record& twin);
+  // Writer: drops the history, and those changes of `what` up to `through` that watches could resume from.
+  CONFMAN_DECL void purge(std::string what, std::uint64_t through);
   // Writer: the memory that the records of plain keys take.
   [[nodiscard]] std::uint64_t record_bytes() const noexcept { return next_.record_bytes; }
 

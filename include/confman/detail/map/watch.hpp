@@ -144,6 +144,7 @@ class watch_hub {
   // Writer: the next dispatch() shortens the history until it has no change up to `revision` of the key
   // `what`, or of the keys below it if it ends in '/'. Running watches still get these changes.
   void purge(std::string what, std::uint64_t revision) { purges_.emplace_back(std::move(what), revision); }
+  [[nodiscard]] const auto& purges() const noexcept { return purges_; }
   // Writer: `revision` is about to become visible to readers of the map.
   void announce(std::uint64_t revision) noexcept { announced_.store(revision, std::memory_order_release); }
   // Writer: these prefetch what the next `count` changes push out of the history, first the changes and then

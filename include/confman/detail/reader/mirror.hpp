@@ -24,6 +24,10 @@ namespace confman::detail::readers {
   return std::max(max_state_bytes, std::size_t{256} << 20);
 }
 
+// Returns false if `earlier` has a write that `later` has never had. A write is not detected if its key has
+// changed again in `later`. Any thread may call it. It reads every key of `earlier`.
+[[nodiscard]] CONFMAN_DECL bool may_precede(const map_reader& earlier, map_reader& later);
+
 // Builds a whole state beside the one that is being read. Not thread-safe.
 class state_builder {
  public:
@@ -104,6 +108,8 @@ class mirror {
  private:
   struct delivery;
 
+  [[nodiscard]] CONFMAN_DECL bool catch_up(map_state& member, std::uint64_t after,
+                                           std::span<const kept_change> latest);
   [[nodiscard]] CONFMAN_DECL failure take_items(const feed_page& page, timeline_id timeline);
   CONFMAN_DECL void begin(const feed_page& page);
   [[nodiscard]] CONFMAN_DECL static failure merge(delivery& d, const change& c);

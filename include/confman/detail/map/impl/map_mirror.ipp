@@ -57,6 +57,12 @@ CONFMAN_DECL void map_state::share(const record& twin) {
   changed_ = true;
 }
 
+CONFMAN_DECL void map_state::purge(std::string what, std::uint64_t through) {
+  history_.purge(next_.at);
+  watches_.purge(std::move(what), through);
+  changed_ = true;
+}
+
 CONFMAN_DECL void map_state::reach(version to) {
   CONFMAN_ASSERT(to.index >= next_.at.index, "a mirror never goes back");
   if (to.index != next_.at.index) advance(to);

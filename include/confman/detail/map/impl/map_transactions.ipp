@@ -106,10 +106,7 @@ CONFMAN_DECL void map_state::commit_items(std::string_view items, const command_
   const std::size_t retired = core_->garbage.waiting();
   // System keys sort last, but go first: a declaration already covers the writes of its own transaction.
   for (auto last = plan.changes.rbegin(); last != plan.changes.rend() && is_system_key(last->first); ++last) {
-    if (tag_of(last->first) == key_tag::history) {
-      history_.purge(next_.at);
-      watches_.purge(plain_key(last->first), next_.at.index.value());
-    }
+    if (tag_of(last->first) == key_tag::history) purge(plain_key(last->first), next_.at.index.value());
     system_.write(last->first, last->second, origin_of(one, nullptr, note), core_->tree.root());
   }
   // publish() would free a whole purged history at once. Later publications and collect() do it in portions.

@@ -9,8 +9,32 @@
 
 namespace confman::detail::readers {
 
+CONFMAN_DECL bool may_precede(const map_reader& earlier, map_reader& later) {
+  const map_snapshot old = earlier.snapshot(), now = later.snapshot();
+  const bool knows_erasures = later.watches().dispatched() >= now.revision();
+  const erasure_bounds erased =
+      knows_erasures ? later.watches().erasures({}, now.revision()) : erasure_bounds(now.revision());
+  bool fits = true;
+  old.for_each_prefix("", [&](const record& r) {
+    const record* const found = now.find(r.key());
+    const std::uint64_t changed =
+        found ? found->modify_revision() : erased.newest({std::string(r.key()), true});
+    fits = changed > old.revision() || (found && found->content_hash() == r.content_hash());
+    return fits;
+  });
+  return fits;
+}
+
 CONFMAN_DECL bool mirror::follow(map_state& member, std::uint64_t after,
                                  std::span<const kept_change> latest) {
+  if (!catch_up(member, after, latest)) return false;
+  for (const auto& [what, through] : member.watches().purges()) state_.purge(what, through);
+  state_.publish();
+  return true;
+}
+
+CONFMAN_DECL bool mirror::catch_up(map_state& member, std::uint64_t after,
+                                   std::span<const kept_change> latest) {
   const read_guard now = member.read();
   const std::uint64_t had = revision();
   if (replaced_) return false;
