@@ -157,7 +157,7 @@ class any_config_map : public past_reads<any_config_map>,
   // when it first heard from a leader. Until then, a local read may miss keys that exist. A joining voter is
   // ready only when its vote is committed. The result stays true if the leader is lost later. This function
   // never blocks.
-  [[nodiscard]] bool ready() const noexcept { return node_->ready() && !node_->forked(); }
+  [[nodiscard]] bool ready() const noexcept { return node_->ready_for_callers(); }
   // Waits until ready() is true, without a deadline.
   // Signature: void(std::error_code).
   // Errors: stopped (the map is not running, or stopped first), process_forked, operation_aborted.

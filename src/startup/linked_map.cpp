@@ -109,6 +109,7 @@ linked_node::linked_node(asio::any_io_executor callbacks, const reader_options& 
       theirs_{of_member.cluster, {}},
       router_(*this, of_member.request_timeout, of_member.max_pending_requests) {
   runtime_.expect_member();
+  shown_ready_ = &joined_;
 }
 
 // --- the life cycle

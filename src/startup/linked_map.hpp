@@ -31,6 +31,10 @@ class linked_node final : public reader_node, private state_follower, private wr
   using reader_node::report;
   [[nodiscard]] asio::any_io_executor own_queue() noexcept { return queue(); }
   void on_manager_ended();
+  // Makes the map ready for the application. Precondition: ready().
+  void end_joining() {
+    if (!joined_.ready()) joined_.set_ready();
+  }
 
   // --- the member
 
@@ -94,6 +98,7 @@ class linked_node final : public reader_node, private state_follower, private wr
   std::function<void()> wake_;        // It is written before managed_ is set.
   std::atomic<bool> managed_{false}, released_{false};
   std::atomic<bool> linked_{false}, in_step_{false}, sharing_{false};
+  readiness joined_;
 
   // Only the reader's thread uses these.
   write_router router_;

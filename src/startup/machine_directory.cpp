@@ -35,6 +35,13 @@ std::string in(const std::string& directory, std::string_view name) {
   return directory + '/' + std::string(name);
 }
 
+// A missing file counts as the oldest.
+std::filesystem::file_time_type saved_at(const std::string& directory) {
+  const result<std::filesystem::path> native = to_path(in(directory, readers::state_file_name));
+  std::error_code missing;
+  return native ? std::filesystem::last_write_time(*native, missing) : std::filesystem::file_time_type::min();
+}
+
 // Other files may be the application's, so a repair leaves them alone.
 bool belongs_to_member(const std::string& name) {
   if (name.starts_with(readers::state_file_name)) return false;
@@ -60,10 +67,9 @@ machine_directory::machine_directory(std::string path, bool is_listed, std::stri
 result<std::optional<readers::saved_state>> machine_directory::load() {
   if (const std::lock_guard lock(mutex_); inherited_ || path_.empty())
     return std::exchange(inherited_, std::nullopt);
-  for (const std::string& place : {own_, path_})
-    if (is_present(in(place, readers::state_file_name)))
-      return readers::load_state(*files_, place, prefix_, max_bytes_);
-  return std::optional<readers::saved_state>();
+  const std::string& place = saved_at(own_) > saved_at(path_) ? own_ : path_;
+  if (!is_present(in(place, readers::state_file_name))) return std::optional<readers::saved_state>();
+  return readers::load_state(*files_, place, prefix_, max_bytes_);
 }
 
 bool machine_directory::holds_lock() {
@@ -72,18 +78,13 @@ bool machine_directory::holds_lock() {
 }
 
 failure machine_directory::save(const readers::state_to_save& what) {
-  if (std::unique_lock lock(mutex_); is_listed_) {
-    if (!holds_lock()) return {};
-  } else if (is_present(own_) || is_present(in(path_, log_format::identity_name))) {
-    lock_.reset();  // A job that only reads must not keep its machine's member from starting.
-    return {};
-  } else if (!holds_lock()) {
-    if (failure refused = files_->make_directory(path_)) return refused;
-    result<native_file_system::file> taken = files_->lock(in(path_, log_format::lock_name));
-    if (!taken) return taken.error().code == errc::directory_in_use ? failure() : taken.error();
-    lock_ = *std::move(taken);
+  if (is_listed_) {
+    if (const std::lock_guard lock(mutex_); !holds_lock()) return failure(errc::directory_in_use);
+    return readers::save_state(*files_, own_, what);
   }
-  return readers::save_state(*files_, is_listed_ ? own_ : path_, what);
+  if (failure refused = files_->make_directory(path_)) return refused;
+  const result<native_file_system::file> taken = files_->lock(in(path_, log_format::lock_name));
+  return taken ? readers::save_state(*files_, path_, what) : taken.error();
 }
 
 // --- the member's data
@@ -181,6 +182,12 @@ void machine_directory::unlock() {
 
 bool machine_directory::has_failed_sync() const {
   return file_system_access::has_failed_sync(*files_, path_);
+}
+
+failure machine_directory::classify(failure why) const {
+  if (why && (has_failed_sync() || file_system_access::has_failed_sync(*files_, own_)))
+    why.code = errc::sync_failed;
+  return why;
 }
 
 failure machine_directory::check_access() const {

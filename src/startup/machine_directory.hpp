@@ -14,8 +14,9 @@
 namespace confman::detail::startup {
 
 // Every process reads the saved state. Only the one that holds the lock saves it, or runs the member. A
-// listed machine keeps both files in a subdirectory, so that its lock outlasts each member. Thread safety:
-// any thread may call any function.
+// listed machine keeps both files in a subdirectory, so that its lock outlasts each member. Other processes
+// lock the directory only while they save, so that they never keep a member from starting. Thread safety: any
+// thread may call any function.
 class machine_directory final : public readers::state_store {
  public:
   // `path` is absolute, or empty for a reader without a directory. `inherited` replaces the saved state.
@@ -23,7 +24,7 @@ class machine_directory final : public readers::state_store {
                     std::optional<readers::saved_state> inherited);
 
   [[nodiscard]] result<std::optional<readers::saved_state>> load() override;
-  // It succeeds without writing if another process has the lock.
+  // It fails with directory_in_use if another process has the lock.
   [[nodiscard]] failure save(const readers::state_to_save& what) override;
 
   // membership_owner describes these functions.
@@ -34,6 +35,8 @@ class machine_directory final : public readers::state_store {
 
   void unlock();
   [[nodiscard]] bool has_failed_sync() const;
+  // Gives an error of lock() or set_aside() the code sync_failed if a sync has caused it.
+  [[nodiscard]] failure classify(failure why) const;
   // Returns an error if the process may no longer write to the directory.
   [[nodiscard]] failure check_access() const;
   // Returns where set_aside() keeps the files.

@@ -206,6 +206,8 @@ void member_manager::step() {
   tell_reader(now);
   log_change();
   ready_ = rules_.is_ready();
+  if (reader.values == value_state::current && rules_.status().state != member_state::joining)
+    node_.end_joining();
 
   const membership_rules::start_verdict verdict = rules_.verdict(now);
   if (has_started_ || verdict == membership_rules::start_verdict::wait) return;
@@ -369,8 +371,12 @@ void member_manager::ask_peer(std::uint64_t question) {
                                asio::bind_executor(node_.own_queue(), answered));
 }
 
+bool member_manager::member_precedes_reader() {
+  return readers::may_precede(member_->node->map(), node_.map());
+}
+
 failure member_manager::set_aside(rejoin how) {
-  if (failure refused = directory_->set_aside(how)) return refused;
+  if (failure refused = directory_->classify(directory_->set_aside(how))) return refused;
   node_.report({severity::warning,
                 event_kind::disk,
                 {},

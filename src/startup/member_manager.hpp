@@ -47,10 +47,11 @@ class member_manager final : private membership_owner {
 
   // --- membership_owner
   result<directory_facts> inspect() override { return directory_->inspect(); }
-  failure lock() override { return directory_->lock(); }
+  failure lock() override { return directory_->classify(directory_->lock()); }
   void start_member(rejoin how) override;
   void stop_member() override;
   void ask_peer(std::uint64_t question) override;
+  bool member_precedes_reader() override;
   failure set_aside(rejoin how) override;
   void on_joined() override;
 

@@ -21,6 +21,9 @@ void membership_rules::step(const std::optional<member_facts>& member, const rea
       directory_.mark = rejoin::no;
     }
     observe(now);
+  } else if (member_) {
+    on_failure({std::make_error_code(std::errc::not_enough_memory), "the member lacked the memory to start"},
+               false, now);
   }
   const member_state state = status_.state;
   const bool may_start = state == member_state::joining || state == member_state::standby ||
@@ -50,12 +53,18 @@ void membership_rules::try_start(instant now) {
   }
   missing_since_.reset();
   had_joined_ = had_joined_ || (found->has_joined && found->timeline);
+  if (found->has_joined) directory_ = *found;
   if (const failure refused = owner_.lock()) return retry(refused, now);
   const result<directory_facts> locked = owner_.inspect();
   if (!locked) return retry(locked.error(), now);
 
   directory_ = *locked;
   if (status_.state != member_state::retrying) status_ = {member_state::joining};
+  // A join would reverse a removal that has happened since the repair.
+  if (is_set_aside() && now >= may_rejoin_until_) {
+    if (!unsure_since_) unsure_since_ = now;
+    return;
+  }
   member_.emplace();
   ++starts_;
   unsure_since_ = now;
@@ -97,8 +106,8 @@ void membership_rules::on_failure(const failure& why, bool sync_failed, instant 
   stop(now);
   // After a failed sync, the kernel shows data that the disk may lack. With another history, this member may
   // have the only copy of a write.
-  if (sync_failed || why.code == errc::sync_failed || why.code == errc::history_lost ||
-      why.code == errc::log_diverged || why.code == errc::format_unsupported)
+  if (sync_failed || why.code == errc::history_lost || why.code == errc::log_diverged ||
+      why.code == errc::format_unsupported)
     status_ = {member_state::suspended, why};
   else if (why.code == errc::log_damaged || why.code == errc::snapshot_damaged)
     status_ = {member_state::damaged, why};
@@ -113,7 +122,7 @@ void membership_rules::retry(const failure& why, instant now) {
     next_try_ = now + poll_interval;
     return;
   }
-  status_ = {member_state::retrying, why};
+  status_ = {why.code == errc::sync_failed ? member_state::suspended : member_state::retrying, why};
   const duration cost = std::min<duration>(opened_at_.value_or(now) - tried_at_, seconds(10));
   next_try_ = now + std::max(backoff_, 4 * cost);
   backoff_ = std::min<duration>(2 * backoff_, seconds(4));
@@ -124,13 +133,18 @@ void membership_rules::retry(const failure& why, instant now) {
 // The reader's freshness comes from a linearizable read. If it is later than the member's last sign of life,
 // the others have a majority without this member, and the reader's revision covers all of their changes.
 void membership_rules::ask_if_due(instant now) {
-  const bool waits = status_.state == member_state::damaged || status_.state == member_state::removed;
+  const bool waits = status_.state == member_state::damaged || status_.state == member_state::removed ||
+                     (!member_ && is_set_aside() && status_.state != member_state::suspended);
   const bool doubts = member_ && member_->is_open && unsure_since_ && now >= *unsure_since_ + seconds(1);
   if (!(waits || doubts) || !unsure_since_ || asked_after_ || now < asked_at_ + seconds(1)) return;
   if (!(reader_.fresh_as_of > std::max(*unsure_since_, asked_at_))) return;
   asked_at_ = now;
   asked_after_ = reader_.revision;
   owner_.ask_peer(++question_);
+}
+
+bool membership_rules::is_set_aside() const noexcept {
+  return directory_.mark != rejoin::no && !directory_.has_data;
 }
 
 bool membership_rules::was_member() const noexcept {
@@ -145,6 +159,7 @@ void membership_rules::on_peer(std::uint64_t question, const result<node_status>
     return;
 
   const member* const listed = answer->members.find_member(options_.self);
+  if (listed) may_rejoin_until_ = now + seconds(5);
   if (!listed && was_member()) {
     stop(now);
     missing_since_.reset();
@@ -153,11 +168,12 @@ void membership_rules::on_peer(std::uint64_t question, const result<node_status>
                                         " from the cluster"}};
   } else if (status_.state == member_state::removed) {
     status_ = {member_state::joining};
+    had_joined_ = false;  // The operator may have emptied the directory for the new start.
   } else if (!member_) {
     if (status_.state == member_state::damaged) repair(*answer, now);
   } else if (listed && directory_.has_joined && member_->status.last && listed->incarnation &&
              directory_.incarnation && listed->incarnation != directory_.incarnation) {
-    const bool is_ahead = member_->status.applied > answer->applied;
+    const bool is_ahead = member_->status.applied > answer->applied || !owner_.member_precedes_reader();
     on_failure({is_ahead ? errc::history_lost : errc::log_damaged,
                 "the cluster has replaced the data directory " + detail::quoted(options_.directory, 1024) +
                     (is_ahead ? ", but lacks some of its writes. Keep the directory, and find out whether "
@@ -207,6 +223,7 @@ bool membership_rules::should_link(instant now) const noexcept {
 }
 
 bool membership_rules::member_is_expected(instant now) const noexcept {
+  if (options_.is_development) return reader_.revision == 0 && status_.state != member_state::standby;
   if (!member_ || starts_ != 1 || !directory_.has_joined || reader_.revision != 0) return false;
   return now < started_ + options_.stored_timeout / 3 &&
          (!opened_at_ || now < *opened_at_ + milliseconds(300));

@@ -100,7 +100,8 @@ class node::running {
   [[nodiscard]] bool is_inherited() const noexcept { return process_.forked_since(); }
 
   [[nodiscard]] bool has_values() const {
-    if (!runs() || !(map->ready() || (manager_ && manager_->uses_stored_values()))) return false;
+    if (!runs() || !(manager_ ? linked_->link()->ready() || manager_->uses_stored_values() : map->ready()))
+      return false;
     const std::error_code problem = linked_     ? linked_->link()->own_status().problem.code
                                     : as_reader ? as_reader->status().problem.code
                                                 : std::error_code();
@@ -168,11 +169,21 @@ class node::running {
     if (config.stored_timeout)
       o.start_timeout =
           std::clamp(*config.stored_timeout, milliseconds(1), std::max(o.start_timeout, milliseconds(1)));
-    auto directory = std::make_shared<detail::startup::machine_directory>(
+    const auto directory = std::make_shared<detail::startup::machine_directory>(
         o.directory, false, o.prefix, o.max_state_bytes, std::move(inherited));
-    map = &as_reader.emplace(std::move(o)).as_map();
-    static_cast<detail::reader_node&>(*detail::reader_access::node_of(*map)).use_store(std::move(directory));
-    run(*as_reader, config, config.ready_timeout);
+    const auto start = [&] {
+      map = &as_reader.emplace(o).as_map();
+      static_cast<detail::reader_node&>(*detail::reader_access::node_of(*map)).use_store(directory);
+      run(*as_reader, config, config.ready_timeout);
+    };
+    try {
+      start();
+    } catch (const failure_exception& refused) {
+      if (refused.code() != errc::address_in_use || o.listen.empty()) throw;
+      warn("another process listens on " + o.listen + ", so this one reads without relaying", refused.code());
+      o.listen = o.advertise = {};
+      start();
+    }
   }
 
   void start_member(node_config& config) {
@@ -210,7 +221,9 @@ class node::running {
     rules.stored_timeout =
         std::clamp(config.stored_timeout.value_or(rules.ready_timeout), {}, rules.ready_timeout);
     rules.ready_on_defaults = config.ready_on_defaults;
-    if (kind == node_kind::development) rules.failure_timeout = {};
+    rules.is_development = kind == node_kind::development;
+    // A worker's address may still belong to a worker that is ending.
+    if (rules.is_development && place_->listen_address().empty()) rules.failure_timeout = {};
 
     const auto directory = std::make_shared<detail::startup::machine_directory>(
         member.directory, true, "/", std::numeric_limits<std::size_t>::max() / 4, std::move(inherited));
@@ -224,7 +237,8 @@ class node::running {
     const membership_status now = membership();
     if (outcome == verdict::fail)
       throw failure_exception(map->last_failure() ? map->last_failure() : now.cause);
-    const bool is_current = map->ready() && !map->wait_until_ready({});  // The settings get the values here.
+    const bool is_current = linked_->link()->ready();
+    if (is_current) detail::reader_access::settings_of(*map).follow();
     if (outcome == verdict::proceed || rules.ready_timeout.count() == 0) return;
     const milliseconds waited = std::chrono::steady_clock::now() - began < rules.ready_timeout && has_values()
                                     ? rules.stored_timeout

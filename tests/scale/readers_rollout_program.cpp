@@ -139,8 +139,10 @@ class program final : map_source {
   void step() {
     if (life_.ended) return;
     woken_ = false;
-    process_reporter::situation at{
-        node_.clock(), {}, host_.leads(), std::exchange(settings_changed_, false), health_};
+    process_reporter::situation at{.now = node_.clock(),
+                                   .leads = host_.leads(),
+                                   .settings_changed = std::exchange(settings_changed_, false),
+                                   .health = health_};
     if (const std::optional<instant> fresh = host_.fresh_as_of()) {
       at.age = at.now - *fresh;
       life_.fresh_since = life_.fresh_since.value_or(w_.now());

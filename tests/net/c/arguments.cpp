@@ -37,6 +37,10 @@ TEST_CASE("C API: a null handle gives an error or does nothing") {
   std::int64_t age = 1;
   refuses_null(confman_wait_until_ready(nullptr, 0), "node");
   refuses_null(confman_reader_age(nullptr, &age), "node");
+  int state = 0;
+  refuses_null(confman_membership(nullptr, &state, nullptr, 0), "node");
+  refuses_null(confman_after_fork(nullptr), "node");
+  CHECK(confman_has_values(nullptr) == 0);
   refuses_null(confman_commit(nullptr, nullptr, nullptr), "node");
   refuses_null(confman_validate(nullptr, nullptr), "node");
   refuses_null(confman_follow(nullptr, on_setting::call, nullptr), "setting");

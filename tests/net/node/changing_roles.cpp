@@ -4,6 +4,7 @@
 #include <mutex>
 #include <thread>
 
+#include "confman/detail/map/system_state.hpp"
 #include "confman/lock.hpp"
 #include "confman/prometheus.hpp"
 #include "confman/reader.hpp"
@@ -75,7 +76,7 @@ TEST_CASE("node: a watch, a lock and ordered writes continue while the member fa
   const std::vector<int> seen = watched.all();
   CHECK(std::adjacent_find(seen.begin(), seen.end(), std::greater_equal<>()) == seen.end());
   CHECK(std::includes(seen.begin(), seen.end(), acknowledged.begin(), acknowledged.end()));
-  CHECK(lock.held());
+  CHECK(lock.still_held());
   CHECK(fleet[3].ready());
   CHECK(!map.last_failure());
 }
@@ -120,9 +121,29 @@ TEST_CASE("node: the map and the returned member share one copy of each value") 
   put_surely(map, "/shared", "from the network");
   fleet.return_directory();
   CHECK(eventually([&] {
-    const result<map_snapshot> of_member = map.at(map.snapshot().revision());
-    return of_member && of_member->find("/shared") == map.snapshot().find("/shared");
+    const map_snapshot own = map.snapshot();
+    const result<map_snapshot> of_member = map.at(own.revision());
+    return of_member && of_member->find("/shared") == own.find("/shared");
   }));
+}
+
+TEST_CASE("node: a watch cannot resume from a value that has been purged") {
+  billing_fleet fleet;
+  fleet.list(1);
+  fleet.shared["CONFMAN_READY_TIMEOUT"] = "1m";
+  fleet.start(1);
+  any_config_map& map = fleet[1].map();
+  const std::uint64_t seen = map.put("/other", "1").revision;
+  for (const char* const next : {"leaked", "new"}) map.put("/password", next);
+  transaction purge;
+  map.commit(detail::purge_history(purge, "/password"));
+  collected<std::string> watched;
+  const watch_handle watch = map.watch("/password", seen, [&](const change_batch& batch) {
+    for (const change& c : batch.changes) watched.sink()(std::string(c.entry.value()));
+    if (batch.changes.empty()) watched.sink()("");
+  });
+  REQUIRE(eventually([&] { return !watched.all().empty(); }));
+  CHECK(watched.all().front() != "leaked");
 }
 
 TEST_CASE("node: after a restart, a watch resumes with each change that the member's log has") {
@@ -157,7 +178,7 @@ TEST_CASE("node: with restricted clients, it still takes locks through its membe
   fleet.shared.insert_or_assign("CONFMAN_PLAIN_CLIENTS", "read:/");
   fleet.shared["CONFMAN_READY_TIMEOUT"] = "1m";
   fleet.start(1);
-  CHECK(fleet[1].map().lock("/locks/job").held());
+  CHECK(fleet[1].map().lock("/locks/job").still_held());
 }
 
 }  // namespace

@@ -25,7 +25,7 @@ def votes_again(c, i):
     c.change(99)
     shows(c.members[i], "^99 workers")
     used = [int(state.split()[0]) for state in states(c.members[i])]
-    assert used == sorted(used) and used[0] != 4, used
+    assert used == sorted(used) and not any("defaults" in state for state in states(c.members[i])), used
 
 
 def damage_log(c, i):
@@ -156,6 +156,42 @@ def test_an_old_image_is_repaired(servers, replaced_meanwhile):
     votes_again(c, 3)
 
 
+def test_an_old_directory_with_the_only_copy_of_a_write_is_kept(servers):
+    c = servers.begin()
+    for i in c.nodes:
+        c.stop(i)
+    for i in (1, 2):
+        shutil.copytree(c.data(i), c.path(f"image{i}"))
+    c.start().change(17)
+    c.put("/only-copy", "1")
+    c.change(18)
+    shows(c.members[3], "^18 workers, values, ready, voting")
+    for i in c.nodes:
+        c.stop(i)
+    os.rename(c.data(3), c.path("image3"))
+    for i in (1, 2):
+        shutil.rmtree(c.data(i))
+        os.rename(c.path(f"image{i}"), c.data(i))
+    c.start()
+    for workers in range(19, 60):  # The new history becomes the longer one.
+        c.change(workers)
+    shows(c.members[3], "^59 workers, values, ready, voting")
+    c.wait_healthy().wipe(3)
+    os.rename(c.path("image3"), c.data(3))
+    shows(c.start(3).members[3], "suspended")
+    assert not Path(c.data(3), "membership/damaged").exists()
+
+
+def test_a_removal_stands_after_an_interrupted_repair(cluster):
+    c = cluster(kind=ServerCluster, nodes=(1, 2, 3, 4)).begin()
+    c.wipe(4)
+    Path(c.data(4), "membership").mkdir(parents=True)
+    Path(c.data(4), "membership/rejoin").touch()
+    eventually(lambda: c("members", "remove", 4, "--yes", code=None).code == 0, "the removal")
+    shows(c.start(4).members[4], "^16 workers, values, ready, removed")
+    assert c("members").out.count("voter") == 3
+
+
 def test_a_removal_stands_until_it_is_reversed(cluster):
     c = cluster(kind=ServerCluster, nodes=(1, 2, 3, 4)).begin()
     eventually(lambda: c("members", "remove", 4, "--yes", code=None).code == 0, "the removal")
@@ -165,13 +201,13 @@ def test_a_removal_stands_until_it_is_reversed(cluster):
     segment = damage_log(c, 4)
     shows(c.start(4).members[4], "^17 workers, values, ready, removed")
     assert segment.exists() and c("members").out.count("voter") == 3
-    c("members", "add", f"4={c.addresses[4]}", "--yes", code=None)
+    c("members", "add", 4, c.addresses[4], code=None)
     shows(c.members[4], "ready, (voting|learner)")
 
 
 def test_a_demotion_survives_a_repair(servers):
     c = servers.begin()
-    eventually(lambda: c("members", "demote", 3, "--yes", code=None).code == 0, "the demotion")
+    eventually(lambda: c("members", "demote", 3, code=None).code == 0, "the demotion")
     shows(c.members[3], "ready, learner")
     damage_log(c, 3)
     shows(c.start(3).members[3], "^17 workers, values, ready, learner")

@@ -70,6 +70,22 @@ def test_a_job_that_only_reads_never_keeps_the_member_from_starting(servers):
     shows(c.start(3).members[3], "^17 workers, values, ready, voting")
 
 
+def test_a_job_that_was_there_first_lets_the_member_start(servers):
+    c = servers.begin()
+    c.wipe(3)
+    shows(c.another_process(3, kind="reader"), "^16 workers, values, ready, unlisted")
+    eventually(Path(c.data(3), "reader.state").exists, "the saved state")
+    shows(c.start(3).members[3], "^16 workers, values, ready, voting")
+
+
+def test_a_second_relay_reads_without_its_port(servers):
+    c, address = servers.begin(), free_address()
+    shows(c.another_process(9, listen=address), "^16 workers")
+    second = c.another_process(9, listen=address)
+    shows(second, "^16 workers, values, ready, unlisted")
+    assert "reads without relaying" in second.output()
+
+
 @pytest.mark.parametrize("i", [3, 9], ids=["listed", "unlisted"])
 def test_one_call_gives_forked_workers_live_settings(servers, i):
     c = servers.begin()

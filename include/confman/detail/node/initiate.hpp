@@ -187,7 +187,7 @@ class initiate_ready : public initiation<Node> {
 
   template <class Handler, class Finish>
   void operator()(Handler&& handler, Finish finish) const {
-    this->node_->when_ready(
+    this->node_->when_ready_for_callers(
         *this->template make_read<cancel_ready>(std::forward<Handler>(handler), std::move(finish)));
   }
 };

@@ -101,7 +101,10 @@ class node_base : public std::enable_shared_from_this<node_base> {
   CONFMAN_DECL void when_ready(read_operation& who);
   // Works like when_ready(), but also waits for run().
   CONFMAN_DECL void when_run_and_ready(read_operation& who);
-  // Completes an operation that waits for readiness with `why`.
+  // The application's calls use these two, because a node's map is ready only when its member has joined.
+  [[nodiscard]] bool ready_for_callers() const noexcept { return shown_ready_->ready() && !forked(); }
+  CONFMAN_DECL void when_ready_for_callers(read_operation& who);
+  // Completes a caller's operation that waits for readiness with `why`.
   CONFMAN_DECL void stop_waiting(std::uint64_t operation, std::error_code why);
 
   // Returns the failure that stopped the node, if there was one.
@@ -196,6 +199,7 @@ class node_base : public std::enable_shared_from_this<node_base> {
   owned_context queue_;
   std::atomic<state> state_{state::idle};
   readiness ready_;
+  readiness* shown_ready_ = &ready_;  // A derived class may replace it in its constructor.
 
  private:
   std::atomic<bool> run_prepared_{false};

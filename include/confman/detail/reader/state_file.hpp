@@ -58,7 +58,8 @@ struct saved_state {
 };
 
 // A reader that shares its directory with other processes loads and saves through this interface. load() runs
-// once, on the reader's thread, and save() runs on another thread. After an error the reader continues.
+// once, on the reader's thread, and save() runs on another thread. After an error the reader continues. It
+// retries after directory_in_use too, but does not report it.
 class state_store {
  public:
   virtual ~state_store() = default;

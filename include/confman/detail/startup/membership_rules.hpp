@@ -52,6 +52,7 @@ struct membership_options {
   // A start without values waits at least this long for them, before it fails with the member's error.
   std::chrono::milliseconds failure_timeout{1000};
   bool ready_on_defaults = false;
+  bool is_development = false;  // Until the member has its address, another program may answer there.
 };
 
 // The owner does the I/O. No function calls the rules before it returns.
@@ -60,7 +61,7 @@ class membership_owner {
   // A missing directory has no data, and is no error.
   [[nodiscard]] virtual result<directory_facts> inspect() = 0;
   // Takes the machine's lock unless this process has it, and finishes an interrupted set_aside(). The process
-  // keeps the lock until it ends. Errors: directory_in_use; those of the disk.
+  // keeps the lock until it ends. Errors: directory_in_use; sync_failed; those of the disk.
   [[nodiscard]] virtual failure lock() = 0;
   // The outcome shows in the member_facts of later steps.
   virtual void start_member(rejoin how) = 0;
@@ -68,6 +69,8 @@ class membership_owner {
   virtual void stop_member() = 0;
   // Asks another member for its status, and later passes it to on_peer() with `question`.
   virtual void ask_peer(std::uint64_t question) = 0;
+  // Returns whether the reader's state may have followed from the running member's. See may_precede().
+  [[nodiscard]] virtual bool member_precedes_reader() = 0;
   // Marks the directory durably, and then moves its data into a subdirectory.
   [[nodiscard]] virtual failure set_aside(rejoin how) = 0;
   // Removes the mark and the reader's saved state.
@@ -130,6 +133,7 @@ class membership_rules {
   void ask_if_due(instant now);
   void repair(const node_status& peer, instant now);
   [[nodiscard]] bool was_member() const noexcept;
+  [[nodiscard]] bool is_set_aside() const noexcept;
   [[nodiscard]] bool has_failed() const noexcept;
   [[nodiscard]] bool may_become_ready(instant now) const noexcept;
 
@@ -143,6 +147,7 @@ class membership_rules {
   directory_facts directory_;  // The directory was like this at the last start, or at the last success.
   bool had_joined_ = false;    // This process has seen the directory as a member's.
   std::optional<instant> missing_since_;
+  instant may_rejoin_until_ = instant::min();  // A member has recently said that it lists this one.
 
   std::optional<member_facts> member_;
   unsigned starts_ = 0;

@@ -183,7 +183,7 @@ CONFMAN_DECL failure any_config_map::wait_until_ready(std::chrono::milliseconds 
   const auto operation = std::make_shared<detail::blocking_read>();
   operation->id = node_->next_operation();
   operation->keep(operation);
-  node_->when_ready(*operation);
+  node_->when_ready_for_callers(*operation);
   const std::error_code none_yet = errc::timed_out;
   const std::error_code code = operation->answer.wait_for(std::min(limit, detail::longest_wait), none_yet);
   if (code == errc::stopped)

@@ -192,6 +192,7 @@ CONFMAN_DECL void node_base::finish_stop() {
 
 CONFMAN_DECL void node_base::announce_stop() {
   ready_.end(errc::stopped);
+  shown_ready_->end(errc::stopped);
   on_stopped();
 }
 
@@ -213,8 +214,12 @@ CONFMAN_DECL void node_base::when_run_and_ready(read_operation& who) {
   forked() ? who.complete(errc::process_forked) : ready_.wait(who);
 }
 
+CONFMAN_DECL void node_base::when_ready_for_callers(read_operation& who) {
+  state_ == state::idle || forked() ? when_ready(who) : shown_ready_->wait(who);
+}
+
 CONFMAN_DECL void node_base::stop_waiting(std::uint64_t operation, std::error_code why) {
-  if (!forked()) ready_.cancel(operation, why);
+  if (!forked()) shown_ready_->cancel(operation, why);
 }
 
 CONFMAN_DECL failure node_base::last_failure() const {

@@ -430,6 +430,7 @@ CONFMAN_DECL void reader_core::on_saved(const failure& outcome, instant now) {
   if (!running_ || !std::exchange(saving_, false)) return;
   next_save_ = now + std::max<duration>(*options_.save_every, std::chrono::seconds(outcome ? 1 : 0));
   if (outcome) saved_hash_.reset();
+  if (outcome.code == errc::directory_in_use) return;  // Another process of the machine stores the values.
   if (!std::exchange(told_save_failed_, static_cast<bool>(outcome)) && outcome)
     owner_.report(reader_event::save_failed, severity::warning,
                   {outcome.code, "the reader can't save its state, and keeps retrying: " + outcome.what});

@@ -156,7 +156,8 @@ CONFMAN_DECL void reader_runtime::set_row(fleet::process_row row,
 CONFMAN_DECL void reader_runtime::on_saved(const failure& outcome) {
   const std::lock_guard lock(core_mutex_);
   if (phase_ != phase::running) {
-    if (outcome) owner_.report(readers::reader_event::save_failed, severity::warning, outcome);
+    if (outcome && outcome.code != errc::directory_in_use)
+      owner_.report(readers::reader_event::save_failed, severity::warning, outcome);
     return;
   }
   core_.on_saved(outcome, now());
