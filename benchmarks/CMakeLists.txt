@@ -22,6 +22,10 @@ confman_benchmark(cluster_bench confman::confman cluster_bench.cpp against_etcd.
 # As one file, the headers that they share are compiled once.
 set_target_properties(confman_cluster_bench PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 
+if(TARGET confman::node)
+  confman_benchmark(node_bench confman::node node_bench.cpp)
+endif()
+
 if(TARGET confman::c)
   target_link_libraries(confman_setting_bench PRIVATE confman::c)
   target_compile_definitions(confman_setting_bench PRIVATE BENCH_WITH_C_API)

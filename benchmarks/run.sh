@@ -57,7 +57,7 @@ done
 
 targets=(confman_{cluster,read,setting,parts,partitions}_bench)
 if [ -n "$others" ]; then
-  targets+=(confman_{aged,history,live,tls,clients,holders,readers,changes}_bench)
+  targets+=(confman_{aged,history,node,live,tls,clients,holders,readers,changes}_bench)
 fi
 build "${targets[@]}" ${state:+confman_state_bench} ${soak:+confman_soak_bench}
 begin
@@ -73,6 +73,7 @@ bench parts "$data" "${quick[@]}" || status=$?
 if [ -n "$others" ]; then
   bench aged "$data" || status=$?
   bench history "${quick[@]}" || status=$?
+  bench node "$data/node" 1000000 || status=$?
   bench live "$data/live" "$live_seconds" ${etcd:+benchmarks/etcd_leases.py} || status=$?
   bench tls "$data/tls" "${in_turn[@]}" || status=$?
   bench clients "$data/clients" "${in_turn[@]}" || status=$?

@@ -1,0 +1,135 @@
+// Measures what a confman::node costs on a listed machine, against a baseline that has only a member. Each
+// side has three processes, and the two sides take turns. The exit status is 1 if a limit is exceeded.
+// Usage: node_bench DIRECTORY KEYS [BASELINE]
+// BASELINE is this program, built with another release. The default is this program with kind=member.
+#include <array>
+#include <deque>
+#include <filesystem>
+#include <semaphore>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "child.hpp"
+#include "confman/config_map.hpp"
+#include "confman/node.hpp"
+#include "require.hpp"
+#include "samples.hpp"
+#include "usage.hpp"
+
+namespace {
+
+using namespace std::chrono_literals;
+
+const std::string value(64, 'v');
+
+double nanoseconds_per_read(const confman::setting<int>& workers) {
+  constexpr int count = 50'000'000;
+  const auto start = bench::clock::now();
+  for (int i = 0; i < count; ++i)
+    if (*workers < 1) throw std::runtime_error("the setting is out of range");
+  return bench::microseconds_since(start) * 1000 / count;
+}
+
+// Returns the number of failed writes.
+double fill(confman::any_config_map& map, long keys) {
+  constexpr int window = 1000;
+  static std::counting_semaphore<window> free_places(window);
+  static std::atomic<int> failed{0};
+  for (long i = 0; i < keys; ++i) {
+    free_places.acquire();
+    map.async_put(fmt::format("/tenants/{}/plan", i), value,
+                  [](std::error_code error, const confman::write_result&) {
+                    failed += error ? 1 : 0;
+                    free_places.release();
+                  });
+  }
+  for (int i = 0; i < window; ++i) free_places.acquire();
+  return failed;
+}
+
+void serve(int argc, char** argv) {
+  const confman::setting<int> workers{"/billing/workers", 4, {.min = 1}};
+  const confman::node node("billing", argc, argv);
+  confman::any_config_map& map = node.map();
+  bench::answer_lines([&](const std::string& line) -> double {
+    if (line == "leads") return map.status().role == confman::role::leader ? 1 : 0;
+    if (line == "read") return nanoseconds_per_read(workers);
+    if (line == "write") return bench::latencies_of(0.5, [&] { map.put("/latency", value); }).percentile(0.5);
+    return fill(map, std::stol(line));
+  });
+}
+
+class cluster {
+ public:
+  cluster(const std::string& program, const std::string& kind, const std::string& directory, int port) {
+    std::filesystem::remove_all(directory);
+    for (int id = 1; id <= 3; ++id)
+      servers_.emplace_back(
+          std::vector<std::string>{"server", "--confman-kind=" + kind, fmt::format("--confman-id={}", id),
+                                   fmt::format("--confman-directory={}/{}", directory, id),
+                                   "--confman-ready-timeout=1m",
+                                   fmt::format("--confman-members=127.0.0.1:{},127.0.0.1:{},127.0.0.1:{}",
+                                               port, port + 1, port + 2)},
+          program);
+  }
+
+  bench::child& server(bool leads) {
+    bench::child* found = nullptr;
+    bench::require_within(1min, 100ms, "the cluster has no leader", [&] {
+      for (bench::child& one : servers_)
+        if ((one.ask("leads") == "1") == leads) found = &one;
+      return found != nullptr;
+    });
+    return *found;
+  }
+
+  // Returns the mean of a field of /proc/PID/status.
+  [[nodiscard]] double status(std::string_view field) const {
+    double sum = 0;
+    for (const bench::child& one : servers_) sum += bench::status_field(std::to_string(one.pid()), field);
+    return sum / 3;
+  }
+
+ private:
+  std::deque<bench::child> servers_;
+};
+
+bool compare_times(std::string_view name, cluster& ours, cluster& baseline, bool on_leader,
+                   const char* call) {
+  std::vector<double> own, theirs;
+  for (int round = 0; round < 11; ++round) {
+    own.push_back(std::stod(ours.server(on_leader).ask(call)));
+    theirs.push_back(std::stod(baseline.server(on_leader).ask(call)));
+  }
+  return bench::ratio(name, bench::median(bench::ratios(own, theirs)), 1.15, true);
+}
+
+bool measure(const std::string& directory, const std::string& keys, const std::string& other) {
+  const int port = 10'000 + ::getpid() % 2000 * 10;  // These ports are below those of outgoing connections.
+  cluster ours("/proc/self/exe", "auto", directory + "/node", port);
+  cluster baseline(other, "member", directory + "/baseline", port + 5);
+  bool kept = compare_times("read of a setting / baseline", ours, baseline, true, "read");
+  kept &= compare_times("median write on the leader / baseline", ours, baseline, true, "write");
+  kept &= compare_times("median write on a follower / baseline", ours, baseline, false, "write");
+  kept &= bench::ratio("additional threads", ours.status("Threads:") - baseline.status("Threads:"), 2, true);
+
+  for (cluster* const side : {&ours, &baseline})
+    if (side->server(true).ask(keys) != "0") throw std::runtime_error("some writes have failed");
+  std::this_thread::sleep_for(10s);  // The members finish their snapshots.
+  bench::figure("resident memory", ours.status("VmRSS:") / 1024, "MiB");
+  return bench::ratio("resident memory / baseline", ours.status("VmRSS:") / baseline.status("VmRSS:"), 1.15,
+                      true) &&
+         kept;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) try {
+  if (argv[0] == std::string_view("server")) return serve(argc, argv), 0;
+  if (argc < 3) throw std::runtime_error("usage: node_bench DIRECTORY KEYS [BASELINE]");
+  return measure(argv[1], argv[2], argc > 3 ? argv[3] : "/proc/self/exe") ? 0 : 1;
+} catch (const std::exception& error) {
+  fmt::print(stderr, "error: {}\n", error.what());
+  return 2;
+}
