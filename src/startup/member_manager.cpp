@@ -3,6 +3,7 @@
 #include <chrono>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -25,6 +26,13 @@ constexpr milliseconds fresh_for{2500};
 
 membership_rules::instant manager_time() noexcept {
   return std::chrono::duration_cast<membership_rules::instant>(boot_now());
+}
+
+// The storage layer advises a restart, which the manager does by itself.
+std::string without_restart_advice(std::string text) {
+  for (const std::string_view advice : {", then restart the member", " and restart the member"})
+    if (const std::size_t at = text.find(advice); at != std::string::npos) text.erase(at, advice.size());
+  return text;
 }
 
 std::string explain(const membership_status& now) {
@@ -223,6 +231,7 @@ std::optional<member_facts> member_manager::look_at_member() {
   any_node& member = *member_->node;
   if (member_->ended->is_complete) {
     facts.ended = member.last_failure();
+    facts.ended->what = without_restart_advice(facts.ended->what);
     facts.sync_failed = directory_->has_failed_sync();
     return facts;
   }
@@ -308,7 +317,7 @@ void member_manager::start_member(rejoin how) {
     o.first_election_by_majority = false;
   }
   // The member's callbacks run none of the application's code, because its destructor waits for them.
-  o.on_log = [log = log_, to = std::weak_ptr(map_.link())](const event& what) {
+  o.on_log = [log = log_, to = std::weak_ptr(map_.link())](event what) {
     std::unique_lock lock(log->mutex);
     const std::shared_ptr<any_node> member = log->member.lock();
     lock.unlock();
@@ -316,7 +325,8 @@ void member_manager::start_member(rejoin how) {
     if (what.severity == severity::error && (!member || member->last_failure().code == what.code) &&
         what.code)
       return;
-    if (const auto node = to.lock(); node && log->is_new(what.what)) node->report(what);
+    if (what.kind == event_kind::disk) what.what = without_restart_advice(std::move(what.what));
+    if (const auto node = to.lock(); node && log->is_new(what.what)) node->report(std::move(what));
   };
   if (o.on_event)
     o.on_event = [executor = map_.get_executor(), tell = map_.given_options().on_event](const failure& what) {

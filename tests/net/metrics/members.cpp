@@ -312,6 +312,7 @@ TEST_CASE("the texts of a leader and of a follower") {
   metrics of_host = m;
   of_host.is_reader = true;  // The families of readers come last.
   of_host.reader_age = 1s;
+  of_host.membership = member_state::voting;
   cluster_summary& summary = of_host.cluster.emplace();
   summary.known = true;
   summary.hosts.push_back({.id = node_id(3), .liveness = host_liveness::silent, .replicas_behind = 1});

@@ -105,9 +105,9 @@ TEST_CASE("node: a directory passes from a reader to a member, but not silently 
   fleet.list(4);
   fleet.shared["CONFMAN_JOIN"] = "true";
   {
-    settings unused;  // The reader still has the directory.
+    settings unused;  // The reader is still running.
     const node second(*fleet.config(4), unused);
-    CHECK(second.membership().state == member_state::standby);
+    CHECK(eventually([&] { return std::filesystem::exists(fleet.directory(4) + "/identity"); }));
   }
   fleet.start(4);
   CHECK(fleet[4].kind() == node_kind::member);

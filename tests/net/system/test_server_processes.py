@@ -80,8 +80,8 @@ def test_a_job_that_was_there_first_lets_the_member_start(servers):
 
 def test_a_second_relay_reads_without_its_port(servers):
     c, address = servers.begin(), free_address()
-    shows(c.another_process(9, listen=address), "^16 workers")
-    second = c.another_process(9, listen=address)
+    shows(c.another_process(9, relay=address), "^16 workers")
+    second = c.another_process(9, relay=address)
     shows(second, "^16 workers, values, ready, unlisted")
     assert "reads without relaying" in second.output()
 
