@@ -52,6 +52,12 @@ bool belongs_to_member(const std::string& name) {
 
 }  // namespace
 
+std::string without_restart_advice(std::string text) {
+  for (const std::string_view advice : {", then restart the member", " and restart the member"})
+    if (const std::size_t at = text.find(advice); at != std::string::npos) text.erase(at, advice.size());
+  return text;
+}
+
 machine_directory::machine_directory(std::string path, bool is_listed, std::string prefix,
                                      std::size_t max_bytes, std::optional<readers::saved_state> inherited)
     : files_(storage_on_disk::make_file_system()),
@@ -78,6 +84,12 @@ bool machine_directory::holds_lock() {
 }
 
 failure machine_directory::save(const readers::state_to_save& what) {
+  failure outcome = save_with_lock(what);
+  outcome.what = without_restart_advice(std::move(outcome.what));
+  return outcome;
+}
+
+failure machine_directory::save_with_lock(const readers::state_to_save& what) {
   if (is_listed_) {
     if (const std::lock_guard lock(mutex_); !holds_lock()) return failure(errc::directory_in_use);
     return readers::save_state(*files_, own_, what);

@@ -13,6 +13,9 @@
 
 namespace confman::detail::startup {
 
+// Removes the storage layer's advice to restart the member, which a node does by itself.
+[[nodiscard]] std::string without_restart_advice(std::string text);
+
 // Every process reads the saved state. Only the one that holds the lock saves it, or runs the member. A
 // listed machine keeps both files in a subdirectory, so that its lock outlasts each member. Other processes
 // lock the directory only while they save, so that they never keep a member from starting. Thread safety: any
@@ -43,6 +46,7 @@ class machine_directory final : public readers::state_store {
   [[nodiscard]] std::string damaged_path() const { return own_ + "/damaged"; }
 
  private:
+  [[nodiscard]] failure save_with_lock(const readers::state_to_save& what);
   // The caller holds mutex_ for these two functions.
   [[nodiscard]] bool holds_lock();
   [[nodiscard]] failure move_aside();

@@ -3,7 +3,6 @@
 #include <chrono>
 #include <set>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -26,13 +25,6 @@ constexpr milliseconds fresh_for{2500};
 
 membership_rules::instant manager_time() noexcept {
   return std::chrono::duration_cast<membership_rules::instant>(boot_now());
-}
-
-// The storage layer advises a restart, which the manager does by itself.
-std::string without_restart_advice(std::string text) {
-  for (const std::string_view advice : {", then restart the member", " and restart the member"})
-    if (const std::size_t at = text.find(advice); at != std::string::npos) text.erase(at, advice.size());
-  return text;
 }
 
 std::string explain(const membership_status& now) {
@@ -119,6 +111,7 @@ struct member_manager::member_log {
   std::set<std::string> seen;
   bool is_ready = false, is_repeated = false, has_started = false;
   std::weak_ptr<any_node> member;
+  failure disk_problem;  // It keeps a member from catching up without stopping it.
 };
 
 struct member_manager::running_member {
@@ -193,6 +186,7 @@ void member_manager::finish() noexcept {
   } catch (const std::exception&) {
     member_.reset();
   }
+  refused_.reset();
   directory_->unlock();
   node_.on_manager_ended();
   const std::lock_guard lock(inbox_->mutex);
@@ -244,6 +238,10 @@ std::optional<member_facts> member_manager::look_at_member() {
   facts.status = member.status();
   if (!facts.status.problem && member.ready() && !facts.is_ready)
     facts.status.problem = node_.own_status().problem;
+  if (!facts.status.problem && !facts.is_ready) {
+    const std::lock_guard lock(log_->mutex);
+    facts.status.problem = log_->disk_problem;
+  }
   if (const membership_rules::instant now = manager_time(); now >= member_->next_check) {
     member_->no_access = directory_->check_access();
     member_->next_check = now + std::chrono::seconds(1);
@@ -309,6 +307,7 @@ void member_manager::log_change() {
 // --- the member
 
 void member_manager::start_member(rejoin how) {
+  refused_.reset();
   options o = options_;
   if (how != rejoin::no) {
     o.join = true;
@@ -318,14 +317,18 @@ void member_manager::start_member(rejoin how) {
   }
   // The member's callbacks run none of the application's code, because its destructor waits for them.
   o.on_log = [log = log_, to = std::weak_ptr(map_.link())](event what) {
+    if (what.kind == event_kind::disk) what.what = without_restart_advice(std::move(what.what));
     std::unique_lock lock(log->mutex);
+    if (what.kind == event_kind::disk && what.code) {
+      const std::size_t cause = what.what.find("Cause: ");  // The process's row has room only for that part.
+      log->disk_problem = {what.code, what.what.substr(cause == std::string::npos ? 0 : cause + 7)};
+    }
     const std::shared_ptr<any_node> member = log->member.lock();
     lock.unlock();
     // log_change() reports the failure that has stopped the member, with what happens next.
     if (what.severity == severity::error && (!member || member->last_failure().code == what.code) &&
         what.code)
       return;
-    if (what.kind == event_kind::disk) what.what = without_restart_advice(std::move(what.what));
     if (const auto node = to.lock(); node && log->is_new(what.what)) node->report(std::move(what));
   };
   if (o.on_event)
@@ -345,6 +348,7 @@ void member_manager::start_member(rejoin how) {
     const std::lock_guard lock(log_->mutex);
     log_->member = made->node;
     log_->is_ready = false;
+    log_->disk_problem = {};
     log_->is_repeated = std::exchange(log_->has_started, true);
   }
   member_ = std::move(made);
@@ -361,6 +365,8 @@ void member_manager::stop_member() {
     inbox_->changed.wait(lock, [this] { return member_->ended->is_complete.load(); });
   }
   node_.clear_member();
+  if (member_->opened->succeeded && member_->node->last_failure().code == errc::log_damaged)
+    refused_ = std::move(member_);
   member_.reset();
 }
 
@@ -382,7 +388,9 @@ void member_manager::ask_peer(std::uint64_t question) {
 }
 
 bool member_manager::member_precedes_reader() {
-  return readers::may_precede(member_->node->map(), node_.map());
+  const std::unique_ptr<running_member> stopped = std::move(refused_);
+  const running_member* const last = member_ ? member_.get() : stopped.get();
+  return !last || readers::may_precede(last->node->map(), node_.map());
 }
 
 failure member_manager::set_aside(rejoin how) {

@@ -67,6 +67,7 @@ class member_manager final : private membership_owner {
   // Only the manager's thread uses these.
   membership_rules rules_;
   std::unique_ptr<running_member> member_;
+  std::unique_ptr<running_member> refused_;  // It has stopped, and a repair must first compare its state.
   membership_status logged_{member_state::joining};
   bool has_warned_ = false;  // The log has said that the machine does not vote.
   bool has_started_ = false;

@@ -184,7 +184,8 @@ void membership_rules::on_peer(std::uint64_t question, const result<node_status>
 }
 
 void membership_rules::repair(const node_status& peer, instant now) {
-  if (directory_.timeline && reader_.timeline && directory_.timeline != reader_.timeline) {
+  if ((directory_.timeline && reader_.timeline && directory_.timeline != reader_.timeline) ||
+      !owner_.member_precedes_reader()) {
     missing_since_.reset();
     status_ = {member_state::suspended,
                {errc::history_lost,
