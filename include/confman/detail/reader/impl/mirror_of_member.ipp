@@ -41,7 +41,10 @@ CONFMAN_DECL bool mirror::catch_up(map_state& member, std::uint64_t after,
   if (now.revision() == 0 || now.revision() < had) return true;
 
   std::vector<change> changes, system;
-  if (had < after && (had == 0 || member.watches().recall(prefix_, had, after, changes))) {
+  const watch_hub& history = member.watches();
+  // Below its floor, recall() waits until the latest version is dispatched, which is this thread's next step.
+  const auto would_wait = [&] { return had < history.floor() && history.dispatched() < now.revision(); };
+  if (had < after && (had == 0 || would_wait() || history.recall(prefix_, had, after, changes))) {
     copy(member);
     return true;
   }
