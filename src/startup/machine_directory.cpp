@@ -158,6 +158,10 @@ failure machine_directory::set_aside(rejoin how) {
                                           open_mode::create);
       !mark)
     return mark.error();
+  // A crash can preserve the mark of an earlier repair.
+  if (const std::string other = own_ + (how == rejoin::as_learner ? voter_mark : learner_mark);
+      is_present(other))
+    if (failure refused = files_->remove(other)) return refused;
   if (failure refused = files_->sync_directory(own_)) return refused;
   const result<std::vector<std::string>> names = files_->list_directory(path_);
   if (!names) return names.error();

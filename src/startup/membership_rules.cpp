@@ -196,9 +196,9 @@ void membership_rules::repair(const node_status& peer, instant now) {
   }
   if (options_.is_alone) return;  // A new directory would know nobody to join.
   const bool was_demoted = directory_.has_joined && !peer.members.is_voter(options_.self);
-  const rejoin how = directory_.mark != rejoin::no ? directory_.mark
-                     : was_demoted                 ? rejoin::as_learner
-                                                   : rejoin::as_voter;
+  // A crash can preserve the mark of a repair that has ended, and an operator may have acted since then.
+  const bool resumes = directory_.mark != rejoin::no && !(directory_.has_joined && directory_.timeline);
+  const rejoin how = resumes ? directory_.mark : was_demoted ? rejoin::as_learner : rejoin::as_voter;
   failure refused = owner_.lock();
   if (!refused) refused = owner_.set_aside(how);
   missing_since_.reset();
