@@ -137,7 +137,10 @@ void membership_rules::ask_if_due(instant now) {
                      (!member_ && is_set_aside() && status_.state != member_state::suspended);
   const bool doubts = member_ && member_->is_open && unsure_since_ && now >= *unsure_since_ + seconds(1);
   if (!(waits || doubts) || !unsure_since_ || asked_after_ || now < asked_at_ + seconds(1)) return;
-  if (!(reader_.fresh_as_of > std::max(*unsure_since_, asked_at_))) return;
+  if (!reader_.fresh_as_of) return;
+  // A source's clock may be 10 % slow and this one as fast, which makes an old read look more recent.
+  const instant proved_at = *reader_.fresh_as_of - (now - *reader_.fresh_as_of) / 4;
+  if (proved_at <= std::max(*unsure_since_, asked_at_)) return;
   asked_at_ = now;
   asked_after_ = reader_.revision;
   owner_.ask_peer(++question_);
