@@ -12,9 +12,11 @@ namespace confman::detail::readers {
 // A member that has not learned its timeline yet may belong to another one.
 CONFMAN_DECL bool reader_core::admit_member(const map_reader& member, const cluster_identity& theirs,
                                             instant now) {
-  if (!running_ || successor_) return false;
+  if (successor_) return false;
   const timeline_id timeline = member.timeline();
+  // A stopped reader keeps following, because its member may still complete reads and writes.
   if (follows_member_ && theirs.id == cluster_.id && timeline == cluster_.timeline) return true;
+  if (!running_) return false;
 
   cluster_identity whole = theirs;
   whole.timeline = timeline;
