@@ -32,14 +32,17 @@ class client_side final : private client_owner {
   }
 
   // `done` runs later, unless the process has crashed.
-  std::uint64_t call(call_kind kind, protocol::request_body request, client_core::done_function done) {
+  std::uint64_t call(call_kind kind, protocol::request_body request, client_core::done_function done,
+                     which_member target = {}) {
     const auto later = [this, done = std::move(done)](protocol::answer&& got) {
       thread_.post([this, done, got = std::move(got)]() mutable {
         if (!thread_.ended()) done(std::move(got));
       });
     };
     const std::uint64_t number = core->next_number();
-    core->submit(number, std::make_shared<single_call>(kind, std::move(request), later), {});
+    auto made = std::make_shared<single_call>(kind, std::move(request), later);
+    made->target = std::move(target);
+    core->submit(number, std::move(made), {});
     return number;
   }
   // Releases the locks and closes the client, as its destructor does.

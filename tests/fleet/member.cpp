@@ -81,6 +81,7 @@ class member_process final : public process,
         return wanted ? std::move(*kept) : nullptr;
       });
     };
+    if (w_.nodes) return;  // The application uses the node's reader.
     if (w_.random.chance(400) && &at.of != w_.judge.stranger) user_.emplace(w_, application_, *core_, true);
     if (at.settings.self == 1 || w_.random.coin()) write_later(0);
   }
@@ -188,23 +189,7 @@ class member_process final : public process,
   // --- served_map
   map_reader& state() override { return raft_->map(); }
   bool ready() const override { return raft_->ready(); }
-  node_status status() const override {
-    const raft_core& core = raft_->core();
-    return {core.options().self,
-            core.role(),
-            core.leader(),
-            core.term(),
-            core.log().last_index(),
-            core.stable(),
-            core.commit(),
-            core.applied(),
-            raft_->running(),
-            core.log().first_index(),
-            {},
-            core.members(),
-            core.change_under_way(),
-            {}};
-  }
+  node_status status() const override { return raft_->status(); }
   void report(event what) override { w_.net.trace(home_.host, "service: {}", what.what); }
   timeline_id timeline() const override { return raft_->map().timeline(); }
   std::string replaces() const override { return raft_->raft().metadata().replaces; }
@@ -344,6 +329,7 @@ class member_process final : public process,
 }  // namespace
 
 std::unique_ptr<process> member_site::launch() {
+  if (w.nodes) incarnation_ = incarnation_id(w.random.next() | 1);
   return std::make_unique<member_process>(*this);
 }
 

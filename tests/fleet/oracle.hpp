@@ -33,6 +33,10 @@ enum class invariant {
   bulk_delay,
   waiting,
   renewal,
+  node_service,
+  directory_kept,
+  change_stands,
+  deployment,
 };
 
 using tags = std::set<std::string, std::less<>>;

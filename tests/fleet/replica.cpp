@@ -103,16 +103,20 @@ void replica::recover() {
   log_.emplace(*confman::log<sim::disk>::open(home_.disk, options_.directory, options_.log, found));
   snapshots_ = *worker::open(borrowed(home_.disk), options_.directory, options_.snapshots, never_cancelled_);
   std::optional<snapshot_file> newest;
-  if (std::optional<loaded_snapshot> loaded = *snapshots_->load_newest()) {
+  if (std::optional<loaded_snapshot> loaded = *snapshots_->load_newest(!found.base.index)) {
     found.snapshot = loaded->meta;
     newest = loaded->file;
     map_.adopt(std::move(loaded->map));
+  } else if (found.base.index && !snapshots_->store().damaged().empty()) {
+    throw failure_exception(snapshots_->store().damaged().front());
   }
+  if (failure refused = check_recovered(found)) throw failure_exception(std::move(refused));
   const executed_entries replayed =
       *replay_committed(*log_, found, map_, never_cancelled_,
                         [this](const entry& e, const apply_result& outcome) { on_applied(e, outcome); });
   group_options g = options_.group;
-  set_identity(g.raft, found.incarnation, found.boot);
+  incarnation_ = found.incarnation;
+  set_identity(g.raft, incarnation_, found.boot);
   if (!home_.host.old) stored_ = load_metadata(home_.disk, options_.directory, found.incarnation);
   map_.set_timeline(stored_.timeline);
   g.metadata = stored_;
@@ -135,8 +139,8 @@ void replica::input(micros delay, std::function<void()> work) {
 void replica::pump() {
   for (bool more = true; more && !group_->stopped();) {
     more = group_->pump();
-    if (read_operation* const read =
-            ready_.next_read(group_->now(), core().leader() && group_->knows_timeline())) {
+    const bool may_ask = core().leader() && group_->knows_timeline() && (!w_.nodes || group_->has_joined());
+    if (read_operation* const read = ready_.next_read(group_->now(), may_ask)) {
       read->deadline = group_->now() + 2 * options_.group.raft.election_ticks;
       group_->submit(*read);
       more = true;
@@ -176,7 +180,9 @@ void replica::stop() {
 }
 
 void replica::require(const failure& error, std::string_view step) {
-  if (error) w_.judge.fail(invariant::progress, fmt::format("{} has failed: {}", step, error.what));
+  if (!error) return;
+  if (w_.nodes) return group_->storage_failed(error);
+  w_.judge.fail(invariant::progress, fmt::format("{} has failed: {}", step, error.what));
 }
 
 // --- requests
@@ -225,7 +231,7 @@ void replica::propose(result<prepared_write> what, write_job::handler done,
   job->client = what->client;
   job->after = what->after;
   job->live = std::move(lease);
-  input(0, [this, job] { accept(*job); });
+  submit(*job);
 }
 
 void replica::read(consistency freshness, std::function<void(std::error_code)> done) {
@@ -233,7 +239,7 @@ void replica::read(consistency freshness, std::function<void(std::error_code)> d
   auto* const job = new read_job(std::move(done));
   job->mode = *freshness.wait_for;
   job->token = freshness.token;
-  input(0, [this, job] { accept(*job); });
+  submit(*job);
 }
 
 void replica::call(lease_call what, lease_handler done) {
@@ -250,7 +256,7 @@ void replica::operate(cluster_operation::action what, std::vector<member_change>
   auto* const job = new cluster_job;
   job->what = what;
   job->changes = std::move(changes);
-  input(0, [this, job] { accept(*job); });
+  submit(*job);
 }
 
 // --- the network
@@ -322,6 +328,25 @@ std::int64_t replica::wall_time() const {
   return 1'800'000'000'000'000 + static_cast<std::int64_t>(w_.net.now());
 }
 
+node_status replica::status() const {
+  const raft_core& now = core();
+  const member* const listed = now.members().find_member(now.options().self);
+  return {now.options().self,
+          now.role(),
+          now.leader(),
+          now.term(),
+          now.log().last_index(),
+          now.stable(),
+          now.commit(),
+          now.applied(),
+          running(),
+          now.log().first_index(),
+          {},
+          now.members(),
+          now.change_under_way(),
+          listed && listed->incarnation == incarnation_ ? node_id() : now.refused_by()};
+}
+
 void replica::on_role(role now, term_t term, node_id) {
   if (now != role::leader) return;
   w_.net.trace(home_.host, "leads term {}", term.value());
@@ -333,8 +358,9 @@ void replica::on_metadata(const cluster_metadata& known, bool) {
   w_.judge.named(home_.of, known.timeline);
   map_.set_timeline(known.timeline);
   if (std::exchange(stored_, known) == known) return;
-  on_disk([this, bytes = encode_metadata(known, options_.log.fresh_incarnation)] {
-    require(store_metadata(home_.disk, options_.directory, bytes), "storing the metadata");
+  on_disk([this, bytes = encode_metadata(known, incarnation_)] {
+    const failure error = store_metadata(home_.disk, options_.directory, bytes);
+    if (!w_.nodes || error.code == errc::sync_failed) require(error, "storing the metadata");
   });
 }
 

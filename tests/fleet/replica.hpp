@@ -47,17 +47,20 @@ class member_site final : public site {
   sim::effect_fuse fuse;
   sim::disk disk;
   replica* raft = nullptr;  // It is set while the member runs.
+  // A node's process learns here that its member has failed. Any other member must not fail.
+  std::function<void(const failure&)> on_failed;
 
  private:
   [[nodiscard]] std::unique_ptr<process> launch() override;
   void lose_unsynced_data(bool power_loss) override;
 
-  const incarnation_id incarnation_;
+  incarnation_id incarnation_;  // A new directory gets it.
 };
 
 // Any thread of the process may call the public functions. The handlers run on `thread`, and must post.
 class replica final : private group_owner, private request_receiver, private upload_port {
  public:
+  // Throws failure_exception if the directory cannot be opened.
   explicit replica(member_site& at);
   ~replica() { home_.raft = nullptr; }
 
@@ -69,10 +72,19 @@ class replica final : private group_owner, private request_receiver, private upl
   [[nodiscard]] const lease_view& leases() const noexcept { return leases_; }
   [[nodiscard]] control_bridge& bridge() noexcept { return bridge_; }
   [[nodiscard]] std::int64_t wall_time() const override;
+  [[nodiscard]] node_status status() const;
 
   // With `lease`, the write opens that lease and needs no command.
   void propose(result<prepared_write> what, write_job::handler done, std::shared_ptr<lease_state> lease = {});
   void read(consistency freshness, std::function<void(std::error_code)> done);
+  template <class Operation>
+  void submit(Operation& operation) {
+    input(0, [this, &operation] { accept(operation); });
+  }
+  // Ends the group as if it had found this failure itself.
+  void fail(const failure& why) {
+    input(0, [this, why] { group_->storage_failed(why); });
+  }
   void call(lease_call what, lease_handler done);
   void send_control(node_id peer, const std::string& bytes);
   void operate(cluster_operation::action what, std::vector<member_change> changes = {});
@@ -123,8 +135,10 @@ class replica final : private group_owner, private request_receiver, private upl
   [[nodiscard]] detail::boot_time boot_time() const override { return thread.boot_now(); }
   void on_role(role now, term_t term, node_id leader) override;
   void on_applied(const entry& e, const apply_result&) override { w_.judge.applied(home_.of, e); }
-  void on_failed(const failure& why) override { require(why, "the group"); }
-  void on_refused(node_id) override { require({errc::wrong_incarnation, "a peer refused it"}, "the group"); }
+  void on_failed(const failure& why) override { w_.nodes ? home_.on_failed(why) : require(why, "the group"); }
+  void on_refused(node_id) override {
+    if (!w_.nodes) require({errc::wrong_incarnation, "a peer refused it"}, "the group");
+  }
   void on_installed(const snapshot_meta&) override { w_.judge.count("installed snapshots"); }
   void on_metadata(const cluster_metadata& known, bool) override;
   void on_control(node_id from, const shared_bytes& bytes) override { bridge_.on_peer(from, bytes); }
@@ -143,6 +157,7 @@ class replica final : private group_owner, private request_receiver, private upl
   control_bridge bridge_{options_.reports_process, options_.tick};
   upload_queue uploads_{*this, options_.group,
                         static_cast<tick_count>(options_.request_timeout / options_.tick) + 1};
+  incarnation_id incarnation_;
   cluster_metadata stored_;
   lease_view leases_;
   tick_clock clock_;

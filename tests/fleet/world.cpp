@@ -43,7 +43,7 @@ void site::stop(std::function<void()> then) {
 
 // --- the world
 
-world::world(std::uint64_t seed, bool print) : net(seed, print) {
+world::world(std::uint64_t seed, bool print, bool of_nodes) : net(seed, print), nodes(of_nodes) {
   net.jitter = gentle ? 500 : random.pick(500, 5 * ms, 40 * ms);
   net.loss = !gentle && random.chance(250) ? 20 : 0;
   net.window = random.pick(4 << 10, 64 << 10);
@@ -63,6 +63,7 @@ world::world(std::uint64_t seed, bool print) : net(seed, print) {
 
   for (std::uint64_t n = gentle ? 3 : random.pick(1, 3, 3, 3, 5); n > 0; --n)
     first_machines_.push_back(&net.add_machine());
+  if (nodes) return;
   const bool knows_all = gentle || random.coin();
   for (const machine* const each : first_machines_)
     if (knows_all || addresses.empty()) addresses.push_back(each->address);

@@ -110,7 +110,8 @@ struct backup;
 
 class world {
  public:
-  world(std::uint64_t seed, bool print);
+  // A world `of_nodes` begins without processes; run_nodes() adds them.
+  world(std::uint64_t seed, bool print, bool of_nodes);
   world(world&&) = delete;
   ~world();
 
@@ -131,13 +132,14 @@ class world {
   dice& random = net.random;
   oracle judge{net};
 
+  const bool nodes;  // The members belong to the processes of confman::node.
   // A gentle world has one fault at a time, which invariants 3 and 8 assume.
   const bool gentle = random.chance(400);
-  const bool tls = random.chance(300);
-  const bool old_clients = random.chance(300);
-  const bool old_members = !gentle && random.chance(250);
-  const bool has_disaster = !gentle && random.chance(600);
-  const bool has_bulk = random.chance(gentle ? 500 : 150);
+  const bool tls = !nodes && random.chance(300);
+  const bool old_clients = !nodes && random.chance(300);
+  const bool old_members = !nodes && !gentle && random.chance(250);
+  const bool has_disaster = !nodes && !gentle && random.chance(600);
+  const bool has_bulk = !nodes && random.chance(gentle ? 500 : 150);
   // The members grant the relay's role the right to feed readers, but the other readers do not.
   const bool has_false_relay = tls && random.chance(300);
   // The members name a program, so a new cluster raises its format, and they exchange their rows.
@@ -151,6 +153,8 @@ class world {
   bool only_renewals = false;          // All other faults are over, so invariant 10 applies.
 
  private:
+  friend class node_operator;
+
   // --- world.cpp
   void found_cluster(history& fresh, const std::vector<machine*>& on, const backup* from = nullptr);
   member_site& add_member(history& of, machine& on, std::uint64_t id);
@@ -192,5 +196,8 @@ class world {
   micros leader_seen_ = 0;
   std::uint64_t last_number_ = 0;
 };
+
+// Runs a world of nodes, in place of world::run().
+void run_nodes(world& w);
 
 }  // namespace fleet_sim

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <exception>
+#include <span>
 #include <string>
 
 #include "fleet/world.hpp"
@@ -13,8 +14,6 @@
 
 namespace fleet_sim {
 namespace {
-
-constexpr std::uint64_t usual_seeds = 50;
 
 // A long run in which one of these events never happens shows less than it seems to.
 constexpr std::uint64_t long_run = 200;
@@ -68,27 +67,63 @@ constexpr std::string_view important_events[] = {
     "readers that followed a successor",
 };
 
+constexpr std::string_view important_events_of_nodes[] = {
+    "takeovers by a standby",
+    "members that ran out of space",
+    "failed syncs",
+    "lost histories",
+    "repairs of damaged directories",
+    "repairs of lost directories",
+    "repairs of replaced directories",
+    "repairs as a learner",
+    "crashes during a repair",
+    "resumed repairs",
+    "directories that came back",
+    "outages during a repair",
+    "noticed removals",
+    "removals during a repair",
+    "demotions",
+    "rolling deployments",
+    "ordered restarts",
+    "processes that were ready with stored values",
+    "writes through the own member",
+    "writes through the client",
+    "writes that waited for their route",
+    "locks under clients' leases",
+};
+
+struct world_kind {
+  std::string_view name;
+  bool nodes;
+  std::uint64_t usual_seeds;
+  std::span<const std::string_view> important;
+};
+constexpr world_kind of_fleets{"fleet", false, 50, important_events};
+constexpr world_kind of_nodes{"node", true, 3, important_events_of_nodes};
+
 const char* variable(const char* name) {
   return std::getenv(name);  // NOLINT(concurrency-mt-unsafe): the suite has one thread
 }
 
 using confman_test::from_environment;
 
-std::string replay_of(std::uint64_t seed) {
+std::string replay_of(const world_kind& kind, std::uint64_t seed) {
   return fmt::format(
       "FAILED seed {0}: replay it with\n"
-      "  CONFMAN_FIRST_SEED={0} CONFMAN_SEEDS=1 CONFMAN_TRACE=1 confman_fleet_sim -tc='fleet worlds*'\n",
-      seed);
+      "  CONFMAN_FIRST_SEED={0} CONFMAN_SEEDS=1 CONFMAN_TRACE=1 confman_fleet_sim -tc='{1} worlds*'\n",
+      seed, kind.name);
 }
 
-// While this lives, a failed assertion or a wild pointer prints the replay command before the process ends.
+// While this lives, a failed assertion, a wild pointer or the termination of a world that hangs prints the
+// replay command before the process ends.
 class crash_notice {
  public:
-  explicit crash_notice(std::uint64_t seed) { text_ = replay_of(seed); }
+  crash_notice(const world_kind& kind, std::uint64_t seed) { text_ = replay_of(kind, seed); }
   crash_notice(crash_notice&&) = delete;
   ~crash_notice() {
     (void)std::signal(SIGABRT, on_abort_);
     (void)std::signal(SIGSEGV, on_fault_);
+    (void)std::signal(SIGTERM, on_termination_);
   }
 
  private:
@@ -101,6 +136,7 @@ class crash_notice {
   inline static std::string text_;
   void (*const on_abort_)(int) = std::signal(SIGABRT, report);
   void (*const on_fault_)(int) = std::signal(SIGSEGV, report);
+  void (*const on_termination_)(int) = std::signal(SIGTERM, report);
 };
 
 struct outcome {
@@ -109,11 +145,11 @@ struct outcome {
   counts counted;
 };
 
-outcome run_world(std::uint64_t seed, bool trace = false) {
-  const crash_notice notice(seed);
-  world w(seed, trace);
+outcome run_world(const world_kind& kind, std::uint64_t seed, bool trace = false) {
+  const crash_notice notice(kind, seed);
+  world w(seed, trace, kind.nodes);
   try {
-    w.run();
+    kind.nodes ? run_nodes(w) : w.run();
   } catch (const std::exception& thrown) {
     w.judge.fail(invariant::progress, thrown.what());
   }
@@ -121,17 +157,17 @@ outcome run_world(std::uint64_t seed, bool trace = false) {
   return {w.judge.failure_text(), w.net.digest, w.judge.counted};
 }
 
-TEST_CASE("fleet worlds keep their invariants") {
+void run_worlds(const world_kind& kind) {
   const std::uint64_t first = from_environment("CONFMAN_FIRST_SEED", 1);
-  const std::uint64_t seeds = from_environment("CONFMAN_SEEDS", confman_test::effort(usual_seeds));
+  const std::uint64_t seeds = from_environment("CONFMAN_SEEDS", confman_test::effort(kind.usual_seeds));
   const std::uint64_t most_failures = from_environment("CONFMAN_FAILURES", 10);
   counts all;
   std::uint64_t failures = 0;
   for (std::uint64_t seed = first; seed < first + seeds && failures < most_failures; ++seed) {
-    const outcome got = run_world(seed, from_environment("CONFMAN_TRACE", 0) != 0);
+    const outcome got = run_world(kind, seed, from_environment("CONFMAN_TRACE", 0) != 0);
     for (const auto& [event, times] : got.counted) all[event] += times;
     if (got.failure.empty()) continue;
-    fmt::print("seed {}: {}\n{}", seed, got.failure, replay_of(seed));
+    fmt::print("seed {}: {}\n{}", seed, got.failure, replay_of(kind, seed));
     (void)std::fflush(stdout);
     ++failures;
   }
@@ -139,19 +175,32 @@ TEST_CASE("fleet worlds keep their invariants") {
     for (const auto& [event, times] : all) fmt::print("{:>10} {}\n", times, event);
   REQUIRE(failures == 0);
   if (seeds < long_run || variable("CONFMAN_MUTANT")) return;
-  for (const std::string_view event : important_events) CHECK_MESSAGE(all[event] != 0, "no ", event);
+  for (const std::string_view event : kind.important) CHECK_MESSAGE(all[event] != 0, "no ", event);
 }
 
-TEST_CASE("a seed gives the same fleet again") {
+void repeat_worlds(const world_kind& kind, unsigned seeds) {
   const std::uint64_t first = from_environment("CONFMAN_FIRST_SEED", 1);
   std::uint64_t previous = 0;
-  for (std::uint64_t seed = first; seed < first + confman_test::effort(4U); ++seed) {
+  for (std::uint64_t seed = first; seed < first + confman_test::effort(seeds); ++seed) {
     CAPTURE(seed);
-    const outcome once = run_world(seed), again = run_world(seed);
+    const outcome once = run_world(kind, seed), again = run_world(kind, seed);
     CHECK(once.digest == again.digest);
     CHECK(once.counted == again.counted);
     CHECK(std::exchange(previous, once.digest) != once.digest);
   }
+}
+
+TEST_CASE("fleet worlds keep their invariants") {
+  run_worlds(of_fleets);
+}
+
+TEST_CASE("node worlds keep their invariants") {
+  run_worlds(of_nodes);
+}
+
+TEST_CASE("a seed gives the same fleet again") {
+  repeat_worlds(of_fleets, 4);
+  repeat_worlds(of_nodes, 1);
 }
 
 }  // namespace

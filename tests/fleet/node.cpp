@@ -1,0 +1,340 @@
+// A node's process runs the real membership_rules and write_router beside its reader. This file replaces
+// member_manager and linked_node, which connect them with threads.
+#include "fleet/node.hpp"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "confman/detail/startup/write_router.hpp"
+#include "unit/map/replicas.hpp"
+
+namespace fleet_sim {
+namespace {
+
+using startup::membership_rules;
+using startup::rejoin;
+
+class node_process final : public reader_process,
+                           private startup::membership_owner,
+                           private startup::write_router::routes,
+                           private state_follower {
+ public:
+  explicit node_process(node_site& at) : reader_process(at), site_(at), at_(at.at), member_(at.at.member) {
+    at.has_started = at.is_ready = false;
+    at.revision = 0;
+    member_.host.powered = true;
+    step_later(1);
+  }
+  ~node_process() override {
+    running_ = false;
+    if (at_.runner == &site_) end_member();
+    if (at_.holder == &site_) {
+      at_.holder = nullptr;
+      at_.sealed = {};
+    }
+    router_.end();
+    end();
+  }
+
+  void leave(std::function<void()> done) override {
+    router_.end();
+    // The member stops last, because it may be needed to end the locks.
+    reader_process::leave([&own = site_, done = std::move(done)] {
+      own.leaving&& own.at.runner == &own ? own.at.member.stop(done) : done();
+    });
+  }
+
+ private:
+  struct own_member {
+    std::uint64_t number = 0;
+    startup::member_facts facts{};
+    std::uint64_t failed_syncs_before = 0;
+    readers::instant fresh_as_of{}, confirm_at{};
+  };
+
+  [[nodiscard]] readers::instant now() const { return reader_time(thread_); }
+  [[nodiscard]] replica* raft() const {
+    return own_ && own_->facts.is_open && !own_->facts.ended ? member_.raft : nullptr;
+  }
+  [[nodiscard]] bool is_own(std::uint64_t number) const { return running_ && own_ && own_->number == number; }
+  [[nodiscard]] std::uint64_t failed_syncs() const {
+    return member_.disk.counted().failed_syncs + member_.disk.counted().failed_name_syncs;
+  }
+  void fail(invariant which, std::string_view what) {
+    w_.judge.fail(which, fmt::format("{} on {} {}", site_.host.address, member_.host.address, what));
+  }
+
+  // --- the manager's steps
+
+  void step_later(micros delay) {
+    thread_.later(delay, [this, turn = ++turn_] {
+      if (running_ && turn == turn_) step();
+    });
+  }
+  void step() {
+    std::optional<startup::member_facts> facts;
+    if (raft()) look_at_member(*raft());
+    if (own_) facts = own_->facts;
+    const startup::reader_facts reader = look_at_reader();
+    rules_.step(facts, reader, now());
+    if (thread_.ended()) return;
+    if (raft() && !own_->facts.is_ready && (raft()->ready() || rules_.should_link(now()))) link(*raft());
+    const member_state state = rules_.status().state;
+    readers::member_news news{raft() != nullptr, rules_.member_is_fresh(), rules_.member_is_expected(now())};
+    if (raft() && (state == member_state::voting || state == member_state::learner))
+      news.fresh_as_of = own_->fresh_as_of;
+    tell(news);
+    show(reader.values);
+    step_later(site_.has_started ? 225 * ms : 50 * ms);
+  }
+
+  // The member confirms its state once a second, as control_bridge does with the real clock.
+  void look_at_member(replica& of) {
+    own_->facts.status = of.status();
+    own_->facts.is_fresh = own_->facts.is_ready && now() - own_->fresh_as_of < in_ms(2500 * ms);
+    if (!of.ready() || now() < own_->confirm_at) return;
+    own_->confirm_at = now() + in_ms(second);
+    of.submit(*new read_job([this, number = own_->number, asked = now()](std::error_code code) {
+      if (!code && is_own(number)) own_->fresh_as_of = std::max(own_->fresh_as_of, asked);
+    }));
+  }
+  [[nodiscard]] startup::reader_facts look_at_reader() {
+    const std::uint64_t revision = map_.revision();
+    const bool is_partial = raft() && rules_.member_is_partial() && raft()->map().revision() >= revision;
+    has_stored_ = has_stored_ || (revision != 0 && !is_partial);
+    using startup::value_state;
+    const value_state values = ready_        ? value_state::current
+                               : has_stored_ ? value_state::stored
+                                             : value_state::none;
+    return {values, revision, map_.timeline(), fresh_as_of_};
+  }
+
+  void show(startup::value_state values) {
+    const membership_status& status = rules_.status();
+    site_.revision = map_.revision();
+    if (std::exchange(site_.state, status.state) != status.state) {
+      w_.net.trace(site_.host, "its member is {} {}", to_string(status.state), status.cause.what);
+      if (status.state == member_state::removed) {
+        w_.judge.count("noticed removals");
+        knew_directory_ = false;  // An operator may add the machine again with an empty one.
+      }
+    }
+    if (!std::exchange(site_.is_ready, rules_.is_ready()) && site_.is_ready) {
+      if (site_.revision == 0) fail(invariant::deployment, "is ready without values");
+      if (values == startup::value_state::stored)
+        w_.judge.count("processes that were ready with stored values");
+    }
+    const membership_rules::start_verdict verdict = rules_.verdict(now());
+    if (site_.has_started || verdict == membership_rules::start_verdict::wait) return;
+    if (verdict == membership_rules::start_verdict::fail) {
+      if (w_.gentle && started_ > at_.outage_until) fail(invariant::node_service, "fails to start");
+      thread_.end();
+      return w_.net.after(0, [&own = site_] { own.crash(false); });
+    }
+    site_.has_started = true;
+  }
+
+  // --- the link
+
+  void link(replica& of) {
+    theirs_ = {member_.of.name, of.core().options().cluster};
+    if (!own_->facts.is_linked) runtime_.begin_with_member(of.map(), theirs_);
+    of.input(0, [this, &of, number = own_->number] {
+      if (!is_own(number) || !of.running()) return;
+      of.map().set_follower(*this);
+      const bool follows = runtime_.follow_member(of.map(), theirs_, of.map().revision(), {});
+      runtime_.extend_history(of.map());
+      own_->facts.is_ready = follows && of.ready();
+      if (!std::exchange(own_->facts.is_linked, true) || own_->facts.is_ready) step_later(1);
+    });
+  }
+  void on_version(map_state& map, std::uint64_t after, std::span<const kept_change> latest) override {
+    (void)runtime_.follow_member(map, theirs_, after, latest);
+    if (map_.revision() != revision_) check_state("its member");
+  }
+  void tell(const readers::member_news& news) {
+    const bool prefers = runtime_.on_member(news) && news.runs;
+    // Writes are most at risk around a change of their route.
+    const bool changes = std::exchange(was_fresh_, news.is_fresh) != news.is_fresh;
+    if (changes || prefers != router_.prefers_member()) write_burst(w_.random.below(8));
+    router_.prefer_member(prefers, now());
+    if (news.is_fresh && raft()) (void)runtime_.share_with_member(raft()->map());
+    route();
+  }
+  void route() {
+    router_.send_due(now());
+    runtime_.settle();
+  }
+  void write_burst(std::uint64_t left) {
+    if (left == 0 || w_.healing || !running_) return;
+    put();
+    thread_.later(w_.random.skewed(ms, 400 * ms), [this, left] {
+      write_burst(left - 1);
+      runtime_.settle();
+    });
+  }
+
+  // --- reader_process, write_router::routes
+
+  void submit(write_operation& write) override {
+    if (router_.may_bypass() && to_member(write)) return router_.on_bypass();
+    router_.add(write, now());
+    if (router_.has_waiting()) w_.judge.count("writes that waited for their route");
+  }
+  void submit(read_operation& read) override {
+    router_.prefers_member() && raft() ? raft()->submit(read) : runtime_.accept(read);
+  }
+  [[nodiscard]] bool may_save() const override { return at_.holder == &site_; }
+  void publish(readers::core_status&& seen, bool is_ready) override {
+    if (seen.fresh_as_of) fresh_as_of_ = seen.fresh_as_of;
+    reader_process::publish(std::move(seen), is_ready);
+    if (std::exchange(was_writing_, runtime_.is_writing()) && !was_writing_ && router_.prefers_member())
+      thread_.post([this] {
+        if (running_) route();
+      });
+  }
+  [[nodiscard]] bool to_member(write_operation& write) override {
+    if (!raft()) return false;
+    w_.judge.count("writes through the own member");
+    raft()->submit(write);
+    return true;
+  }
+  void to_client(write_operation& write) override {
+    w_.judge.count("writes through the client");
+    runtime_.accept(write);
+  }
+  [[nodiscard]] bool client_is_writing() const override { return runtime_.is_writing(); }
+
+  // --- membership_owner
+
+  [[nodiscard]] result<startup::directory_facts> inspect() override {
+    const startup::directory_facts facts = at_.inspect();
+    knew_directory_ = knew_directory_ || (facts.has_joined && facts.timeline);
+    return facts;
+  }
+  [[nodiscard]] failure lock() override {
+    if (at_.holder && at_.holder != &site_) return failure(errc::directory_in_use);
+    if (site_.state == member_state::standby && !at_.holder) w_.judge.count("takeovers by a standby");
+    at_.holder = &site_;
+    return at_.resume_set_aside();
+  }
+
+  void start_member(rejoin how) override {
+    if (!at_.sealed.empty())
+      fail(invariant::directory_kept, fmt::format("reopens the log after {}", at_.sealed));
+    if (const startup::directory_facts found = at_.inspect(); !found.has_data && how == rejoin::no) {
+      if (knew_directory_ || found.mark != rejoin::no)
+        fail(invariant::directory_kept, "replaces its directory with one that may bootstrap a cluster");
+      at_.change = operator_change::none;  // This process cannot tell its machine from a new one.
+    }
+    member_.settings.join = how != rejoin::no;
+    member_.settings.join_as_learner = how == rejoin::as_learner;
+    member_.on_failed = [this](const failure& why) { on_member_failed(why); };
+    at_.runner = &site_;
+    refused_.reset();
+    own_ = {w_.next_number(), {}, failed_syncs(), now()};
+    thread_.later(w_.random.skewed(ms, 400 * ms), [this, number = own_->number] {
+      if (is_own(number) && !own_->facts.ended) open_member();
+    });
+  }
+  void open_member() {
+    if (at_.denies_access) return on_member_failed({errc::storage_failed, "permission denied"});
+    try {
+      member_.start();
+    } catch (const failure_exception& refused) {
+      return on_member_failed({refused.code(), refused.what()});
+    }
+    own_->facts.is_open = true;
+    step_later(1);
+  }
+  void on_member_failed(const failure& why) {
+    if (own_->facts.ended) return;
+    if (raft() && why.code == errc::log_damaged) {
+      refused_ = std::make_unique<map_state>();
+      refused_->adopt(*map_test::load(map_test::save(raft()->map())));
+    }
+    own_->facts.ended = why;
+    own_->facts.sync_failed = failed_syncs() != own_->failed_syncs_before;
+    if (why.what.find("no space") != std::string::npos) w_.judge.count("members that ran out of space");
+    if (own_->facts.sync_failed || why.code == errc::history_lost) {
+      at_.sealed = own_->facts.sync_failed ? "a failed sync" : "a lost history";
+      w_.judge.count(own_->facts.sync_failed ? "failed syncs" : "lost histories");
+    }
+    step_later(1);
+  }
+  void end_member() {
+    member_.crash(false);
+    member_.disk.power_off(sim::survival::cached);
+    at_.runner = nullptr;
+  }
+  void stop_member() override {
+    tell({});
+    if (at_.runner == &site_) end_member();
+    own_.reset();
+    router_.on_member_ended();
+    tell({});
+  }
+
+  void ask_peer(std::uint64_t question) override {
+    std::vector<which_member> peers(1);
+    for (const auto& [id, address] : member_.settings.members)
+      if (id != member_.settings.self) peers.emplace_back(address);
+    const auto answered = [this, question](protocol::answer&& got) {
+      if (!running_) return;
+      const auto* const said = std::get_if<protocol::status_answer>(&got.body);
+      rules_.on_peer(question, got.error ? result<node_status>(got.error) : said->node, now());
+      step_later(1);
+    };
+    client_.call(call_kind::local_read, protocol::status{}, answered, peers[peers_asked_++ % peers.size()]);
+  }
+  [[nodiscard]] bool member_precedes_reader() override {
+    const std::unique_ptr<map_state> stopped = std::move(refused_);
+    const map_state* const last = raft() ? &raft()->map() : stopped.get();
+    return !last || readers::may_precede(*last, runtime_.map());
+  }
+  [[nodiscard]] failure set_aside(rejoin how) override {
+    const failure& cause = rules_.status().cause;
+    w_.net.trace(site_.host, "sets the directory aside, because {}", cause.what);
+    if (!at_.sealed.empty()) fail(invariant::directory_kept, fmt::format("repairs after {}", at_.sealed));
+    if (w_.net.now() < at_.outage_until) fail(invariant::directory_kept, "repairs without a majority");
+    w_.judge.count(cause.code == errc::directory_lost                    ? "repairs of lost directories"
+                   : cause.what.find("an old copy") != std::string::npos ? "repairs of replaced directories"
+                                                                         : "repairs of damaged directories");
+    if (how == rejoin::as_learner) w_.judge.count("repairs as a learner");
+    return at_.set_aside(how);
+  }
+  void on_joined() override {
+    knew_directory_ = true;
+    if (at_.runner == &site_) at_.remove_marks();
+  }
+
+  node_site& site_;
+  node_machine& at_;
+  member_site& member_;
+  const micros started_ = w_.net.now();
+  membership_rules rules_{{.self = node_id(member_.settings.self),
+                           .is_alone = member_.settings.members.size() == 1,
+                           .stored_timeout = in_ms(w_.random.pick(second, 4 * second))},
+                          *this,
+                          now()};
+  startup::write_router router_{*this, member_.settings.request_timeout,
+                                member_.settings.max_pending_requests};
+  std::optional<own_member> own_;
+  std::unique_ptr<map_state> refused_;  // The leader has refused the member that had this state.
+  readers::cluster_identity theirs_;
+  std::optional<readers::instant> fresh_as_of_;
+  std::uint64_t turn_ = 0;  // Only the latest step_later() counts.
+  std::size_t peers_asked_ = 0;
+  bool has_stored_ = false, was_fresh_ = false, was_writing_ = false;
+  bool knew_directory_ = false;  // This process has seen the directory as that of a cluster's member.
+};
+
+}  // namespace
+
+std::unique_ptr<process> node_site::launch() {
+  return std::make_unique<node_process>(*this);
+}
+
+}  // namespace fleet_sim
