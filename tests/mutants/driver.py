@@ -50,6 +50,14 @@ def tables_of(binary):
     return own.get(os.path.basename(binary), instrument.TABLES)
 
 
+def test_cases(mutant):
+    """The worlds that must detect a mutant of a fleet or of partitions; without a mutant, all of them."""
+    others, nodes = 'fleet worlds*,partitioned worlds*', 'node worlds*'
+    if not mutant:
+        return f'{others},{nodes}'
+    return nodes if any(m.name == mutant for m in instrument.read_tables(['nodes'])) else others
+
+
 def simulate(binary, mutant, first, seeds, seconds):
     """Output over `seeds` seeds, the status, and the processor time that it took. What takes more of that
     than `seconds` and HANG is ended."""
@@ -58,7 +66,7 @@ def simulate(binary, mutant, first, seeds, seconds):
     command = ['sh', '-c', 'ulimit -t "$0"; exec "$@"', str(most), binary]
     if tables_of(binary) in (instrument.FLEET_TABLES, instrument.PARTITION_TABLES):
         environment.update(CONFMAN_SEEDS=str(seeds), CONFMAN_FIRST_SEED=str(first), CONFMAN_FAILURES='1')
-        command += ['-tc=fleet worlds*,partitioned worlds*']
+        command += [f'-tc={test_cases(mutant)}']
     elif tables_of(binary) is instrument.ROLLOUT_TABLES:
         environment.update(CONFMAN_ROLLOUT_WORLDS=str(seeds), CONFMAN_READERS_FIRST_SEED=str(first),
                            CONFMAN_FAILURES='1')

@@ -6,9 +6,9 @@
                                   with --fleet, --rollouts or --partitions it has that table's mutants instead
   instrument.py --marks FOLDER    another: the files of the core that count the marks of tests/sim/marks.toml
 
-The tables are the *.toml beside this file. A row names a file below include/confman, a `text` that stands in
-it exactly once, and what is `wrong` in its place; white space and comments don't count. Several rows of one
-name are one mutant that breaks several places. tests/mutants/README.md says more.
+The tables are the *.toml beside this file. A row names a file below include/confman or in src/, a `text` that
+stands in it exactly once, and what is `wrong` in its place; white space and comments don't count. Several
+rows of one name are one mutant that breaks several places. tests/mutants/README.md says more.
 """
 import argparse
 import sys
@@ -22,7 +22,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 TABLES = ['elections', 'replication', 'membership', 'snapshots', 'reads', 'writes', 'files', 'map',
           'transactions', 'default_sessions', 'looking_back', 'notes', 'settings', 'live', 'early_commit']
-FLEET_TABLES = ['fleet']  # Their program is the simulation of tests/fleet.
+FLEET_TABLES = ['fleet', 'nodes']  # Their program is the simulation of tests/fleet.
 ROLLOUT_TABLES = ['rollouts']  # Their program is the simulation of readers in tests/scale.
 PARTITION_TABLES = ['partitions']  # Their program is the simulation of partitions in tests/scale.
 # Where an expression may begin and end: what stands before it, and after it.
@@ -190,7 +190,8 @@ def all_files(mutants):
     rows = {}
     for mutant in mutants:
         for row in mutant.rows:
-            rows.setdefault(f'include/confman/{row["file"]}', []).append((mutant.name, row))
+            path = row['file'] if row['file'].startswith('src/') else f'include/confman/{row["file"]}'
+            rows.setdefault(path, []).append((mutant.name, row))
     for file in files_below(ROOT / 'include') + files_below(ROOT / 'src'):
         path = file.relative_to(ROOT).as_posix()
         yield path, instrument(read(path), rows.pop(path)) if path in rows else read(path)
