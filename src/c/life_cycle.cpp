@@ -193,7 +193,7 @@ int confman_after_fork(confman_node* node) {
   return attempt(__func__, [&] {
     std::shared_ptr<running_node>& running = required(node, "node")->running;
     if (running->is_inherited())
-      confman::detail::keep_for_ever(std::exchange(running, std::make_shared<running_node>(*running)));
+      confman::detail::keep_for_ever(std::exchange(running, std::make_shared<running_node>(running.get())));
   });
 }
 

@@ -32,14 +32,14 @@ running_node::running_node(std::shared_ptr<callback_gate> gate, client_options o
   (void)ready();
 }
 
-running_node::running_node(running_node& inherited)
-    : gate_(inherited.gate_), kind_(inherited.kind_), reach_(inherited.reach_) {
-  if (inherited.stopping_) throw failure_exception(failure(errc::stopped));
-  if (!inherited.node_)
+running_node::running_node(running_node* inherited)
+    : gate_(inherited->gate_), kind_(inherited->kind_), reach_(inherited->reach_) {
+  if (inherited->stopping_) throw failure_exception(failure(errc::stopped));
+  if (!inherited->node_)
     fail(CONFMAN_ERR_UNSUPPORTED,
          "a client cannot continue after fork(): call confman_connect() in the child");
-  inherited.node_->after_fork();
-  node_ = std::exchange(inherited.node_, std::nullopt);
+  inherited->node_->after_fork();
+  node_ = std::exchange(inherited->node_, std::nullopt);
 }
 
 void running_node::leave() noexcept {

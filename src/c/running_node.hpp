@@ -44,7 +44,7 @@ class running_node : public std::enable_shared_from_this<running_node> {
   running_node(std::shared_ptr<callback_gate> gate, node_config config, settings& attached);
   running_node(std::shared_ptr<callback_gate> gate, client_options options);
   // Takes over the node of `inherited` in a forked child. After an exception, `inherited` still has it.
-  explicit running_node(running_node& inherited);
+  explicit running_node(running_node* inherited);
 
   void stop() noexcept;
 
