@@ -50,15 +50,14 @@ def tables_of(binary):
     return own.get(os.path.basename(binary), instrument.TABLES)
 
 
-def test_cases(mutant):
-    """The worlds that must detect a mutant of a fleet or of partitions; without a mutant, all of them."""
-    others, nodes = 'fleet worlds*,partitioned worlds*', 'node worlds*'
-    if not mutant:
-        return f'{others},{nodes}'
-    return nodes if any(m.name == mutant for m in instrument.read_tables(['nodes'])) else others
+def test_cases(names):
+    """The worlds that must detect these mutants of a fleet or of partitions."""
+    of_nodes = {mutant.name for mutant in instrument.read_tables(['nodes'])}
+    cases = {'node worlds*' if name in of_nodes else 'fleet worlds*,partitioned worlds*' for name in names}
+    return ','.join(sorted(cases))
 
 
-def simulate(binary, mutant, first, seeds, seconds):
+def simulate(binary, mutant, first, seeds, seconds, cases=None):
     """Output over `seeds` seeds, the status, and the processor time that it took. What takes more of that
     than `seconds` and HANG is ended."""
     environment = dict(os.environ, CONFMAN_MUTANT=mutant)
@@ -66,7 +65,7 @@ def simulate(binary, mutant, first, seeds, seconds):
     command = ['sh', '-c', 'ulimit -t "$0"; exec "$@"', str(most), binary]
     if tables_of(binary) in (instrument.FLEET_TABLES, instrument.PARTITION_TABLES):
         environment.update(CONFMAN_SEEDS=str(seeds), CONFMAN_FIRST_SEED=str(first), CONFMAN_FAILURES='1')
-        command += [f'-tc={test_cases(mutant)}']
+        command += [f'-tc={cases or test_cases([mutant])}']
     elif tables_of(binary) is instrument.ROLLOUT_TABLES:
         environment.update(CONFMAN_ROLLOUT_WORLDS=str(seeds), CONFMAN_READERS_FIRST_SEED=str(first),
                            CONFMAN_FAILURES='1')
@@ -143,9 +142,10 @@ def cells(mutant, runs):
     return f'{statistics.median(seeds):g}', str(max(seeds)), fell
 
 
-def check_clean(binary, ranges, what):
+def check_clean(binary, mutants, ranges, what):
+    cases = test_cases(mutant.name for mutant in mutants)
     for first, seeds in ranges:
-        output, status, _ = simulate(binary, '', first, seeds, 600)
+        output, status, _ = simulate(binary, '', first, seeds, 600, cases)
         if status != 0 or FAILED.search(output):
             sys.exit(f'{output}\nerror: without a mutant {what} from {first} on must pass')
 
@@ -233,12 +233,12 @@ def main():
         return 0
     chosen = choose(mutants, options)
     clean = min(options.seeds, CLEAN_SEEDS)
-    check_clean(options.binary, [(first, clean) for first in options.firsts], f'{clean} seeds')
+    check_clean(options.binary, chosen, [(first, clean) for first in options.firsts], f'{clean} seeds')
     print(f'without a mutant {clean} seeds from each of {options.starts} pass', flush=True)
     rows = run_mutants(chosen, options, begin)
     if not options.smoke:
         caught = sorted({run.caught for _, runs in rows for run in runs if run.caught is not None})
-        check_clean(options.binary, [(seed, 1) for seed in caught], 'the seed')
+        check_clean(options.binary, chosen, [(seed, 1) for seed in caught], 'the seed')
         print(f'without a mutant each of the {len(caught)} seeds that killed one passes')
     if options.write:
         write_table(options.write, rows)
