@@ -58,7 +58,7 @@ std::string without_restart_advice(std::string text) {
   return text;
 }
 
-machine_directory::machine_directory(std::string path, bool is_listed, std::string prefix,
+machine_directory::machine_directory(const std::string& path, bool is_listed, std::string prefix,
                                      std::size_t max_bytes, std::optional<readers::saved_state> inherited)
     : files_(storage_on_disk::make_file_system()),
       path_(without_slashes(path)),
@@ -129,8 +129,9 @@ failure machine_directory::lock() {
   const std::lock_guard lock(mutex_);
   const auto lock_machine = [this]() -> failure {
     result<native_file_system::file> taken = files_->lock(in(own_, log_format::lock_name));
-    if (taken) lock_ = *std::move(taken);
-    return taken.error();
+    if (!taken) return taken.error();
+    lock_ = *std::move(taken);
+    return {};
   };
   if (!holds_lock() && is_present(own_))
     if (failure refused = lock_machine()) return refused;

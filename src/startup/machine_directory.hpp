@@ -23,7 +23,7 @@ namespace confman::detail::startup {
 class machine_directory final : public readers::state_store {
  public:
   // `path` is absolute, or empty for a reader without a directory. `inherited` replaces the saved state.
-  machine_directory(std::string path, bool is_listed, std::string prefix, std::size_t max_bytes,
+  machine_directory(const std::string& path, bool is_listed, std::string prefix, std::size_t max_bytes,
                     std::optional<readers::saved_state> inherited);
 
   [[nodiscard]] result<std::optional<readers::saved_state>> load() override;

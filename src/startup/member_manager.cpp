@@ -28,7 +28,7 @@ membership_rules::instant manager_time() noexcept {
 }
 
 std::string explain(const membership_status& now) {
-  const std::string cause = now.cause.what;
+  const std::string& cause = now.cause.what;
   switch (now.state) {
     case member_state::standby:
       return "another process of this machine runs the member. This process reads from the cluster, and "

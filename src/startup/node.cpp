@@ -61,11 +61,11 @@ void listen_at(options& member, const std::string& listen) {
 class node::running {
  public:
   // `inherited` is the parent's last state, in a forked child.
-  running(const node_config& given, settings& attached, std::optional<saved_state> inherited)
+  running(node_config given, settings& attached, std::optional<saved_state> inherited)
       : kind(given.kind),
-        given_(given),
+        given_(std::move(given)),
         attached_(attached),
-        fork_warning_(kind == node_kind::reader ? given.reader.on_log : given.member.on_log) {
+        fork_warning_(kind == node_kind::reader ? given_.reader.on_log : given_.member.on_log) {
     detail::release_in_children();
     // The process may change its working directory before it calls after_fork().
     for (std::string* const directory : {&given_.member.directory, &given_.reader.directory})
@@ -133,7 +133,7 @@ class node::running {
     config.background_member = true;  // The parent may still run the member.
     config.stored_timeout =
         std::min(config.stored_timeout.value_or(config.ready_timeout), milliseconds(1000));
-    return std::make_unique<running>(config, attached_, last_state());
+    return std::make_unique<running>(std::move(config), attached_, last_state());
   }
 
   const node_kind kind;
@@ -323,7 +323,7 @@ class node::running {
 
 node::node(node_config config, settings& attached) {
   const detail::vocabulary_scope words(detail::startup::host_vocabulary());
-  running_ = std::make_unique<running>(config, attached, std::nullopt);
+  running_ = std::make_unique<running>(std::move(config), attached, std::nullopt);
 }
 
 result<node> node::start(result<node_config> config, settings& attached) {

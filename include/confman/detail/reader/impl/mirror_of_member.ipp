@@ -44,6 +44,7 @@ CONFMAN_DECL bool mirror::catch_up(map_state& member, std::uint64_t after,
   const watch_hub& history = member.watches();
   // Below its floor, recall() waits until the latest version is dispatched, which is this thread's next step.
   const auto would_wait = [&] { return had < history.floor() && history.dispatched() < now.revision(); };
+  // NOLINTNEXTLINE(readability-suspicious-call-argument): the missed changes end where `latest` begins
   if (had < after && (had == 0 || would_wait() || history.recall(prefix_, had, after, changes))) {
     copy(member);
     return true;
