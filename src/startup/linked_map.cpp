@@ -265,6 +265,13 @@ void linked_node::publish(readers::core_status&& seen, bool is_ready) {
   if (was_writing && !was_writing_ && router_.prefers_member()) post([this] { route(); });
 }
 
+// A healthy member stores the state before the reader tries again, so the process needs no thread for saving.
+void linked_node::save(readers::state_to_save&& what) {
+  if (std::exchange(has_tried_saving_, true) || !running() || membership().state != member_state::joining)
+    return reader_node::save(std::move(what));
+  post([this] { runtime_.on_saved(failure(errc::directory_in_use)); });
+}
+
 template <class Operation>
 std::error_code linked_node::forward(Operation& operation) {
   const std::shared_ptr<any_node> member = member_node();

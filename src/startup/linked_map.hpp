@@ -84,6 +84,7 @@ class linked_node final : public reader_node, private state_follower, private wr
   void accept_cancel(std::uint64_t operation) override;
   void accept_wake() override;
   void publish(readers::core_status&& seen, bool is_ready) override;
+  void save(readers::state_to_save&& what) override;
   void report(readers::reader_event what, severity level, const failure& why) override;
 
   // --- state_follower, write_router::routes
@@ -103,6 +104,7 @@ class linked_node final : public reader_node, private state_follower, private wr
   // Only the reader's thread uses these.
   write_router router_;
   bool was_writing_ = false;
+  bool has_tried_saving_ = false;
 
   mutable std::mutex link_mutex_;  // It guards the fields below, and is never held during a call.
   std::shared_ptr<any_config_map> member_;

@@ -50,7 +50,7 @@ def tables_of(binary):
     return own.get(os.path.basename(binary), instrument.TABLES)
 
 
-def test_cases(names):
+def case_filter(names):
     """The worlds that must detect these mutants of a fleet or of partitions."""
     of_nodes = {mutant.name for mutant in instrument.read_tables(['nodes'])}
     cases = {'node worlds*' if name in of_nodes else 'fleet worlds*,partitioned worlds*' for name in names}
@@ -65,7 +65,7 @@ def simulate(binary, mutant, first, seeds, seconds, cases=None):
     command = ['sh', '-c', 'ulimit -t "$0"; exec "$@"', str(most), binary]
     if tables_of(binary) in (instrument.FLEET_TABLES, instrument.PARTITION_TABLES):
         environment.update(CONFMAN_SEEDS=str(seeds), CONFMAN_FIRST_SEED=str(first), CONFMAN_FAILURES='1')
-        command += [f'-tc={cases or test_cases([mutant])}']
+        command += [f'-tc={cases or case_filter([mutant])}']
     elif tables_of(binary) is instrument.ROLLOUT_TABLES:
         environment.update(CONFMAN_ROLLOUT_WORLDS=str(seeds), CONFMAN_READERS_FIRST_SEED=str(first),
                            CONFMAN_FAILURES='1')
@@ -143,7 +143,7 @@ def cells(mutant, runs):
 
 
 def check_clean(binary, mutants, ranges, what):
-    cases = test_cases(mutant.name for mutant in mutants)
+    cases = case_filter(mutant.name for mutant in mutants)
     for first, seeds in ranges:
         output, status, _ = simulate(binary, '', first, seeds, 600, cases)
         if status != 0 or FAILED.search(output):
