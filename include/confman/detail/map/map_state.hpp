@@ -231,14 +231,16 @@ class map_state : public map_reader {
   CONFMAN_DECL void take(change made);
   // The same writer: no change up to `to` is missing. Precondition: it isn't earlier than the last change.
   CONFMAN_DECL void reach(version to);
-  // The same writer: replaces a record by `twin` if the two are equal, so that both maps use one copy.
+  // A mirror's writer calls this to replace its record by `twin`, an equal record of another map. Both maps
+  // then use one copy. The call has no effect if the records differ.
   CONFMAN_DECL void share(const record& twin);
-  // Writer: drops the history, and those changes of `what` up to `through` that watches could resume from.
+  // The writer calls this to drop the history. Watches can then no longer resume from a change of `what` up
+  // to the revision `through`.
   CONFMAN_DECL void purge(std::string what, std::uint64_t through);
-  // Writer: the memory that the records of plain keys take.
+  // Returns the bytes that the records of plain keys take. Only the writer may call it.
   [[nodiscard]] std::uint64_t record_bytes() const noexcept { return next_.record_bytes; }
 
-  // Writer: passes each later version to `follower`, which must live for as long as the map is written.
+  // The writer calls this to pass each later version to `follower`, which must outlive the last write.
   void set_follower(state_follower& follower) noexcept { follower_ = &follower; }
 
   // Writer: the last entry applied, published or not.

@@ -135,10 +135,10 @@ class watch_hub {
     if (before && before.value().size() > max_piece_bytes) before = {};
     staged_.push_back({std::move(c), std::move(before), previous});
   }
-  // Writer: the changes of the batch being applied.
+  // Returns the changes of the batch that is being applied. Only the writer may call it.
   [[nodiscard]] std::span<const kept_change> staged() const noexcept { return staged_; }
-  // Writer of both hubs: takes the history of `twin`, a hub of the same map, if that has the same revision
-  // and reaches further back.
+  // Copies the history of `twin`, a hub of the same map, if that has the same revision and reaches further
+  // back. The caller must be the writer of both hubs.
   CONFMAN_DECL void extend_history(const watch_hub& twin);
 
   // Writer: the next dispatch() shortens the history until it has no change up to `revision` of the key
