@@ -163,7 +163,9 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     runtime_.start(g.raft, std::move(handlers));
     // The transport must know of the request before its first hello, or peers would refuse it.
     group_->ask_to_join();
-    update_status();  // The caller of start() may ask for the status at once.
+    // The caller of start() may ask for the status at once.
+    base::publish_members(group_->core().members());
+    update_status();
     if (joins_automatically() && options_.cluster.began_unnamed && !options_.cluster.joins)
       report_failure(
           source::application,
