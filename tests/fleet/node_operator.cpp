@@ -181,13 +181,12 @@ class node_operator {
       if (each.member.disk.rotten()) each.member.disk.restore();  // It could hit during another repair.
     }
     pass(second);
-    // A member whose disk was full at the end of its join records that end only in its next run.
-    for (node_machine& each : machines_) {
-      if (net_.halted || !each.holder || each.inspect().has_joined) continue;
-      note(each, "restarts to record a join");
-      each.holder->crash(false);
-      return recover();
-    }
+    await(5 * second, [this]() -> shortfall {
+      for (node_machine& each : machines_)
+        if (!each.inspect().has_joined)
+          return {invariant::node_service, each.member.host.address + " has not stored the end of its join"};
+      return {};
+    });
   }
 
   // --- faults

@@ -357,10 +357,12 @@ void replica::on_metadata(const cluster_metadata& known, bool) {
   if (home_.host.old) return;  // Release 0.2.0 has neither timelines nor their file.
   w_.judge.named(home_.of, known.timeline);
   map_.set_timeline(known.timeline);
-  if (std::exchange(stored_, known) == known) return;
+  if (std::exchange(stored_, known) == known && !is_unstored_) return;
   on_disk([this, bytes = encode_metadata(known, incarnation_)] {
     const failure error = store_metadata(home_.disk, options_.directory, bytes);
     if (!w_.nodes || error.code == errc::sync_failed) require(error, "storing the metadata");
+    is_unstored_ = static_cast<bool>(error);
+    if (error) group_->metadata_not_stored();
   });
 }
 

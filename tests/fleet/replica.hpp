@@ -159,6 +159,7 @@ class replica final : private group_owner, private request_receiver, private upl
                         static_cast<tick_count>(options_.request_timeout / options_.tick) + 1};
   incarnation_id incarnation_;
   cluster_metadata stored_;
+  bool is_unstored_ = false;
   lease_view leases_;
   tick_clock clock_;
   const std::unique_ptr<loop_timer> timer_;

@@ -369,6 +369,32 @@ TEST_CASE("auto_join: a demoted member stays a learner after a restart") {
   CHECK(c.is_learner(3));
 }
 
+TEST_CASE("auto_join: a demotion stands although the member has not stored the end of its join") {
+  for (const bool knows_demotion : {true, false}) {
+    CAPTURE(knows_demotion);
+    auto_joined c(3);
+    if (!knows_demotion) c.lost = [](const message& m) { return m.to == node_id(3); };
+    c.change(member_change::action::add_learner, 3);
+    c.tick(5);
+    c[3].storage.metadata.joining = true;
+    c.start(3, 3);
+    heal_and_tick(c, 200);
+    CHECK(c.is_learner(3));
+    CHECK(!c[3].storage.metadata.joining);
+  }
+}
+
+TEST_CASE("auto_join: a group offers metadata again that its owner could not store") {
+  auto_joined c(3);
+  c.tick(200);
+  const cluster_metadata known = std::exchange(c[3].storage.metadata, {});
+  c.tick(200);
+  REQUIRE(!c[3].storage.metadata.timeline);
+  c[3]->metadata_not_stored();
+  c.tick(200);
+  CHECK(c[3].storage.metadata == known);
+}
+
 TEST_CASE("auto_join: a leader without the option replaces nothing, and the member says what to do") {
   auto_joined c(3, [](driven& d) {
     if (d.options.raft.self != node_id(3)) d.options.join = {};

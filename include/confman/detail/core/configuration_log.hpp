@@ -61,6 +61,14 @@ class configuration_log {
              return m && (!m->incarnation || m->incarnation == latest->incarnation);
            });
   }
+  // Returns whether this data directory has a vote in one that a later one has replaced, and that is
+  // therefore committed.
+  [[nodiscard]] bool had_voter(node_id id, incarnation_id directory) const noexcept {
+    return std::any_of(history_.begin(), std::prev(history_.end()), [&](const placed& p) {
+      const member* const m = configuration::find(p.second.incoming, id);
+      return m && m->incarnation == directory && !p.second.joint();
+    });
+  }
   // Forgets those that were replaced at or before `index`.
   void compact_to(log_index index) {
     history_.erase(history_.begin(), history_.begin() + (&at(index) - history_.data()));

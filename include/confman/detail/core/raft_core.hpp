@@ -154,6 +154,10 @@ class raft_core {
   [[nodiscard]] CONFMAN_DECL failure refuse_change(std::span<const member_change> changes) const;
   // Where the effective configuration stands in the log; 0: the bootstrap one.
   [[nodiscard]] log_index members_at() const noexcept { return configurations_.effective_index(); }
+  // Returns whether an earlier configuration since the last snapshot has given this data directory a vote.
+  [[nodiscard]] bool was_voter() const noexcept {
+    return configurations_.had_voter(options_.self, options_.incarnation);
+  }
   // Returns the chain hash of the entry that has replaced the bootstrap configuration, if that entry is
   // committed and still in memory.
   [[nodiscard]] std::optional<chain_hash> founding_hash() const noexcept {

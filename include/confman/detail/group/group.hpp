@@ -161,6 +161,8 @@ class group {
   void id_refused(const failure& why) {
     if (auto_join_) auto_join_->id_refused(why);
   }
+  // The owner could not store the metadata. It gets on_metadata() again after an election timeout.
+  void metadata_not_stored() noexcept { metadata_.repeat_at(now_ + options_.raft.election_ticks); }
   // Sends a join_request if one is due, as each tick does.
   CONFMAN_DECL void ask_to_join();
   // Returns false until the vote of a joining voter is committed.

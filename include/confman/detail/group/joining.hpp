@@ -31,12 +31,12 @@ inline constexpr char no_addition_mark = '-';
 // The newcomer's side.
 class joining {
  public:
-  // `was_pending` is pending() as of the end of the previous run.
+  // `was_pending` is pending() as the previous run has last stored it.
   joining(join_plan plan, const raft_core& core, bool was_pending)
       : plan_(std::move(plan)),
         interval_(std::max<tick_count>(core.options().election_ticks, 1)),
         began_empty_(!core.log().last_index()),
-        pending_(plan_.automatic && (began_empty_ || was_pending)) {}
+        pending_(plan_.automatic && (began_empty_ || was_pending) && !core.was_voter()) {}
 
   // Returns whether this directory joins automatically, and its vote is not known to be committed yet. With
   // `as_learner`, its addition suffices. Afterwards it never asks for a change, so an operator's changes
@@ -46,9 +46,9 @@ class joining {
   [[nodiscard]] bool incomplete() const noexcept {
     return plan_.automatic ? pending_ : !plan_.contacts.empty() && !plan_.request.as_learner && !was_voter_;
   }
-  // Updates pending(). Call it after each input.
+  // Updates pending(). Call it after each input, which may bring the vote together with a later demotion.
   void follow(const raft_core& core) noexcept {
-    pending_ = wants_change(core) || (pending_ && core.change_under_way());
+    pending_ = pending_ && !core.was_voter() && (wants_change(core) || core.change_under_way());
   }
   // Returns whether this directory is pending, and its own configuration does not have it yet.
   [[nodiscard]] bool wants_addition(const raft_core& core) const noexcept {

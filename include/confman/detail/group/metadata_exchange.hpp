@@ -57,6 +57,15 @@ class metadata_exchange {
   }
   // Tells the owner of changes. Call it after each input, and before entries are applied.
   CONFMAN_DECL void publish();
+  // Makes tick() tell the owner of the metadata again at the time `at`, even if nothing has changed.
+  void repeat_at(tick_count at) noexcept { repeat_at_ = at; }
+  [[nodiscard]] bool will_repeat() const noexcept { return repeat_at_.has_value(); }
+  void tick(tick_count now) {
+    if (!repeat_at_ || now < *repeat_at_) return;
+    repeat_at_.reset();
+    published_ = 0;
+    publish();
+  }
 
  private:
   using directory = std::pair<node_id, incarnation_id>;
@@ -95,6 +104,7 @@ class metadata_exchange {
   cluster_metadata known_;
   std::uint64_t changes_ = 1;    // This counts the changes of known_ and of the configuration.
   std::uint64_t published_ = 0;  // The owner has seen this many.
+  std::optional<tick_count> repeat_at_;
   bool offers_leases_ = false;
   std::map<directory, peer> peers_;
   std::map<node_id, tick_count> heard_at_;  // when each member last showed its format itself

@@ -230,10 +230,10 @@ class group_node : public Base, protected request_receiver, private upload_port 
     const std::lock_guard lock(status_mutex_);
     leases_ = all;
   }
-  // Returns whether the metadata has changed.
+  // Returns whether the metadata must be stored.
   [[nodiscard]] bool publish_metadata(const cluster_metadata& known, bool offers) {
     offers_leases_ = offers;
-    if (known == metadata_) return false;
+    if (known == metadata_) return is_unstored_;
     {
       const std::lock_guard lock(status_mutex_);
       metadata_ = known;
@@ -251,8 +251,13 @@ class group_node : public Base, protected request_receiver, private upload_port 
                     [&] { return detail::store_metadata(files, options_.directory, bytes); });
     };
     const auto done = [this](const failure& error) {
+      const bool is_repeated = std::exchange(is_unstored_, static_cast<bool>(error));
       if (!error) return;
-      if (error.code != errc::sync_failed) return this->report_failure(event_source::disk, error);
+      if (error.code != errc::sync_failed) {
+        if (!is_repeated) this->report_failure(event_source::disk, error);
+        if (this->running()) node().group_for_work().metadata_not_stored();
+        return;
+      }
       node().runtime_.count_time();
       node().raft()->storage_failed(error);
       node().runtime_.pump();
@@ -282,6 +287,7 @@ class group_node : public Base, protected request_receiver, private upload_port 
   upload_queue uploads_{*this, options_.group,
                         static_cast<tick_count>(options_.request_timeout / options_.tick) + 1};
   incarnation_id incarnation_;
+  bool is_unstored_ = false;  // The last attempt to store the metadata has failed.
   std::atomic<bool> offers_leases_{false};
   std::atomic<bool> hosts_write_{false};
   mutable std::mutex status_mutex_;  // It guards the fields below, which only the Raft thread changes.

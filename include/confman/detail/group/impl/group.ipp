@@ -75,6 +75,7 @@ CONFMAN_DECL bool group::idle() const {
     return false;
   if (core_.applied() != core_.log().last_index() || core_.has_ready(true)) return false;
   if (map_.live().size() != 0 || live_.renewals_wait()) return false;  // Both run out by ticks.
+  if (metadata_.will_repeat()) return false;
   if (core_.role() != role::leader) return !joining_.next_in(now_, core_);
   return core_.committed_in_term() && !core_.transferring_to() && !snapshots_.sending() &&
          !moved_.due(core_) && !formats_.waits(map_.format());
@@ -333,6 +334,7 @@ CONFMAN_DECL void group::tick_once() {
   if (const failure f = gate_.notice()) owner_.on_event(f);
   snapshots_.tick(now_);
   watch_disk();
+  metadata_.tick(now_);
   ask_to_join();
   if (missed_.report_due(core_, now_))
     if (const failure alone = problem()) owner_.on_event(alone);
