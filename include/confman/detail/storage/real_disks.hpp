@@ -36,8 +36,8 @@ inline failure directory_lost(const std::string& directory) {
   return {errc::directory_lost,
           "the data directory " + directory +
               " was removed, renamed or replaced while this process used it, so later writes would be lost "
-              "at a restart. Put the same directory back (never an older copy) and restart the member. If "
-              "the directory is permanently lost, " +
+              "at a restart. Put the same directory back (never an older copy). If the directory is "
+              "permanently lost, " +
               rejoin_advice()};
 }
 

@@ -33,8 +33,8 @@ inline std::string disk_advice(int error) {
   switch (error) {
     case ENOSPC:
     case EDQUOT:
-      return "free up space on this file system (or raise the quota), then restart the member. Never remove "
-             "files from its data directory";
+      return "free up space on this file system (or raise the quota). Never remove files from the data "
+             "directory";
     case EACCES:
     case EPERM:
     case EBADF:  // a write gets this if open_file() fell back to reading
@@ -42,7 +42,7 @@ inline std::string disk_advice(int error) {
              "has run this member, change the owner of the whole data directory";
     case EROFS:
       return std::string("the file system is mounted read-only: find out why (") + posix_files::system_log +
-             "), remount it, then restart the member";
+             "), and remount it";
     case ENOENT:
       return "the file or directory is missing: check the configured data directory";
     case ENOTDIR:
@@ -61,7 +61,7 @@ inline std::string disk_advice(int error) {
       return std::string("the disk reports an error: check it (") + disk_tools +
              ") and replace it if necessary";
     default:
-      return "check the file system and its disk, then restart the member";
+      return "check the file system and its disk";
   }
 }
 

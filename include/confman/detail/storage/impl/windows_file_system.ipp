@@ -36,7 +36,7 @@ inline bool missing(DWORD error) noexcept {
 }
 
 inline const char* advice(DWORD error) {
-  if (no_space(error)) return "free up space on this volume (or raise the quota), then restart the member";
+  if (no_space(error)) return "free up space on this volume (or raise the quota)";
   if (no_handle(error))
     return "Windows is short of handles or memory: find the process that uses them (Task Manager)";
   if (missing(error)) return "the file or directory is missing: check the configured data directory";
@@ -75,7 +75,7 @@ inline const char* advice(DWORD error) {
     case ERROR_DISK_CORRUPT:
       return "the disk reports an error: check it (Event Viewer, chkdsk) and replace it if necessary";
     default:
-      return "check the volume and its disk, then restart the member";
+      return "check the volume and its disk";
   }
 }
 
