@@ -24,8 +24,9 @@ namespace confman::detail::readers {
   return std::max(max_state_bytes, std::size_t{256} << 20);
 }
 
-// Returns false if `earlier` has a write that `later` has never had. A write is not detected if its key has
-// changed again in `later`. Any thread may call it. It reads every key of `earlier`.
+// Returns false if no sequence of writes leads from `earlier` to `later`. A lost write can go unnoticed only
+// if `later` has overwritten or erased its key since. Any thread may call it. It reads every key of both
+// maps.
 [[nodiscard]] CONFMAN_DECL bool may_precede(const map_reader& earlier, map_reader& later);
 
 // Builds a whole state beside the one that is being read. Not thread-safe.

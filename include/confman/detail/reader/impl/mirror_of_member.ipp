@@ -17,11 +17,20 @@ CONFMAN_DECL bool may_precede(const map_reader& earlier, map_reader& later) {
   bool fits = true;
   old.for_each_prefix("", [&](const record& r) {
     const record* const found = now.find(r.key());
-    const std::uint64_t changed =
-        found ? found->modify_revision() : erased.newest({std::string(r.key()), true});
-    fits = changed > old.revision() || (found && found->content_hash() == r.content_hash());
+    if (!found)
+      fits = erased.newest({std::string(r.key()), true}) > old.revision();
+    else if (found->modify_revision() <= old.revision())
+      fits = found->content_hash() == r.content_hash();
+    else
+      fits = found->create_revision() > old.revision() ||
+             (found->create_revision() == r.create_revision() && found->key_version() > r.key_version());
     return fits;
   });
+  if (fits)
+    now.for_each_prefix("", [&](const record& r) {
+      fits = r.create_revision() > old.revision() || old.find(r.key()) != nullptr;
+      return fits;
+    });
   return fits;
 }
 
