@@ -129,9 +129,10 @@ std::shared_ptr<const fleet_report> report_on_fleet(cluster& in, std::chrono::mi
 
 std::vector<machine_problem> machine_problems(cluster& in, const survey& all) {
   std::vector<machine_problem> found;
-  if (!is_upgraded(all) || !all.leader_id() || all.is_partitioned()) return found;
+  if (!is_upgraded(all) || all.is_partitioned()) return found;
   for (control::list_processes asked;;) {
-    const result<control::process_page> page = in.ask(asked);
+    const result<control::process_page> page =
+        in.ask(asked, /*needs_leader=*/static_cast<bool>(all.leader_id()));
     if (!page) return found;
     for (const control::listed_process& one : page->processes) {
       const auto report = detail::fleet::member_report_of(one.status.row);

@@ -344,8 +344,8 @@ bool cluster::holds_now(const std::function<bool()>& holds) {
   return holds();
 }
 
-result<control::answer> cluster::ask_any(const control::request& request) {
-  return detail::command_line::ask_any(state_->through, request);
+result<control::answer> cluster::ask_any(const control::request& request, bool needs_leader) {
+  return detail::command_line::ask_any(state_->through, request, needs_leader);
 }
 
 bool cluster::sees_everything() {

@@ -123,8 +123,8 @@ class cluster {
   [[nodiscard]] bool holds_now(const std::function<bool()>& holds);
   // Sends a request about catalogs, the fleet or rollouts.
   template <class Request>
-  [[nodiscard]] result<typename Request::answer> ask(Request request) {
-    return control::answer_to<Request>(ask_any(control::request(std::move(request))));
+  [[nodiscard]] result<typename Request::answer> ask(Request request, bool needs_leader = true) {
+    return control::answer_to<Request>(ask_any(control::request(std::move(request)), needs_leader));
   }
 
   // Without a transaction. No value: erase.
@@ -176,7 +176,7 @@ class cluster {
               const std::function<void()>& go_on);
 
  private:
-  [[nodiscard]] result<control::answer> ask_any(const control::request& request);
+  [[nodiscard]] result<control::answer> ask_any(const control::request& request, bool needs_leader);
 
   struct state;
   std::unique_ptr<state> state_;

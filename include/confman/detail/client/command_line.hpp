@@ -81,9 +81,10 @@ struct command_line {
   static result<typename Request::answer> ask(client& through, Request asked) {
     return control::answer_to<Request>(ask_any(through, control::request(std::move(asked))));
   }
-  static result<control::answer> ask_any(client& through, const control::request& asked) {
+  static result<control::answer> ask_any(client& through, const control::request& asked,
+                                         bool needs_leader = true) {
     call_outcome<control_reply> got =
-        wait_for(through.engine_, plan_control(control::encode(asked), changes_cluster(asked)));
+        wait_for(through.engine_, plan_control(control::encode(asked), changes_cluster(asked), needs_leader));
     if (got.error) return std::move(got.error);
     result<control::answer> answer = control::decode_answer(got.value.encoded);
     // The other changes also report success if an earlier attempt has done their work.

@@ -76,8 +76,9 @@ struct control_reply {
   bool resent = false;  // An earlier attempt may have had an effect.
 };
 // Sends an encoded control::request. If the request `changes` the cluster and fails after an attempt
-// that may have had its effect, the error is outcome_unknown.
-[[nodiscard]] CONFMAN_DECL client_plan<control_reply> plan_control(std::string request, bool changes);
+// that may have had its effect, the error is outcome_unknown. Without `needs_leader`, any member gets it.
+[[nodiscard]] CONFMAN_DECL client_plan<control_reply> plan_control(std::string request, bool changes,
+                                                                   bool needs_leader = true);
 [[nodiscard]] CONFMAN_DECL client_plan<version> plan_backup(std::string path);
 
 class client_engine;

@@ -319,12 +319,13 @@ class control_request_call final : public client_call {
   owned_reply<control_reply> reply_;
 };
 
-CONFMAN_DECL client_plan<control_reply> plan_control(std::string request, bool changes) {
+CONFMAN_DECL client_plan<control_reply> plan_control(std::string request, bool changes, bool needs_leader) {
   return plan_by<control_reply>(
-      [encoded = std::move(request), changes](client_engine& engine, std::uint64_t number,
-                                              owned_reply<control_reply> reply) mutable {
+      [encoded = std::move(request), changes, needs_leader](client_engine& engine, std::uint64_t number,
+                                                            owned_reply<control_reply> reply) mutable {
         auto call = std::make_shared<control_request_call>(std::move(encoded), std::move(reply));
         call->record.idempotent_change = changes;
+        if (!needs_leader) call->record.kind = call_kind::local_read;
         engine.submit(number, std::move(call), {});
       },
       changes);

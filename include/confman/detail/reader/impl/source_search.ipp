@@ -201,7 +201,10 @@ CONFMAN_DECL bool reader_core::is_better(const feed_answer& answer, instant now)
   // An old state is better than an older one. But a reader can't give its first state back, and an old one
   // may be of a cluster that is gone: so at the start only a fresh source counts.
   const bool starts = mirror_.revision() == 0 && (saved_ || now < started_ + options_.first_timeout);
-  if (search_.why >= reason::stale) return fresh || (!starts && answer.revision > mirror_.revision());
+  // Without a majority, a node whose member is down still needs a source to report the cause.
+  const bool reports = expects_member_ && !follows_member_ && !source_ && mirror_.revision() != 0;
+  if (search_.why >= reason::stale)
+    return fresh || reports || (!starts && answer.revision > mirror_.revision());
   if (!fresh || answer.crowded || mirror_.next_page() != 0) return false;
   // Below a source of release 0.2.0, a process can neither report its state nor take part in a rollout.
   if (!answer.has_system_keys && rows_.size() != 0 && (!news_.old || search_.why == reason::old))
