@@ -83,9 +83,12 @@ class elected {
 
  private:
   struct candidate;
-  // The public constructors delegate to this one.
+  using manager_source = std::function<std::shared_ptr<detail::lock_manager>()>;
+  // The public constructors delegate to this one. `lender` returns the manager for each later attempt, or
+  // null.
   CONFMAN_DECL elected(std::shared_ptr<detail::lock_manager> manager, std::string_view key,
-                       std::chrono::milliseconds time_to_live, work_function work, std::string who);
+                       std::chrono::milliseconds time_to_live, work_function work, std::string who,
+                       manager_source lender = {});
 
   std::unique_ptr<candidate> candidate_;
 };

@@ -197,6 +197,6 @@ CONFMAN_DECL std::shared_ptr<detail::lock_manager> any_config_map::locks() {
 
 CONFMAN_DECL elected::elected(any_config_map& map, std::string_view key,
                               std::chrono::milliseconds time_to_live, work_function work, std::string who)
-    : elected(map.locks(), key, time_to_live, std::move(work), std::move(who)) {}
+    : elected(map.locks(), key, time_to_live, std::move(work), std::move(who), map.lock_lender_) {}
 
 }  // namespace confman

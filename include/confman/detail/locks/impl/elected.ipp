@@ -53,15 +53,34 @@ CONFMAN_DECL bool term_of_office::wait_for(std::chrono::nanoseconds time) const 
 
 struct elected::candidate {
   candidate(std::shared_ptr<detail::lock_manager> with, std::string_view lock, lock_options options,
-            work_function what)
-      : manager(std::move(with)), key(lock), how(std::move(options)), work(std::move(what)) {}
+            work_function what, manager_source lender)
+      : manager(std::move(with)),
+        current_manager(std::move(lender)),
+        key(lock),
+        how(std::move(options)),
+        work(std::move(what)) {}
 
   void stand() {
     constexpr std::chrono::seconds backoff{1};
     while (!ends()) {
       if (const held_lock lock = win()) serve(lock);
       if (!election_task->sleep(std::chrono::steady_clock::now() + backoff)) return;
+      follow_manager();
     }
+  }
+
+  // A node's locks may belong to its member, which may have been replaced.
+  void follow_manager() {
+    std::shared_ptr<detail::lock_manager> next;
+    try {
+      if (current_manager) next = current_manager();
+    } catch (const std::exception&) {
+      return;  // The next attempt may have the memory or the thread.
+    }
+    if (!next || next == asked_of) return;
+    const std::lock_guard lock(election_task->mutex);
+    asked_of.swap(next);
+    asked = 0;
   }
 
   // Waits until the candidate is elected or withdraws.
@@ -69,10 +88,10 @@ struct elected::candidate {
     const auto answer = detail::make_blocking<detail::blocking_completion<detail::completion<held_lock>>>();
     {
       const std::lock_guard lock(election_task->mutex);
-      asked = manager->next_number();
+      asked = asked_of->next_number();
     }
-    manager->ask(asked, key, how, detail::lock_use::election, *answer, std::this_thread::get_id());
-    if (ends()) manager->cancel(asked);  // end() may have run before ask()
+    asked_of->ask(asked, key, how, detail::lock_use::election, *answer, std::this_thread::get_id());
+    if (ends()) asked_of->cancel(asked);  // end() may have run before ask()
     detail::call_outcome<held_lock> outcome = answer->wait();
     if (outcome.error && !ends() && outcome.error.code != errc::stopped) manager->report(outcome.error);
     return std::move(outcome.value);
@@ -103,13 +122,15 @@ struct elected::candidate {
   }
   void end() {
     std::uint64_t number = 0;
+    std::shared_ptr<detail::lock_manager> of;
     {
       const std::lock_guard lock(election_task->mutex);
       election_task->ends = true;
       number = asked;
+      of = asked_of;
     }
     election_task->news.notify_all();
-    manager->cancel(number);
+    of->cancel(number);
   }
   void join() {
     std::unique_lock lock(election_task->mutex);
@@ -127,11 +148,13 @@ struct elected::candidate {
   }
 
   const std::shared_ptr<detail::lock_manager> manager;
+  const manager_source current_manager;
   const std::string key;
   const lock_options how;
   const work_function work;
   const std::shared_ptr<term_of_office::election_task> election_task =
       std::make_shared<term_of_office::election_task>();
+  std::shared_ptr<detail::lock_manager> asked_of = manager;
   std::uint64_t asked = 0;
   std::atomic<bool> serving{false};
   std::thread thread;
@@ -139,7 +162,8 @@ struct elected::candidate {
 };
 
 CONFMAN_DECL elected::elected(std::shared_ptr<detail::lock_manager> manager, std::string_view key,
-                              std::chrono::milliseconds time_to_live, work_function work, std::string who) {
+                              std::chrono::milliseconds time_to_live, work_function work, std::string who,
+                              manager_source lender) {
   if (const failure wrong = detail::check_lock_key(key)) throw failure_exception(wrong);
   failure wrong = manager->settle(time_to_live);
   if (!wrong && !work)
@@ -148,7 +172,8 @@ CONFMAN_DECL elected::elected(std::shared_ptr<detail::lock_manager> manager, std
   lock_options how;
   how.time_to_live = time_to_live;
   how.who = std::move(who);
-  candidate_ = std::make_unique<candidate>(std::move(manager), key, std::move(how), std::move(work));
+  candidate_ = std::make_unique<candidate>(std::move(manager), key, std::move(how), std::move(work),
+                                           std::move(lender));
   candidate_->manager->start_thread([c = candidate_.get(), election_task = candidate_->election_task] {
     const std::lock_guard lock(election_task->mutex);
     if (election_task->ends) return;  // the candidate may be gone

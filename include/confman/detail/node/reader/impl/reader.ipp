@@ -153,7 +153,10 @@ CONFMAN_DECL void reader::make_node(executor_type executor, reader_options&& o, 
                                                           given_options(), std::move(invalid));
   own_node_ = node.get();
   live_in(node);
-  borrow_locks([own = own_node_] { return own->locks(); });
+  borrow_locks([own = std::weak_ptr(node)] {
+    const auto alive = own.lock();
+    return alive ? alive->locks() : nullptr;
+  });
   detail::reader_access::settings_of(*this).restrict_keys(
       [own = own_node_](std::string_view key) { return detail::refuse_setting_key(*own, key); });
   detail::reader_access::settings_of(*this).report_process(o.process, node->as_process_host(), node,
