@@ -67,11 +67,9 @@ class truth {
   // One entry that puts and erases these keys, which may be system keys.
   void write(const std::map<std::string, std::optional<std::string>>& changes, micros now) {
     std::string items;
-    detail::append_item(items,
-                        {detail::item_kind::note, "simulation", fmt::format("entry {}", revision() + 1)});
+    append_item(items, {item_kind::note, "simulation", fmt::format("entry {}", revision() + 1)});
     for (const auto& [key, value] : changes) {
-      detail::append_item(
-          items, {value ? detail::item_kind::put : detail::item_kind::erase, key, value.value_or("")});
+      append_item(items, {value ? item_kind::put : item_kind::erase, key, value.value_or("")});
     }
     if (const std::error_code code = commit(items, now)) throw broken("simulation", code.message());
   }
