@@ -351,7 +351,8 @@ class any_config_map : public past_reads<any_config_map>,
   // the cluster, and calls no setting's `check` function. Before `confman upgrade` there are no catalogs.
   // Errors: bad_value, those of t.problem(), process_forked; not_a_member on a reader, which has no catalogs,
   // and whose writes the members validate; busy if the program's own catalog is not stored yet, which lasts
-  // for at most a second after the member has become ready.
+  // for at most a second after the member has become ready. A confman::node without a current member of its
+  // own asks another member instead. The call then blocks, and can fail like a linearizable read.
   [[nodiscard]] CONFMAN_DECL failure check(const transaction& t) const;
 
   // Updates `key` based on its current value. The operation reads the key, calls
@@ -585,8 +586,8 @@ class any_config_map : public past_reads<any_config_map>,
   // Returns the executor of the callback thread. The map must have been constructed with `own_callbacks`.
   [[nodiscard]] CONFMAN_DECL executor_type own_executor() const;
   // Makes locks, elections and announcements use the manager that `lender` returns, which the map does not
-  // stop. Any thread may call `lender` until the map is destroyed. The derived class's constructor calls
-  // this.
+  // stop. Any thread may call `lender`, which may return null once the map is destroyed. The derived class's
+  // constructor calls this.
   void borrow_locks(std::function<std::shared_ptr<detail::lock_manager>()> lender) {
     lock_lender_ = std::move(lender);
   }

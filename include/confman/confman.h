@@ -439,7 +439,8 @@ CONFMAN_API int confman_commit(confman_node* node, const confman_transaction* tr
                                uint64_t* revision);
 // Checks a transaction against the catalogs, because a member does not check its own writes.
 // Ownership: The transaction stays yours. Threads: Any. Errors: BAD_VALUE; BUSY just after the start;
-// UNSUPPORTED on a reader or client, whose writes the members check.
+// UNSUPPORTED on a reader or client, whose writes the members check. A listed node without a current member
+// of its own asks another member instead. The call then blocks, and can fail like a linearizable read.
 CONFMAN_API int confman_validate(confman_node* node, const confman_transaction* transaction);
 
 // --- watches ---

@@ -73,15 +73,16 @@ class node {
   // Returns whether the settings have values of the cluster, and not just their defaults. They are the stored
   // ones if the node has not reached a majority yet. Use it to decide whether to serve requests.
   [[nodiscard]] bool has_values() const;
-  // Returns whether a deployment may proceed to the next machine. The node needs values, and its member must
-  // have caught up, unless another process runs it or an operator has removed it. Without a majority, an
-  // intact voter becomes ready with its stored values when the constructor's wait ends. The result stays true
-  // if the member fails later.
+  // Returns whether a deployment may proceed to the next machine. The node needs values, and the machine's
+  // member must have caught up, in this process or another, unless an operator has removed it. Without a
+  // majority, an intact voter becomes ready with its stored values when the constructor's wait ends. The
+  // result stays true if the member fails later.
   [[nodiscard]] bool ready() const;
   // Returns what the member does, and why it does not vote.
   [[nodiscard]] membership_status membership() const;
   // Returns the map. While this process runs no member, the calls that need one fail with not_a_member, and
-  // the members validate its writes. The map's wait() and last_failure() do not report a background member.
+  // the members validate its writes and answer check(). The map's wait() and last_failure() do not report a
+  // background member.
   [[nodiscard]] any_config_map& map() const noexcept;
   // Returns the reader, for its status, age and client, or null if kind() is not `reader`.
   [[nodiscard]] reader* as_reader() const noexcept;

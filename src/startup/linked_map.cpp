@@ -2,11 +2,15 @@
 
 #include <algorithm>
 #include <limits>
+#include <new>
 #include <utility>
 
+#include "confman/detail/catalog/checks.hpp"
+#include "confman/detail/client/command_line.hpp"
 #include "confman/detail/config_map/control_access.hpp"
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/node/control_bridge.hpp"
+#include "confman/detail/startup/resumed_read.hpp"
 #include "confman/transport/security.hpp"
 
 namespace confman::detail::startup {
@@ -70,6 +74,22 @@ class forwarded final : public node_request {
   Operation& operation_;
 };
 
+// This read calls a function when the member ends it, and then deletes itself.
+class member_timeout final : public read_operation {
+ public:
+  explicit member_timeout(std::function<void()> then) noexcept : then_(std::move(then)) {
+    mode = read_mode::applied_version;
+    token = write_router::never_applied;
+  }
+  virtual ~member_timeout() = default;
+
+  void complete(std::error_code) override { std::unique_ptr<member_timeout>(this)->then_(); }
+  void abandon() noexcept override { delete this; }
+
+ private:
+  const std::function<void()> then_;
+};
+
 // Runs a function on a member's thread.
 class member_task final : public node_request {
  public:
@@ -83,6 +103,56 @@ class member_task final : public node_request {
 
 }  // namespace
 
+// Gives a read to the reader itself, whichever route the node prefers.
+class linked_node::own_read final : public node_request {
+ public:
+  own_read(linked_node& of, read_operation& read) noexcept : of_(of), read_(read) {}
+  virtual ~own_read() = default;
+
+  void deliver(request_receiver&) override {
+    of_.reader_node::accept(std::unique_ptr<own_read>(this)->read_);
+  }
+  void discard() noexcept override { std::unique_ptr<own_read>(this)->read_.abandon(); }
+
+ private:
+  linked_node& of_;
+  read_operation& read_;
+};
+
+// Delivers a request to the member, and turns a read into a resumed_read on the way. The object deletes
+// itself.
+class linked_node::with_resumed_reads final : public node_request, private request_receiver {
+ public:
+  with_resumed_reads(linked_node& of, node_request& request) noexcept : of_(of), request_(request) {}
+  virtual ~with_resumed_reads() = default;
+
+  void deliver(request_receiver& to) override {
+    const std::unique_ptr<with_resumed_reads> self(this);
+    to_ = &to;
+    request_.deliver(*this);
+  }
+  void discard() noexcept override { std::unique_ptr<with_resumed_reads>(this)->request_.discard(); }
+
+ private:
+  void accept(read_operation& read) override {
+    auto* const resumed = new (std::nothrow) resumed_read(read, of_.resume_read());
+    to_->accept(resumed ? *resumed : read);
+  }
+  void accept(write_operation& write) override { to_->accept(write); }
+  void accept(cluster_operation& operation) override { to_->accept(operation); }
+  void accept_cancel(std::uint64_t operation) override { to_->accept_cancel(operation); }
+  void cancel_upload(std::uint64_t operation) override { to_->cancel_upload(operation); }
+  void accept_wake() override { to_->accept_wake(); }
+  void accept_control(node_id peer, const shared_bytes& bytes) override { to_->accept_control(peer, bytes); }
+  void accept_lease_call(lease_call&& call, lease_handler&& done) override {
+    to_->accept_lease_call(std::move(call), std::move(done));
+  }
+
+  linked_node& of_;
+  node_request& request_;
+  request_receiver* to_ = nullptr;
+};
+
 bool has_client_rights(const options& of_member) {
   return dials_with_tls(of_member) ? of_member.auto_join : !of_member.clients.plain;
 }
@@ -93,8 +163,11 @@ linked_map::linked_map(const options& of_member, std::shared_ptr<readers::state_
                                           of_member)) {
   link_->use_store(std::move(store));
   live_in(link_);
-  borrow_locks([own = link_.get(), through_client = has_client_rights(of_member)] {
-    const std::shared_ptr<any_config_map> member = through_client ? nullptr : own->own_member();
+  borrow_locks([link = std::weak_ptr(link_),
+                through_client = has_client_rights(of_member)]() -> std::shared_ptr<lock_manager> {
+    const std::shared_ptr<linked_node> own = link.lock();
+    if (!own) return nullptr;
+    const std::shared_ptr<any_config_map> member = through_client ? nullptr : own->running_member();
     return member ? reader_access::locks_of(*member) : own->locks();
   });
   reader_access::settings_of(*this).report_process(of_member.process, link_->host(), link_,
@@ -107,7 +180,7 @@ linked_node::linked_node(asio::any_io_executor callbacks, const reader_options& 
       self_(of_member.self),
       token_(next_upload()),
       theirs_{of_member.cluster, {}},
-      router_(*this, of_member.request_timeout, of_member.max_pending_requests) {
+      router_(*this, of_member.max_pending_requests) {
   runtime_.expect_member();
   shown_ready_ = &joined_;
 }
@@ -177,6 +250,7 @@ void linked_node::on_version(map_state& map, std::uint64_t after, std::span<cons
 }
 
 void linked_node::tell(const readers::member_news& news) {
+  is_fresh_ = news.is_fresh;
   post([this, news] {
     if (!running()) return;
     const bool prefers = runtime_.on_member(news) && news.runs;
@@ -185,7 +259,7 @@ void linked_node::tell(const readers::member_news& news) {
       if (std::exchange(target_was_used_, false)) router_.on_bypass();
       if (!prefers) target_.reset();
     }
-    router_.prefer_member(prefers, reader_time(loop_));
+    router_.prefer_member(prefers);
     const std::shared_ptr<any_node> member = member_node();
     sharing_ = news.is_fresh && member && runtime_.share_with_member(member->map());
     route();
@@ -207,6 +281,12 @@ void linked_node::clear_member() {
 }
 
 std::shared_ptr<any_config_map> linked_node::own_member() const {
+  const std::uint64_t seen = copy_.revision();
+  std::shared_ptr<any_config_map> member = running_member();
+  return member && (is_fresh_ || control_access::state(*member).revision() >= seen) ? member : nullptr;
+}
+
+std::shared_ptr<any_config_map> linked_node::running_member() const {
   if (forked()) return nullptr;
   const std::lock_guard lock(link_mutex_);
   return member_;
@@ -232,16 +312,48 @@ std::error_code linked_node::send(node_request& request) {
   if (const std::shared_ptr<any_node> target = target_) {
     target_was_used_ = true;
     lock.unlock();
-    if (const std::error_code refused = target->send(request); refused != errc::stopped) return refused;
+    if (const std::error_code refused = bypass(*target, request); refused != errc::stopped) return refused;
     lock.lock();
   }
-  // route() looks at the mailbox under the lock, so a later call of this thread cannot overtake this one.
+  return enqueue(request, std::move(lock));
+}
+
+std::error_code linked_node::send_whole(node_request& request) {
+  if (const std::error_code refused = refusal()) return refused;
+  std::unique_lock lock(link_mutex_);
+  target_.reset();
+  return enqueue(request, std::move(lock));
+}
+
+// Only a small write may wait, and so a request that may wait is no read.
+std::error_code linked_node::bypass(any_node& member, node_request& request) {
+  if (request.may_wait()) return member.send(request);
+  auto guarded = std::make_unique<with_resumed_reads>(*this, request);
+  const std::error_code refused = member.send(*guarded);
+  if (!refused) (void)guarded.release();
+  return refused;
+}
+
+// take_requests() looks at the mailbox under the lock, so a later call of this thread cannot overtake this
+// one.
+std::error_code linked_node::enqueue(node_request& request, std::unique_lock<std::mutex> lock) {
   const auto outcome = incoming_.push(request);
   lock.unlock();
   if (outcome == mailbox<node_request>::pushed::full) return errc::busy;
   wake(outcome);
   after_enqueue();
   return {};
+}
+
+std::optional<failure> linked_node::check_remotely(std::string_view items) {
+  if (forked()) return failure(errc::process_forked);
+  if (own_member()) return std::nullopt;
+  result<control::verdict> answer = command_line::ask(members(), control::check_change{std::string(items)});
+  if (!answer) return answer.error();
+  catalog::verdict found;
+  for (control::finding& one : answer->refusals)
+    found.refusals.push_back({.message = std::move(one.message)});
+  return found.as_failure();
 }
 
 std::size_t linked_node::take_requests() {
@@ -255,7 +367,7 @@ std::size_t linked_node::take_requests() {
 
 void linked_node::route() {
   if (!running()) return;
-  router_.send_due(reader_time(loop_));
+  router_.send_due();
   drain();
 }
 
@@ -263,13 +375,6 @@ void linked_node::publish(readers::core_status&& seen, bool is_ready) {
   reader_node::publish(std::move(seen), is_ready);
   const bool was_writing = std::exchange(was_writing_, runtime_.is_writing());
   if (was_writing && !was_writing_ && router_.prefers_member()) post([this] { route(); });
-}
-
-// A healthy member stores the state before the reader tries again, so the process needs no thread for saving.
-void linked_node::save(readers::state_to_save&& what) {
-  if (std::exchange(has_tried_saving_, true) || !running() || membership().state != member_state::joining)
-    return reader_node::save(std::move(what));
-  post([this] { runtime_.on_saved(failure(errc::directory_in_use)); });
 }
 
 template <class Operation>
@@ -313,12 +418,36 @@ void linked_node::to_client(write_operation& write) {
   if (!is_for_member || !to_member(write)) runtime_.accept(write);
 }
 
+void linked_node::await_member_timeout(std::uint64_t number) {
+  auto read = std::make_unique<member_timeout>([this, number] {
+    post([this, number] {
+      router_.on_member_timeout(number);
+      route();
+    });
+  });
+  // A member that refuses the read is stopping, and may still complete writes until clear_member().
+  const std::error_code refused = forward(*read);
+  if (!refused) return (void)read.release();
+  if (refused != errc::stopped) router_.on_member_timeout(number);
+}
+
 void linked_node::accept(write_operation& operation) {
-  running() ? router_.add(operation, reader_time(loop_)) : operation.complete(errc::stopped, {});
+  running() ? router_.add(operation) : operation.complete(errc::stopped, {});
+}
+
+std::function<void(read_operation&)> linked_node::resume_read() noexcept {
+  return [this](read_operation& read) {
+    own_read* const again = stops() ? nullptr : new (std::nothrow) own_read(*this, read);
+    again ? send_always(*again) : read.complete(errc::stopped);
+  };
 }
 
 void linked_node::accept(read_operation& operation) {
-  if (!running() || !router_.prefers_member() || forward(operation)) reader_node::accept(operation);
+  if (running() && router_.prefers_member()) {
+    auto resumed = std::make_unique<resumed_read>(operation, resume_read());
+    if (!forward(*resumed)) return (void)resumed.release();
+  }
+  reader_node::accept(operation);
 }
 
 void linked_node::accept(cluster_operation& operation) {
@@ -432,7 +561,7 @@ node_status linked_node::status() const {
 }
 
 confman::metrics linked_node::metrics() const {
-  const std::shared_ptr<any_config_map> member = own_member();
+  const std::shared_ptr<any_config_map> member = running_member();
   confman::metrics m = member ? member->metrics() : reader_node::metrics();
   if (forked()) return m;
   // The member's events pass through this node, which has therefore counted them.

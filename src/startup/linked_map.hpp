@@ -36,6 +36,9 @@ class linked_node final : public reader_node, private state_follower, private wr
     if (!joined_.ready()) joined_.set_ready();
   }
 
+  // The manager sets these for the node's probes, which a callback may call after the manager's end.
+  std::atomic<bool> may_proceed{false}, uses_stored_values{false};
+
   // --- the member
 
   // Offers the status, history and member-only calls of a member that has opened its directory.
@@ -54,6 +57,7 @@ class linked_node final : public reader_node, private state_follower, private wr
   // Sets what the status, the metrics and the process's row say. Returns whether the row may have changed.
   bool show(const membership_status& status, bool is_member);
 
+  [[nodiscard]] std::shared_ptr<any_config_map> running_member() const;
   [[nodiscard]] membership_status membership() const;
   [[nodiscard]] std::optional<readers::instant> fresh_as_of() const noexcept;
   [[nodiscard]] process_host host();
@@ -61,15 +65,23 @@ class linked_node final : public reader_node, private state_follower, private wr
   // --- any_node
 
   [[nodiscard]] std::error_code send(node_request& request) override;
+  [[nodiscard]] std::error_code send_whole(node_request& request) override;
   [[nodiscard]] std::shared_ptr<any_config_map> own_member() const override;
+  [[nodiscard]] std::optional<failure> check_remotely(std::string_view items) override;
   [[nodiscard]] std::shared_ptr<any_node> call_target() const override;
   [[nodiscard]] node_status status() const override;
   [[nodiscard]] confman::metrics metrics() const override;
 
  private:
+  class own_read;
+  class with_resumed_reads;
+
   [[nodiscard]] std::shared_ptr<any_node> member_node() const;
+  [[nodiscard]] std::error_code bypass(any_node& member, node_request& request);
+  [[nodiscard]] std::error_code enqueue(node_request& request, std::unique_lock<std::mutex> lock);
   template <class Operation>
   [[nodiscard]] std::error_code forward(Operation& operation);
+  [[nodiscard]] std::function<void(read_operation&)> resume_read() noexcept;
   void route();
   void publish_row(fleet::process_row row, std::shared_ptr<const std::string> catalog, row_delivery delivery);
 
@@ -84,13 +96,13 @@ class linked_node final : public reader_node, private state_follower, private wr
   void accept_cancel(std::uint64_t operation) override;
   void accept_wake() override;
   void publish(readers::core_status&& seen, bool is_ready) override;
-  void save(readers::state_to_save&& what) override;
   void report(readers::reader_event what, severity level, const failure& why) override;
 
   // --- state_follower, write_router::routes
   void on_version(map_state& map, std::uint64_t after, std::span<const kept_change> latest) override;
   [[nodiscard]] bool to_member(write_operation& write) override;
   void to_client(write_operation& write) override;
+  void await_member_timeout(std::uint64_t number) override;
   [[nodiscard]] bool client_is_writing() const override { return runtime_.is_writing(); }
 
   const node_id self_;
@@ -98,13 +110,12 @@ class linked_node final : public reader_node, private state_follower, private wr
   readers::cluster_identity theirs_;  // set_member() writes it before the member's thread reads it.
   std::function<void()> wake_;        // It is written before managed_ is set.
   std::atomic<bool> managed_{false}, released_{false};
-  std::atomic<bool> linked_{false}, in_step_{false}, sharing_{false};
+  std::atomic<bool> linked_{false}, in_step_{false}, is_fresh_{false}, sharing_{false};
   readiness joined_;
 
   // Only the reader's thread uses these.
   write_router router_;
   bool was_writing_ = false;
-  bool has_tried_saving_ = false;
 
   mutable std::mutex link_mutex_;  // It guards the fields below, and is never held during a call.
   std::shared_ptr<any_config_map> member_;

@@ -52,12 +52,6 @@ bool belongs_to_member(const std::string& name) {
 
 }  // namespace
 
-std::string without_restart_advice(std::string text) {
-  for (const std::string_view advice : {", then restart the member", " and restart the member"})
-    if (const std::size_t at = text.find(advice); at != std::string::npos) text.erase(at, advice.size());
-  return text;
-}
-
 machine_directory::machine_directory(const std::string& path, bool is_listed, std::string prefix,
                                      std::size_t max_bytes, std::optional<readers::saved_state> inherited)
     : files_(storage_on_disk::make_file_system()),
@@ -84,12 +78,6 @@ bool machine_directory::holds_lock() {
 }
 
 failure machine_directory::save(const readers::state_to_save& what) {
-  failure outcome = save_with_lock(what);
-  outcome.what = without_restart_advice(std::move(outcome.what));
-  return outcome;
-}
-
-failure machine_directory::save_with_lock(const readers::state_to_save& what) {
   if (is_listed_) {
     if (const std::lock_guard lock(mutex_); !holds_lock()) return failure(errc::directory_in_use);
     return readers::save_state(*files_, own_, what);
@@ -131,6 +119,8 @@ failure machine_directory::lock() {
     result<native_file_system::file> taken = files_->lock(in(own_, log_format::lock_name));
     if (!taken) return taken.error();
     lock_ = *std::move(taken);
+    shows_ready_ = false;
+    (void)files_->resize(*lock_, 0);  // The previous holder may have crashed.
     return {};
   };
   if (!holds_lock() && is_present(own_))
@@ -148,7 +138,12 @@ failure machine_directory::lock() {
   if (is_present(state + ".new")) (void)files_->remove(state + ".new");
   if (is_present(state))
     if (failure refused = files_->rename(state, in(own_, readers::state_file_name))) return refused;
-  return is_present(own_ + moving_name) ? move_aside() : failure();
+  if (is_present(own_ + moving_name)) return move_aside();
+  // A process may have ended before the last sync of move_aside(). A power loss would then resume that move
+  // with the files of the new directory.
+  const bool begins_anew = (is_present(own_ + voter_mark) || is_present(own_ + learner_mark)) &&
+                           !is_present(in(path_, log_format::identity_name));
+  return begins_anew ? files_->sync_directory(own_) : failure();
 }
 
 failure machine_directory::set_aside(rejoin how) {
@@ -190,6 +185,21 @@ failure machine_directory::move_aside() {
 void machine_directory::on_joined() {
   for (const std::string& path : {own_ + voter_mark, own_ + learner_mark, in(own_, readers::state_file_name)})
     if (is_present(path)) (void)files_->remove(path);
+}
+
+// The length of the open lock file needs no space, no permission and no sync.
+void machine_directory::show_readiness(bool is_ready) {
+  const std::lock_guard lock(mutex_);
+  if (lock_ && is_ready != shows_ready_ && !files_->resize(*lock_, is_ready ? 1 : 0)) shows_ready_ = is_ready;
+}
+
+// The length stays as it is when the file system turns read-only.
+bool machine_directory::holder_is_ready() {
+  const std::lock_guard lock(mutex_);
+  if (holds_lock() || !is_present(own_)) return true;
+  const result<std::filesystem::path> native = to_path(in(own_, log_format::lock_name));
+  std::error_code unknown;
+  return native && std::filesystem::file_size(*native, unknown) == 1 && !check_access();
 }
 
 void machine_directory::unlock() {

@@ -13,9 +13,6 @@
 
 namespace confman::detail::startup {
 
-// Removes the storage layer's advice to restart the member, which a node does by itself.
-[[nodiscard]] std::string without_restart_advice(std::string text);
-
 // Every process reads the saved state. Only the one that holds the lock saves it, or runs the member. A
 // listed machine keeps both files in a subdirectory, so that its lock outlasts each member. Other processes
 // lock the directory only while they save, so that they never keep a member from starting. Thread safety: any
@@ -35,6 +32,8 @@ class machine_directory final : public readers::state_store {
   [[nodiscard]] failure lock();
   [[nodiscard]] failure set_aside(rejoin how);
   void on_joined();
+  void show_readiness(bool is_ready);
+  [[nodiscard]] bool holder_is_ready();
 
   void unlock();
   [[nodiscard]] bool has_failed_sync() const;
@@ -46,7 +45,6 @@ class machine_directory final : public readers::state_store {
   [[nodiscard]] std::string damaged_path() const { return own_ + "/damaged"; }
 
  private:
-  [[nodiscard]] failure save_with_lock(const readers::state_to_save& what);
   // The caller holds mutex_ for these two functions.
   [[nodiscard]] bool holds_lock();
   [[nodiscard]] failure move_aside();
@@ -59,6 +57,7 @@ class machine_directory final : public readers::state_store {
   std::mutex mutex_;  // It guards the fields below.
   std::optional<readers::saved_state> inherited_;
   std::optional<native_file_system::file> lock_;
+  bool shows_ready_ = false;
 };
 
 }  // namespace confman::detail::startup

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "confman/detail/async/caught.hpp"
+#include "confman/detail/base/rejoin_advice.hpp"
 #include "confman/detail/config_map/control_access.hpp"
 #include "confman/detail/node/boot_clock.hpp"
 #include "confman/detail/node/control_bridge.hpp"
@@ -27,10 +28,19 @@ membership_rules::instant manager_time() noexcept {
   return std::chrono::duration_cast<membership_rules::instant>(boot_now());
 }
 
+// An operator who followed the first remedy of rejoin_advice() would remove a member that repairs itself.
+failure with_own_remedy(failure why) {
+  const std::string advice = rejoin_advice(), by_hand = advice.substr(0, advice.find(". "));
+  if (const std::size_t at = why.what.find(by_hand); at != std::string::npos)
+    why.what.replace(at, by_hand.size(), "let this node rejoin by itself");
+  return why;
+}
+
 std::string explain(const membership_status& now) {
   const std::string& cause = now.cause.what;
   switch (now.state) {
     case member_state::standby:
+      if (now.cause) return cause;
       return "another process of this machine runs the member. This process reads from the cluster, and "
              "takes over when that one ends";
     case member_state::removed:
@@ -180,6 +190,7 @@ void member_manager::run() noexcept {
 // The locks and the row end first, because this member may be needed to commit or pass on their end.
 void member_manager::finish() noexcept {
   try {
+    directory_->show_readiness(false);
     reader_access::settings_of(map_).leave();
     node_.close_client();
     stop_member();
@@ -207,7 +218,7 @@ void member_manager::step() {
   rules_.step(member, reader, now);
   tell_reader(now);
   log_change();
-  ready_ = rules_.is_ready();
+  node_.may_proceed = rules_.is_ready();
   if (reader.values == value_state::current && rules_.status().state != member_state::joining)
     node_.end_joining();
 
@@ -224,8 +235,8 @@ std::optional<member_facts> member_manager::look_at_member() {
   member_facts facts;
   any_node& member = *member_->node;
   if (member_->ended->is_complete) {
-    facts.ended = member.last_failure();
-    facts.ended->what = without_restart_advice(facts.ended->what);
+    facts.ended =
+        options_.members.size() == 1 ? member.last_failure() : with_own_remedy(member.last_failure());
     facts.sync_failed = directory_->has_failed_sync();
     return facts;
   }
@@ -265,6 +276,7 @@ reader_facts member_manager::look_at_reader() {
   if (facts.revision > stored_revision_ && !is_partial) {
     control_access::take_stored_settings(map_);
     stored_revision_ = facts.revision;
+    node_.uses_stored_values = true;
   }
   if (stored_revision_ != 0) facts.values = value_state::stored;
   return facts;
@@ -317,7 +329,6 @@ void member_manager::start_member(rejoin how) {
   }
   // The member's callbacks run none of the application's code, because its destructor waits for them.
   o.on_log = [log = log_, to = std::weak_ptr(map_.link())](event what) {
-    if (what.kind == event_kind::disk) what.what = without_restart_advice(std::move(what.what));
     std::unique_lock lock(log->mutex);
     if (what.kind == event_kind::disk && what.code) {
       const std::size_t cause = what.what.find("Cause: ");  // The process's row has room only for that part.

@@ -27,9 +27,6 @@ class member_manager final : private membership_owner {
 
   // Blocks until the server may start, or must not. It returns `fail` if the map stops first.
   [[nodiscard]] membership_rules::start_verdict wait_for_start();
-  [[nodiscard]] bool is_ready() const noexcept { return ready_; }
-  // Returns whether the settings have the stored values, for want of current ones.
-  [[nodiscard]] bool uses_stored_values() const noexcept { return stored_revision_ != 0; }
 
  private:
   struct inbox;
@@ -54,6 +51,8 @@ class member_manager final : private membership_owner {
   bool member_precedes_reader() override;
   failure set_aside(rejoin how) override;
   void on_joined() override;
+  void show_readiness(bool is_ready) override { directory_->show_readiness(is_ready); }
+  [[nodiscard]] bool holder_is_ready() override { return directory_->holder_is_ready(); }
 
   linked_map& map_;
   linked_node& node_;
@@ -61,8 +60,6 @@ class member_manager final : private membership_owner {
   const std::shared_ptr<machine_directory> directory_;
   const std::shared_ptr<inbox> inbox_;
   const std::shared_ptr<member_log> log_;
-  std::atomic<bool> ready_{false};
-  std::atomic<std::uint64_t> stored_revision_{0};
 
   // Only the manager's thread uses these.
   membership_rules rules_;
@@ -71,6 +68,7 @@ class member_manager final : private membership_owner {
   membership_status logged_{member_state::joining};
   bool has_warned_ = false;  // The log has said that the machine does not vote.
   bool has_started_ = false;
+  std::uint64_t stored_revision_ = 0;  // The settings have taken the stored values of this revision.
   std::size_t peers_asked_ = 0;
 
   std::thread thread_;

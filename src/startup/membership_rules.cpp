@@ -16,9 +16,16 @@ void membership_rules::step(const std::optional<member_facts>& member, const rea
   if (member_ && member) {
     const bool was_ready = std::exchange(*member_, *member).is_ready;
     if (member->is_ready && !was_ready) {
-      owner_.on_joined();
-      directory_.has_joined = had_joined_ = true;
-      directory_.mark = rejoin::no;
+      if (directory_.mark == rejoin::no) owner_.on_joined();
+      directory_.has_data = directory_.has_joined = had_joined_ = true;
+      asked_after_.reset();  // The answer may describe the members before this one joined.
+    }
+    // Until the member has stored the end of its join, only the mark keeps a learner from asking for a vote.
+    if (member->is_ready && directory_.mark != rejoin::no) {
+      if (const result<directory_facts> stored = owner_.inspect(); stored && stored->has_joined) {
+        owner_.on_joined();
+        directory_.mark = rejoin::no;
+      }
     }
     observe(now);
   } else if (member_) {
@@ -31,7 +38,14 @@ void membership_rules::step(const std::optional<member_facts>& member, const rea
                          (state == member_state::damaged && missing_since_);
   if (!member_ && may_start && now >= next_try_) try_start(now);
   ask_if_due(now);
-  ready_ = ready_ || may_become_ready(now);
+  const bool may_proceed = machine_is_ready(now);
+  owner_.show_readiness(may_proceed);
+  ready_ = ready_ || (may_proceed && (reader_.values != value_state::none || accepts_defaults(now)));
+  if (status_.state == member_state::standby && !ready_ && !may_proceed && now >= started_ + seconds(5))
+    status_.cause = {
+        errc::directory_in_use,
+        "this process is not ready, because another one has the machine's member, and that member "
+        "does not vote. See that process's log, and end that process if it needs a restart"};
 }
 
 // --- starting and failing
@@ -233,9 +247,12 @@ bool membership_rules::member_is_expected(instant now) const noexcept {
          (!opened_at_ || now < *opened_at_ + milliseconds(300));
 }
 
-bool membership_rules::may_become_ready(instant now) const noexcept {
-  const bool on_defaults = options_.ready_on_defaults && now >= started_ + options_.ready_timeout;
-  if (reader_.values == value_state::none && !on_defaults) return false;
+bool membership_rules::accepts_defaults(instant now) const noexcept {
+  return options_.ready_on_defaults && now >= started_ + options_.ready_timeout;
+}
+
+bool membership_rules::machine_is_ready(instant now) const {
+  if (status_.state == member_state::standby) return options_.is_development || owner_.holder_is_ready();
   if (!status_.lacks_vote()) return true;
   if (status_.state != member_state::joining || !member_ || !member_->is_open) return false;
 
@@ -243,7 +260,7 @@ bool membership_rules::may_become_ready(instant now) const noexcept {
   const node_status& own = member_->status;
   if (own.leader || own.refused_by || reader_.values == value_state::current) return false;
   const bool is_intact_voter = directory_.has_joined && own.last && own.members.is_voter(options_.self);
-  return on_defaults || (is_intact_voter && now >= started_ + options_.stored_timeout);
+  return accepts_defaults(now) || (is_intact_voter && now >= started_ + options_.stored_timeout);
 }
 
 membership_rules::start_verdict membership_rules::verdict(instant now) const noexcept {

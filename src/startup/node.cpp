@@ -100,9 +100,8 @@ class node::running {
   [[nodiscard]] bool is_inherited() const noexcept { return process_.forked_since(); }
 
   [[nodiscard]] bool has_values() const {
-    if (!runs() || !(manager_ ? linked_->link()->ready() || manager_->uses_stored_values() : map->ready()))
-      return false;
-    const std::error_code problem = linked_     ? linked_->link()->own_status().problem.code
+    if (!runs() || !(link_ ? link_->ready() || link_->uses_stored_values : map->ready())) return false;
+    const std::error_code problem = link_       ? link_->own_status().problem.code
                                     : as_reader ? as_reader->status().problem.code
                                                 : std::error_code();
     return problem != errc::history_lost && problem != errc::wrong_cluster;
@@ -110,11 +109,11 @@ class node::running {
 
   [[nodiscard]] bool ready() const {
     if (!runs()) return false;
-    return manager_ ? manager_->is_ready() : map->ready() || (as_reader && given_.ready_on_defaults);
+    return link_ ? link_->may_proceed.load() : map->ready() || (as_reader && given_.ready_on_defaults);
   }
 
   [[nodiscard]] membership_status membership() const {
-    if (linked_) return linked_->link()->membership();
+    if (link_) return link_->membership();
     if (as_reader) return {};
     if (failure why = map->last_failure()) return {member_state::suspended, std::move(why)};
     node_status now = map->status();
@@ -228,6 +227,7 @@ class node::running {
     const auto directory = std::make_shared<detail::startup::machine_directory>(
         member.directory, true, "/", std::numeric_limits<std::size_t>::max() / 4, std::move(inherited));
     map = &linked_.emplace(member, directory);
+    link_ = linked_->link().get();
     detail::throw_if_failed(map->attach(attached_, config.settings_prefix));
     detail::throw_if_failed(map->start());
     const auto began = std::chrono::steady_clock::now();
@@ -237,7 +237,7 @@ class node::running {
     const membership_status now = membership();
     if (outcome == verdict::fail)
       throw failure_exception(map->last_failure() ? map->last_failure() : now.cause);
-    const bool is_current = linked_->link()->ready();
+    const bool is_current = link_->ready();
     if (is_current) detail::reader_access::settings_of(*map).follow();
     if (outcome == verdict::proceed || rules.ready_timeout.count() == 0) return;
     const milliseconds waited = std::chrono::steady_clock::now() - began < rules.ready_timeout && has_values()
@@ -314,6 +314,8 @@ class node::running {
   std::unique_ptr<detail::startup::development_place> place_;
   std::optional<config_map> member_;
   std::optional<local_map> local_;
+  detail::startup::linked_node* link_ =
+      nullptr;  // It stays valid while the map's destructor awaits callbacks.
   std::optional<detail::startup::linked_map> linked_;
   std::unique_ptr<detail::startup::member_manager> manager_;
 

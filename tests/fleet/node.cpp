@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "confman/detail/startup/resumed_read.hpp"
 #include "confman/detail/startup/write_router.hpp"
 #include "unit/map/replicas.hpp"
 
@@ -123,6 +124,8 @@ class node_process final : public reader_process,
     }
     if (!std::exchange(site_.is_ready, rules_.is_ready()) && site_.is_ready) {
       if (site_.revision == 0) fail(invariant::deployment, "is ready without values");
+      if (status.state == member_state::standby && at_.holder && at_.holder->has_failed_member())
+        fail(invariant::deployment, "is ready as a standby, although its machine's member has failed");
       if (values == startup::value_state::stored)
         w_.judge.count("processes that were ready with stored values");
     }
@@ -159,12 +162,12 @@ class node_process final : public reader_process,
     // Writes are most at risk around a change of their route.
     const bool changes = std::exchange(was_fresh_, news.is_fresh) != news.is_fresh;
     if (changes || prefers != router_.prefers_member()) write_burst(w_.random.below(8));
-    router_.prefer_member(prefers, now());
+    router_.prefer_member(prefers);
     if (news.is_fresh && raft()) (void)runtime_.share_with_member(raft()->map());
     route();
   }
   void route() {
-    router_.send_due(now());
+    router_.send_due();
     runtime_.settle();
   }
   void write_burst(std::uint64_t left) {
@@ -180,11 +183,15 @@ class node_process final : public reader_process,
 
   void submit(write_operation& write) override {
     if (router_.may_bypass() && to_member(write)) return router_.on_bypass();
-    router_.add(write, now());
+    router_.add(write);
     if (router_.has_waiting()) w_.judge.count("writes that waited for their route");
   }
   void submit(read_operation& read) override {
-    router_.prefers_member() && raft() ? raft()->submit(read) : runtime_.accept(read);
+    if (!router_.prefers_member() || !raft()) return runtime_.accept(read);
+    raft()->submit(*new startup::resumed_read(read, [this](read_operation& again) {
+      w_.judge.count("reads that the reader resumed");
+      running_ ? runtime_.accept(again) : again.complete(errc::stopped);
+    }));
   }
   [[nodiscard]] bool may_save() const override { return at_.holder == &site_; }
   void publish(readers::core_status&& seen, bool is_ready) override {
@@ -205,6 +212,13 @@ class node_process final : public reader_process,
     w_.judge.count("writes through the client");
     runtime_.accept(write);
   }
+  void await_member_timeout(std::uint64_t number) override {
+    if (!raft()) return router_.on_member_timeout(number);
+    auto* const read = new read_job([this, number](std::error_code) { router_.on_member_timeout(number); });
+    read->mode = read_mode::applied_version;
+    read->token = startup::write_router::never_applied;
+    raft()->submit(*read);
+  }
   [[nodiscard]] bool client_is_writing() const override { return runtime_.is_writing(); }
 
   // --- membership_owner
@@ -217,7 +231,7 @@ class node_process final : public reader_process,
   [[nodiscard]] failure lock() override {
     if (at_.holder && at_.holder != &site_) return failure(errc::directory_in_use);
     if (site_.state == member_state::standby && !at_.holder) w_.judge.count("takeovers by a standby");
-    at_.holder = &site_;
+    if (std::exchange(at_.holder, &site_) != &site_) at_.shows_ready = false;
     return at_.resume_set_aside();
   }
 
@@ -309,6 +323,10 @@ class node_process final : public reader_process,
     knew_directory_ = true;
     if (at_.runner == &site_) at_.remove_marks();
   }
+  void show_readiness(bool is_ready) override {
+    if (at_.holder == &site_) at_.shows_ready = is_ready;
+  }
+  [[nodiscard]] bool holder_is_ready() override { return at_.shows_ready; }
 
   node_site& site_;
   node_machine& at_;
@@ -319,8 +337,7 @@ class node_process final : public reader_process,
                            .stored_timeout = in_ms(w_.random.pick(second, 4 * second))},
                           *this,
                           now()};
-  startup::write_router router_{*this, member_.settings.request_timeout,
-                                member_.settings.max_pending_requests};
+  startup::write_router router_{*this, member_.settings.max_pending_requests};
   std::optional<own_member> own_;
   std::unique_ptr<map_state> refused_;  // The leader has refused the member that had this state.
   readers::cluster_identity theirs_;

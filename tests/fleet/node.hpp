@@ -33,6 +33,7 @@ struct node_machine {
   const std::shared_ptr<memory_file_system> saved_state = std::make_shared<memory_file_system>();
   node_site* holder = nullptr;  // This process has the lock.
   node_site* runner = nullptr;  // This process has started the member, and has not stopped it.
+  bool shows_ready = false;     // A holder has set this mark, which survives its crash.
 
   // --- The operator sets these.
   sim::disk image;
@@ -57,6 +58,9 @@ struct node_site final : reader_site {
     on.drift = of.member.host.drift;
   }
   [[nodiscard]] std::unique_ptr<process> launch() override;
+  [[nodiscard]] bool has_failed_member() const noexcept {
+    return state != member_state::joining && membership_status{state}.lacks_vote();
+  }
 
   node_machine& at;
   micros down_until = 0;  // The supervisor starts the process again at this time.

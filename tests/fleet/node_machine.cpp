@@ -84,7 +84,12 @@ failure node_machine::set_aside(startup::rejoin how) {
 }
 
 failure node_machine::resume_set_aside() {
-  if (!is_present(member.disk, moving_mark)) return {};
+  if (!is_present(member.disk, moving_mark)) {
+    const startup::directory_facts found = inspect();
+    if (found.mark == startup::rejoin::no || found.has_data) return {};
+    member.disk.fail_calls(sim::disk::call::sync, 0);  // Only a member's syncs fail.
+    return member.disk.sync_directory(marks_path);
+  }
   member.w.judge.count("resumed repairs");
   return interrupt([this] { return move_files(); });
 }

@@ -18,7 +18,8 @@ namespace {
 // Machine 3 loses its member whenever its directory is moved away.
 class fleet_with_failures : public billing_fleet {
  public:
-  fleet_with_failures() {
+  explicit fleet_with_failures(const variables& more = {}) {
+    shared.insert(more.begin(), more.end());
     for (const int i : {1, 2, 3}) start(i);
     REQUIRE_MESSAGE(agree_on(5), log.text());
     await(member_state::voting);
@@ -112,6 +113,69 @@ TEST_CASE("node: the calls of a member work only while it runs, and the node say
   CHECK(map.get("/large")->value().size() == large.size() + 1);
   CHECK(fleet.workers(3) == 6);
   CHECK(eventually([&] { return fleet.log.text().find("this machine votes again") != std::string::npos; }));
+}
+
+TEST_CASE("node: check() gives the same verdict in a standby and while the member is down") {
+  fleet_with_failures fleet;
+  transaction good, bad;
+  good.put("/workers", "6");
+  bad.put("/workers", "many");
+  REQUIRE(eventually([&] { return fleet[3].map().check(bad).code == errc::bad_value; }));
+  const failure of_member = fleet[3].map().check(bad);
+  const auto agrees = [&](const node& other) {
+    CHECK(eventually([&] { return other.map().check(bad).what == of_member.what; }));
+    CHECK(eventually([&] { return !other.map().check(good); }));
+  };
+  {
+    settings own;
+    const node standby(*fleet.config(3), own);
+    REQUIRE(standby.membership().state == member_state::standby);
+    agrees(standby);
+  }
+  fleet.take_directory();
+  agrees(fleet[3]);
+  CHECK(fleet.workers(3) == 5);
+}
+
+TEST_CASE(
+    "node: linearizable reads, large writes and the history continue while the member fails and returns") {
+  fleet_with_failures fleet;
+  any_config_map& map = fleet[3].map();
+  std::atomic<bool> ending{false};
+  collected<std::string> wrong;
+  std::thread reading([&] {
+    while (!ending) {
+      failure error;
+      (void)map.get("/workers", linearizable, error);
+      if (error && error.code != errc::timed_out) wrong.sink()(error.what);
+      if (map.at(map.snapshot().revision()).error().code == errc::revision_in_future)
+        wrong.sink()("the history");
+    }
+  });
+  fleet.take_directory();
+  const std::string large(max_piece_bytes * 2, 'x');
+  put_surely(map, "/large", large);
+  fleet.return_directory();
+  put_surely(map, "/large", large + "y");
+  ending = true;
+  reading.join();
+  for (const std::string& what : wrong.all()) FAIL_CHECK(what);
+  CHECK(receives(fleet[1].map(), "/large", large + "y"));
+}
+
+TEST_CASE("node: with restricted clients, an election continues with the next member") {
+  fleet_with_failures fleet(variables{{"CONFMAN_PLAIN_CLIENTS", "read:/"}});
+  std::atomic<int> terms{0};
+  const elected candidate(fleet[3].map(), "/locks/leader", 3s, [&](const term_of_office& office) {
+    ++terms;
+    while (office.wait_for(1s)) continue;
+  });
+  REQUIRE(eventually([&] { return candidate.in_office(); }, 60s));
+  fleet.take_directory();
+  REQUIRE(eventually([&] { return !candidate.in_office(); }, 60s));
+  const int before = terms;
+  fleet.return_directory();
+  CHECK_MESSAGE(eventually([&] { return terms > before; }, 60s), fleet.log.text());
 }
 
 TEST_CASE("node: the map and the returned member share one copy of each value") {

@@ -64,6 +64,31 @@ def test_the_member_starts_when_its_port_is_free(servers):
     votes_again(c, 3)
 
 
+def test_an_overlapping_restart_waits_until_the_machine_votes(servers):
+    c = servers.begin()
+    c.kill(3)  # The process leaves its mark of readiness behind.
+    host, port = c.addresses[3].rsplit(":", 1)
+    with socket.create_server((host, int(port))):
+        shows(c.start(3).members[3], "^16 workers, values, unready, retrying")
+        successor = c.another_process(3)
+        for workers in (17, 18, 19):
+            c.change(workers)
+            shows(successor, f"^{workers} workers, values, unready, standby")
+        eventually(lambda: "that member does not vote" in successor.output(), "the cause in the log")
+    shows(successor, "^19 workers, values, ready, standby")
+
+
+def test_status_and_check_name_the_causes_of_a_lost_majority(servers):
+    c = servers.begin()
+    for i in (2, 3):
+        os.rename(c.data(i), c.path(f"away{i}"))
+    for i in (2, 3):
+        shows(c.members[i], "retrying|damaged")
+    eventually(lambda: not c("status", "--json", code=None).json()["leader"], "the end of the leadership")
+    for command in ("status", "check"):
+        eventually(lambda: c(command, code=None).out.count("renamed") >= 2, f"both causes in {command}")
+
+
 def test_the_member_starts_when_its_directory_returns(servers):
     c = servers.begin()
     identity = Path(c.data(3), "identity").read_bytes()[:32]
@@ -116,6 +141,7 @@ def test_each_damaged_log_is_repaired_and_the_newest_is_kept(servers):
         damaged = segment.read_bytes()
         shows(c.start(3).members[3], "^17 workers, values, ready, voting")
         assert Path(c.data(3), "membership/damaged", segment.name).read_bytes() == damaged
+        assert "rejoin by itself" in c.members[3].output() and "members remove" not in c.members[3].output()
         c.change(16)
         shows(c.members[3], "^16 workers")
     c.change(17)

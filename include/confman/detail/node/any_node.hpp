@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <system_error>
@@ -66,10 +67,16 @@ class any_node : public node_base {
 
   // --- Only a reader with a member in the same process overrides these functions.
 
-  // Returns that member while it runs. It has the history and the catalogs.
+  // Returns that member while it runs, unless it lags behind the reader. It has the history and the catalogs.
   [[nodiscard]] virtual std::shared_ptr<any_config_map> own_member() const { return nullptr; }
+  // Lets another member validate an encoded transaction, and blocks meanwhile. It returns nothing if
+  // own_member() should validate it.
+  [[nodiscard]] virtual std::optional<failure> check_remotely(std::string_view /*items*/) { return {}; }
   // Returns that member's node if it takes this node's calls now.
   [[nodiscard]] virtual std::shared_ptr<any_node> call_target() const { return nullptr; }
+  // Works like send(), for a write that is too large for one entry, and so must not go to call_target() as it
+  // is.
+  [[nodiscard]] virtual std::error_code send_whole(node_request& request) { return send(request); }
 
   // --- Only a partition host overrides these functions.
 

@@ -346,7 +346,7 @@ class reader_core {
 
   std::optional<link> source_;
   instant relies_until_ = instant::min();
-  bool expects_member_ = false, follows_member_ = false;
+  bool expects_member_ = false, follows_member_ = false, has_deferred_save_ = false;
   source_news news_;
   bool silent_ = false;  // the source is suspect, and stays until another one answers
   bool ever_fed_ = false;

@@ -75,6 +75,12 @@ class membership_owner {
   [[nodiscard]] virtual failure set_aside(rejoin how) = 0;
   // Removes the mark and the reader's saved state.
   virtual void on_joined() = 0;
+  // Tells the machine's other processes whether the member lets a deployment proceed. It does nothing unless
+  // this process has the lock.
+  virtual void show_readiness(bool is_ready) = 0;
+  // Returns what the lock's holder has shown. It returns true if another program has the member's directory,
+  // because that program shows nothing.
+  [[nodiscard]] virtual bool holder_is_ready() = 0;
 
  protected:
   ~membership_owner() = default;
@@ -135,7 +141,8 @@ class membership_rules {
   [[nodiscard]] bool was_member() const noexcept;
   [[nodiscard]] bool is_set_aside() const noexcept;
   [[nodiscard]] bool has_failed() const noexcept;
-  [[nodiscard]] bool may_become_ready(instant now) const noexcept;
+  [[nodiscard]] bool accepts_defaults(instant now) const noexcept;
+  [[nodiscard]] bool machine_is_ready(instant now) const;
 
   const membership_options options_;
   membership_owner& owner_;

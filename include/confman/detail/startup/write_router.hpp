@@ -2,7 +2,6 @@
 #pragma once
 
 #include <algorithm>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -18,34 +17,40 @@ namespace confman::detail::startup {
 // only the reader's thread may use it.
 class write_router {
  public:
-  using instant = std::chrono::microseconds;
-
   class routes {
    public:
     // Returns false, and leaves the write alone, if the member has stopped.
     [[nodiscard]] virtual bool to_member(write_operation& write) = 0;
     virtual void to_client(write_operation& write) = 0;
     [[nodiscard]] virtual bool client_is_writing() const = 0;
+    // Submits a read of never_applied to the member, and passes `number` to on_member_timeout() when it ends.
+    virtual void await_member_timeout(std::uint64_t number) = 0;
 
    protected:
     ~routes() = default;
   };
 
-  // A member ends each write within `timeout`. At most `capacity` writes wait. `to` must outlive the router.
-  write_router(routes& to, std::chrono::milliseconds timeout, std::size_t capacity) noexcept
-      : to_(to), timeout_(timeout), capacity_(capacity) {}
+  // A member's timeouts do not count a pause of the process, so no other clock can tell when its earlier
+  // writes have ended. A read that waits for this version times out just after them.
+  static constexpr version never_applied{.index = log_index(~std::uint64_t{0})};
+
+  // At most `capacity` writes wait. `to` must outlive the router.
+  write_router(routes& to, std::size_t capacity) noexcept : to_(to), capacity_(capacity) {}
 
   // Chooses the route of the writes that have not been sent yet.
-  void prefer_member(bool prefers, instant now) noexcept {
+  void prefer_member(bool prefers) {
     if (std::exchange(prefers_member_, prefers) && !prefers && std::exchange(member_was_used_, false))
-      member_writes_until_ = now + timeout_;
+      to_.await_member_timeout(awaited_ = ++numbers_);
+  }
+  void on_member_timeout(std::uint64_t number) noexcept {
+    if (number == awaited_) awaited_ = 0;
   }
   // Records that a caller has bypassed the router; see may_bypass().
   void on_bypass() noexcept { member_was_used_ = true; }
   // The member has stopped, and has ended all of its writes.
   void on_member_ended() noexcept {
     prefers_member_ = member_was_used_ = false;
-    member_writes_until_ = instant::min();
+    awaited_ = 0;
   }
 
   [[nodiscard]] bool prefers_member() const noexcept { return prefers_member_; }
@@ -55,20 +60,20 @@ class write_router {
   }
   [[nodiscard]] bool has_waiting() const noexcept { return !waiting_.empty(); }
 
-  void add(write_operation& write, instant now) {
+  void add(write_operation& write) {
     if (waiting_.size() >= capacity_) return write.complete(errc::busy, {});
     waiting_.push_back(&write);
-    send_due(now);
+    send_due();
   }
 
-  void send_due(instant now) {
+  void send_due() {
     while (!waiting_.empty()) {
       write_operation& next = *waiting_.front();
       if (prefers_member_) {
         if (to_.client_is_writing() || !to_.to_member(next)) return;
         member_was_used_ = true;
       } else {
-        if (now < member_writes_until_) return;
+        if (awaited_ != 0) return;
         to_.to_client(next);
       }
       waiting_.pop_front();
@@ -90,12 +95,12 @@ class write_router {
 
  private:
   routes& to_;
-  const std::chrono::milliseconds timeout_;
   const std::size_t capacity_;
   std::deque<write_operation*> waiting_;
   bool prefers_member_ = false;
   bool member_was_used_ = false;
-  instant member_writes_until_ = instant::min();
+  std::uint64_t numbers_ = 0;
+  std::uint64_t awaited_ = 0;  // Until this timeout, a write may still succeed through the member.
 };
 
 }  // namespace confman::detail::startup

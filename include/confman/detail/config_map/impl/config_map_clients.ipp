@@ -545,6 +545,8 @@ CONFMAN_DECL const map_reader& control_access::state(const any_config_map& map) 
 }  // namespace detail
 
 CONFMAN_DECL failure any_config_map::check(const transaction& t) const {
+  if (failure wrong = t.problem()) return wrong;
+  if (std::optional<failure> verdict = node_->check_remotely(t.encoded())) return *std::move(verdict);
   return detail::control_access::check(*this, t, detail::control::skipped_checks::none);
 }
 

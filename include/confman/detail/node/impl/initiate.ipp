@@ -39,7 +39,7 @@ CONFMAN_DECL std::error_code send_write(const std::shared_ptr<any_node>& node, w
     operation.repeatable = write.repeatable;
     operation.client = write.client;
     operation.after = write.after;
-    refused = node->send(request);
+    refused = write.value.empty() ? node->send(request) : node->send_whole(request);
   }
   if (!refused) return {};
   request.measure_by(nullptr);

@@ -420,6 +420,11 @@ CONFMAN_DECL void reader_core::collect_and_save(instant now) {
   }
   // The operator may restart the reader at once, so a new mark does not wait for the interval.
   if (saving_ || (now < next_save_ && saved_obsolete_ == obsolete_) || !unsaved()) return;
+  // A healthy member takes over within this time, so its process needs no thread for saving.
+  if (expects_member_ && !std::exchange(has_deferred_save_, true)) {
+    next_save_ = now + std::chrono::seconds(1);
+    return;
+  }
   saving_ = true;
   saved_obsolete_ = obsolete_;
   saved_hash_ = mirror_.saved_hash();
