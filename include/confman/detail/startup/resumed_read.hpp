@@ -27,7 +27,7 @@ class resumed_read final : public read_operation {
     const std::unique_ptr<resumed_read> self(this);
     // A cancellation has an error of another category.
     const bool is_own = code && code.category() == make_error_code(errc::stopped).category();
-    is_own && code != errc::timed_out ? resume_(asked_) : asked_.complete(code);
+    is_own&& code != errc::timed_out ? resume_(asked_) : asked_.complete(code);
   }
   void abandon() noexcept override { std::unique_ptr<resumed_read>(this)->asked_.abandon(); }
 
