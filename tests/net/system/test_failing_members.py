@@ -85,8 +85,8 @@ def test_status_and_check_name_the_causes_of_a_lost_majority(servers):
     for i in (2, 3):
         shows(c.members[i], "retrying|damaged")
     eventually(lambda: not c("status", "--json", code=None).json()["leader"], "the end of the leadership")
-    for command in ("status", "check"):
-        eventually(lambda: c(command, code=None).out.count("renamed") >= 2, f"both causes in {command}")
+    eventually(lambda: c("status", code=None).out.count("renamed") >= 2, "both causes in status")
+    eventually(lambda: c("check", code=None).out.count("renamed") >= 2, "both causes in check")
 
 
 def test_the_member_starts_when_its_directory_returns(servers):
