@@ -264,7 +264,9 @@ class node::running {
     const std::string of_workers = place_ ? place_->listen_address() : std::string();
     const std::string wanted = of_workers.empty() ? config.member.listen : of_workers;
     config.member.on_log = [log = log_](const event& e) {
-      if (log && e.code != errc::address_in_use) log(e);  // The start fails or recovers.
+      // The start fails or recovers if the address is in use, and a slow disk cannot cost a leadership.
+      const bool is_slow_disk = e.kind == event_kind::disk && e.code == errc::timed_out;
+      if (log && e.code != errc::address_in_use && !is_slow_disk) log(e);
     };
     try {
       develop_at(config,
