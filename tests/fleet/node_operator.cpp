@@ -257,6 +257,7 @@ class node_operator {
     on.lose_power();
     pass(3 * second);
     on.member.disk.put_back(on.image);
+    ++on.member.old_images;
     on.is_held = false;
     pass(5 * second);
   }

@@ -116,7 +116,7 @@ void replica::recover() {
                         [this](const entry& e, const apply_result& outcome) { on_applied(e, outcome); });
   group_options g = options_.group;
   incarnation_ = found.incarnation;
-  set_identity(g.raft, incarnation_, found.boot);
+  set_identity(g.raft, incarnation_, unique_boot(found.boot, home_.old_images));
   if (!home_.host.old) stored_ = load_metadata(home_.disk, options_.directory, found.incarnation);
   map_.set_timeline(stored_.timeline);
   g.metadata = stored_;

@@ -49,6 +49,7 @@ class member_site final : public site {
   replica* raft = nullptr;  // It is set while the member runs.
   // A node's process learns here that its member has failed. Any other member must not fail.
   std::function<void(const failure&)> on_failed;
+  std::uint64_t old_images = 0;  // This count stands for the random number of a start.
 
  private:
   [[nodiscard]] std::unique_ptr<process> launch() override;

@@ -351,3 +351,13 @@ TEST_CASE("after a fork nothing is put into the mailbox of the other process") {
   member->close();
 }
 #endif
+
+TEST_CASE("node: a start from an old image of the directory gets other request numbers") {
+  const incarnation_id directory(7);
+  const auto process = [&](std::uint64_t counted, std::uint64_t random) {
+    return first_request(unique_boot(counted, random), directory) >> 32;
+  };
+  CHECK(process(5, 1) != process(5, 2));
+  CHECK(process(5, 1) != process(6, 1));
+  CHECK(process(1023, ~std::uint64_t{0}) < std::uint64_t{1} << 31);
+}

@@ -13,6 +13,7 @@
 #include <memory>
 #include <new>
 #include <optional>
+#include <random>
 #include <string>
 #include <system_error>
 #include <thread>
@@ -143,7 +144,8 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     recovered_state found = std::exchange(recovered_, {});
     group_options g = options_.group;
     g.listed = options_.members.ids();
-    base::identify(g, found.log.incarnation, found.log.boot, found.metadata);
+    base::identify(g, found.log.incarnation, unique_boot(found.log.boot, std::random_device{}()),
+                   found.metadata);
     machine_->set_timeline(found.metadata.timeline);
     group_.emplace(g, options_.members, std::move(found.log), static_cast<group_owner&>(*this), *machine_,
                    found.snapshot, found.replayed);
