@@ -32,7 +32,7 @@ class write_router {
 
   // A member's timeouts do not count a pause of the process, so no other clock can tell when its earlier
   // writes have ended. A read that waits for this version times out just after them.
-  static constexpr version never_applied{.index = log_index(~std::uint64_t{0})};
+  static constexpr version never_applied{term_t(), log_index(~std::uint64_t{0})};
 
   // At most `capacity` writes wait. `to` must outlive the router.
   write_router(routes& to, std::size_t capacity) noexcept : to_(to), capacity_(capacity) {}
