@@ -327,13 +327,22 @@ TEST_CASE("a reader that is too slow gets what the buffer held, then watch_lagge
 TEST_CASE_FIXTURE(running_member,
                   "a reader calls on the handler's executor, and ends its wait when it is destroyed") {
   asio::thread_pool pool(1);
-  std::promise<bool> there;
-  std::optional<watch_reader> reader(map.watch({.keys = {"/k"}}));
-  reader->next(asio::bind_executor(pool, [&](std::error_code code, const watch_batch&) {
-    there.set_value(code == asio::error::operation_aborted && pool.get_executor().running_in_this_thread());
-  }));
-  reader.reset();
-  CHECK(there.get_future().get());
+  // The destructor races with the pool's thread, so each round destroys the reader at another moment.
+  constexpr int rounds = 5000;
+  int aborted = 0;
+  for (int round = 0; round < rounds; ++round) {
+    std::atomic<std::optional<bool>> there;
+    std::optional<watch_reader> reader(map.watch({.keys = {"/k"}}));
+    reader->next(asio::bind_executor(pool, [&](std::error_code code, const watch_batch&) {
+      there = code == asio::error::operation_aborted && pool.get_executor().running_in_this_thread();
+    }));
+    for (int spin = 0; spin < round * 4 && !there.load(); ++spin) {
+    }
+    reader.reset();
+    while (!there.load()) std::this_thread::yield();
+    aborted += there.load() == true ? 1 : 0;
+  }
+  CHECK(aborted == rounds);
   pool.join();
 }
 

@@ -72,6 +72,8 @@ class read_watch : public watch_source, public pulled_watch {
         break;
       }
       watch_batch batch = take();
+      // A watch that was closed during take() reports `stopped`. The next turn aborts the wait instead.
+      if (ended()) continue;
       // The error gets its own batch. A coroutine receives it as an exception, and would lose the changes.
       const bool ends_later = batch.error && (!batch.changes.empty() || batch.anew);
       if (ends_later) {
