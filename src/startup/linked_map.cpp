@@ -178,6 +178,7 @@ linked_node::linked_node(asio::any_io_executor callbacks, const reader_options& 
                          const options& of_member)
     : reader_node(std::move(callbacks), true, o, of_map, {}),
       self_(of_member.self),
+      has_client_rights_(has_client_rights(of_member)),
       token_(next_upload()),
       theirs_{of_member.cluster, {}},
       router_(*this, of_member.max_pending_requests) {
@@ -253,7 +254,9 @@ void linked_node::tell(const readers::member_news& news) {
   is_fresh_ = news.is_fresh;
   post([this, news] {
     if (!running()) return;
-    const bool prefers = runtime_.on_member(news) && news.runs;
+    // The client might refuse a write that the member takes as soon as it has a leader.
+    const bool awaits_member = !has_client_rights_ && copy_.revision() == 0;
+    const bool prefers = (runtime_.on_member(news) || awaits_member) && news.runs;
     {
       const std::lock_guard lock(link_mutex_);
       if (std::exchange(target_was_used_, false)) router_.on_bypass();

@@ -106,6 +106,7 @@ class linked_node final : public reader_node, private state_follower, private wr
   [[nodiscard]] bool client_is_writing() const override { return runtime_.is_writing(); }
 
   const node_id self_;
+  const bool has_client_rights_;
   const std::uint64_t token_;         // The reader's and the member's copies of the row share it.
   readers::cluster_identity theirs_;  // set_member() writes it before the member's thread reads it.
   std::function<void()> wake_;        // It is written before managed_ is set.

@@ -51,6 +51,29 @@ TEST_CASE("own member: a stopped reader still gets what its member completes") {
   CHECK(reader.value("/a") == "2");
 }
 
+TEST_CASE("own member: a reader follows no member that may lack its timeline") {
+  world w;
+  const cluster_identity shop{"shop", cluster_id(1), timeline_id(11)};
+  process& reader = w.add_reader("r", from({"m"}));
+  map_state member;
+  const auto follows = [&] {
+    member.publish();
+    reader.core->follow_member(member, {shop.name, shop.id}, member.revision(), {}, reader.now());
+    return reader.core->follows_member();
+  };
+  CHECK_FALSE(follows());
+  put(member, "/a", "1");
+  CHECK(follows());
+
+  for (const char* const value : {"1", "2"}) w.put("/a", value);
+  w.add_member("m", {}, {}, shop);
+  REQUIRE(w.within(5s, [&] { return reader.value("/a") == "2"; }));
+  CHECK_FALSE(reader.core->follows_member());
+  CHECK_FALSE(follows());
+  member.set_timeline(shop.timeline);
+  CHECK(follows());
+}
+
 TEST_CASE("own member: an outdated state precedes a later one only if writes lead from it to that one") {
   map_state earlier, later;
   for (map_state* const both : {&earlier, &later})

@@ -54,7 +54,9 @@ CONFMAN_DECL void reader_core::adopt_identity(const cluster_identity& theirs, bo
     replaced = std::exchange(cluster_, *std::exchange(successor_, std::nullopt)).name;
     update_members();
   }
-  if (!replaced.empty() || (theirs.timeline && !cluster_.timeline)) saved_hash_.reset();
+  const bool learns_timeline = theirs.timeline && !cluster_.timeline;
+  if (!replaced.empty() || learns_timeline) saved_hash_.reset();
+  if (learns_timeline) follows_member_ = false;  // admit_member() must check the member again.
   cluster_.merge(theirs);
   if (cluster_.timeline != mirror_.map().timeline()) mirror_.map().set_timeline(cluster_.timeline);
   if (replaced.empty()) return;

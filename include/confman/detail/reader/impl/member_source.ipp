@@ -23,7 +23,7 @@ CONFMAN_DECL bool reader_core::admit_member(const map_reader& member, const clus
   if (saved_ && !saved_->obsolete && !saved_->cluster.contradicts(whole) &&
       saved_->state.at().index.value() > member.revision())
     start_from_disk(now);
-  if (mirror_.revision() == 0 && member.revision() == 0) return true;
+  if (mirror_.revision() == 0 && member.revision() == 0) return false;
   if (mirror_.revision() == 0) cluster_ = whole;
   if (cluster_.contradicts(whole) || (cluster_.timeline && !timeline)) return false;
   adopt_identity(whole, false);

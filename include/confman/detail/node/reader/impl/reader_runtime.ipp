@@ -229,7 +229,9 @@ CONFMAN_DECL void reader_runtime::extend_history(map_state& member) {
 CONFMAN_DECL bool reader_runtime::on_member(const readers::member_news& news) {
   const std::lock_guard lock(core_mutex_);
   core_.on_member(news, now());
-  if (!core_.follows_member()) return false;
+  // A member without a timeline could complete a write whose version the reader refuses, because a source has
+  // told it the timeline meanwhile.
+  if (!core_.follows_member() || (!news.is_fresh && !core_.cluster().timeline)) return false;
   const readers::core_status seen = core_.status();
   return seen.source.empty() || seen.problem;
 }
