@@ -329,7 +329,7 @@ TEST_CASE_FIXTURE(running_member,
   asio::thread_pool pool(1);
   // The destructor races with the pool's thread, so each round destroys the reader at another moment.
   constexpr int rounds = 5000;
-  int aborted = 0;
+  int as_expected = 0;
   for (int round = 0; round < rounds; ++round) {
     std::atomic<std::optional<bool>> there;
     std::optional<watch_reader> reader(map.watch({.keys = {"/k"}}));
@@ -340,9 +340,9 @@ TEST_CASE_FIXTURE(running_member,
     }
     reader.reset();
     while (!there.load()) std::this_thread::yield();
-    aborted += there.load() == true ? 1 : 0;
+    as_expected += there.load() == true ? 1 : 0;
   }
-  CHECK(aborted == rounds);
+  CHECK(as_expected == rounds);
   pool.join();
 }
 
