@@ -331,16 +331,16 @@ TEST_CASE_FIXTURE(running_member,
   constexpr int rounds = 5000;
   int as_expected = 0;
   for (int round = 0; round < rounds; ++round) {
-    std::atomic<std::optional<bool>> there;
+    std::atomic<bool> has_ended{false};
     std::optional<watch_reader> reader(map.watch({.keys = {"/k"}}));
     reader->next(asio::bind_executor(pool, [&](std::error_code code, const watch_batch&) {
-      there = code == asio::error::operation_aborted && pool.get_executor().running_in_this_thread();
+      if (code == aborted && pool.get_executor().running_in_this_thread()) ++as_expected;
+      has_ended = true;
     }));
-    for (int spin = 0; spin < round * 4 && !there.load(); ++spin) {
+    for (int spin = 0; spin < round * 4 && !has_ended; ++spin) {
     }
     reader.reset();
-    while (!there.load()) std::this_thread::yield();
-    as_expected += there.load() == true ? 1 : 0;
+    while (!has_ended) std::this_thread::yield();
   }
   CHECK(as_expected == rounds);
   pool.join();
