@@ -334,7 +334,8 @@ TEST_CASE_FIXTURE(running_member,
     std::atomic<bool> has_ended{false};
     std::optional<watch_reader> reader(map.watch({.keys = {"/k"}}));
     reader->next(asio::bind_executor(pool, [&](std::error_code code, const watch_batch&) {
-      if (code == aborted && pool.get_executor().running_in_this_thread()) ++as_expected;
+      const bool is_aborted = code == asio::error::operation_aborted;
+      if (is_aborted && pool.get_executor().running_in_this_thread()) ++as_expected;
       has_ended = true;
     }));
     for (int spin = 0; spin < round * 4 && !has_ended; ++spin) {
