@@ -166,7 +166,8 @@ TEST_CASE(
 TEST_CASE("node: with restricted clients, an election continues with the next member") {
   fleet_with_failures fleet(variables{{"CONFMAN_PLAIN_CLIENTS", "read:/"}});
   std::atomic<int> terms{0};
-  const elected candidate(fleet[3].map(), "/locks/leader", 3s, [&](const term_of_office& office) {
+  const std::chrono::seconds time_to_live(CONFMAN_SLOWED_DOWN ? 6 : 3);  // at least ten election timeouts
+  const elected candidate(fleet[3].map(), "/locks/leader", time_to_live, [&](const term_of_office& office) {
     ++terms;
     while (office.wait_for(1s)) continue;
   });
