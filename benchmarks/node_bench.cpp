@@ -112,11 +112,12 @@ bool measure(const std::string& directory, const std::string& keys, const std::s
   bool kept = compare_times("read of a setting / baseline", ours, baseline, true, "read");
   kept &= compare_times("median write on the leader / baseline", ours, baseline, true, "write");
   kept &= compare_times("median write on a follower / baseline", ours, baseline, false, "write");
-  kept &= bench::ratio("additional threads", ours.status("Threads:") - baseline.status("Threads:"), 2, true);
 
   for (cluster* const side : {&ours, &baseline})
     if (side->server(true).ask(keys) != "0") throw std::runtime_error("some writes have failed");
   std::this_thread::sleep_for(10s);  // The members finish their snapshots.
+  // A member starts a thread for its first snapshot, so both sides must have taken one.
+  kept &= bench::ratio("additional threads", ours.status("Threads:") - baseline.status("Threads:"), 2, true);
   bench::figure("resident memory", ours.status("VmRSS:") / 1024, "MiB");
   return bench::ratio("resident memory / baseline", ours.status("VmRSS:") / baseline.status("VmRSS:"), 1.15,
                       true) &&
