@@ -23,7 +23,10 @@ using namespace std::chrono_literals;
 
 const std::string value(64, 'v');
 
-double nanoseconds_per_read(const confman::setting<int>& workers) {
+const confman::setting<int> workers{"/billing/workers", 4, {.min = 1}};
+
+// At under a nanosecond for each read, the loop's place in memory would decide the result.
+[[gnu::noinline, gnu::aligned(64)]] double nanoseconds_per_read() {
   constexpr int count = 50'000'000;
   const auto start = bench::clock::now();
   for (int i = 0; i < count; ++i)
@@ -49,12 +52,11 @@ double fill(confman::any_config_map& map, long keys) {
 }
 
 void serve(int argc, char** argv) {
-  const confman::setting<int> workers{"/billing/workers", 4, {.min = 1}};
   const confman::node node("billing", argc, argv);
   confman::any_config_map& map = node.map();
   bench::answer_lines([&](const std::string& line) -> double {
     if (line == "leads") return map.status().role == confman::role::leader ? 1 : 0;
-    if (line == "read") return nanoseconds_per_read(workers);
+    if (line == "read") return nanoseconds_per_read();
     if (line == "write") return bench::latencies_of(0.5, [&] { map.put("/latency", value); }).percentile(0.5);
     return fill(map, std::stol(line));
   });

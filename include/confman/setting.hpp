@@ -85,10 +85,10 @@ class setting {
       : setting(settings::of_process(), key, std::move(initial), rules) {}
   // Declares a setting in `of`. Throws std::bad_alloc, or what copying a T throws.
   setting(settings& of, const setting_key& key, T initial, const setting_rules<T>& rules = {})
-      : value_(&detail::declare(of, key, std::move(initial), rules)) {}
+      : handle_(detail::declare(of, key, std::move(initial), rules)) {}
   setting(const setting&) = delete;
   setting& operator=(const setting&) = delete;
-  ~setting() { detail::release(*value_); }
+  ~setting() = default;
 
   // Returns a copy of the value. It throws only if copying a T throws.
   [[nodiscard]] T operator*() const noexcept(detail::is_atomic<T>) {
@@ -153,13 +153,10 @@ class setting {
   friend std::tuple<Values...> read_together(const setting<Values>&... which);
 
   [[nodiscard]] detail::typed_value<T>& value() const noexcept {
-    if (reinterpret_cast<std::uintptr_t>(value_) <
-        detail::checked_reads_below.load(std::memory_order_relaxed)) [[unlikely]]
-      detail::check_read(value_);
-    return *value_;
+    return static_cast<detail::typed_value<T>&>(handle_.get());
   }
 
-  detail::typed_value<T>* value_;  // It is null until the constructor of a global setting has run.
+  detail::setting_handle handle_;
 };
 
 setting(const setting_key&, const char*)->setting<std::string>;

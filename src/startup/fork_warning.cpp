@@ -1,7 +1,5 @@
 #include "fork_warning.hpp"
 
-#include <cstdint>
-#include <limits>
 #include <mutex>
 #include <utility>
 #include <vector>
@@ -25,10 +23,7 @@ struct fork_warning::registry {
   // The warning waits for a read, because most children only call exec().
   void enter_child() noexcept {
     inherited = nodes.size();
-    if (inherited != 0) {
-      on_checked_read = &warn;
-      checked_reads_below = std::numeric_limits<std::uintptr_t>::max();
-    }
+    if (inherited != 0) setting_handle::divert_reads(&warn);
     mutex.unlock();
   }
 

@@ -146,11 +146,36 @@ CONFMAN_DECL void release(setting_value& value) noexcept;
 CONFMAN_DECL void begin_override(setting_value& value, const void* id, setting_value::content with);
 CONFMAN_DECL void end_override(setting_value& value, const void* id) noexcept;
 
-// A read calls check_read() if the address of its value is below this limit. One comparison thus finds both a
-// setting that is not constructed yet and the first read in a forked child.
-[[CONFMAN_SHARED]] inline constinit std::atomic<std::uintptr_t> checked_reads_below{1};
-[[CONFMAN_SHARED]] inline constinit std::atomic<void (*)() noexcept> on_checked_read{nullptr};
-[[gnu::cold]] CONFMAN_DECL void check_read(const void* value) noexcept;
+// A setting reaches its value through this object. One test of a pointer finds both a setting that is not
+// constructed yet and the first read after divert_reads(). Thread safety: any thread may call get().
+class setting_handle {
+ public:
+  CONFMAN_DECL explicit setting_handle(setting_value& value);
+  setting_handle(const setting_handle&) = delete;
+  setting_handle& operator=(const setting_handle&) = delete;
+  // Releases the value.
+  CONFMAN_DECL ~setting_handle();
+
+  [[nodiscard]] setting_value& get() const noexcept {
+    setting_value* const found = current_.load(std::memory_order_relaxed);
+    if (found == nullptr) [[unlikely]]
+      return get_slowly();
+    return *found;
+  }
+  // The next read of any setting calls `tell`, once. Precondition: The process has one thread, as after
+  // fork().
+  CONFMAN_DECL static void divert_reads(void (*tell)() noexcept) noexcept;
+
+ private:
+  [[nodiscard, gnu::cold]] CONFMAN_DECL setting_value& get_slowly() const noexcept;
+
+  [[CONFMAN_SHARED]] static inline constinit setting_handle* first_ =
+      nullptr;  // registry_mutex() guards the list.
+  [[CONFMAN_SHARED]] static inline constinit std::atomic<void (*)() noexcept> on_read_{nullptr};
+  mutable std::atomic<setting_value*> current_;
+  setting_value* const value_;  // Both are null until the constructor of a global setting has run.
+  mutable setting_handle *previous_ = nullptr, *next_ = nullptr;
+};
 
 // Ends the process with a sentence: a setting was read before its constructor ran.
 [[noreturn, gnu::cold]] CONFMAN_DECL void read_too_early() noexcept;

@@ -371,10 +371,31 @@ CONFMAN_DECL subscription follow(setting_value& value, std::unique_ptr<setting_f
   return own;
 }
 
-CONFMAN_DECL void check_read(const void* value) noexcept {
-  if (value == nullptr) read_too_early();
-  if (checked_reads_below.exchange(1) == 1) return;
-  if (const auto tell = on_checked_read.load()) tell();
+CONFMAN_DECL setting_handle::setting_handle(setting_value& value) : current_(&value), value_(&value) {
+  const std::lock_guard lock(registry_mutex());
+  next_ = std::exchange(first_, this);
+  if (next_ != nullptr) next_->previous_ = this;
+}
+
+CONFMAN_DECL setting_handle::~setting_handle() {
+  {
+    const std::lock_guard lock(registry_mutex());
+    (previous_ != nullptr ? previous_->next_ : first_) = next_;
+    if (next_ != nullptr) next_->previous_ = previous_;
+  }
+  release(*value_);
+}
+
+CONFMAN_DECL void setting_handle::divert_reads(void (*tell)() noexcept) noexcept {
+  on_read_ = tell;
+  for (const setting_handle* each = first_; each != nullptr; each = each->next_) each->current_ = nullptr;
+}
+
+CONFMAN_DECL setting_value& setting_handle::get_slowly() const noexcept {
+  if (value_ == nullptr) read_too_early();
+  current_.store(value_, std::memory_order_relaxed);
+  if (const auto tell = on_read_.exchange(nullptr)) tell();
+  return *value_;
 }
 
 CONFMAN_DECL void read_too_early() noexcept {
