@@ -224,23 +224,21 @@ TEST_CASE("an end that is in the log already is not contradicted by a confirmati
   CHECK_FALSE(c.holds(3, *o));
 }
 
-TEST_CASE("leaders that change too often to end a session are an event") {
-  live_cluster c;
-  const auto o = c.open(3, 3s);
-  const auto told = [&] {
-    const auto& all = c[3].observer.events;
-    return std::any_of(all.begin(), all.end(), [](const failure& f) { return f.code == errc::no_leader; });
-  };
-  for (int i = 0; i < 10; ++i) {
-    c.elect(1 + static_cast<std::uint64_t>(i % 2));
-    c.pass(4s);  // long enough
+TEST_CASE("frequent failovers end a dead session, but no live one, and never early") {
+  for (const std::chrono::milliseconds term : {400ms, 1000ms, 2500ms}) {
+    CAPTURE(term.count());
+    live_cluster c;
+    const auto dead = c.open(3, 3s), live = c.open(2, 3s);
+    c.isolate(3);
+    std::uint64_t leader = 1;
+    for (std::chrono::milliseconds passed{}; passed < 25s; passed += term) {
+      c.pass(term);
+      CHECK((c.in_state(1, *dead) || !c.holds(3, *dead)));
+      c.elect(leader = 3 - leader);
+    }
+    CHECK_FALSE(c.in_state(1, *dead));
+    CHECK(c.holds(2, *live));
   }
-  CHECK_FALSE(told());
-  for (int i = 0; i < 20; ++i) {
-    c.elect(1 + static_cast<std::uint64_t>(i % 2));
-    c.pass(1s);
-  }
-  CHECK(told());
 }
 
 TEST_CASE("a process that stands still again and again speaks as soon as it goes on") {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <set>
 #include <system_error>
 #include <unordered_map>
@@ -25,15 +26,19 @@ namespace confman::detail {
 
 // Expires leases on the leader, which proposes a session's end when its process has been silent for the time
 // to live plus an allowance for clock drift. The leader's own pauses do not count, so it first reads the
-// keep-alives that arrived meanwhile. A new leader restarts every timer, which is the only time when it
-// looks at all leases. The class belongs to a group and does no I/O.
+// keep-alives that arrived meanwhile. A new leader restarts every timer, so frequent failovers would keep a
+// dead lease. Each member therefore adds up the silence over its own terms, and revokes a lease that exceeds
+// its time. A revoked lease's timer survives failovers. The class belongs to a group and does no I/O.
 class lease_expiry {
  public:
   lease_expiry(raft_core& core, const group_owner& owner, const map_state& map, const live_options& options)
       : core_(core), owner_(owner), map_(map), options_(options) {}
 
-  CONFMAN_DECL void lead();
-  CONFMAN_DECL void lose_leadership() noexcept;
+  // Returns the leases that this member should revoke.
+  [[nodiscard]] CONFMAN_DECL std::vector<std::uint64_t> lead();
+  CONFMAN_DECL void lose_leadership();
+  // Call this at each change of the leader, before lead().
+  CONFMAN_DECL void follow(bool has_other_leader);
 
   // These three report the entries that change a lease, as each one is applied.
   CONFMAN_DECL void opened(std::uint64_t id);
@@ -75,6 +80,7 @@ class lease_expiry {
     return static_cast<tick_count>((when - stood_still_) / options_.tick);
   }
   void start_timer(const detail::live_session_row& s, tick_count now);
+  void renew(std::uint64_t id, timer& t, tick_count now);
   void schedule(std::uint64_t id, timer& t, tick_count at);
   [[nodiscard]] bool is_alive(const detail::live_session_row& s) const;
   void propose(const std::vector<std::uint64_t>& ids);
@@ -89,6 +95,10 @@ class lease_expiry {
   std::unordered_map<std::uint64_t, timer> timers_;        // A leader has one for each session.
   std::set<std::pair<tick_count, std::uint64_t>> checks_;  // timer::check_at, and the session
   tick_count paused_until_ = 0;
+  tick_count led_since_ = 0;
+  std::optional<detail::boot_time> follows_since_;
+  std::unordered_map<std::uint64_t, tick_count> silence_;            // It covers this member's earlier terms.
+  std::unordered_map<std::uint64_t, detail::boot_time> revoked_at_;  // This member knew of it by then.
 };
 
 // A keep-alive is not a log entry. The leader confirms it like a linearizable read, by a heartbeat round that
@@ -125,7 +135,7 @@ class live_sessions {
   CONFMAN_DECL std::error_code receive(const message& m, tick_count now);
   // Call it after each input, when reads were answered, and at each tick.
   CONFMAN_DECL void proceed(tick_count now);
-  CONFMAN_DECL void leadership(bool leads, tick_count now);
+  CONFMAN_DECL void leadership(bool leads);
   [[nodiscard]] tick_count next_in(tick_count now) const noexcept {
     return of_clients_.waits() ? 1 : std::min(own_.next_in(now), expiry_.next_in());
   }
@@ -139,12 +149,13 @@ class live_sessions {
   };
   class confirmation;
   class revocation;
+  static constexpr std::size_t max_revocations =
+      64;  // in flight, which leaves room for the application's writes
 
   CONFMAN_DECL void follow(const entry& e);
   void ask(const asked& by, tick_count now);
   void answer(const asked& by, tick_count now);
   void revoke(std::uint64_t id, tick_count now);
-  void watch_leaders(tick_count now);
 
   raft_core& core_;
   group_owner& owner_;
@@ -158,9 +169,8 @@ class live_sessions {
   std::vector<asked> confirmed_;      // the keep-alives that are ready to be answered
   std::set<std::uint64_t> revoking_;  // sessions whose revocation is in flight
   const map_state& map_;
-  std::uint64_t seen_ = 0;         // live_table::changes() when follow() ran last
-  tick_count led_since_ = 0;       // when the latest leader became known
-  tick_count unstable_since_ = 0;  // no leader has outlasted a lease since then
+  std::uint64_t seen_ = 0;             // live_table::changes() when follow() ran last
+  std::vector<std::uint64_t> silent_;  // The leader revokes these at its next step.
 };
 
 }  // namespace confman::detail

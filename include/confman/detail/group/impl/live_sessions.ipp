@@ -42,8 +42,7 @@ class live_sessions::revocation final : public write_operation {
 };
 
 CONFMAN_DECL void live_sessions::revoke(std::uint64_t id, tick_count now) {
-  constexpr std::size_t most_in_flight = 64;  // leaves room for the application's writes
-  if (revoking_.size() == most_in_flight || !revoking_.insert(id).second) return;
+  if (revoking_.size() == max_revocations || !revoking_.insert(id).second) return;
   const std::string value = detail::pack_numbers({id});
   command_view command;
   command.kind = command_kind::live_revoke;
@@ -129,6 +128,8 @@ CONFMAN_DECL void live_sessions::answer(const asked& by, tick_count now) {
 CONFMAN_DECL void live_sessions::proceed(tick_count now) {
   const raft_options& self = core_.options();
   expiry_.end_due();
+  for (; !silent_.empty() && revoking_.size() < max_revocations; silent_.pop_back())
+    revoke(silent_.back(), now);
   for (const asked& by : std::exchange(waiting_, {})) ask(by, now);
   for (const asked& by : std::exchange(confirmed_, {})) answer(by, now);
   for (lease_renewal_request& batch : of_clients_.next(formats_.leader_reads(core_), now)) {
@@ -145,27 +146,12 @@ CONFMAN_DECL void live_sessions::proceed(tick_count now) {
   ask({self.self, self.incarnation, request->number}, now);
 }
 
-// Reports frequent failovers. Each one restarts all lease timers, so they can keep leases from expiring.
-CONFMAN_DECL void live_sessions::watch_leaders(tick_count now) {
-  const auto& all = *map_.live().image();
-  const tick_count timeout = all.empty() ? 0 : expiry_.timeout(all.front().time_to_live_ms);
-  if (now - led_since_ >= timeout) unstable_since_ = now;
-  led_since_ = now;
-  if (now - unstable_since_ <= 4 * timeout) return;
-  unstable_since_ = now;  // the report repeats after the same time
-  owner_.on_event({errc::no_leader,
-                   worded("leases (live sessions) can't expire, because failovers are too frequent and each "
-                          "new leader restarts the lease timers. Dead processes keep their locks and "
-                          "ephemeral keys until a leader is stable. Check for a slow disk, a slow network, "
-                          "or an [[options.election_timeout|election_timeout]] that is too short")});
-}
-
-CONFMAN_DECL void live_sessions::leadership(bool leads, tick_count now) {
+CONFMAN_DECL void live_sessions::leadership(bool leads) {
   confirmed_.clear();
   waiting_.clear();
-  if (core_.leader()) watch_leaders(now);
   expiry_.lose_leadership();
-  if (leads) expiry_.lead();
+  expiry_.follow(!leads && core_.leader());
+  silent_ = leads ? expiry_.lead() : std::vector<std::uint64_t>();
 }
 
 // A leader calls this at each heartbeat, so a gap of more than an election timeout is a pause of the process.
@@ -185,15 +171,53 @@ CONFMAN_DECL tick_count lease_expiry::next_in() const noexcept {
   return now < next ? std::max<tick_count>(options_.shortest(next - now), 1) : 1;
 }
 
-CONFMAN_DECL void lease_expiry::lead() {
+CONFMAN_DECL std::vector<std::uint64_t> lease_expiry::lead() {
   leads_ = true;
   looked_at_ = owner_.boot_time();
-  const tick_count now = read_clock();
-  for (const detail::live_session_row& s : *map_.live().image()) start_timer(s, now);
+  const tick_count now = led_since_ = read_clock();
+  const auto has_ended = [this](const auto& each) { return !map_.live().find(each.first); };
+  std::erase_if(revoked_at_, has_ended);  // A snapshot does not report its changes.
+  std::vector<std::uint64_t> silent;
+  for (const detail::live_session_row& s : *map_.live().image()) {
+    tick_count passed = 0;
+    if (s.revoked) {
+      const detail::boot_time since = revoked_at_.try_emplace(s.id, looked_at_).first->second;
+      passed = std::min(static_cast<tick_count>((looked_at_ - since) / options_.tick), now);
+    } else if (const auto sum = silence_.find(s.id);
+               sum != silence_.end() && sum->second >= timeout(s.time_to_live_ms)) {
+      silent.push_back(s.id);
+    }
+    start_timer(s, now - passed);
+  }
+  return silent;
 }
 
-CONFMAN_DECL void lease_expiry::lose_leadership() noexcept {
-  leads_ = false;
+// A lease that has outlasted its time under another leader was alive then.
+CONFMAN_DECL void lease_expiry::follow(bool has_other_leader) {
+  if (silence_.empty()) return;
+  const detail::boot_time now = owner_.boot_time();
+  const auto term = static_cast<tick_count>((now - follows_since_.value_or(now)) / options_.tick);
+  follows_since_ = has_other_leader ? std::optional(now) : std::nullopt;
+  std::erase_if(silence_, [&](const auto& each) {
+    const detail::live_session_row* const s = map_.live().find(each.first);
+    return !s || term >= timeout(s->time_to_live_ms);
+  });
+  if (silence_.empty()) follows_since_.reset();
+}
+
+// A live holder may well be silent during a short term, so such a term counts half.
+CONFMAN_DECL void lease_expiry::lose_leadership() {
+  if (!std::exchange(leads_, false)) return;
+  const tick_count now = read_clock();
+  for (const auto& [id, t] : timers_) {
+    const detail::live_session_row* const s = map_.live().find(id);
+    if (!s || t.revoked || t.heard > led_since_) {
+      silence_.erase(id);
+    } else {
+      const tick_count term = now - led_since_;
+      silence_[id] += 2 * term >= timeout(s->time_to_live_ms) ? term : term / 2;
+    }
+  }
   timers_.clear();
   checks_.clear();
 }
@@ -201,6 +225,11 @@ CONFMAN_DECL void lease_expiry::lose_leadership() noexcept {
 inline void lease_expiry::start_timer(const detail::live_session_row& s, tick_count now) {
   timer& t = timers_.try_emplace(s.id, timer{now, never, s.revoked}).first->second;
   schedule(s.id, t, t.heard + timeout(s.time_to_live_ms));
+}
+
+inline void lease_expiry::renew(std::uint64_t id, timer& t, tick_count now) {
+  t.heard = now;
+  if (!silence_.empty()) silence_.erase(id);
 }
 
 inline void lease_expiry::schedule(std::uint64_t id, timer& t, tick_count at) {
@@ -216,12 +245,16 @@ CONFMAN_DECL void lease_expiry::opened(std::uint64_t id) {
 
 // A revoked session is never confirmed again, so its timer runs from the revocation.
 CONFMAN_DECL void lease_expiry::revoked(std::uint64_t id) {
+  if (const detail::live_session_row* const s = map_.live().find(id); s && s->revoked)
+    revoked_at_.try_emplace(id, owner_.boot_time());
   const auto found = timers_.find(id);
   if (found == timers_.end() || std::exchange(found->second.revoked, true)) return;
   found->second.heard = read_clock();
 }
 
 CONFMAN_DECL void lease_expiry::ended(std::uint64_t id) {
+  silence_.erase(id);
+  revoked_at_.erase(id);
   const auto found = timers_.find(id);
   if (found == timers_.end()) return;
   checks_.erase({found->second.check_at, id});
@@ -238,7 +271,7 @@ CONFMAN_DECL void lease_expiry::heard(incarnation_id incarnation,
     return found == timers_.end() || found->second.ending ? nullptr : &found->second;
   };
   for (const std::uint64_t id : map_.live().of_members())
-    if (timer* const t = timer_of(id); t && !t->revoked) t->heard = now;
+    if (timer* const t = timer_of(id); t && !t->revoked) renew(id, *t, now);
   for (const std::uint64_t id : given_up) {
     timer* const t = timer_of(id);
     if (!t) continue;
@@ -267,7 +300,7 @@ CONFMAN_DECL std::vector<std::uint8_t> lease_expiry::renew(const std::vector<lea
   for (std::size_t i = 0; i < leases.size(); ++i) {
     const detail::live_session_row* const s = map_.live().find(leases[i].id);
     if (!s || !s->is_verified_by(leases[i].verifier) || !is_alive(*s)) continue;
-    timers_.at(s->id).heard = now;
+    renew(s->id, timers_.at(s->id), now);
     renewed[i] = 1;
   }
   return renewed;
