@@ -201,7 +201,9 @@ if(CONFMAN_SIM)
   confman_suite(confman_fleet_sim fleet)
   confman_batches(confman_fleet_sim "fleet/*.cpp")
   # The rest of confman::node does I/O, and takes long to compile.
-  target_sources(confman_fleet_sim PRIVATE "${PROJECT_SOURCE_DIR}/src/startup/membership_rules.cpp")
+  target_sources(confman_fleet_sim PRIVATE "${PROJECT_SOURCE_DIR}/src/startup/membership_rules.cpp"
+                                           "${PROJECT_SOURCE_DIR}/src/startup/placement.cpp"
+                                           "${PROJECT_SOURCE_DIR}/src/startup/list_keeper.cpp")
   target_link_libraries(confman_fleet_sim PRIVATE confman::sim)
 endif()
 

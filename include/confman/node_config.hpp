@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -22,6 +23,7 @@ namespace confman {
 
 namespace detail::startup {
 
+struct open_choices;
 [[nodiscard]] std::vector<std::string> take_flags(int& argc, const char** argv);
 
 }  // namespace detail::startup
@@ -75,6 +77,10 @@ struct node_config {
   // If this is set, the node keeps running when its member fails; see node. read_node_config() sets it unless
   // the option `kind` is `member`. It has no effect if the member serves no clients.
   bool background_member = false;
+  // read_node_config() records here what the options leave open. The node then looks up the listed names, and
+  // takes ids and the cluster's name from its directory or its cluster, so `kind` and `member` are only
+  // provisional. It uses them as they are if you change the kind, id, members, name or listen address.
+  std::shared_ptr<const detail::startup::open_choices> open{};
 };
 
 // Reads and validates the options, decides whether this process is a member or a reader, and loads its

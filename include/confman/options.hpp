@@ -18,6 +18,9 @@
 namespace confman {
 
 class security;  // confman/tls.hpp creates one.
+namespace detail {
+class machine_claim;
+}
 
 // The options configure a member. A map copies them on construction, so later changes have no effect.
 struct options {
@@ -133,6 +136,9 @@ struct options {
   // If this is true on all members, `process` does not raise a new cluster's format, so the cluster can be
   // downgraded to release 0.2.0 until `confman upgrade`. It has no effect afterwards.
   bool keep_format = false;
+
+  // A confman::node sets this for its member. Leave it null.
+  std::shared_ptr<detail::machine_claim> claim{};
 };
 
 // Checks the options without side effects. A failure names the invalid option, its value and its valid range.

@@ -21,7 +21,11 @@ running_node::running_node(std::shared_ptr<callback_gate> gate, node_config conf
             : config.kind == node_kind::reader ? CONFMAN_KIND_READER
                                                : CONFMAN_KIND_DEVELOPMENT),
       reach_(config.kind == node_kind::reader ? config.reader.prefix : "/"),
-      node_(std::in_place, std::move(config), attached) {}
+      node_(std::in_place, std::move(config), attached) {
+  if (node_->kind() != node_kind::member) return;
+  kind_ = CONFMAN_KIND_MEMBER;  // A name lookup may have made a member of a reader.
+  reach_ = "/";
+}
 
 running_node::running_node(std::shared_ptr<callback_gate> gate, client_options options)
     : gate_(std::move(gate)),

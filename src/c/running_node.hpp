@@ -100,8 +100,8 @@ class running_node : public std::enable_shared_from_this<running_node> {
   void end() noexcept;
 
   const std::shared_ptr<callback_gate> gate_;
-  const confman_node_kind kind_;
-  const std::string reach_ = "/";
+  confman_node_kind kind_;
+  std::string reach_ = "/";
   const fork_mark process_;
   const std::shared_ptr<probe> probe_;
   const std::function<void(const event&)> client_log_;

@@ -177,11 +177,10 @@ linked_map::linked_map(const options& of_member, std::shared_ptr<readers::state_
 linked_node::linked_node(asio::any_io_executor callbacks, const reader_options& o, const options& of_map,
                          const options& of_member)
     : reader_node(std::move(callbacks), true, o, of_map, {}),
-      self_(of_member.self),
       has_client_rights_(has_client_rights(of_member)),
       token_(next_upload()),
-      theirs_{of_member.cluster, {}},
-      router_(*this, of_member.max_pending_requests) {
+      router_(*this, of_member.max_pending_requests),
+      self_(of_member.self) {
   runtime_.expect_member();
   shown_ready_ = &joined_;
 }
@@ -216,8 +215,9 @@ bool linked_node::release() {
 
 // --- the member
 
-void linked_node::set_member(std::shared_ptr<any_config_map> member) {
+void linked_node::set_member(std::shared_ptr<any_config_map> member, std::string cluster) {
   std::shared_ptr<any_node> node = reader_access::node_that_calls(*member);
+  theirs_.name = std::move(cluster);
   theirs_.id = node->cluster();
   theirs_.replaces = node->replaces();
   const std::lock_guard lock(link_mutex_);
@@ -486,10 +486,10 @@ void linked_node::report(readers::reader_event what, severity level, const failu
   if (!is_of_search || !member_node()) reader_node::report(what, level, why);
 }
 
-bool linked_node::show(const membership_status& status, bool is_member) {
+bool linked_node::show(const membership_status& status, node_id self, bool is_member) {
   std::unique_lock lock(link_mutex_);
-  const bool changes = is_member != is_member_ || status.state != membership_.state ||
-                       status.cause.what != membership_.cause.what;
+  const bool changes = std::exchange(self_, self) != self || is_member != is_member_ ||
+                       status.state != membership_.state || status.cause.what != membership_.cause.what;
   membership_ = status;
   const bool is_new_member = !std::exchange(is_member_, is_member) && is_member;
   // The process may not have noticed that it has had another member meanwhile.
@@ -544,6 +544,7 @@ process_host linked_node::host() {
   own.describe = [this](process_reporter::situation& at) {
     const std::lock_guard lock(link_mutex_);
     at.member = is_member_ ? self_.value() : 0;
+    if (membership_.state == member_state::unlisted) return;
     const bool has_problem =
         membership_.lacks_vote() || (membership_.cause && membership_.state != member_state::removed);
     std::string problem = has_problem ? "it is " + std::string(to_string(membership_.state)) : std::string();
@@ -556,10 +557,12 @@ process_host linked_node::host() {
 node_status linked_node::status() const {
   const std::shared_ptr<any_node> member = forked() ? nullptr : member_node();
   node_status now = member ? member->status() : reader_node::status();
+  std::unique_lock lock(link_mutex_, std::defer_lock);
+  if (!forked()) lock.lock();
   now.id = self_;
   if (forked()) return now;
   now.running = running();
-  if (!now.problem) now.problem = membership().cause;
+  if (!now.problem) now.problem = membership_.cause;
   return now;
 }
 

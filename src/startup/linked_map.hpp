@@ -42,7 +42,7 @@ class linked_node final : public reader_node, private state_follower, private wr
   // --- the member
 
   // Offers the status, history and member-only calls of a member that has opened its directory.
-  void set_member(std::shared_ptr<any_config_map> member);
+  void set_member(std::shared_ptr<any_config_map> member, std::string cluster);
   // Lets the reader follow the member's state. Call it again until is_in_step().
   void link();
   [[nodiscard]] bool is_linked() const noexcept { return linked_; }
@@ -55,7 +55,7 @@ class linked_node final : public reader_node, private state_follower, private wr
   // Returns whether the reader still has records that should be replaced by the member's.
   [[nodiscard]] bool is_sharing() const noexcept { return sharing_; }
   // Sets what the status, the metrics and the process's row say. Returns whether the row may have changed.
-  bool show(const membership_status& status, bool is_member);
+  bool show(const membership_status& status, node_id self, bool is_member);
 
   [[nodiscard]] std::shared_ptr<any_config_map> running_member() const;
   [[nodiscard]] membership_status membership() const;
@@ -105,7 +105,6 @@ class linked_node final : public reader_node, private state_follower, private wr
   void await_member_timeout(std::uint64_t number) override;
   [[nodiscard]] bool client_is_writing() const override { return runtime_.is_writing(); }
 
-  const node_id self_;
   const bool has_client_rights_;
   const std::uint64_t token_;         // The reader's and the member's copies of the row share it.
   readers::cluster_identity theirs_;  // set_member() writes it before the member's thread reads it.
@@ -124,6 +123,7 @@ class linked_node final : public reader_node, private state_follower, private wr
   std::shared_ptr<any_node> target_;  // Callers send to this node directly.
   mutable bool target_was_used_ = false;
   membership_status membership_{member_state::joining};
+  node_id self_;
   bool is_member_ = false;  // The row counts as a member's, and goes through the member too.
   std::optional<fleet::process_row> row_;
   std::shared_ptr<const std::string> catalog_;
@@ -131,7 +131,7 @@ class linked_node final : public reader_node, private state_follower, private wr
 
 class linked_map final : public any_config_map {
  public:
-  // `of_member` must be valid. The constructor starts nothing.
+  // `of_member` must be valid, but its cluster may be empty to accept any. The constructor starts nothing.
   linked_map(const options& of_member, std::shared_ptr<readers::state_store> store);
 
   [[nodiscard]] const std::shared_ptr<linked_node>& link() const noexcept { return link_; }

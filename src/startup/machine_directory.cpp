@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <sstream>
 #include <string_view>
 #include <system_error>
 #include <utility>
@@ -23,6 +24,12 @@ namespace {
 constexpr const char* voter_mark = "/rejoin";
 constexpr const char* learner_mark = "/rejoin-as-learner";
 constexpr const char* moving_name = "/damaged.new";
+constexpr const char* members_name = "/members";
+constexpr const char* move_mark = "/moved";
+
+std::string copy_mark(incarnation_id directory) {
+  return "/copy-" + std::to_string(directory.value());
+}
 
 // A path that cannot be examined counts as present, so that its use reports the cause.
 bool is_present(const std::string& path) {
@@ -69,7 +76,22 @@ result<std::optional<readers::saved_state>> machine_directory::load() {
     return std::exchange(inherited_, std::nullopt);
   const std::string& place = saved_at(own_) > saved_at(path_) ? own_ : path_;
   if (!is_present(in(place, readers::state_file_name))) return std::optional<readers::saved_state>();
-  return readers::load_state(*files_, place, prefix_, max_bytes_);
+  result<std::optional<readers::saved_state>> saved =
+      readers::load_state(*files_, place, prefix_, max_bytes_);
+  if (!saved || !*saved || members_.empty()) return saved;
+  // The disk of a staging machine may be a copy of one in production, whose members the state would name.
+  const auto has_listed = [this](const std::vector<std::string>& addresses) {
+    return std::find_first_of(addresses.begin(), addresses.end(), members_.begin(), members_.end()) !=
+           addresses.end();
+  };
+  const readers::saved_contacts& contacts = (*saved)->contacts;
+  const bool is_foreign = !contacts.addresses_option.empty() && !has_listed(contacts.addresses_option) &&
+                          !has_listed(contacts.members);
+  if (is_foreign)
+    saved->reset();
+  else if ((*saved)->cluster.timeline && (*saved)->state.size() != 0)
+    loaded_ = {(*saved)->cluster.timeline, in(place, readers::state_file_name)};
+  return saved;
 }
 
 bool machine_directory::holds_lock() {
@@ -80,11 +102,22 @@ bool machine_directory::holds_lock() {
 failure machine_directory::save(const readers::state_to_save& what) {
   if (is_listed_) {
     if (const std::lock_guard lock(mutex_); !holds_lock()) return failure(errc::directory_in_use);
+    keep_other_history(what.cluster.timeline);
     return readers::save_state(*files_, own_, what);
   }
   if (failure refused = files_->make_directory(path_)) return refused;
   const result<native_file_system::file> taken = files_->lock(in(path_, log_format::lock_name));
-  return taken ? readers::save_state(*files_, path_, what) : taken.error();
+  if (!taken) return taken.error();
+  keep_other_history(what.cluster.timeline);
+  return readers::save_state(*files_, path_, what);
+}
+
+// The file may be the last copy of a cluster whose members were wiped. A new member tolerates no further file
+// beside its own, so the copy goes into the subdirectory.
+void machine_directory::keep_other_history(timeline_id next) {
+  const auto loaded = std::exchange(loaded_, std::nullopt);
+  if (!loaded || !next || loaded->first == next || files_->make_directory(own_)) return;
+  (void)files_->rename(loaded->second, in(own_, readers::state_file_name) + ".previous");
 }
 
 // --- the member's data
@@ -97,14 +130,26 @@ result<directory_facts> machine_directory::inspect() const {
   facts.has_data = std::any_of(names->begin(), names->end(), [](const std::string& name) {
     return name == log_format::identity_name || name.starts_with("log-");
   });
+  facts.has_lock = is_present(in(own_, log_format::lock_name));
   facts.mark = is_present(own_ + learner_mark) ? rejoin::as_learner
                : is_present(own_ + voter_mark) ? rejoin::as_voter
                                                : rejoin::no;
   log_format::identity who;
   std::uint32_t version = 0;
   const std::optional<std::string> bytes = read_small_file(*files_, in(path_, log_format::identity_name));
-  if (bytes && log_format::decode(*bytes, who, version) == log_format::decoded::good)
+  if (bytes && log_format::decode(*bytes, who, version) == log_format::decoded::good) {
     facts.incarnation = who.incarnation;
+    facts.node = who.node;
+    facts.is_copy = is_present(own_ + copy_mark(who.incarnation));
+    facts.is_moving = is_present(own_ + move_mark);
+    if (auto record = read_cluster_record(*files_, path_); record && record->id == who.cluster) {
+      facts.cluster = std::move(record->name);
+      facts.address = std::move(record->address);
+    }
+    std::istringstream lines(read_small_file(*files_, own_ + members_name).value_or(""));
+    std::uint64_t id = 0;
+    for (std::string address; lines >> id >> address;) facts.members[id] = address;
+  }
   const cluster_metadata known = load_metadata(*files_, path_, facts.incarnation);
   facts.timeline = known.timeline;
   facts.has_joined = facts.has_data && !known.joining;
@@ -138,7 +183,7 @@ failure machine_directory::lock() {
   if (is_present(state + ".new")) (void)files_->remove(state + ".new");
   if (is_present(state))
     if (failure refused = files_->rename(state, in(own_, readers::state_file_name))) return refused;
-  if (is_present(own_ + moving_name)) return move_aside();
+  if (is_present(own_ + moving_name)) return move_aside(true);
   // A process may have ended before the last sync of move_aside(). A power loss would then resume that move
   // with the files of the new directory.
   const bool begins_anew = (is_present(own_ + voter_mark) || is_present(own_ + learner_mark)) &&
@@ -146,28 +191,27 @@ failure machine_directory::lock() {
   return begins_anew ? files_->sync_directory(own_) : failure();
 }
 
-failure machine_directory::set_aside(rejoin how) {
+failure machine_directory::set_aside(rejoin how, bool keeps) {
   const std::lock_guard lock(mutex_);
   const result<native_file_system::file> of_member = files_->lock(in(path_, log_format::lock_name));
   if (!of_member) return of_member.error();
-  if (const auto mark = files_->open_file(own_ + (how == rejoin::as_learner ? learner_mark : voter_mark),
-                                          open_mode::create);
-      !mark)
-    return mark.error();
+  const char* const wanted = how == rejoin::as_learner ? learner_mark : voter_mark;
+  if (how != rejoin::no)
+    if (const auto mark = files_->open_file(own_ + wanted, open_mode::create); !mark) return mark.error();
   // A crash can preserve the mark of an earlier repair.
-  if (const std::string other = own_ + (how == rejoin::as_learner ? voter_mark : learner_mark);
-      is_present(other))
-    if (failure refused = files_->remove(other)) return refused;
+  for (const char* const other : {voter_mark, learner_mark})
+    if ((how == rejoin::no || other != wanted) && is_present(own_ + other))
+      if (failure refused = files_->remove(own_ + other)) return refused;
   if (failure refused = files_->sync_directory(own_)) return refused;
   const result<std::vector<std::string>> names = files_->list_directory(path_);
   if (!names) return names.error();
   if (std::none_of(names->begin(), names->end(), belongs_to_member)) return {};  // The earlier copy stays.
   if (failure refused = files_->make_directory(own_ + moving_name)) return refused;
-  return move_aside();
+  return move_aside(keeps);
 }
 
 // The directory itself may be a mount point, so its files move one by one.
-failure machine_directory::move_aside() {
+failure machine_directory::move_aside(bool keeps) {
   const std::string moving = own_ + moving_name;
   const result<std::vector<std::string>> names = files_->list_directory(path_);
   if (!names) return names.error();
@@ -176,6 +220,11 @@ failure machine_directory::move_aside() {
       if (failure refused = files_->rename(in(path_, name), in(moving, name))) return refused;
   for (const std::string& changed : {moving, path_})
     if (failure refused = files_->sync_directory(changed)) return refused;
+  // A directory that no cluster has accepted must not displace the copy of a damaged one.
+  if (!keeps && is_present(damaged_path())) {
+    remove_tree(moving);
+    return files_->sync_directory(own_);
+  }
   remove_tree(damaged_path());
   if (failure refused = files_->rename(moving, damaged_path())) return refused;
   return files_->sync_directory(own_);
@@ -185,6 +234,24 @@ failure machine_directory::move_aside() {
 void machine_directory::on_joined() {
   for (const std::string& path : {own_ + voter_mark, own_ + learner_mark, in(own_, readers::state_file_name)})
     if (is_present(path)) (void)files_->remove(path);
+}
+
+void machine_directory::mark_copy(incarnation_id directory) {
+  if (files_->open_file(own_ + copy_mark(directory), open_mode::create)) (void)files_->sync_directory(own_);
+}
+
+failure machine_directory::mark_moving(bool is_moving) {
+  if (!is_moving) return is_present(own_ + move_mark) ? files_->remove(own_ + move_mark) : failure();
+  const auto mark = files_->open_file(own_ + move_mark, open_mode::create);
+  return mark ? files_->sync_directory(own_) : mark.error();
+}
+
+// Without the file, the next start only has to guess the ids of its peers.
+void machine_directory::store_members(const member_list& members) {
+  std::string text;
+  for (const auto& [id, address] : members) text += std::to_string(id) + ' ' + address + '\n';
+  if (read_small_file(*files_, own_ + members_name) != text)
+    (void)replace_file(*files_, own_ + members_name, text);
 }
 
 // The length of the open lock file needs no space, no permission and no sync.

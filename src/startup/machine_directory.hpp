@@ -6,6 +6,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "confman/detail/reader/state_file.hpp"
 #include "confman/detail/startup/membership_rules.hpp"
@@ -23,19 +24,26 @@ class machine_directory final : public readers::state_store {
   machine_directory(const std::string& path, bool is_listed, std::string prefix, std::size_t max_bytes,
                     std::optional<readers::saved_state> inherited);
 
+  // Makes load() ignore a state that was saved without any of these members. Call it before the start.
+  void expect_members(std::vector<std::string> addresses) { members_ = std::move(addresses); }
   [[nodiscard]] result<std::optional<readers::saved_state>> load() override;
   // It fails with directory_in_use if another process has the lock.
   [[nodiscard]] failure save(const readers::state_to_save& what) override;
+  [[nodiscard]] std::uint64_t list() const override { return members_.empty() ? 0 : digest_of(members_); }
 
   // membership_owner describes these functions.
   [[nodiscard]] result<directory_facts> inspect() const;
   [[nodiscard]] failure lock();
-  [[nodiscard]] failure set_aside(rejoin how);
+  [[nodiscard]] failure set_aside(rejoin how, bool keeps);
   void on_joined();
+  void mark_copy(incarnation_id directory);
+  [[nodiscard]] failure mark_moving(bool is_moving);
   void show_readiness(bool is_ready);
   [[nodiscard]] bool holder_is_ready();
 
   void unlock();
+  // Stores directory_facts::members. Precondition: This process has the lock.
+  void store_members(const member_list& members);
   [[nodiscard]] bool has_failed_sync() const;
   // Gives an error of lock() or set_aside() the code sync_failed if a sync has caused it.
   [[nodiscard]] failure classify(failure why) const;
@@ -45,15 +53,19 @@ class machine_directory final : public readers::state_store {
   [[nodiscard]] std::string damaged_path() const { return own_ + "/damaged"; }
 
  private:
+  void keep_other_history(timeline_id next);
   // The caller holds mutex_ for these two functions.
   [[nodiscard]] bool holds_lock();
-  [[nodiscard]] failure move_aside();
+  [[nodiscard]] failure move_aside(bool keeps);
 
   const std::shared_ptr<native_file_system> files_;
   const std::string path_, own_;
   const bool is_listed_;
   const std::string prefix_;
   const std::size_t max_bytes_;
+  std::vector<std::string> members_;
+  // load() has found a state of this timeline, at this path.
+  std::optional<std::pair<timeline_id, std::string>> loaded_;
   std::mutex mutex_;  // It guards the fields below.
   std::optional<readers::saved_state> inherited_;
   std::optional<native_file_system::file> lock_;

@@ -1,6 +1,7 @@
 #include "member_manager.hpp"
 
 #include <chrono>
+#include <random>
 #include <set>
 #include <string>
 #include <utility>
@@ -9,6 +10,7 @@
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/base/rejoin_advice.hpp"
 #include "confman/detail/config_map/control_access.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/node/boot_clock.hpp"
 #include "confman/detail/node/control_bridge.hpp"
 #include "confman/detail/platform/detach_thread.hpp"
@@ -36,6 +38,11 @@ failure with_own_remedy(failure why) {
   return why;
 }
 
+result<probe_answer> as_probe(std::error_code code, const member_status& answer) {
+  if (code) return failure(code, {});
+  return probe_answer{answer.node, answer.cluster, answer.dropped};
+}
+
 std::string explain(const membership_status& now) {
   const std::string& cause = now.cause.what;
   switch (now.state) {
@@ -43,6 +50,9 @@ std::string explain(const membership_status& now) {
       if (now.cause) return cause;
       return "another process of this machine runs the member. This process reads from the cluster, and "
              "takes over when that one ends";
+    case member_state::unlisted:
+      return (now.cause ? cause : "no entry of CONFMAN_MEMBERS leads to this machine") +
+             ". This process is a reader";
     case member_state::removed:
       return cause +
              ". This process continues as a reader. Its member starts again after `confman members add`";
@@ -75,7 +85,8 @@ struct member_manager::inbox {
   std::mutex mutex;
   std::condition_variable changed;
   bool is_woken = false;
-  std::vector<std::pair<std::uint64_t, result<node_status>>> answers;
+  std::vector<std::pair<std::uint64_t, result<probe_answer>>> answers;
+  std::vector<std::pair<std::string, result<probe_answer>>> probes;
   membership_rules::start_verdict verdict = membership_rules::start_verdict::wait;
 };
 
@@ -134,13 +145,14 @@ struct member_manager::running_member {
 };
 
 member_manager::member_manager(linked_map& map, options of_member, membership_options rules,
-                               std::shared_ptr<machine_directory> directory)
+                               open_choices open, std::shared_ptr<machine_directory> directory)
     : map_(map),
       node_(*map.link()),
       options_(std::move(of_member)),
       directory_(std::move(directory)),
       inbox_(std::make_shared<inbox>()),
       log_(std::make_shared<member_log>()),
+      place_(std::move(open), [](const own_place&) { return std::chrono::seconds(5); }),
       rules_(std::move(rules), *this, manager_time()) {
   node_.when_ready(signal::once(inbox_));
   node_.begin_management([to = inbox_] { to->wake(); });
@@ -207,10 +219,13 @@ void member_manager::finish() noexcept {
 
 void member_manager::step() {
   decltype(inbox::answers) answers;
+  decltype(inbox::probes) probes;
   {
     const std::lock_guard lock(inbox_->mutex);
     answers.swap(inbox_->answers);
+    probes.swap(inbox_->probes);
   }
+  for (const auto& [address, answer] : probes) rules_.on_probe(address, answer);
   for (const auto& [question, answer] : answers) rules_.on_peer(question, answer, manager_time());
   const std::optional<member_facts> member = look_at_member();
   const reader_facts reader = look_at_reader();
@@ -236,17 +251,25 @@ std::optional<member_facts> member_manager::look_at_member() {
   any_node& member = *member_->node;
   if (member_->ended->is_complete) {
     facts.ended =
-        options_.members.size() == 1 ? member.last_failure() : with_own_remedy(member.last_failure());
+        rules_.plan().members.size() == 1 ? member.last_failure() : with_own_remedy(member.last_failure());
     facts.sync_failed = directory_->has_failed_sync();
     return facts;
   }
   facts.is_open = member_->opened->succeeded;
   if (!facts.is_open) return facts;
-  if (!std::exchange(member_->is_offered, true)) node_.set_member(member_->map);
+  if (!std::exchange(member_->is_offered, true)) node_.set_member(member_->map, rules_.plan().cluster);
   facts.is_linked = node_.is_linked();
   facts.is_ready = node_.is_in_step();
   facts.is_fresh = facts.is_ready && !member.stops() && member.bridge()->age() < fresh_for;
+  if (const read_guard now = member.map().read();
+      facts.is_fresh && written_format(now) >= system_keys_format) {
+    const record* const stored = find_system(now, list_record_key);
+    facts.list =
+        stored ? stored_list{stored->modify_revision(), std::string(stored->value())} : stored_list();
+  }
   facts.status = member.status();
+  if (member_list known = addresses_of(facts.status.members); facts.is_ready && known != stored_members_)
+    directory_->store_members(stored_members_ = std::move(known));
   if (!facts.status.problem && member.ready() && !facts.is_ready)
     facts.status.problem = node_.own_status().problem;
   if (!facts.status.problem && !facts.is_ready) {
@@ -288,7 +311,8 @@ void member_manager::tell_reader(membership_rules::instant now) {
   if (is_open && !node_.is_in_step() && (member_->node->ready() || rules_.should_link(now))) node_.link();
   const member_state state = rules_.status().state;
   const bool is_member = is_open && (state == member_state::voting || state == member_state::learner);
-  if (node_.show(rules_.status(), is_member)) reader_access::settings_of(map_).report_again();
+  if (node_.show(rules_.status(), rules_.plan().self, is_member))
+    reader_access::settings_of(map_).report_again();
 
   readers::member_news news{is_open, rules_.member_is_fresh(), rules_.member_is_expected(now)};
   if (is_member)
@@ -298,10 +322,11 @@ void member_manager::tell_reader(membership_rules::instant now) {
 
 void member_manager::log_change() {
   const membership_status& now = rules_.status();
-  if (now.state == member_state::joining) return;  // The member itself says what it waits for.
+  // The member itself says what it waits for, unless the rules hold it back.
+  if (now.state == member_state::joining && now.cause.code != errc::history_lost) return;
   if (now.state == logged_.state && now.cause.what == logged_.cause.what) return;
   logged_ = now;
-  if (now.cause || now.state == member_state::standby) {
+  if (now.cause || now.state == member_state::standby || now.state == member_state::unlisted) {
     const severity level = now.lacks_vote() ? severity::error
                            : now.cause      ? severity::warning
                                             : severity::info;
@@ -318,9 +343,18 @@ void member_manager::log_change() {
 
 // --- the member
 
-void member_manager::start_member(rejoin how) {
+void member_manager::start_member(const member_plan& plan, rejoin how, std::shared_ptr<machine_claim> claim) {
   refused_.reset();
+  stored_members_.clear();
   options o = options_;
+  o.self = plan.self.value();
+  o.members = plan.members;
+  o.cluster = plan.cluster;
+  o.listen = plan.listen;
+  o.claim = std::move(claim);
+  std::erase_if(o.priorities, [&](const auto& each) {
+    return options_.members.contains(each.first) && !o.members.contains(each.first);
+  });
   if (how != rejoin::no) {
     o.join = true;
     o.join_as_learner = o.join_as_learner || how == rejoin::as_learner;
@@ -384,18 +418,58 @@ void member_manager::stop_member() {
 // Each question goes to the next listed member, because one of them may be cut off or lag behind.
 void member_manager::ask_peer(std::uint64_t question) {
   std::vector<std::string> others;
-  for (const auto& [id, address] : options_.members)
-    if (id != options_.self) others.push_back(address);
+  for (const auto& [id, address] : rules_.plan().members)
+    if (id != rules_.plan().self.value()) others.push_back(address);
   const std::size_t turn = peers_asked_++ % (others.size() + 1);
   const auto answered = [to = inbox_, question](std::error_code code, const member_status& answer) {
     const std::lock_guard lock(to->mutex);
-    to->answers.emplace_back(question, code ? result<node_status>(failure(code, {})) : answer.node);
+    to->answers.emplace_back(question, as_probe(code, answer));
     to->is_woken = true;
     to->changed.notify_all();
   };
   // The answer must not wait for the application's callbacks.
   node_.members().async_status(turn == 0 ? which_member() : which_member(others[turn - 1]),
                                asio::bind_executor(node_.own_queue(), answered));
+}
+
+void member_manager::probe(const std::string& address) {
+  const auto answered = [to = inbox_, address](std::error_code code, const member_status& answer) {
+    const std::lock_guard lock(to->mutex);
+    to->probes.emplace_back(address, as_probe(code, answer));
+    to->is_woken = true;
+    to->changed.notify_all();
+  };
+  node_.members().async_status(which_member(address), asio::bind_executor(node_.own_queue(), answered));
+}
+
+std::uint64_t member_manager::draw_token() {
+  std::random_device device;
+  return std::uint64_t{device()} << 32 | device();
+}
+
+void member_manager::store_list(const stored_list& expected) {
+  transaction change;
+  put_system(expect_system(change, list_record_key, expected.revision), list_record_key, expected.bytes);
+  member_->map->async_commit(
+      change, asio::bind_executor(node_.own_queue(), [](std::error_code, const commit_result&) {}));
+}
+
+void member_manager::remove_member(const member& who) {
+  if (std::exchange(removed_last_, who.address) != who.address)
+    node_.report(
+        {severity::warning,
+         event_kind::members,
+         {},
+         "no member has " + name_of(who) + " in its CONFMAN_MEMBERS any more, so the leader is removing it"});
+  member_->map->async_change_members({{member_change::action::remove, who}},
+                                     asio::bind_executor(node_.own_queue(), [](std::error_code, version) {}));
+}
+
+std::set<node_id> member_manager::healthy_peers() {
+  std::set<node_id> healthy;
+  for (const peer_metrics& peer : member_->map->metrics().peers)
+    if (peer.healthy) healthy.insert(peer.id);
+  return healthy;
 }
 
 bool member_manager::member_precedes_reader() {
@@ -405,7 +479,7 @@ bool member_manager::member_precedes_reader() {
 }
 
 failure member_manager::set_aside(rejoin how) {
-  if (failure refused = directory_->classify(directory_->set_aside(how))) return refused;
+  if (failure refused = directory_->classify(directory_->set_aside(how, true))) return refused;
   node_.report({severity::warning,
                 event_kind::disk,
                 {},

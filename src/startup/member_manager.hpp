@@ -11,6 +11,7 @@
 #include "confman/detail/startup/membership_rules.hpp"
 #include "linked_map.hpp"
 #include "machine_directory.hpp"
+#include "own_place.hpp"
 
 namespace confman::detail::startup {
 
@@ -18,7 +19,7 @@ namespace confman::detail::startup {
 class member_manager final : private membership_owner {
  public:
   // The map must be running, and must outlive the manager. Throws failure_exception if no thread can start.
-  member_manager(linked_map& map, options of_member, membership_options rules,
+  member_manager(linked_map& map, options of_member, membership_options rules, open_choices open,
                  std::shared_ptr<machine_directory> directory);
   member_manager(const member_manager&) = delete;
   member_manager& operator=(const member_manager&) = delete;
@@ -45,11 +46,22 @@ class member_manager final : private membership_owner {
   // --- membership_owner
   result<directory_facts> inspect() override { return directory_->inspect(); }
   failure lock() override { return directory_->classify(directory_->lock()); }
-  void start_member(rejoin how) override;
+  own_place place() override { return place_.current(); }
+  void probe(const std::string& address) override;
+  void start_member(const member_plan& plan, rejoin how, std::shared_ptr<machine_claim> claim) override;
+  std::uint64_t draw_token() override;
+  failure mark_moving(bool is_moving) override {
+    return directory_->classify(directory_->mark_moving(is_moving));
+  }
+  void store_list(const stored_list& expected) override;
+  void remove_member(const member& who) override;
+  std::set<node_id> healthy_peers() override;
   void stop_member() override;
   void ask_peer(std::uint64_t question) override;
   bool member_precedes_reader() override;
   failure set_aside(rejoin how) override;
+  failure discard(rejoin how) override { return directory_->classify(directory_->set_aside(how, false)); }
+  void mark_copy(incarnation_id directory) override { directory_->mark_copy(directory); }
   void on_joined() override;
   void show_readiness(bool is_ready) override { directory_->show_readiness(is_ready); }
   [[nodiscard]] bool holder_is_ready() override { return directory_->holder_is_ready(); }
@@ -60,6 +72,7 @@ class member_manager final : private membership_owner {
   const std::shared_ptr<machine_directory> directory_;
   const std::shared_ptr<inbox> inbox_;
   const std::shared_ptr<member_log> log_;
+  place_watch place_;
 
   // Only the manager's thread uses these.
   membership_rules rules_;
@@ -70,6 +83,8 @@ class member_manager final : private membership_owner {
   bool has_started_ = false;
   std::uint64_t stored_revision_ = 0;  // The settings have taken the stored values of this revision.
   std::size_t peers_asked_ = 0;
+  member_list stored_members_;
+  std::string removed_last_;  // The log has announced the removal of the member at this address.
 
   std::thread thread_;
 };

@@ -55,41 +55,37 @@ bool is_loopback_host(const std::string& host) {
   return ip ? ip->is_loopback() : host == "localhost";
 }
 
-bool is_this_machine(const std::string& entry, const given_options& given, const host_identity& host) {
-  if (const std::string name = given.text("host-name"); !name.empty())
-    return is_same_name(entry, canonical_host(name));
-  return is_loopback_host(entry) || is_same_name(entry, canonical_host(host.name)) ||
-         std::find(host.addresses.begin(), host.addresses.end(), entry) != host.addresses.end();
-}
-
-// A container's name may not resolve yet, or may still resolve to its predecessor. On a machine with one
-// address, the wildcard avoids that lookup and opens the port to no further network.
-std::string default_listen(const std::string& address, const host_identity& host) {
-  const host_port own = *parse_address(address);
-  if (host.addresses.size() != 1 || numeric_address(own.host) || is_loopback_host(canonical_host(own.host)))
-    return {};
-  return to_string(host_port{host.addresses[0].find(':') == std::string::npos ? "0.0.0.0" : "::", own.port});
+bool is_v6(const std::string& ip) {
+  return ip.find(':') != std::string::npos;
 }
 
 void read_place(const given_options& given, const host_identity& host, options& o) {
-  o.members = read_addresses(given, "members");
+  const std::map<std::uint64_t, std::string> listed = read_addresses(given, "members");
+  if (o.members.empty()) o.members = listed;
   o.listen = given.text("listen");
-  given.read("id", o.self);
+  // Whoever writes 0.0.0.0 means all addresses, but on this machine it would stand for none.
+  if (o.listen.starts_with("0.0.0.0:") && !host.addresses.empty() &&
+      std::all_of(host.addresses.begin(), host.addresses.end(), is_v6))
+    o.listen.replace(0, o.listen.find(':'), "[::]");
+  std::uint64_t id = 0;
+  given.read("id", id);
+  if (id != 0) o.self = id;
   if (o.self == 0) {
     o.self = own_entry(o.members, given, host);
     if (o.self == 0)
       refuse(given.spelled("id") + " is missing: specify this member's id" +
              (o.members.empty() ? "" : ", or list this machine. " + not_listed(given, host)));
-    if (o.listen.empty()) o.listen = default_listen(o.members.at(o.self), host);
   }
+  if (o.listen.empty() && id == 0) o.listen = default_listen(o.members.at(o.self), host);
   if (o.members.empty()) refuse(given.spelled("members") + " is missing: list every member as ID=HOST:PORT");
   o.directory = given.text("directory");
   if (o.directory.empty())
     refuse(given.spelled("directory") + " is missing: specify this member's data directory" +
            (given.find("config") ? ". In the file, put it above the first [table] heading" : ""));
   if (given.find("cluster")) o.cluster = given.text("cluster");
-  for (const auto& [id, priority] : given.by_id("priority", "ID=NUMBER; write 1=2,3=0"))
-    o.priorities[id] = static_cast<std::uint8_t>(given.find("priority")->number(priority, 0, 255));
+  for (const auto& [of, priority] : given.by_id("priority", "ID=NUMBER; write 1=2,3=0"))
+    if (o.members.contains(of) || !listed.contains(of))
+      o.priorities[of] = static_cast<std::uint8_t>(given.find("priority")->number(priority, 0, 255));
 }
 
 void read_bootstrap(const given_options& given, options& o) {
@@ -220,11 +216,35 @@ std::map<std::uint64_t, std::string> read_addresses(const given_options& given, 
   return listed;
 }
 
+bool is_this_machine(const std::string& address, const given_options& given, const host_identity& host) {
+  const result<host_port> parsed = parse_address(address);
+  if (!parsed) return false;
+  const std::string entry = canonical_host(parsed->host);
+  if (const std::string name = given.text("host-name"); !name.empty())
+    return is_same_name(entry, canonical_host(name));
+  return is_loopback_host(entry) || is_same_name(entry, canonical_host(host.name)) ||
+         has_address(host, entry);
+}
+
+std::string wildcard_for(const std::string& address, const host_identity& host) {
+  const bool has_v6 = std::any_of(host.addresses.begin(), host.addresses.end(), is_v6);
+  return to_string(host_port{has_v6 ? "::" : "0.0.0.0", parse_address(address)->port});
+}
+
+// A container's name may not resolve yet, or may still resolve to its predecessor. On a machine with one
+// address, the wildcard avoids that lookup and opens the port to no further network.
+std::string default_listen(const std::string& address, const host_identity& host) {
+  const host_port own = *parse_address(address);
+  if (host.addresses.size() != 1 || numeric_address(own.host) || is_loopback_host(canonical_host(own.host)))
+    return {};
+  return wildcard_for(address, host);
+}
+
 std::uint64_t own_entry(const std::map<std::uint64_t, std::string>& members, const given_options& given,
                         const host_identity& host) {
   std::uint64_t own = 0;
   for (const auto& [id, address] : members) {
-    if (!is_this_machine(canonical_host(parse_address(address)->host), given, host)) continue;
+    if (!is_this_machine(address, given, host)) continue;
     if (own != 0)
       refuse(given.find("members")->source + ": both " + shown_address(members.at(own)) + " and " +
              shown_address(address) + " are this machine: choose one with " + given.spelled("id") +

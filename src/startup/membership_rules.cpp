@@ -34,7 +34,7 @@ void membership_rules::step(const std::optional<member_facts>& member, const rea
   }
   const member_state state = status_.state;
   const bool may_start = state == member_state::joining || state == member_state::standby ||
-                         state == member_state::retrying ||
+                         state == member_state::retrying || state == member_state::unlisted ||
                          (state == member_state::damaged && missing_since_);
   if (!member_ && may_start && now >= next_try_) try_start(now);
   ask_if_due(now);
@@ -56,6 +56,12 @@ void membership_rules::try_start(instant now) {
   next_try_ = now + poll_interval;
   const result<directory_facts> found = owner_.inspect();
   if (!found) return retry(found.error(), now);
+  // The process that has the lock may have set the directory aside.
+  if (!found->has_data && found->has_lock && status_.state == member_state::standby &&
+      owner_.lock().code == errc::directory_in_use) {
+    had_joined_ = false;
+    directory_ = *found;
+  }
   // A new directory in its place could bootstrap an empty cluster, or hide a volume that is mounted again.
   if (had_joined_ && !found->has_data && found->mark == rejoin::no) {
     if (!missing_since_) missing_since_ = unsure_since_ = now;
@@ -68,22 +74,69 @@ void membership_rules::try_start(instant now) {
   missing_since_.reset();
   had_joined_ = had_joined_ || (found->has_joined && found->timeline);
   if (found->has_joined) directory_ = *found;
+  placement_.assume(*found);
   if (const failure refused = owner_.lock()) return retry(refused, now);
   const result<directory_facts> locked = owner_.inspect();
   if (!locked) return retry(locked.error(), now);
 
   directory_ = *locked;
-  if (status_.state != member_state::retrying) status_ = {member_state::joining};
+  if (status_.state == member_state::standby || status_.state == member_state::damaged)
+    status_ = {member_state::joining};
   // A join would reverse a removal that has happened since the repair.
   if (is_set_aside() && now >= may_rejoin_until_) {
     if (!unsure_since_) unsure_since_ = now;
     return;
   }
+  if (!find_place(now)) return;
+  if (plan().is_moving && !directory_.is_moving)
+    if (const failure refused = owner_.mark_moving(true)) return retry(refused, now);
+  if (status_.state != member_state::retrying) status_ = {member_state::joining};
+  if (const std::vector<std::string> listed = sorted_addresses(options_.list.entries); !listed.empty()) {
+    claim_ = std::make_shared<machine_claim>(owner_.draw_token() | 1, digest_of(listed), listed);
+    claim_->is_moving = plan().is_moving;
+    claim_->may_bootstrap = placement_.may_bootstrap(now);
+  }
   member_.emplace();
   ++starts_;
   unsure_since_ = now;
   asked_after_.reset();
-  owner_.start_member(directory_.mark);
+  owner_.start_member(plan(), directory_.mark, claim_);
+}
+
+bool membership_rules::find_place(instant now) {
+  placement::decision made = placement_.decide(directory_, owner_.place(), now);
+  if (made.has_found_copy) owner_.mark_copy(directory_.incarnation);
+  directory_.is_copy = directory_.is_copy || made.has_found_copy;
+  if (made.next == placement::verdict::start) return true;
+  next_try_ = made.next == placement::verdict::wait ? now : now + seconds(2);
+  if (made.next == placement::verdict::discard) {
+    next_try_ = now;
+    if (const failure refused = owner_.discard(directory_.mark)) retry(refused, now);
+  }
+  if (made.next == placement::verdict::doubt) status_ = {member_state::retrying, std::move(made.cause)};
+  if (made.next == placement::verdict::unlisted) status_ = {member_state::unlisted, std::move(made.cause)};
+  if (made.next == placement::verdict::copy) {
+    status_ = {member_state::damaged, std::move(made.cause)};
+    unsure_since_ = now;
+  }
+  return false;
+}
+
+bool membership_rules::keeps_place(instant now) {
+  if (!claim_) return true;
+  if (claim_->has_original) placement_.on_original();
+  if (const std::optional<held_state> reader = claim_->take_other_history())
+    placement_.on_other_history(*reader, now);
+  claim_->may_bootstrap = placement_.may_bootstrap(now);
+  const placement::correction needed =
+      placement_.review(directory_, owner_.place(), member_->status, member_->is_ready, now);
+  if (needed == placement::correction::none) return true;
+  stop(now);
+  status_ = {member_state::joining};
+  next_try_ = now;
+  if (needed == placement::correction::new_directory)
+    if (const failure refused = owner_.discard(directory_.mark)) retry(refused, now);
+  return false;
 }
 
 void membership_rules::observe(instant now) {
@@ -94,19 +147,38 @@ void membership_rules::observe(instant now) {
     opened_at_ = now;
     if (const result<directory_facts> opened = owner_.inspect()) directory_.incarnation = opened->incarnation;
   }
+  if (!keeps_place(now)) return;
   const configuration& members = member.status.members;
-  const bool has_place = member.is_ready && members.contains(options_.self);
+  const bool has_place = member.is_ready && members.contains(self());
   if (has_place && member.is_fresh)
     unsure_since_.reset();
   else if (!unsure_since_)
     unsure_since_ = now;
 
+  const failure veto = member.status.last || member.status.leader ? failure() : placement_.objection({}, now);
   if (has_place)
-    status_ = {members.is_voter(options_.self) ? member_state::voting : member_state::learner,
-               member.warning};
+    status_ = {
+        members.is_voter(self()) ? member_state::voting : member_state::learner,
+        member.warning || !reader_.timeline ? member.warning : placement_.objection(reader_.timeline, now)};
   else if (!member.is_ready && (status_.state != member_state::retrying || now >= *opened_at_ + seconds(2)))
-    status_ = {member_state::joining, member.status.problem};
+    status_ = {member_state::joining, veto ? veto : member.status.problem};
+  member_is_fresh() && claim_ ? follow_list(now) : keeper_.pause();
   if (has_place && now >= *opened_at_ + seconds(30)) backoff_ = poll_interval;
+}
+
+void membership_rules::follow_list(instant now) {
+  const node_status& own = member_->status;
+  // The log has only listed addresses now, and so no longer leads to another cluster.
+  const member_list addresses = addresses_of(own.members);
+  const auto is_hidden = [this](const auto& each) { return claim_->avoids(each.second); };
+  if (claim_->is_moving && !own.change_under_way &&
+      std::none_of(addresses.begin(), addresses.end(), is_hidden) && !owner_.mark_moving(false)) {
+    claim_->is_moving = directory_.is_moving = false;
+    placement_.end_move();
+  }
+  if (!member_->list) return;
+  keeper_.step(*member_->list, own, placement_.has_added_itself(), now);
+  claim_->set_dropped(keeper_.dropped());
 }
 
 void membership_rules::stop(instant now) {
@@ -169,25 +241,30 @@ bool membership_rules::was_member() const noexcept {
          (directory_.has_joined && (!member_ || member_->status.last));
 }
 
-void membership_rules::on_peer(std::uint64_t question, const result<node_status>& answer, instant now) {
+void membership_rules::on_peer(std::uint64_t question, const result<probe_answer>& said, instant now) {
   if (question != question_ || !asked_after_) return;
   const std::uint64_t needed = *std::exchange(asked_after_, std::nullopt);
-  if (!answer || answer->id == options_.self || answer->applied.value() < needed || answer->change_under_way)
-    return;
+  const node_status* const answer = said ? &said->node : nullptr;
+  if (!answer || answer->applied.value() < needed || answer->change_under_way) return;
+  // A copy has its original's id, so nothing that the cluster says about that id concerns this machine.
+  if (directory_.is_copy && status_.state == member_state::damaged) return repair(*answer, true, now);
+  if (was_member() && is_dropped(*said) && !is_alone()) return repair(*answer, true, now);
+  if (!member_ && !directory_.has_data) placement_.assume(answer->members, owner_.place());
+  if (answer->id == self()) return;
 
-  const member* const listed = answer->members.find_member(options_.self);
+  const member* const listed = answer->members.find_member(self());
   if (listed) may_rejoin_until_ = now + seconds(5);
   if (!listed && was_member()) {
     stop(now);
     missing_since_.reset();
     status_ = {member_state::removed,
-               {errc::not_a_member, "an operator has removed node " + std::to_string(options_.self.value()) +
-                                        " from the cluster"}};
+               {errc::not_a_member,
+                "an operator has removed node " + std::to_string(self().value()) + " from the cluster"}};
   } else if (status_.state == member_state::removed) {
     status_ = {member_state::joining};
     had_joined_ = false;  // The operator may have emptied the directory for the new start.
   } else if (!member_) {
-    if (status_.state == member_state::damaged) repair(*answer, now);
+    if (status_.state == member_state::damaged) repair(*answer, false, now);
   } else if (listed && directory_.has_joined && member_->status.last && listed->incarnation &&
              directory_.incarnation && listed->incarnation != directory_.incarnation) {
     const bool is_ahead = member_->status.applied > answer->applied || !owner_.member_precedes_reader();
@@ -200,9 +277,22 @@ void membership_rules::on_peer(std::uint64_t question, const result<node_status>
   }
 }
 
-void membership_rules::repair(const node_status& peer, instant now) {
-  if ((directory_.timeline && reader_.timeline && directory_.timeline != reader_.timeline) ||
-      !owner_.member_precedes_reader()) {
+// The id may belong to another machine by now, so only the address counts.
+bool membership_rules::is_dropped(const probe_answer& peer) const {
+  const std::vector<std::string> present = sorted_addresses(addresses_of(peer.node.members));
+  const auto own = plan().members.find(self().value());
+  const std::string& address =
+      directory_.address.empty() && own != plan().members.end() ? own->second : directory_.address;
+  return std::find(peer.dropped.begin(), peer.dropped.end(), address) != peer.dropped.end() &&
+         !std::binary_search(present.begin(), present.end(), address);
+}
+
+void membership_rules::repair(const node_status& peer, bool anew, instant now) {
+  const bool is_foreign =
+      (directory_.timeline && reader_.timeline && directory_.timeline != reader_.timeline) ||
+      !owner_.member_precedes_reader();
+  stop(now);
+  if (is_foreign) {
     missing_since_.reset();
     status_ = {member_state::suspended,
                {errc::history_lost,
@@ -211,16 +301,22 @@ void membership_rules::repair(const node_status& peer, instant now) {
                     "you no longer need its data"}};
     return;
   }
-  if (options_.is_alone) return;  // A new directory would know nobody to join.
-  const bool was_demoted = directory_.has_joined && !peer.members.is_voter(options_.self);
+  if (is_alone()) return;  // A new directory would know nobody to join.
+  const bool was_demoted = directory_.has_joined && !peer.members.is_voter(self());
   // A crash can preserve the mark of a repair that has ended, and an operator may have acted since then.
   const bool resumes = directory_.mark != rejoin::no && !(directory_.has_joined && directory_.timeline);
-  const rejoin how = resumes ? directory_.mark : was_demoted ? rejoin::as_learner : rejoin::as_voter;
+  const rejoin how = anew          ? rejoin::no
+                     : resumes     ? directory_.mark
+                     : was_demoted ? rejoin::as_learner
+                                   : rejoin::as_voter;
+  const bool stays = !anew || owner_.place().is_listed;
   failure refused = owner_.lock();
-  if (!refused) refused = owner_.set_aside(how);
+  if (!refused) refused = stays ? owner_.set_aside(how) : owner_.discard(how);
   missing_since_.reset();
   if (refused) return retry(refused, now);
-  status_ = {member_state::joining};
+  if (anew) directory_ = {};
+  had_joined_ = had_joined_ && !anew;
+  status_ = {stays ? member_state::joining : member_state::unlisted};
   opened_at_.reset();
   next_try_ = now + backoff_;
   backoff_ = std::min<duration>(2 * backoff_, seconds(4));
@@ -259,7 +355,7 @@ bool membership_rules::machine_is_ready(instant now) const {
   // Without a majority, the next machine must start before this member can catch up.
   const node_status& own = member_->status;
   if (own.leader || own.refused_by || reader_.values == value_state::current) return false;
-  const bool is_intact_voter = directory_.has_joined && own.last && own.members.is_voter(options_.self);
+  const bool is_intact_voter = directory_.has_joined && own.last && own.members.is_voter(self());
   return accepts_defaults(now) || (is_intact_voter && now >= started_ + options_.stored_timeout);
 }
 
@@ -270,11 +366,11 @@ membership_rules::start_verdict membership_rules::verdict(instant now) const noe
     if (!joins) return start_verdict::proceed;
     return waited >= options_.stored_timeout ? start_verdict::proceed_late : start_verdict::wait;
   }
-  if (joins && member_ && !member_->is_linked)
+  if (joins && (member_ ? !member_->is_linked : directory_.has_joined && starts_ == 0))
     return start_verdict::wait;  // It is loading its stored values.
   if (reader_.values == value_state::none && has_failed()) {
-    const duration limit = options_.is_alone ? options_.failure_timeout
-                                             : std::max(options_.failure_timeout, options_.ready_timeout);
+    const duration limit =
+        is_alone() ? options_.failure_timeout : std::max(options_.failure_timeout, options_.ready_timeout);
     return waited >= limit ? start_verdict::fail : start_verdict::wait;
   }
   const duration limit =

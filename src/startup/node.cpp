@@ -1,6 +1,7 @@
 #include "confman/node.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <filesystem>
 #include <limits>
 #include <new>
@@ -17,6 +18,7 @@
 #include "confman/detail/startup/member_options.hpp"
 #include "confman/detail/storage/log_format.hpp"
 #include "confman/detail/transport/free_port.hpp"
+#include "confman/detail/transport/own_addresses.hpp"
 #include "confman/local_cluster.hpp"
 #include "confman/reader.hpp"
 #include "confman/transport/host_addresses.hpp"
@@ -29,6 +31,7 @@ namespace confman {
 namespace {
 
 using detail::readers::saved_state;
+using detail::startup::open_choices;
 using std::chrono::milliseconds;
 
 // A member refuses a new directory that holds other files. A reader's state is only a cache, so a reader that
@@ -56,13 +59,60 @@ void listen_at(options& member, const std::string& listen) {
   member.members = {{member.self, to_string(*place)}};
 }
 
+// Returns whether another process of this machine has the member's port, with a directory of its own.
+bool is_served_by_another(const detail::startup::own_place& place, const std::string& directory) {
+  std::error_code unknown;
+  if (std::filesystem::exists(*detail::to_path(directory) / detail::log_format::membership_name, unknown))
+    return false;
+  return detail::try_to_listen(place.listen.empty() ? place.address : place.listen) == errc::address_in_use;
+}
+
+// Gives a reader's configuration the member for which an alias has turned out to stand.
+void become_member(node_config& config, const open_choices& open) {
+  config.kind = node_kind::member;
+  config.background_member = true;
+  for (const auto& [id, address] : config.member.members)
+    if (address == open.place.address) config.member.self = id;
+  config.member.on_log = config.reader.on_log;
+  config.member.process = config.reader.process;
+  config.open = std::make_shared<const open_choices>(open);
+}
+
+// Makes the choices that need a name server, unless the program has made them.
+node_config with_own_place(node_config config) {
+  if (!config.open) return config;
+  open_choices open = *config.open;
+  const options& member = config.member;
+  const bool is_member = config.kind == node_kind::member;
+  const detail::startup::member_plan plan{node_id(member.self), member.members, member.cluster,
+                                          member.listen};
+  if (config.kind != open.kind || (is_member && (plan != open.plan || !config.background_member))) {
+    config.open.reset();
+    return config;
+  }
+  if (!is_member) {
+    // The program's name is only the default for a new cluster. Other programs may read that cluster too.
+    if (!open.list.has_cluster && config.reader.cluster == open.list.cluster) config.reader.cluster.clear();
+    open.needs_alias = open.needs_alias && config.reader.directory == member.directory;
+  }
+  if (is_member || open.needs_alias) open.place = look_up_place(open, std::chrono::seconds(1));
+  if (!is_member && open.place.is_listed && is_served_by_another(open.place, member.directory)) {
+    open.place = {};
+    open.needs_alias = false;
+  }
+  config.open = std::make_shared<const open_choices>(open);
+  if (!is_member && open.place.is_listed) become_member(config, open);
+  return config;
+}
+
 }  // namespace
 
 class node::running {
  public:
-  // `inherited` is the parent's last state, in a forked child.
-  running(node_config given, settings& attached, std::optional<saved_state> inherited)
+  // `inherited` is the parent's last state, in a forked child. A hidden node has no row in the fleet.
+  running(node_config given, settings& attached, std::optional<saved_state> inherited, bool is_hidden = false)
       : kind(given.kind),
+        is_hidden_(is_hidden),
         given_(std::move(given)),
         attached_(attached),
         fork_warning_(kind == node_kind::reader ? given_.reader.on_log : given_.member.on_log) {
@@ -88,6 +138,8 @@ class node::running {
   running& operator=(const running&) = delete;
   ~running() {
     if (process_.forked_since()) {
+      detail::keep_for_ever(std::move(alias_watch_));
+      detail::keep_for_ever(std::move(late_member_));
       detail::keep_for_ever(std::move(manager_));
       if (place_) place_->release_name();
       detail::keep_for_ever(std::move(place_));
@@ -109,12 +161,13 @@ class node::running {
 
   [[nodiscard]] bool ready() const {
     if (!runs()) return false;
+    if (has_late_member_) return map->ready() && late_member_->ready();
     return link_ ? link_->may_proceed.load() : map->ready() || (as_reader && given_.ready_on_defaults);
   }
 
   [[nodiscard]] membership_status membership() const {
     if (link_) return link_->membership();
-    if (as_reader) return {};
+    if (as_reader) return has_late_member_ ? late_member_->membership() : membership_status();
     if (failure why = map->last_failure()) return {member_state::suspended, std::move(why)};
     node_status now = map->status();
     if (!map->ready()) return {member_state::joining, std::move(now.problem)};
@@ -170,6 +223,7 @@ class node::running {
           std::clamp(*config.stored_timeout, milliseconds(1), std::max(o.start_timeout, milliseconds(1)));
     const auto directory = std::make_shared<detail::startup::machine_directory>(
         o.directory, false, o.prefix, o.max_state_bytes, std::move(inherited));
+    if (config.open) directory->expect_members(detail::startup::sorted_addresses(config.open->list.entries));
     const auto start = [&] {
       map = &as_reader.emplace(o).as_map();
       static_cast<detail::reader_node&>(*detail::reader_access::node_of(*map)).use_store(directory);
@@ -183,6 +237,24 @@ class node::running {
       o.listen = o.advertise = {};
       start();
     }
+  }
+
+  // The application already has its reader, so the member of an alias that appears later runs beside that.
+  void watch_alias(const node_config& config) {
+    const auto looked_up = [this, config](const detail::startup::own_place& place) {
+      if (place.is_listed && !has_late_member_ && !is_served_by_another(place, config.member.directory)) {
+        warn("the listed address " + place.address + " now leads to this machine, so its member starts");
+        node_config late = config;
+        open_choices open = *config.open;
+        open.place = place;
+        become_member(late, open);
+        late.ready_timeout = {};
+        late_member_ = std::make_unique<running>(std::move(late), late_settings_, std::nullopt, true);
+        has_late_member_ = true;
+      }
+      return std::chrono::seconds(map->ready() || has_late_member_ ? 60 : 2);
+    };
+    alias_watch_ = std::make_unique<detail::startup::place_watch>(*config.open, looked_up);
   }
 
   void start_member(node_config& config) {
@@ -199,6 +271,8 @@ class node::running {
     if (kind == node_kind::member && refused.code == errc::address_in_use)
       refused.what += ". If this member is already running on this machine, set CONFMAN_KIND=reader";
     detail::throw_if_failed(refused);
+    // The values may not exist until this machine has become a member.
+    if (as_reader && config.open && config.open->needs_alias) watch_alias(config);
     if (member_ && config.stored_timeout && map->snapshot().revision() != 0)
       limit = std::min(limit, *config.stored_timeout);
     // A member's own timer for the stored values may be longer than the wait.
@@ -214,8 +288,9 @@ class node::running {
     using verdict = detail::startup::membership_rules::start_verdict;
     const options& member = config.member;
     detail::throw_if_failed(validate(member));
-    detail::startup::membership_options rules{node_id(member.self), member.directory,
-                                              member.members.size() == 1};
+    const open_choices open = config.open && kind == node_kind::member ? *config.open : open_choices();
+    detail::startup::membership_options rules{
+        {node_id(member.self), member.members, member.cluster, member.listen}, member.directory, open.list};
     rules.ready_timeout = std::clamp<milliseconds>(config.ready_timeout, {}, std::chrono::hours(24 * 365));
     rules.stored_timeout =
         std::clamp(config.stored_timeout.value_or(rules.ready_timeout), {}, rules.ready_timeout);
@@ -226,12 +301,19 @@ class node::running {
 
     const auto directory = std::make_shared<detail::startup::machine_directory>(
         member.directory, true, "/", std::numeric_limits<std::size_t>::max() / 4, std::move(inherited));
-    map = &linked_.emplace(member, directory);
+    options of_reader = member;
+    if (!open.list.entries.empty()) {
+      directory->expect_members(detail::startup::sorted_addresses(open.list.entries));
+      if (!open.place.is_listed) of_reader.members = open.list.entries;
+      if (!open.list.has_cluster) of_reader.cluster.clear();
+    }
+    if (is_hidden_) of_reader.process = {};
+    map = &linked_.emplace(of_reader, directory);
     link_ = linked_->link().get();
     detail::throw_if_failed(map->attach(attached_, config.settings_prefix));
     detail::throw_if_failed(map->start());
     const auto began = std::chrono::steady_clock::now();
-    manager_ = std::make_unique<detail::startup::member_manager>(*linked_, member, rules, directory);
+    manager_ = std::make_unique<detail::startup::member_manager>(*linked_, member, rules, open, directory);
 
     const verdict outcome = manager_->wait_for_start();
     const membership_status now = membership();
@@ -243,8 +325,8 @@ class node::running {
     const milliseconds waited = std::chrono::steady_clock::now() - began < rules.ready_timeout && has_values()
                                     ? rules.stored_timeout
                                     : rules.ready_timeout;
-    warn("node " + std::to_string(member.self) + " is not ready after " + std::to_string(waited.count()) +
-             " ms: " + what_is_awaited(now) + ". The program continues" +
+    warn("node " + std::to_string(map->status().id.value()) + " is not ready after " +
+             std::to_string(waited.count()) + " ms: " + what_is_awaited(now) + ". The program continues" +
              (is_current ? " with the cluster's values"
                          : ", and its settings keep their stored or default values for now"),
          errc::timed_out);
@@ -308,6 +390,7 @@ class node::running {
     if (log_) log_({severity::warning, event_kind::life, code, std::move(what)});
   }
 
+  const bool is_hidden_;
   const detail::fork_mark process_;
   node_config given_;
   settings& attached_;
@@ -323,11 +406,17 @@ class node::running {
 
  public:
   std::optional<reader> as_reader;
+
+ private:
+  settings late_settings_;
+  std::unique_ptr<running> late_member_;  // The thread of alias_watch_ sets it once.
+  std::atomic<bool> has_late_member_{false};
+  std::unique_ptr<detail::startup::place_watch> alias_watch_;
 };
 
 node::node(node_config config, settings& attached) {
   const detail::vocabulary_scope words(detail::startup::host_vocabulary());
-  running_ = std::make_unique<running>(std::move(config), attached, std::nullopt);
+  running_ = std::make_unique<running>(with_own_place(std::move(config)), attached, std::nullopt);
 }
 
 result<node> node::start(result<node_config> config, settings& attached) {

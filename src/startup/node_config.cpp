@@ -1,6 +1,7 @@
 // These functions decide what kind of process the options describe, and assemble its options.
 #include "confman/node_config.hpp"
 
+#include <algorithm>
 #include <cstdio>
 #include <filesystem>
 #include <optional>
@@ -14,6 +15,8 @@
 #include "confman/reader.hpp"
 #include "confman/transport/address.hpp"
 #include "confman/transport/host_addresses.hpp"
+#include "machine_directory.hpp"
+#include "own_place.hpp"
 
 namespace confman {
 
@@ -137,7 +140,74 @@ bool holds_member_data(const std::string& directory) {
          std::filesystem::exists(*to_path(directory) / log_format::identity_name, unknown);
 }
 
-node_kind choose_kind(const option_sources& from, const given_options& given, const host_identity& host) {
+// A directory that cannot be read counts as empty, and the member reports the cause.
+directory_facts inspect_directory(const given_options& given) {
+  const std::string path = given.text("directory");
+  if (!holds_member_data(path)) return {};
+  const result<directory_facts> found = machine_directory(path, true, "/", 0, std::nullopt).inspect();
+  return found ? *found : directory_facts();
+}
+
+// Returns whether the node may choose its entry, ids and name when it starts.
+bool is_open_to_list(const given_options& given) {
+  const std::string kind = given.text("kind");
+  return given.find("members") && !given.text("directory").empty() && !given.is_on("no-clients") &&
+         (kind.empty() || kind == "auto");
+}
+
+bool has_certificate(const given_options& given) {
+  return given.find("tls-certificate") || given.find("cert");
+}
+
+open_choices read_choices(const given_options& given, const host_identity& host,
+                          const directory_facts& stored) {
+  open_choices open{.stored = stored.address, .host = host};
+  list_options& list = open.list;
+  list.entries = read_addresses(given, "members");
+  std::uint64_t id = 0;
+  given.read("id", id);
+  list.has_ids = id != 0 || given.text("members").find('=') != std::string::npos;
+  list.has_own_id = id != 0 || has_certificate(given);
+  list.has_cluster = given.find("cluster") || has_certificate(given);
+  open.has_listen = id != 0 || !given.text("listen").empty();
+
+  const auto own = list.entries.find(id != 0 ? id : own_entry(list.entries, given, host));
+  if (own != list.entries.end())
+    open.place = {own->second, true};
+  else if (is_this_machine(stored.address, given, host))
+    open.place = {stored.address, false};
+  // A certificate names an id, so a machine that an alias alone identifies would lack its own.
+  open.needs_alias =
+      !open.place.is_listed && given.text("host-name").empty() && (stored.node || !has_certificate(given));
+  return open;
+}
+
+// Reads the options of the member that this machine runs, or would run if an alias led here.
+void read_listed_member(const given_options& given, const directory_facts& stored, open_choices& open,
+                        options& o) {
+  const list_options& list = open.list;
+  const std::string own = open.place.is_listed      ? open.place.address
+                          : !stored.address.empty() ? stored.address
+                                                    : list.entries.begin()->second;
+  if (!list.has_ids) {
+    o.members =
+        number_entries(list.entries, stored.has_joined ? stored.members : member_list(), own, stored.node);
+  } else if (!open.place.is_listed && stored.node) {
+    o.members = list.entries;
+    std::erase_if(o.members, [&](const auto& entry) { return entry.second == own; });
+    o.members[stored.node.value()] = own;
+  }
+  for (const auto& [id, address] : o.members.empty() ? list.entries : o.members)
+    if (address == own && !given.find("id")) o.self = id;
+  o.auto_join = true;
+  read_member(given, open.host, o);
+  open.list.cluster = o.cluster;
+  open.place.listen = o.listen;
+  open.plan = {node_id(o.self), o.members, o.cluster, o.listen};
+}
+
+node_kind choose_kind(const option_sources& from, const given_options& given, const host_identity& host,
+                      const directory_facts& stored) {
   const std::string kind = given.text("kind"), directory = given.text("directory");
   if (!kind.empty() && kind != "auto" && kind != "member" && kind != "reader")
     given.find("kind")->refuse(kind, "member, reader or auto");
@@ -157,12 +227,18 @@ node_kind choose_kind(const option_sources& from, const given_options& given, co
              ": list the address at which the others reach this machine, and put the wildcard into "
              "CONFMAN_LISTEN");
   const std::string why = given.find("members") ? not_listed(given, host) : "CONFMAN_MEMBERS is not set";
+  if (is_open_to_list(given) && !stored.address.empty()) return node_kind::member;
   // The cluster would lose a voter, and nobody would notice.
   if (holds_member_data(directory))
     refuse(why + ", but " + detail::quoted(directory, 1024) +
            " holds a member's data. If this machine is still a member, correct CONFMAN_MEMBERS or set "
            "CONFMAN_ID. If it was removed from the cluster, empty the directory or set CONFMAN_KIND=reader");
-  if (given.find("members")) tell(from, given, severity::info, why + ", so this process is a reader");
+  if (given.find("members"))
+    tell(from, given, severity::info,
+         why + ", so this process is a reader" +
+             (is_open_to_list(given) && read_choices(given, host, stored).needs_alias
+                  ? " unless an entry turns out to lead here"
+                  : ""));
   return node_kind::reader;
 }
 
@@ -216,21 +292,40 @@ node_config read_node(const option_sources& from, const given_options& given, co
   if (common.process.name.empty() && !common.process.program.empty())
     common.process.name = given.text("host-name").substr(0, 64);
   common.on_log = make_log(from, given, severity::warning);
-  config.kind = choose_kind(from, given, host);
-  if (config.kind == node_kind::reader) {
-    config.reader = read_reader(given, std::move(common));
-    return config;
-  }
-  config.member = std::move(common);
+  const directory_facts stored = inspect_directory(given);
+  config.kind = choose_kind(from, given, host, stored);
   if (config.kind == node_kind::development) {
+    config.member = std::move(common);
     read_tuning(given, config.member);
     config.member.listen = development_listen(given);
     read_development_access(given, config.member.clients);
+    return config;
+  }
+
+  open_choices open = is_open_to_list(given) ? read_choices(given, host, stored) : open_choices();
+  open.kind = config.kind;
+  if (config.kind == node_kind::reader) {
+    config.reader = read_reader(given, common);
+    if (!given.find("members") || contacts_of(given) != given.find("members")) return config;
+    open.list.entries = read_addresses(given, "members");
+    open.list.has_cluster = given.find("cluster") || has_certificate(given);
+    open.list.cluster = common.cluster;
+    try {
+      if (open.needs_alias) read_listed_member(given, stored, open, config.member = std::move(common));
+    } catch (const failure_exception&) {  // These options suit only a reader.
+      open.needs_alias = false;
+    }
+  } else if (is_open_to_list(given)) {
+    config.background_member = true;
+    read_listed_member(given, stored, open, config.member = std::move(common));
   } else {
+    config.member = std::move(common);
     config.member.auto_join = true;
     config.background_member = given.text("kind") != "member";
     read_member(given, host, config.member);
+    return config;
   }
+  config.open = std::make_shared<const open_choices>(std::move(open));
   return config;
 }
 

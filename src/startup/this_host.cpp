@@ -1,8 +1,12 @@
 // These functions ask the operating system about this machine and this process.
 #include "confman/config.hpp"
 
+#include <algorithm>
+#include <optional>
+
 #include "confman/detail/platform/host_name.hpp"
 #include "confman/detail/startup/member_options.hpp"
+#include "confman/detail/transport/own_addresses.hpp"
 #include "confman/transport/host_addresses.hpp"
 
 #if defined(_WIN32)
@@ -27,9 +31,9 @@ namespace {
 #if defined(_WIN32)
 
 // Windows resolves the machine's own name to all of its addresses.
-host_addresses addresses_of_interfaces() {
+std::optional<host_addresses> addresses_of_interfaces() {
   const result<host_addresses> found = ask_system_for(name_of_this_host());
-  return found ? *found : host_addresses();
+  return found ? std::optional(*found) : std::nullopt;
 }
 
 std::vector<std::string> environment_entries() {
@@ -44,10 +48,10 @@ std::vector<std::string> environment_entries() {
 
 #else
 
-host_addresses addresses_of_interfaces() {
+std::optional<host_addresses> addresses_of_interfaces() {
   host_addresses found;
   ifaddrs* first = nullptr;
-  if (::getifaddrs(&first) != 0) return found;
+  if (::getifaddrs(&first) != 0) return std::nullopt;
   const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> list(first, ::freeifaddrs);
   for (const ifaddrs* one = first; one; one = one->ifa_next) {
     const int family = one->ifa_addr ? one->ifa_addr->sa_family : AF_UNSPEC;
@@ -82,13 +86,21 @@ std::vector<std::string> environment_entries() {
 }  // namespace
 
 host_identity identify_this_host() {
-  host_identity host{name_of_this_host(), {}};
-  for (const asio::ip::address& ip : addresses_of_interfaces()) {
+  const std::optional<host_addresses> all = addresses_of_interfaces();
+  host_identity host{name_of_this_host(), {}, !all};
+  for (const asio::ip::address& ip : all.value_or(host_addresses())) {
     const bool is_link_local =
         ip.is_v6() ? ip.to_v6().is_link_local() : ip.to_v4().to_uint() >> 16 == (169U << 8 | 254U);
     if (!ip.is_loopback() && !is_link_local) host.addresses.push_back(ip.to_string());
   }
   return host;
+}
+
+bool has_address(const host_identity& host, const std::string& ip) {
+  if (!host.hides_addresses)
+    return std::find(host.addresses.begin(), host.addresses.end(), ip) != host.addresses.end();
+  const std::optional<asio::ip::address> numeric = numeric_address(ip);
+  return numeric && !numeric->is_loopback() && !numeric->is_unspecified() && is_own_address(*numeric);
 }
 
 std::map<std::string, std::string> own_variables() {

@@ -43,7 +43,9 @@ foreach(batch fleet_logic fleet_connections fleet_shells)
   list(TRANSFORM ${batch} REPLACE ".+" "${copy}/src/\\0.cpp")
 endforeach()
 list(APPEND fleet_logic "${copy}/src/sim/disk.cpp")
-add_executable(confman_fleet_sim "${root}/tests/unit/main.cpp" "${copy}/src/startup/membership_rules.cpp")
+add_executable(confman_fleet_sim "${root}/tests/unit/main.cpp" "${copy}/src/startup/membership_rules.cpp"
+                                 "${copy}/src/startup/placement.cpp"
+                                 "${copy}/src/startup/list_keeper.cpp")
 foreach(batch fleet_logic fleet_connections fleet_tests fleet_shells)
   add_library(${batch} OBJECT ${${batch}})
   set_target_properties(${batch} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)

@@ -18,7 +18,8 @@ namespace confman {
 
 namespace detail {
 struct connection_counters;
-}
+class machine_claim;
+}  // namespace detail
 class security;        // transport/security.hpp
 class host_addresses;  // transport/host_addresses.hpp
 // A host_lookup resolves a host name to its addresses, best first. Each call runs on its own thread and may
@@ -83,6 +84,7 @@ struct tcp_options {
   std::function<void(detail::native_socket descriptor)> on_client{};
   // If set, the transport logs one warning if the port accepts non-TLS connections beyond loopback.
   bool warn_without_tls = true;
+  std::shared_ptr<detail::machine_claim> claim{};  // This is options.claim.
 };
 
 }  // namespace confman

@@ -114,7 +114,7 @@ TEST_CASE("node: a directory passes from a reader to a member, but not silently 
   CHECK_MESSAGE(fleet.agree_on(9), fleet.log.text());
   fleet.stop(4);
   fleet.list(3);
-  check_says(fleet.config(4).error().what, "holds a member's data");
+  CHECK(fleet.config(4)->kind == node_kind::member);  // The others may need its vote until its removal.
   fleet.shared["CONFMAN_KIND"] = "reader";
   CHECK(fleet.config(4)->kind == node_kind::reader);
 }

@@ -102,6 +102,21 @@ TEST_CASE("a session of another cluster doesn't get the answers of one with its 
   CHECK(says(here.ask(put("/b", "", {foreign, 1, 1})), errc::session_expired, "role or cluster"));
 }
 
+TEST_CASE("a session outlasts the removal of the member with the lowest id, and a restart") {
+  raw_cluster c({}, 3);
+  auto& members = c.members;
+  const p::session_name session = greeted_client(c.address()).must(p::open_session{60'000}).session;
+  REQUIRE(eventually([&] {
+    failure refused;
+    members[members.leader()].change_members({{member_change::action::remove, {node_id(1), {}}}}, refused);
+    return !members[2].members().contains(node_id(1));
+  }));
+  members.stop(2);
+  REQUIRE_FALSE(members.start(2));
+  REQUIRE_FALSE(members[2].wait_until_ready(30s));
+  CHECK_FALSE(greeted_client(members.address(2)).error_of(put("/a", "", {session, 1, 1})));
+}
+
 TEST_CASE("any role can tell by the welcome whether the cluster is still the same") {
   const auto no_rights = [](options& o) { o.clients.plain = client_role{}; };
   raw_cluster c(no_rights), other(no_rights);

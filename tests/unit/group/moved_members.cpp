@@ -187,6 +187,26 @@ TEST_CASE("the address of another data directory is corrected, also if one snaps
   CHECK(corrections[0].who.address == "host:3");
 }
 
+TEST_CASE("a wrong address of the same data directory is corrected soon, if a snapshot hides its addition") {
+  addressed a;
+  const raft_core& core = a.c[1]->core();
+  const tick_count soon = 101 * tick_count{core.options().election_ticks};
+  moved_members observer({}, node_id(1), "");
+  REQUIRE(observer.tick(core, 0).empty());
+  bool is_hidden = true;
+  SUBCASE("in a snapshot") {
+    a.add_third_again("wrong:3", core.members().find_member(node_id(3))->incarnation);
+    a.compact();
+  }
+  SUBCASE("but an operator's change in the log stays") {
+    is_hidden = false;
+    a.set({{3, "wrong:3"}});
+  }
+  observer.heard_at(core, node_id(3), "host:3");
+  CHECK(observer.tick(core, 1).empty());
+  CHECK(observer.tick(core, soon).size() == (is_hidden ? 1 : 0));
+}
+
 TEST_CASE("that the log says otherwise than a member's options is no replacement") {
   driven_cluster c(3);
   c[3].bootstrap.incoming[1].address = "other:2";  // it has moved before the first election

@@ -33,10 +33,10 @@ p::answer there_and_back(const p::answer& sent) {
   std::set<std::size_t> older_sizes;
   if (std::holds_alternative<p::watch_answer>(sent.body)) older_sizes = {bytes.size() - 8};
   if (const auto* const status = std::get_if<p::status_answer>(&sent.body)) {
-    constexpr std::size_t of_disk = 19;
+    constexpr std::size_t of_dropped = 11, of_disk = 19 + of_dropped;
     const std::size_t added =
         of_disk + 166 + (status->node.problem ? 8 + status->node.problem.what.size() : 0);
-    older_sizes = {bytes.size() - of_disk, bytes.size() - added,
+    older_sizes = {bytes.size() - of_dropped, bytes.size() - of_disk, bytes.size() - added,
                    bytes.size() - added - (status->plain_beyond_loopback ? 2 : 1)};
   }
   for (std::size_t size = frame_header_bytes; size < bytes.size(); ++size)
@@ -134,6 +134,7 @@ TEST_CASE("clients' protocol: answers keep entries, metrics and errors") {
   p::status_answer status;
   status.metrics.disk_free_bytes = 9;
   status.metrics.disk_is_low = true;
+  status.dropped = {"a:1"};
   status.metrics.peers.emplace_back().lag = 3min;
   status.metrics.write_duration.add(1ms);
   status.metrics.events.back().back() = 5;

@@ -100,6 +100,9 @@ struct member_status {
   std::uint64_t keys = 0;             // The map has this many keys at hash_revision.
   std::uint64_t oldest_revision = 0;  // The member's history begins at this revision.
   confman::metrics metrics{};
+  // The cluster has removed the members at these addresses, because CONFMAN_MEMBERS no longer had them. Only
+  // the member of a confman::node reports them.
+  std::vector<std::string> dropped{};
 };
 
 // A lease_info describes an ephemeral key: an announcement, or a place in a lock's queue.

@@ -248,6 +248,7 @@ class client_core final : public client_dispatcher,
   CONFMAN_DECL void check_lag(client_link& link, client_time now);
   CONFMAN_DECL void plan_replacement(client_link& link, client_time now);
   CONFMAN_DECL void check_replacement(client_link& link, turn_state& look);
+  CONFMAN_DECL void seek_behind_balancer(node_id leader, turn_state& look);
   CONFMAN_DECL void find_members(turn_state& look);
   CONFMAN_DECL void keep_up(client_link& link, turn_state& look);
   [[nodiscard]] CONFMAN_DECL std::chrono::milliseconds idle_interval() const noexcept;

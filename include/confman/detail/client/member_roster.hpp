@@ -76,6 +76,8 @@ class member_roster {
   // The name of `m` has this many addresses. Unless the cluster gave the name to one member, each may be
   // another member, and gets an entry of its own.
   CONFMAN_DECL void stands_for(known_member& m, std::size_t addresses);
+  // Returns the entries that stands_for() has added for this address.
+  [[nodiscard]] CONFMAN_DECL std::vector<known_member*> spares_of(const std::string& address);
   // The members as `sender` has them.
   CONFMAN_DECL void learn(const configuration& members, const known_member& sender, client_time now);
   // Whether a welcome is of the cluster that the client has met before. Two clusters may have the same name

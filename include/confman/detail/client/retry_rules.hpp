@@ -70,9 +70,11 @@ struct call_record {
       return next_step::unknown;
     }
     if (kind == call_kind::change) {
+      // A leader that is deposed may already have added the new voters as learners.
+      in_doubt = in_doubt || (code == errc::not_leader && from_log);
       if (code == errc::not_leader) return next_step::ask_leader;
-      const bool refused = code == errc::no_leader || code == errc::busy || code == errc::stopped;
-      return refused ? next_step::again : next_step::deliver;
+      if (code == errc::no_leader || code == errc::busy || code == errc::stopped) return next_step::again;
+      return in_doubt && code != errc::learner_behind ? next_step::unknown : next_step::deliver;
     }
     if (code == errc::outcome_unknown) in_doubt = has_effect();
     if ((kind == call_kind::lease || sessionless) && in_doubt) return next_step::unknown;

@@ -42,7 +42,7 @@ class auto_join {
   void heard(const message& m, tick_count now) {
     if (!claims_.empty()) contest_claim(m, now);
   }
-  // Returns false for a vote that rule 1 does not count.
+  // Returns false for a vote that rule 1 does not count, and for a first election that the node delays.
   [[nodiscard]] CONFMAN_DECL bool admit(const message& m) const;
 
   // Answers the request in `m`, instead of answer_join().

@@ -18,6 +18,18 @@ inline constexpr format_number extended_messages_format = 3;
 
 using member_format = metadata_notice::member_format;
 
+// A former member's secret still authenticates the client sessions that were opened with it.
+struct former_member {
+  node_id id;
+  incarnation_id incarnation;
+
+  friend bool operator==(const former_member&, const former_member&) = default;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(id, incarnation);
+  }
+};
+
 // Raft needs none of this. A member that has lost it learns it again from its peers.
 struct cluster_metadata {
   // The data directory has taken part in the bootstrap, so its log shows the timeline.
@@ -28,7 +40,8 @@ struct cluster_metadata {
   // With options.auto_join, the data directory began empty and has not finished joining. Peers cannot tell a
   // member this: without the flag, a member that restarts as a learner stays one.
   bool joining = false;
-  std::vector<node_id> listed{};  // sole_voter_guard does not wait for these members.
+  std::vector<node_id> listed{};        // sole_voter_guard does not wait for these members.
+  std::vector<former_member> former{};  // Each of these has had the lowest id, the latest last.
 
   friend bool operator==(const cluster_metadata&, const cluster_metadata&) = default;
 };

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -11,6 +12,7 @@
 
 #include "confman/api/core/joint_change.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/core/machine_claim.hpp"
 #include "confman/detail/core/raft_core.hpp"
 #include "confman/detail/group/operation.hpp"
 #include "confman/error.hpp"
@@ -23,6 +25,7 @@ struct join_plan {
   join_request request;
   bool automatic = false;                      // This is options.auto_join.
   std::map<node_id, std::string> addresses{};  // If that is set, this is options.members.
+  std::shared_ptr<const machine_claim> claim{};
 };
 
 // No release adds a member whose address ends with this character, because that makes the port invalid.

@@ -60,6 +60,7 @@ class moved_members {
     }
   };
   static constexpr tick_count lately = 12'000;  // election timeouts: an hour, with default options
+  static constexpr tick_count briefly = 100;
 
   [[nodiscard]] bool may_correct(const raft_core& core) const {
     return !heard_.empty() && core.committed_in_term() && !core.transferring_to();
@@ -68,7 +69,8 @@ class moved_members {
 
   // Records the addresses that were replaced, so that they are not restored for a while. Otherwise a member
   // with two addresses, or an operator's change, could make the log flap.
-  void follow(const configuration& members, tick_count now);
+  // The record of an operator's change lasts until `until`.
+  void follow(const configuration& members, tick_count until);
 
   // Drops the corrections that would give two members one address, and returns whether it dropped any. If so,
   // call it again, because another member may want an address that those members now keep.
@@ -79,7 +81,7 @@ class moved_members {
   std::map<node_id, sighting> heard_;
   std::vector<member> listed_;  // as of the last committed configuration, at `followed_`
   log_index followed_;
-  std::map<std::pair<node_id, std::string>, tick_count> replaced_;
+  std::map<std::pair<node_id, std::string>, tick_count> replaced_;  // Each record ends at its time.
 };
 
 // Tracks the voters that a member without a leader cannot reach, and names them for the operator.
@@ -154,6 +156,7 @@ class member_changes {
     bool admitted = false;        // the core has checked the change, and its newcomers are learners
     bool decided = false;
     bool undone = false;
+    version learners_at{};  // This entry has added the newcomers as learners.
   };
   struct ended {
     cluster_operation* operation;
@@ -165,7 +168,7 @@ class member_changes {
   [[nodiscard]] failure admit(waiting& w);
   [[nodiscard]] bool is_newcomer(const member_change& c) const;
   [[nodiscard]] static std::vector<node_id> new_voters(const std::vector<member_change>& changes);
-  failure take_in(const std::vector<member_change>& changes);
+  failure take_in(waiting& w);
 
   // Returns the remaining changes. A member that asked to join may have been promoted meanwhile.
   [[nodiscard]] std::vector<member_change> left(const waiting& w) const;

@@ -86,6 +86,7 @@ class metadata_exchange {
     return known_.timeline && p.notice && p.notice->timeline && p.notice->timeline != known_.timeline;
   }
   void derive_timeline();
+  void note_former_members();
   [[nodiscard]] peer& peer_of(const message& m);
   [[nodiscard]] std::error_code admit_unbound_leader(const message& m, tick_count now);
   void report_foreign(node_id id, peer& p, tick_count now);
@@ -102,6 +103,7 @@ class metadata_exchange {
   host_activity& hosts_;
   const format_number reads_;
   cluster_metadata known_;
+  former_member lowest_{};       // Its secret authenticates new sessions.
   std::uint64_t changes_ = 1;    // This counts the changes of known_ and of the configuration.
   std::uint64_t published_ = 0;  // The owner has seen this many.
   std::optional<tick_count> repeat_at_;

@@ -12,11 +12,13 @@
 #include <string_view>
 #include <system_error>
 #include <utility>
+#include <vector>
 
 #include "confman/api/map/change.hpp"
 #include "confman/api/monitor/node_status.hpp"
 #include "confman/clock/hybrid_clock.hpp"
 #include "confman/config.hpp"
+#include "confman/detail/group/cluster_metadata.hpp"
 #include "confman/detail/group/lease_call.hpp"
 #include "confman/detail/map/live_table.hpp"
 #include "confman/detail/map/map_reader.hpp"
@@ -58,6 +60,7 @@ class any_node : public node_base {
   [[nodiscard]] virtual timeline_id timeline() const noexcept { return {}; }
   // Returns the name of the cluster that this one was restored to replace, or an empty string.
   [[nodiscard]] virtual std::string replaces() const { return {}; }
+  [[nodiscard]] virtual std::vector<former_member> former_members() const { return {}; }
   [[nodiscard]] virtual node_status status() const = 0;
   // Returns all metrics except those of client connections, which the map adds.
   [[nodiscard]] virtual confman::metrics metrics() const = 0;

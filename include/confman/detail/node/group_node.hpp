@@ -81,6 +81,10 @@ class group_node : public Base, protected request_receiver, private upload_port 
     const std::lock_guard lock(status_mutex_);
     return metadata_.replaces;
   }
+  [[nodiscard]] std::vector<former_member> former_members() const final {
+    const std::lock_guard lock(status_mutex_);
+    return metadata_.former;
+  }
   [[nodiscard]] bool offers_leases() const noexcept final { return offers_leases_; }
   [[nodiscard]] lease_view leases() const final {
     if (this->forked()) return {};

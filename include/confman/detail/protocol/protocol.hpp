@@ -210,7 +210,8 @@ struct status_answer {
   std::uint64_t authority_id = 0;       // See security::authority_id().
   // This many connections renew leases, and rely on a different CA.
   std::uint64_t holders_on_other_authority = 0;
-  std::string health{};  // This is encode_health(), if the request wants it.
+  std::string health{};                // This is encode_health(), if the request wants it.
+  std::vector<std::string> dropped{};  // See member_status::dropped.
 };
 
 // Of change_members, transfer_leadership and take_snapshot; also with errors.

@@ -184,8 +184,9 @@ void fields(auto& a, status_answer& x) {
   a(m.unknown_processes, m.unhealthy_processes, m.refusing_processes, m.split_keys, m.catalogs);
   a(m.running_rollouts, m.holding_rollouts, m.rollbacks, x.health);
   a(x.node.problem);  // Version 1 has the other fields of node_status.
-  if (continues(a, m.disk_free_bytes || m.damaged_files != 0))
-    a(m.disk_free_bytes, m.disk_is_low, m.disk_is_damaged, m.damaged_files);
+  if (!continues(a, m.disk_free_bytes || m.damaged_files != 0 || !x.dropped.empty())) return;
+  a(m.disk_free_bytes, m.disk_is_low, m.disk_is_damaged, m.damaged_files);
+  if (continues(a, !x.dropped.empty())) a(x.dropped);
 }
 void fields(auto& a, cluster_answer& x) {
   a(x.at, x.leader, x.leader_address);

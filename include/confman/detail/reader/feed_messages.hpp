@@ -11,6 +11,7 @@
 
 #include "confman/api/core/ids.hpp"
 #include "confman/api/core/snapshot_meta.hpp"
+#include "confman/detail/core/machine_claim.hpp"
 #include "confman/detail/fleet/link.hpp"
 #include "confman/detail/gossip/message.hpp"
 #include "confman/detail/gossip/phi_accrual.hpp"
@@ -100,6 +101,7 @@ struct feed_request {
   // These two fields are appended last.
   feed_demand demand{};
   bool amends = false;  // The message only replaces the demand of the pending request, and gets no answer.
+  held_state held{};    // A first request appends it after those.
 
   template <class Archive>
   void serialize(Archive& archive) {
@@ -180,6 +182,9 @@ struct feed_answer {
   std::optional<fleet::receipt> rows{};  // It is set if the source takes rows.
   bool has_system_keys = false;          // It is false for a relay below a source of release 0.2.0.
   bool awaits_upgrade = false;           // The cluster has data, and its format cannot store system keys.
+  // These two are appended last, if the request has a list.
+  std::uint64_t list = 0;  // This is the digest of the source's own list, if it is the member of a node.
+  bool is_empty = false;   // That member has no plain key.
 
   template <class Archive>
   void serialize(Archive& archive) {

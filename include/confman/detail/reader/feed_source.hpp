@@ -62,6 +62,7 @@ struct source_standing {
   bool outlived = false;  // the cluster of this state is gone: newcomers must not begin with it
   bool has_system_keys = false;
   bool awaits_upgrade = false;
+  std::uint64_t list = 0;  // See feed_answer::list.
   std::vector<std::uint64_t> path;
 };
 

@@ -47,6 +47,8 @@ class member_feed {
   // Puts the readers' rows into `rows`, which must outlive this object and use the same clock. Call it before
   // the first request. on_request(), on_gone() and on_time() may then change the table.
   void collect_rows(fleet::table& rows) noexcept { source_.collect_rows(rows); }
+  // Sets feed_answer::list.
+  void set_list(std::uint64_t digest) noexcept { source_.standing().list = digest; }
 
   // Preconditions: the caller's role may read request.prefix, and you have set request.declares. You number
   // the links.

@@ -60,6 +60,7 @@ class mirror {
 
   [[nodiscard]] map_reader& map() noexcept { return state_; }
   [[nodiscard]] std::uint64_t revision() const noexcept { return state_.applied().index.value(); }
+  [[nodiscard]] std::uint64_t size() const noexcept { return state_.read().size(); }
   // Changes when a key does.
   [[nodiscard]] std::uint64_t hash() const noexcept { return hash_; }
   [[nodiscard]] std::uint64_t system_hash() const noexcept { return system_hash_; }

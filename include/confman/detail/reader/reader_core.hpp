@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -113,6 +114,9 @@ class reader_core {
 
   // Before start(), on a relay: replaces options.address, for one that has only now learnt its port.
   void listen_at(std::string address) { options_.address = std::move(address); }
+  // Says that options.sources is a member list with this digest, so the first answer need not decide which
+  // cluster is meant. Call it before start().
+  void expect_list(std::uint64_t digest) noexcept { list_ = digest; }
   // Once, before any other input. `saved`: from load_state(), with the prefix of the options.
   CONFMAN_DECL void start(instant now, std::optional<saved_state> saved = std::nullopt);
   // Closes the links to sources, tells the gossip, ends the watches, and ignores all later input. Returns
@@ -240,7 +244,7 @@ class reader_core {
   CONFMAN_DECL void observe(const link& from, const feed_answer& answer, instant now) noexcept;
   CONFMAN_DECL void on_published(instant now);
   // The operator must do this if a source has another cluster or history.
-  enum class remedy : std::uint8_t { restart, wait };
+  enum class remedy : std::uint8_t { restart, wait, none };
   [[nodiscard]] CONFMAN_DECL remedy remedy_for(const link& from, const feed_answer& answer) const noexcept;
   CONFMAN_DECL void lose_source(const failure& why, bool close, remedy how = remedy::restart);
   CONFMAN_DECL void ask(link& to, bool first, instant now);
@@ -270,6 +274,9 @@ class reader_core {
   [[nodiscard]] CONFMAN_DECL bool is_configured(const std::string& address) const noexcept;
   [[nodiscard]] CONFMAN_DECL bool may_pin(const std::string& address) const noexcept;
   CONFMAN_DECL void pin(const link& from, const feed_answer& answer);
+  [[nodiscard]] CONFMAN_DECL held_state held() const;
+  [[nodiscard]] CONFMAN_DECL bool is_of_list(const feed_answer& answer) const;
+  [[nodiscard]] CONFMAN_DECL failure check_list(const link& from, const feed_answer& answer, instant now);
   [[nodiscard]] CONFMAN_DECL bool is_successor(const cluster_identity& theirs) const noexcept;
   [[nodiscard]] CONFMAN_DECL bool may_follow(const link& from, const feed_answer& answer) const noexcept;
   CONFMAN_DECL void follow(std::string address, const feed_answer& answer, instant now);
@@ -334,7 +341,9 @@ class reader_core {
   instant due_ = instant::max();
   cluster_identity cluster_;
   std::string pinned_by_;  // the configured address that named cluster_; empty if none has
-  std::optional<cluster_identity> successor_;  // It replaces cluster_ when its state has arrived.
+  std::uint64_t list_ = 0;
+  std::map<std::string, cluster_identity> strangers_;  // These have answered, and have no listed member.
+  std::optional<cluster_identity> successor_;          // It replaces cluster_ when its state has arrived.
   std::string followed_;  // the name of the latest successor, which options_.cluster then stands for
   std::vector<std::string> members_;  // most recently heard of first
   std::optional<instant> fresh_as_of_;

@@ -65,6 +65,8 @@ class state_store {
   virtual ~state_store() = default;
   [[nodiscard]] virtual result<std::optional<saved_state>> load() = 0;
   [[nodiscard]] virtual failure save(const state_to_save& what) = 0;
+  // See reader_core::expect_list(). The value 0 means that the addresses are no member list.
+  [[nodiscard]] virtual std::uint64_t list() const = 0;
 };
 
 // The file's bytes, from the first to the last. `read` fills all of its argument unless the file ends, and
@@ -72,6 +74,7 @@ class state_store {
 using file_sink = std::function<failure(std::string_view bytes)>;
 using file_supply = std::function<result<std::size_t>(std::span<char> into)>;
 [[nodiscard]] CONFMAN_DECL failure write_state(const state_to_save& what, const file_sink& write);
+// An empty `prefix` stands for that of the file.
 [[nodiscard]] CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::string& path,
                                                           std::string_view prefix, std::size_t max_bytes);
 

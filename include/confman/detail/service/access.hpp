@@ -5,10 +5,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "confman/client_access.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/control/member_control.hpp"
+#include "confman/detail/group/cluster_metadata.hpp"
 #include "confman/detail/protocol/protocol.hpp"
 #include "confman/detail/wire/sip_hash.hpp"
 #include "confman/transport/security.hpp"
@@ -43,11 +45,12 @@ struct caller {
 
 // A session's id is a revision, which anybody can guess. So a client gets a proof with it: a keyed hash of id
 // and role. The key is a member's incarnation, a random number that all members know and clients don't. So
-// any member can check the proof, as long as that member belongs to the cluster.
+// any member can check the proof, if that member belongs to the cluster or is among the `former` ones.
 [[nodiscard]] CONFMAN_DECL std::uint64_t prove_session(const configuration& members, std::string_view role,
                                                        std::uint64_t id);
 [[nodiscard]] CONFMAN_DECL bool is_proven(const configuration& members, std::string_view role,
-                                          const protocol::session_name& session);
+                                          const protocol::session_name& session,
+                                          const std::vector<former_member>& former = {});
 
 // Returns what takes the place of the role in the proof of a session. Partitions reuse each other's ids.
 [[nodiscard]] inline std::string session_owner(const std::string& role,

@@ -21,12 +21,23 @@
 #include "confman/api/monitor/node_status.hpp"
 #include "confman/api/node/client_session.hpp"
 #include "confman/detail/control/member_control.hpp"
+#include "confman/detail/core/machine_claim.hpp"
+#include "confman/detail/group/cluster_metadata.hpp"
 #include "confman/detail/map/map_reader.hpp"
 #include "confman/event.hpp"
 #include "confman/metrics.hpp"
 #include "confman/transaction.hpp"
 
 namespace confman::detail::service {
+
+// Returns the members as clients may see them. An address that the claim avoids is empty.
+[[nodiscard]] inline configuration without_avoided(configuration members, const machine_claim* claim) {
+  for (std::vector<member>* const some :
+       {&members.incoming, &members.outgoing, &members.learners, &members.learners_next})
+    for (member& each : *some)
+      if (claim && claim->avoids(each.address)) each.address.clear();
+  return members;
+}
 
 // A lock that this member has for a client. Destroying it releases the lock. While it lives, an orderly end
 // of the map leaves the lock to run out, since the client may still believe in it.
@@ -97,6 +108,7 @@ class served_source {
   [[nodiscard]] virtual timeline_id timeline() const { return {}; }
   // Returns the name of the cluster that this one was restored to replace, or an empty string.
   [[nodiscard]] virtual std::string replaces() const { return {}; }
+  [[nodiscard]] virtual std::vector<former_member> former_members() const { return {}; }
 
  protected:
   ~served_source() = default;

@@ -3,25 +3,17 @@
 
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
 #include "confman/api/monitor/membership.hpp"
 #include "confman/api/monitor/node_status.hpp"
+#include "confman/detail/startup/list_keeper.hpp"
+#include "confman/detail/startup/placement.hpp"
 #include "confman/error.hpp"
 
 namespace confman::detail::startup {
-
-// A directory that replaces a damaged one must join, and must never bootstrap a cluster.
-enum class rejoin : std::uint8_t { no, as_voter, as_learner };
-
-struct directory_facts {
-  bool has_data = false;
-  bool has_joined = false;       // It has data, and no record says that it is still joining.
-  incarnation_id incarnation{};  // This and the timeline are 0 if they are unknown.
-  timeline_id timeline{};
-  rejoin mark = rejoin::no;
-};
 
 struct member_facts {
   std::optional<failure> ended{};
@@ -32,6 +24,8 @@ struct member_facts {
   bool is_fresh = false;   // It has confirmed its state within the last few seconds.
   node_status status{};
   failure warning{};  // It works now, but will fail later.
+  // The owner reads this before `status`. It is empty if the cluster's format has no system keys.
+  std::optional<stored_list> list{};
 };
 
 enum class value_state : std::uint8_t { none, stored, current };
@@ -44,9 +38,9 @@ struct reader_facts {
 };
 
 struct membership_options {
-  node_id self{};
+  member_plan plan{};       // The options give this plan, which the list may correct.
   std::string directory{};  // Messages name it.
-  bool is_alone = false;    // The list has no other member.
+  list_options list{};
   std::chrono::milliseconds ready_timeout{10'000};
   std::chrono::milliseconds stored_timeout{10'000};  // It is at most ready_timeout.
   // A start without values waits at least this long for them, before it fails with the member's error.
@@ -56,15 +50,18 @@ struct membership_options {
 };
 
 // The owner does the I/O. No function calls the rules before it returns.
-class membership_owner {
+class membership_owner : public placement::prober, public list_keeper::owner {
  public:
+  [[nodiscard]] virtual own_place place() = 0;
   // A missing directory has no data, and is no error.
   [[nodiscard]] virtual result<directory_facts> inspect() = 0;
   // Takes the machine's lock unless this process has it, and finishes an interrupted set_aside(). The process
   // keeps the lock until it ends. Errors: directory_in_use; sync_failed; those of the disk.
   [[nodiscard]] virtual failure lock() = 0;
-  // The outcome shows in the member_facts of later steps.
-  virtual void start_member(rejoin how) = 0;
+  // The outcome shows in the member_facts of later steps. `claim` is for options::claim, and may be null.
+  virtual void start_member(const member_plan& plan, rejoin how, std::shared_ptr<machine_claim> claim) = 0;
+  // Returns a random number for machine_claim::token.
+  [[nodiscard]] virtual std::uint64_t draw_token() = 0;
   // Returns when the member has stopped.
   virtual void stop_member() = 0;
   // Asks another member for its status, and later passes it to on_peer() with `question`.
@@ -73,6 +70,12 @@ class membership_owner {
   [[nodiscard]] virtual bool member_precedes_reader() = 0;
   // Marks the directory durably, and then moves its data into a subdirectory.
   [[nodiscard]] virtual failure set_aside(rejoin how) = 0;
+  // Works like set_aside(), for a directory that no cluster has accepted.
+  [[nodiscard]] virtual failure discard(rejoin how) = 0;
+  // Makes directory_facts::is_copy true for this incarnation, if the disk allows it.
+  virtual void mark_copy(incarnation_id directory) = 0;
+  // Sets directory_facts::is_moving durably.
+  [[nodiscard]] virtual failure mark_moving(bool is_moving) = 0;
   // Removes the mark and the reader's saved state.
   virtual void on_joined() = 0;
   // Tells the machine's other processes whether the member lets a deployment proceed. It does nothing unless
@@ -105,14 +108,23 @@ class membership_rules {
 
   // The owner must outlive the rules.
   membership_rules(membership_options options, membership_owner& owner, instant now)
-      : options_(std::move(options)), owner_(owner), started_(now), next_try_(now) {}
+      : options_(std::move(options)),
+        owner_(owner),
+        started_(now),
+        placement_(options_.list, options_.plan, options_.directory, owner),
+        keeper_(options_.list.entries, owner),
+        next_try_(now) {}
 
   // Call this at least once in each poll_interval. `member` is set if start_member() has been called since
   // the last stop_member().
   void step(const std::optional<member_facts>& member, const reader_facts& reader, instant now);
-  void on_peer(std::uint64_t question, const result<node_status>& answer, instant now);
+  void on_peer(std::uint64_t question, const result<probe_answer>& said, instant now);
+  void on_probe(const std::string& address, const result<probe_answer>& answer) {
+    placement_.on_answer(address, answer);
+  }
 
   [[nodiscard]] const membership_status& status() const noexcept { return status_; }
+  [[nodiscard]] const member_plan& plan() const noexcept { return placement_.plan(); }
   // Returns whether a deployment may proceed to the next machine. The result never returns to false.
   [[nodiscard]] bool is_ready() const noexcept { return ready_; }
   [[nodiscard]] start_verdict verdict(instant now) const noexcept;
@@ -132,12 +144,19 @@ class membership_rules {
 
  private:
   void try_start(instant now);
+  [[nodiscard]] bool find_place(instant now);
   void observe(instant now);
+  [[nodiscard]] bool keeps_place(instant now);
   void on_failure(const failure& why, bool sync_failed, instant now);
   void retry(const failure& why, instant now);
   void stop(instant now);
   void ask_if_due(instant now);
-  void repair(const node_status& peer, instant now);
+  // With `anew`, the machine becomes like one with an empty disk.
+  void repair(const node_status& peer, bool anew, instant now);
+  void follow_list(instant now);
+  [[nodiscard]] bool is_dropped(const probe_answer& peer) const;
+  [[nodiscard]] node_id self() const noexcept { return plan().self; }
+  [[nodiscard]] bool is_alone() const noexcept { return plan().members.size() == 1; }
   [[nodiscard]] bool was_member() const noexcept;
   [[nodiscard]] bool is_set_aside() const noexcept;
   [[nodiscard]] bool has_failed() const noexcept;
@@ -147,6 +166,9 @@ class membership_rules {
   const membership_options options_;
   membership_owner& owner_;
   const instant started_;
+  placement placement_;
+  list_keeper keeper_;
+  std::shared_ptr<machine_claim> claim_;  // It belongs to the latest start.
   membership_status status_{member_state::joining};
   bool ready_ = false;
   reader_facts reader_;

@@ -122,12 +122,15 @@ struct hello {
   std::string address;  // where `from` accepts connections, "host:port"
   // In a hello: if you don't know me, let me in to ask to join. In a welcome: that is how you are let in.
   bool guest = false;
+  // Only the member of a confman::node appends these two. The first is machine_claim::token.
+  std::uint64_t token = 0;
+  bool source_is_doubtful = false;  // On the sender's machine, `address` is not the connection's source.
 };
 
 // Why the accepting side refuses.
 struct refusal {
   // wrong_cluster, wrong_node, unknown_peer, protocol_mismatch, busy, bad_certificate, tls_mismatch,
-  // not_allowed or bad_frame
+  // not_allowed, already_a_member or bad_frame
   std::error_code code;
   std::string text;
 };

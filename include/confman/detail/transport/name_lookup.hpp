@@ -21,6 +21,9 @@ namespace confman::detail {
 // A thread of the transport's own that gets no memory tries again after so long.
 inline constexpr std::chrono::milliseconds pause_without_memory{10};
 
+// The longest that listen() blocks its caller. /etc/hosts and a nearby name server answer sooner.
+inline constexpr std::chrono::milliseconds own_name_timeout{200};
+
 // Each look-up has a thread of its own, so that a slow name holds up no other. A look-up can't be cancelled:
 // its thread is left alone, and finds in the box that it shares with this object whether anybody still
 // listens. Used on the executor only.
@@ -46,6 +49,8 @@ class name_lookup : public std::enable_shared_from_this<name_lookup> {
   // Returns last_good(), unless the name server has since said that the name does not exist. Its address may
   // then belong to somebody else.
   [[nodiscard]] CONFMAN_DECL host_addresses still_good(const std::string& host) const;
+  // Returns whether a look-up has ended, and the name leads to no other machine.
+  [[nodiscard]] CONFMAN_DECL bool leads_nowhere(const std::string& host) const;
   CONFMAN_DECL void stop();
 
  private:
@@ -61,6 +66,7 @@ class name_lookup : public std::enable_shared_from_this<name_lookup> {
   };
   struct name {
     bool under_way = false;
+    bool has_ended = false;
     bool withdrawn = false;  // The name server's last answer had no address.
     host_addresses good;
     std::vector<waiter> waiting;

@@ -15,6 +15,7 @@
 
 #include "confman/api/core/ids.hpp"
 #include "confman/api/core/message.hpp"
+#include "confman/detail/core/machine_claim.hpp"
 #include "confman/detail/transport/connection_counters.hpp"
 #include "confman/detail/transport/framing.hpp"
 #include "confman/detail/transport/repeat_filter.hpp"
@@ -53,6 +54,7 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
   std::chrono::steady_clock::time_point joining_until{};   // each hello says "guest" until this time
   // A peer has connected to this node, from that address; `again`: while its last connection seemed to live.
   std::function<void(const hello&, const asio::ip::address&, bool again)> on_peer;
+  std::function<failure(const hello&)> check_process;  // See tcp_link::check_process().
 
   CONFMAN_DECL void start(transport_handlers handlers);
   CONFMAN_DECL void stop();

@@ -61,6 +61,12 @@ class peer_addresses {
     return list;
   }
 
+  // Returns whether only the member list or the options have this address.
+  [[nodiscard]] bool is_hearsay(const host_port& address) const {
+    return address != advertised_ && address != seen_;
+  }
+  [[nodiscard]] const std::optional<host_port>& advertised() const noexcept { return advertised_; }
+
   // Returns the address that is only inferred from a connection's source. A failure there is not reported.
   [[nodiscard]] std::optional<host_port> guess() const {
     return seen_ == told_ || seen_ == configured_ || seen_ == advertised_ ? std::nullopt : seen_;
@@ -70,10 +76,10 @@ class peer_addresses {
   // means that nobody answered at the listed address.
   [[nodiscard]] bool is_news(const host_port& reached, bool silent) const {
     if (!told_ || reached == *told_) return false;
-    // The list was changed ahead of a move that has not happened yet.
-    if (left_ == reached) return false;
-    return advertised_ == reached || (silent && configured_ == reached);
+    return !may_await_move(reached) && (advertised_ == reached || (silent && configured_ == reached));
   }
+  // Returns whether the list may have been changed ahead of a move from this address.
+  [[nodiscard]] bool may_await_move(const host_port& reached) const { return left_ == reached; }
   [[nodiscard]] const std::optional<host_port>& in_list() const noexcept { return told_; }
 
  private:
@@ -107,7 +113,13 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
   CONFMAN_DECL void told(const host_port& address);
   // Records the address that the peer advertised when it connected. For `again`, see tcp_context::on_peer.
   // `bound` means that the peer has its id's data directory, as far as is known, and so replaces any other.
-  CONFMAN_DECL void heard(const host_port& advertised, const asio::ip::address& from, bool again, bool bound);
+  // `doubtful` is hello::source_is_doubtful.
+  CONFMAN_DECL void heard(const host_port& advertised, const asio::ip::address& from, bool doubtful,
+                          bool again, bool bound);
+  // Decides whether the sender of a hello may connect, although this link has reached another process with
+  // the same data directory. That process may be gone, so the link dials again, and returns busy meanwhile.
+  // The one of the two that does not answer gets already_a_member from then on.
+  [[nodiscard]] CONFMAN_DECL failure check_process(const hello& theirs);
 
   [[nodiscard]] bool up() const noexcept { return connection_ != nullptr; }
   // Returns whether the link is up, and not only as a guest.
@@ -123,6 +135,7 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
  private:
   void connect();
   void dial();
+  [[nodiscard]] std::vector<host_port> candidates() const;
   void on_up(const connection_ptr& c);
   void on_failed(std::vector<failure> why);
   void on_names_late(failure why);
@@ -164,6 +177,10 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
   format_number speaks_ = newest_format;  // the last negotiated format, in which the queue is encoded
   std::chrono::steady_clock::time_point last_write_{};
   bool stopped_ = false;
+  bool source_is_doubtful_ = false;
+  bool has_reported_stay_ = false;
+  std::uint64_t challenger_ = 0;  // The current dial began after a hello with this token.
+  std::uint64_t copy_ = 0;        // The process with this token runs beside the one that the link reaches.
   std::chrono::milliseconds backoff_;
   std::uint64_t random_;
 };

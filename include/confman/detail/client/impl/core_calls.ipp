@@ -132,6 +132,10 @@ CONFMAN_DECL known_member* client_core::named_member(client_call& call, turn_sta
   const member_roster::way way = call.target.id
                                      ? roster_.way_to(call.target.id, call.target_since, look.now)
                                      : roster_.way_to(call.target.address, call.target_since, look.now);
+  const bool is_slow = way.to && way.to->state == known_member::link::dialing &&
+                       look.now - way.to->dialed_at >= member_roster::next_member;
+  if (call.record.kind == call_kind::change && call.target.id && (way.none || is_slow))
+    seek_behind_balancer(call.target.id, look);
   if (way.none) {
     // A leader that is gone has a successor soon.
     if (call.record.kind != call_kind::change || needs_operator(way.none.code)) {

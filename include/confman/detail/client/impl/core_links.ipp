@@ -121,6 +121,26 @@ CONFMAN_DECL void client_core::dial_bulk(client_link& beside, client_time now) {
   return members.ids().size() > 1 && (!reached || reached->address != link.member.address);
 }
 
+// Only the leader takes a change, and its own address may be unreachable from here. Each further connection
+// to a load balancer may lead to it.
+CONFMAN_DECL void client_core::seek_behind_balancer(node_id leader, turn_state& look) {
+  const auto balanced = std::find_if(links_.begin(), links_.end(), [](const link_pointer& link) {
+    return link->welcomed() && link->member.from == known_member::origin::given &&
+           may_be_load_balancer(*link);
+  });
+  if (balanced == links_.end()) return;
+  const std::string address = (*balanced)->member.address;
+  roster_.stands_for((*balanced)->member, (*balanced)->welcome().members.ids().size());
+  for (known_member* const spare : roster_.spares_of(address)) {
+    client_link* const link = link_to(spare);
+    if (link && (!link->welcomed() || link->busy() || link_to(spare, true) || spare->id == leader)) continue;
+    if (look.now < spare->dialed_at + member_roster::next_member || spare->breaker.pauses(look.now)) continue;
+    if (link) hang_up(*link, {errc::unreachable, "the client is looking for the leader"}, look.now);
+    dial(*spare, look.now);
+  }
+  look.wake_by(look.now + member_roster::next_member);
+}
+
 // Dials a member if the calls, the leases or the knowledge of the membership need one.
 CONFMAN_DECL void client_core::find_members(turn_state& look) {
   if (look.wants_members && !find(learning_))

@@ -117,6 +117,13 @@ CONFMAN_DECL void member_roster::stands_for(known_member& m, std::size_t address
   }
 }
 
+CONFMAN_DECL std::vector<known_member*> member_roster::spares_of(const std::string& address) {
+  std::vector<known_member*> spares;
+  for (known_member& m : all_)
+    if (m.address == address && m.turn.value_or(0) != 0) spares.push_back(&m);
+  return spares;
+}
+
 CONFMAN_DECL void member_roster::confirm(const std::string& address) {
   for (known_member& m : all_) m.ours = m.ours || m.address == address;
 }

@@ -252,7 +252,7 @@ class status_call final : public client_call {
     // NOLINTNEXTLINE(cppcoreguidelines-slicing): a caller that asks for member_status gets only that part
     reply_({}, full_status{{std::move(said.node), address, std::move(said.cluster), std::move(said.build),
                             said.ready, said.state_hash, said.hash_revision, said.keys, said.oldest_revision,
-                            std::move(said.metrics)},
+                            std::move(said.metrics), std::move(said.dropped)},
                            said.plain_beyond_loopback,
                            said.timeline,
                            said.client_leases,

@@ -36,7 +36,7 @@ CONFMAN_DECL node_options translate(const options& o) {
   n.invalid = validate(o);
   if (n.invalid) return n;
   n.cluster = {o.cluster, o.members, o.join, false};
-  n.group.join.automatic = o.auto_join;
+  n.group.join = {{}, {}, o.auto_join, {}, o.claim};
   for (const auto& [id, address] : o.members) {
     const auto found = o.priorities.find(id);
     const std::uint8_t priority = found == o.priorities.end() ? std::uint8_t{1} : found->second;
@@ -114,6 +114,7 @@ CONFMAN_DECL tcp_options translate_tcp(const options& o) {
   t.cluster_name = o.cluster;
   if (!o.cluster.empty()) t.named = cluster_of_name(o.cluster);
   t.seed = std::random_device{}();
+  t.claim = o.claim;
   return t;
 }
 

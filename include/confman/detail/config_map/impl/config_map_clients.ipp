@@ -367,12 +367,17 @@ class client_service final : public member_service,
 
   map_reader& state() override { return map_.node_->map(); }
   bool ready() const override { return map_.ready(); }
-  node_status status() const override { return map_.status(); }
+  node_status status() const override {
+    node_status now = map_.status();
+    now.members = service::without_avoided(std::move(now.members), map_.given_options().claim.get());
+    return now;
+  }
   cluster_id cluster() const override { return map_.node_->cluster(); }
   std::shared_ptr<service::served_partitions> partitions() override { return map_.node_->serve_partitions(); }
   failure check_write_key(std::string_view key) const override { return map_.node_->check_write_key(key); }
   timeline_id timeline() const override { return map_.node_->timeline(); }
   std::string replaces() const override { return map_.node_->replaces(); }
+  std::vector<former_member> former_members() const override { return map_.node_->former_members(); }
   bool hosts_write() const noexcept override { return map_.node_->hosts_write(); }
   metrics measure() const override { return map_.metrics(); }
   void report(event what) override { map_.node_->report(std::move(what)); }

@@ -55,6 +55,11 @@ CONFMAN_DECL bool auto_join::admit(const message& m) const {
   if (core_.log().last_index()) return true;
   const auto* const pre_vote = std::get_if<pre_vote_response>(&m.body);
   const auto* const vote = std::get_if<vote_response>(&m.body);
+  if (plan_.claim && !plan_.claim->may_bootstrap) {
+    const auto* const first = std::get_if<pre_vote_request>(&m.body);
+    const auto* const second = std::get_if<vote_request>(&m.body);
+    if (pre_vote || vote || (first && !first->last.index) || (second && !second->last.index)) return false;
+  }
   if (!(pre_vote && pre_vote->granted) && !(vote && vote->granted)) return true;
   const auto found = answers_.find(m.from);
   return found != answers_.end() && found->second.from == m.incarnation &&

@@ -10,16 +10,19 @@
 namespace confman::detail {
 
 inline constexpr std::uint8_t metadata_file_version = 1;
-inline constexpr unsigned metadata_founder_flag = 1, metadata_joining_flag = 2, metadata_listed_flag = 4;
+inline constexpr unsigned metadata_founder_flag = 1, metadata_joining_flag = 2, metadata_listed_flag = 4,
+                          metadata_former_flag = 8;
 
 CONFMAN_DECL std::string encode_metadata(const cluster_metadata& known, incarnation_id directory) {
   std::string bytes;
   bounded_writer out(bytes);
   const auto flags = static_cast<std::uint8_t>((known.founder ? metadata_founder_flag : 0U) |
                                                (known.joining ? metadata_joining_flag : 0U) |
-                                               (known.listed.empty() ? 0U : metadata_listed_flag));
+                                               (known.listed.empty() ? 0U : metadata_listed_flag) |
+                                               (known.former.empty() ? 0U : metadata_former_flag));
   out(metadata_file_version, directory, flags, known.timeline, known.replaces, known.formats);
   if (!known.listed.empty()) out(known.listed);
+  if (!known.former.empty()) out(known.former);
   out(crc32c(bytes));
   return bytes;
 }
@@ -35,6 +38,7 @@ CONFMAN_DECL std::optional<cluster_metadata> decode_metadata(std::string_view by
   cluster_metadata known;
   in(file_version, written_in, flags, known.timeline, known.replaces, known.formats);
   if ((flags & metadata_listed_flag) != 0) in(known.listed);
+  if ((flags & metadata_former_flag) != 0) in(known.former);
   known.founder = (flags & metadata_founder_flag) != 0;
   known.joining = (flags & metadata_joining_flag) != 0;
   // A later release may append fields. A member that is downgraded to this one must keep its timeline.

@@ -435,7 +435,7 @@ CONFMAN_DECL void group::notice_changes() {
   term_ = core_.term();
   role_ = core_.role();
   clock_.restart();
-  live_.leadership(role_ == role::leader, now_);
+  live_.leadership(role_ == role::leader);
   owner_.on_role(role_, term_, leader_);
   if (!another_leader) return;
   writes_.leader_changed();
@@ -490,6 +490,11 @@ CONFMAN_DECL void group::watch_disk() {
 }
 
 CONFMAN_DECL void group::correct_addresses() {
+  // Nobody else can tell a node's only member that it has moved.
+  if (const configuration& all = core_.members();
+      options_.join.claim && all.incoming.size() == 1 && all.incoming.front().id == options_.raft.self &&
+      all.incoming.front().address != options_.join.request.address)
+    heard_at(options_.raft.self, options_.join.request.address);
   const std::vector<member_change> moved = moved_.tick(core_, now_);
   if (moved.empty()) return;
   std::string what;

@@ -18,7 +18,7 @@ CONFMAN_DECL failure member_changes::admit(waiting& w) {
   if (why.code == errc::change_in_flight && !core_.committed_in_term()) return {};
   if (why && why.code != errc::learner_behind) return why;
   w.admitted = true;
-  return take_in(w.operation->changes);
+  return take_in(w);
 }
 
 CONFMAN_DECL void member_changes::applied(version place) {
@@ -42,7 +42,10 @@ CONFMAN_DECL void member_changes::proceed() {
   std::vector<ended> over;
   std::vector<waiting> rest;
   for (waiting& w : std::exchange(waiting_, {})) {
-    if (std::optional<failure> outcome = w.at.index ? settle(w) : prepare(w))
+    std::optional<failure> outcome = w.at.index ? settle(w) : prepare(w);
+    // The position tells a client that a part of its change may have happened.
+    if (outcome && outcome->code == errc::not_leader) w.at = w.learners_at;
+    if (outcome)
       over.push_back({w.operation, w.at, *std::move(outcome)});
     else
       rest.push_back(std::move(w));
@@ -67,11 +70,14 @@ CONFMAN_DECL std::vector<node_id> member_changes::new_voters(const std::vector<m
   return ids;
 }
 
-CONFMAN_DECL failure member_changes::take_in(const std::vector<member_change>& changes) {
+CONFMAN_DECL failure member_changes::take_in(waiting& w) {
   std::vector<member_change> learners;
-  for (const member_change& c : changes)
+  for (const member_change& c : w.operation->changes)
     if (is_newcomer(c)) learners.push_back({member_change::action::add_learner, c.who});
-  return learners.empty() ? failure{} : core_.propose_change(learners).error;
+  if (learners.empty()) return {};
+  raft_core::change_proposed proposed = core_.propose_change(learners);
+  if (!proposed.error) w.learners_at = proposed.at;
+  return std::move(proposed.error);
 }
 
 CONFMAN_DECL std::vector<member_change> member_changes::left(const waiting& w) const {
@@ -204,16 +210,20 @@ CONFMAN_DECL std::vector<member_change> moved_members::tick(const raft_core& cor
   if (core.members_at() > followed_) {
     // A removal and a new addition must not pass for a change of address.
     const log_view& log = core.log();
+    // A snapshot may hide both, so a change across a gap holds a correction back only briefly.
+    tick_count memory = followed_ < log.base().index ? briefly : lately;
+    const auto follow_to = [&](const configuration& next) {
+      follow(next, now + std::exchange(memory, lately) * core.options().election_ticks);
+    };
     for (log_index i = std::max(followed_, log.base().index) + 1; i < core.members_at(); ++i) {
       if (listed_.empty() || log.at(i).type != entry_type::configuration) continue;
-      if (const auto between = decode_configuration(log.at(i).payload.view())) follow(*between, now);
+      if (const auto between = decode_configuration(log.at(i).payload.view())) follow_to(*between);
     }
-    follow(core.members(), now);
+    follow_to(core.members());
   }
   followed_ = core.commit();
   if (!may_correct(core)) return {};
-  const tick_count memory = lately * core.options().election_ticks;
-  std::erase_if(replaced_, [&](const auto& old) { return now - old.second > memory; });
+  std::erase_if(replaced_, [&](const auto& old) { return now > old.second; });
   std::vector<member_change> changes;
   for (const auto& [id, address] : wanted(core.members())) {
     changes.push_back({member_change::action::update, *core.members().find_member(id)});
@@ -238,20 +248,21 @@ CONFMAN_DECL std::map<node_id, std::string> moved_members::wanted(const configur
   return new_addresses;
 }
 
-CONFMAN_DECL void moved_members::follow(const configuration& members, tick_count now) {
+CONFMAN_DECL void moved_members::follow(const configuration& members, tick_count until) {
   for (const member& old : listed_) {
     const member* known = members.find_member(old.id);
     if (known && known->address == old.address) continue;
     const auto seen = heard_.find(old.id);
     const bool has_moved = known != nullptr && seen != heard_.end() && seen->second.address == known->address;
-    heard_.erase(old.id);
+    // The transport reports a sighting only once, and may have done so before this change was committed.
+    if (!known || seen == heard_.end() || seen->second.listed != known->address) heard_.erase(old.id);
     // A member that has moved by itself may move back. Only an address that is left twice suggests flapping,
     // so the first departure is recorded without an id, and prevents nothing.
-    if (has_moved && replaced_.insert_or_assign({node_id(), old.address}, now).second) continue;
+    if (has_moved && replaced_.insert_or_assign({node_id(), old.address}, until).second) continue;
     // A snapshot may have hidden a removal, so only a member that may have kept its data directory counts as
     // changed by an operator. Reverting such a change would do more harm than a late correction.
     if (known && known->incarnation && (!old.incarnation || known->incarnation == old.incarnation))
-      replaced_[{old.id, old.address}] = now;
+      replaced_[{old.id, old.address}] = until;
   }
   listed_.clear();
   for (const node_id id : members.ids()) listed_.push_back(*members.find_member(id));

@@ -186,10 +186,24 @@ inline void metadata_exchange::learn(const metadata_notice& notice, tick_count n
     if (theirs.reads != 0 && core_.members().contains(theirs.id)) merge(theirs, now);
 }
 
+// A session can outlast several changes, so each directory that has been the lowest one is kept.
+inline void metadata_exchange::note_former_members() {
+  constexpr std::size_t most = 16;
+  former_member lowest;
+  for (const node_id id : core_.members().ids())
+    if (!lowest.incarnation) lowest = {id, core_.members().find_member(id)->incarnation};
+  const former_member before = std::exchange(lowest_, lowest);
+  if (!before.incarnation || before == lowest) return;
+  std::erase(known_.former, before);
+  if (known_.former.size() >= most) known_.former.erase(known_.former.begin());
+  known_.former.push_back(before);
+}
+
 // A newcomer gets the leader's notice before the configuration that binds the leader.
 CONFMAN_DECL void metadata_exchange::members_changed(tick_count now) {
   if (!enabled()) return;
   ++changes_;
+  note_former_members();
   const auto is_gone = [this](node_id id) {
     return id != core_.options().self && !core_.members().contains(id);
   };

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -45,8 +46,15 @@ CONFMAN_DECL std::optional<event> warn_of_unlisted_voters(const node_options& op
                                                           const configuration& members) {
   if (!options.group.join.automatic || options.cluster.joins) return std::nullopt;
   std::vector<member> unlisted;
-  for (const member& voter : members.incoming)
-    if (!options.members.contains(voter.id)) unlisted.push_back(voter);
+  for (const member& voter : members.incoming) {
+    // A node only guesses the ids of machines that it does not know yet.
+    const auto has_address = [&](const member& m) {
+      return options.group.join.claim && m.address == voter.address;
+    };
+    const std::vector<member>& listed = options.members.incoming;
+    if (!options.members.contains(voter.id) && std::none_of(listed.begin(), listed.end(), has_address))
+      unlisted.push_back(voter);
+  }
   if (unlisted.empty()) return std::nullopt;
   return event{severity::warning,
                event_kind::members,

@@ -54,7 +54,10 @@ class reader_node : protected reader_with_runtime, public any_node, protected re
   [[nodiscard]] CONFMAN_DECL reader_status own_status() const;
   CONFMAN_DECL void when_fresh(read_operation& who, std::chrono::milliseconds max_age);
   // Replaces the exclusive use of the directory. Call it before the start.
-  void use_store(std::shared_ptr<readers::state_store> store) noexcept { store_ = std::move(store); }
+  void use_store(std::shared_ptr<readers::state_store> store) {
+    runtime_.expect_list(store->list());
+    store_ = std::move(store);
+  }
   // The result refers to this node.
   [[nodiscard]] CONFMAN_DECL process_host as_process_host();
 

@@ -57,6 +57,7 @@ class reader_runtime final : private readers::reader_owner, private reader_links
 
   // A relay that learns its port only when it listens calls this before start().
   void listen_at(std::string address) { core_.listen_at(std::move(address)); }
+  void expect_list(std::uint64_t digest) noexcept { core_.expect_list(digest); }
   // Call it once. `saved` comes from readers::read_state(), with the prefix of the options.
   CONFMAN_DECL void start(event_loop& on, std::optional<readers::saved_state> saved);
   // Ends the requests and watches, saves the state, says goodbye to the source and to a relay's peers, and

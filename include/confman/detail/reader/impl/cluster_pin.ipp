@@ -47,6 +47,63 @@ CONFMAN_DECL void reader_core::pin(const link& from, const feed_answer& answer) 
   pinned_by_ = is_fresh(answer) ? from.address : std::string();
 }
 
+CONFMAN_DECL held_state reader_core::held() const {
+  if (mirror_.revision() != 0) {
+    if (mirror_.size() == 0) return {list_};
+    return {list_, cluster_.timeline, mirror_.revision(), cluster_.name};
+  }
+  if (!saved_ || saved_->obsolete || saved_->state.size() == 0) return {list_};
+  return {list_, saved_->cluster.timeline, saved_->state.at().index.value(), saved_->cluster.name};
+}
+
+// A member does not name itself, so one that is alone is known only by its own list.
+CONFMAN_DECL bool reader_core::is_of_list(const feed_answer& answer) const {
+  return answer.list == list_ ||
+         std::any_of(answer.others.begin(), answer.others.end(), [this](const gossip::source& other) {
+           return other.depth == 0 && is_configured(other.address);
+         });
+}
+
+// A stale DNS record may lead to another cluster, whose members have other addresses. So do the members of
+// the right cluster if the list spells them differently, but then most of the entries lead there.
+CONFMAN_DECL failure reader_core::check_list(const link& from, const feed_answer& answer, instant now) {
+  const cluster_identity& theirs = answer.cluster;
+  const held_state own = held();
+  if (list_ == 0 || (own.timeline && own.timeline == theirs.timeline) || is_successor(theirs)) return {};
+  const bool is_other_history = own.timeline && theirs.timeline;
+  const bool is_related = is_of_list(answer);
+  if (is_related && is_other_history && answer.is_empty && theirs.name == own.cluster)
+    return {errc::history_lost,
+            "the source " + from.address +
+                " belongs to a new and empty cluster, so the members have lost their data. This reader keeps "
+                "its values, also after a restart. Restore a backup, or save them with `confman export "
+                "--state DIRECTORY`, import them, and restart this process"};
+  if (is_related) return {};
+
+  const failure foreign(
+      errc::unreachable,
+      "the source " + from.address +
+          " belongs to a cluster that has none of the listed members: correct the DNS "
+          "record of that name, or the list. If the cluster was replaced, empty this reader's directory");
+  const bool has_other_members =
+      answer.list != 0 || std::any_of(answer.others.begin(), answer.others.end(),
+                                      [](const gossip::source& other) { return other.depth == 0; });
+  if (!is_configured(from.address) || !accepts_name(theirs.name)) return {};
+  strangers_[from.address] = theirs;
+  const auto agreeing =
+      static_cast<std::size_t>(std::count_if(strangers_.begin(), strangers_.end(), [&](const auto& each) {
+        return !theirs.contradicts(each.second);
+      }));
+  // One stale record must not outweigh the reader's own state, even if the list has no other entry.
+  if (is_other_history && has_other_members && agreeing == 1) return foreign;
+  if (2 * agreeing > options_.sources.size() || (!may_pin(from.address) && !has_other_members)) return {};
+  if (!is_other_history && !may_pin(from.address)) return {};
+  const bool is_uncontradicted = !own.timeline && !cluster_.id && agreeing == strangers_.size();
+  return is_uncontradicted && now >= started_ + std::max<duration>(options_.first_timeout, options_.timeout)
+             ? failure()
+             : foreign;
+}
+
 // Records whose state the mirror holds, after each complete delivery.
 CONFMAN_DECL void reader_core::adopt_identity(const cluster_identity& theirs, bool first_state) {
   std::string replaced = first_state && theirs.name != options_.cluster ? options_.cluster : std::string();

@@ -30,7 +30,7 @@ void appended_for_fleet(Archive& archive, Message& m) {
     archive(m.system_hash, m.rows, m.closing);
 }
 
-// These fields come last, after a byte with this value.
+// These fields come next, after a byte with this value.
 inline constexpr std::uint8_t demand_tag = 2;
 template <class Archive, class Message>
 void appended_for_demand(Archive& archive, Message& m) {
@@ -40,6 +40,16 @@ void appended_for_demand(Archive& archive, Message& m) {
     archive(m.demand.ticket, m.demand.revision, m.amends);
 }
 
+// These fields come last, after a byte with this value.
+inline constexpr std::uint8_t list_tag = 3;
+template <class Archive, class Message>
+void appended_for_list(Archive& archive, Message& m) {
+  if constexpr (std::is_same_v<std::remove_const_t<Message>, feed_answer>)
+    archive(m.list, m.is_empty);
+  else
+    archive(m.held);
+}
+
 template <class Message>
 [[nodiscard]] std::string write(const Message& m) {
   std::string bytes;
@@ -47,13 +57,15 @@ template <class Message>
   out(feed_version, m);
   bool appends = static_cast<bool>(m.cluster.timeline);
   bool for_fleet = m.rows.has_value();
-  bool for_demand = false;
+  bool for_demand = false, for_list = false;
   if constexpr (std::is_same_v<Message, feed_answer>) {
     appends = appends || !m.cluster.replaces.empty() || !m.page.erasures.empty();
-    for_demand = m.page.proved != 0;
+    for_list = m.list != 0;
+    for_demand = for_list || m.page.proved != 0;
     for_fleet = for_fleet || for_demand || m.has_system_keys || m.page.system || m.awaits_upgrade;
   } else {
-    for_demand = !m.demand.empty() || m.amends;
+    for_list = m.held.list != 0;
+    for_demand = for_list || !m.demand.empty() || m.amends;
     for_fleet = for_fleet || for_demand || m.system_hash || m.closing;
   }
   if (appends || for_fleet) appended(out, m);
@@ -62,6 +74,7 @@ template <class Message>
     if (m.awaits_upgrade || for_demand) out(m.awaits_upgrade);
   }
   if (for_demand) appended_for_demand(out(demand_tag), m);
+  if (for_list) appended_for_list(out(list_tag), m);
   return bytes;
 }
 
@@ -90,6 +103,10 @@ template <class Message, class Check>
   if (tag == fleet_tag && in.remaining() != 0) {
     in(tag);
     if (tag == demand_tag) appended_for_demand(in, m);
+  }
+  if (tag == demand_tag && in.remaining() != 0) {
+    in(tag);
+    if (tag == list_tag) appended_for_list(in, m);
   }
   if (std::max(m.cluster.name.size(), m.cluster.replaces.size()) > max_cluster_name)
     in.fail("the cluster's name is too long");

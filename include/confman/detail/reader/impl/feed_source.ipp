@@ -420,6 +420,8 @@ CONFMAN_DECL feed_answer feed_source::compose(const feed_request& request, verdi
   answer.path = standing_.path;
   answer.has_system_keys = request.system_hash && standing_.has_system_keys;
   answer.awaits_upgrade = request.system_hash && standing_.awaits_upgrade;
+  if (request.held.list != 0) answer.list = standing_.list;
+  answer.is_empty = answer.list != 0 && map_.read().size() == 0;
   if (with_others) answer.others = others_for(request.prefix);
   return answer;
 }

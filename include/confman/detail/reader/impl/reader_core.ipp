@@ -109,6 +109,7 @@ CONFMAN_DECL void reader_core::ask(link& to, bool first, instant now) {
   if (relay_) request.offer = offer();
   request.system_hash = to.system_hash = mirror_.system_hash();
   if (!first) add_rows(request, now);
+  if (first && list_ != 0) request.held = held();
   request.demand = to.demand = first ? feed_demand() : demand();
   to.amendments = 0;
   if (!first && now >= next_sample_) {
@@ -305,6 +306,7 @@ CONFMAN_DECL void reader_core::note(const failure& why, remedy how) {
   };
   if (weight(why) < weight(problem_)) return;
   problem_ = why;
+  if (how == remedy::none) return;
   if (weight(why) == 3 && how == remedy::wait)
     problem_.what +=
         ". It follows by itself as soon as one of them, such as a relay, has the new cluster's state. If "

@@ -170,6 +170,11 @@ CONFMAN_DECL instant reader_core::search_due(instant now) const noexcept {
 }
 
 CONFMAN_DECL void reader_core::hear_candidate(link from, const feed_answer& answer, instant now) {
+  if (const failure foreign = check_list(from, answer, now)) {
+    owner_.close(from.id);
+    known_sources_.failed(from.address, now + 5 * options_.heartbeat);
+    return note(foreign, remedy::none);
+  }
   pin(from, answer);
   learn_from(from, answer, now);
   if (!from.overdue) timeout_factor_ = 1;

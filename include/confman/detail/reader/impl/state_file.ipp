@@ -182,6 +182,7 @@ CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::
   file_format::block_reader blocks(read, path);
   result<file_format::header> head = blocks.read_header();
   if (!head) return head.error();
+  if (prefix.empty()) prefix = head->prefix;
   if (!prefix.starts_with(head->prefix))
     return failure(errc::bad_option, "the saved state '" + path + "' covers only the prefix " +
                                          detail::quoted(head->prefix) + ", but this reader needs " +

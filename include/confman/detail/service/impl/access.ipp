@@ -230,7 +230,8 @@ CONFMAN_DECL std::uint64_t lease_verifier(const protocol::lease_secret& secret,
 
 // By the order of the members' ids. Before a leader has bound any directory there is one, without a secret.
 [[nodiscard]] inline std::vector<std::uint64_t> proofs(const configuration& members, std::string_view role,
-                                                       std::uint64_t id) {
+                                                       std::uint64_t id,
+                                                       const std::vector<former_member>& former = {}) {
   std::vector<std::uint64_t> all;
   std::string text;
   bounded_writer{text}(id, role);
@@ -238,6 +239,8 @@ CONFMAN_DECL std::uint64_t lease_verifier(const protocol::lease_secret& secret,
     if (const incarnation_id secret = members.find_member(each)->incarnation)
       all.push_back(sip_hash(secret.value(), each.value(), text));
   if (all.empty()) all.push_back(sip_hash(0, 0, text));
+  for (const former_member& each : former)
+    all.push_back(sip_hash(each.incarnation.value(), each.id.value(), text));
   return all;
 }
 
@@ -247,8 +250,8 @@ CONFMAN_DECL std::uint64_t prove_session(const configuration& members, std::stri
 }
 
 CONFMAN_DECL bool is_proven(const configuration& members, std::string_view role,
-                            const protocol::session_name& session) {
-  const std::vector<std::uint64_t> all = proofs(members, role, session.id);
+                            const protocol::session_name& session, const std::vector<former_member>& former) {
+  const std::vector<std::uint64_t> all = proofs(members, role, session.id, former);
   return std::find(all.begin(), all.end(), session.proof) != all.end();
 }
 

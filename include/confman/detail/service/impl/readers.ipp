@@ -88,6 +88,7 @@ class member_feed_server final : public feed_server, private readers::member_own
                   source_options_of(home_.settings.clients), static_cast<member_owner&>(*this), changed,
                   home_.loop.random(), feed_time());
     feed_->collect_rows(home_.control->rows());
+    if (home_.settings.claim) feed_->set_list(home_.settings.claim->list);
   }
 
  private:
@@ -118,6 +119,7 @@ class member_feed_server final : public feed_server, private readers::member_own
   void on_request(readers::link_id link, readers::feed_request&& request) override {
     const readers::instant now = feed_time();
     describe(now);
+    if (home_.settings.claim) home_.settings.claim->hear(request.held, home_.source.timeline());
     feed_->on_request(link, std::move(request), now);
     proceed();
   }

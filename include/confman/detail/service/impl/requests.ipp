@@ -212,6 +212,7 @@ inline void handle(const request_context& o, protocol::status&& r) {
   if (home.newest_version >= 2) told.plain_beyond_loopback = home.counters.plain_beyond_loopback.load();
   if (o.client.speaks() >= 2) {
     told.timeline = home.map().timeline();
+    if (home.settings.claim) told.dropped = home.settings.claim->dropped();
     if (r.wants_health && home.partitions) told.health = home.partitions->encoded_health();
     told.client_leases = home.map().client_leases();
     if (r.counts_holders) told.renewed_here = home.leases->count();

@@ -22,7 +22,8 @@ namespace confman::detail::service {
   if (session.id == 0 || (!client.home.settings.tls && session.proof == 0)) return {};
   protocol::session_name& proven = client.proven[partition];
   if (session.id == proven.id && session.proof == proven.proof) return {};
-  if (!is_proven(client.home.map().status().members, session_owner(client.who().role, partition), session))
+  if (!is_proven(client.home.map().status().members, session_owner(client.who().role, partition), session,
+                 client.home.map().former_members()))
     return {errc::session_expired, "session " + std::to_string(session.id) +
                                        " can't be used: it belongs to another role or cluster, or the member "
                                        "that opened it has left the cluster. Open a new session"};

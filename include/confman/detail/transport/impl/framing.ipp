@@ -15,9 +15,9 @@ namespace confman::detail {
 inline constexpr std::uint32_t hello_magic = 0x4E4D4643;  // "CFMN" as bytes
 
 // The reasons a refusal can carry, by their number on the wire (the index). Never reordered.
-inline constexpr errc refusal_reasons[] = {errc::bad_frame,       errc::wrong_cluster,     errc::wrong_node,
-                                           errc::unknown_peer,    errc::protocol_mismatch, errc::busy,
-                                           errc::bad_certificate, errc::tls_mismatch,      errc::not_allowed};
+inline constexpr errc refusal_reasons[] = {
+    errc::bad_frame, errc::wrong_cluster,   errc::wrong_node,   errc::unknown_peer, errc::protocol_mismatch,
+    errc::busy,      errc::bad_certificate, errc::tls_mismatch, errc::not_allowed,  errc::already_a_member};
 
 // Appends a frame around what `write_body` appends, then fills in length and checksum.
 template <class F>
@@ -185,6 +185,7 @@ CONFMAN_DECL void append_hello_frame(frame_kind kind, const hello& h, gather_buf
     a(detail::hello_magic, h.newest_version,
       h.oldest_version);  // this prefix stays the same in every version
     a(h.cluster, h.group, h.from, h.to, h.incarnation, h.address, h.guest);
+    if (h.token != 0) a(h.token, h.source_is_doubtful);
   });
 }
 
@@ -209,7 +210,11 @@ CONFMAN_DECL result<hello> decode_hello(std::string_view body) {
         "no confman hello (handshake) was received: check that the address and port belong to a member");
   if (h.oldest_version > protocol_version || h.newest_version < oldest_protocol_version) return h;
   a(h.cluster, h.group, h.from, h.to, h.incarnation, h.address, h.guest);
-  if (!a.ok()) return a.error(errc::bad_frame, "hello");  // bytes that follow are a newer version's
+  if (!a.ok()) return a.error(errc::bad_frame, "hello");
+  // Further bytes are a newer version's.
+  std::uint8_t doubt = 0;
+  if (a.remaining() >= sizeof h.token + sizeof doubt) a(h.token, doubt);
+  h.source_is_doubtful = doubt != 0;
   return h;
 }
 

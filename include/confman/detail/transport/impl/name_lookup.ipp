@@ -49,6 +49,14 @@ CONFMAN_DECL host_addresses name_lookup::still_good(const std::string& host) con
   return found == names_.end() || found->second.withdrawn ? host_addresses{} : found->second.good;
 }
 
+CONFMAN_DECL bool name_lookup::leads_nowhere(const std::string& host) const {
+  const auto found = names_.find(host);
+  const host_addresses known = still_good(host);
+  return found != names_.end() && found->second.has_ended &&
+         std::all_of(known.begin(), known.end(),
+                     [](const asio::ip::address& ip) { return ip.is_loopback(); });
+}
+
 CONFMAN_DECL void name_lookup::stop() {
   {
     const std::lock_guard lock(box_->mutex);
@@ -114,6 +122,7 @@ CONFMAN_DECL void name_lookup::deliver() {
   for (auto& [host, found] : answers) {
     name& asked = names_[host];
     asked.under_way = false;
+    asked.has_ended = true;
     if (found) asked.good = *found;
     // This code means that no name server has answered. Users get one code for both kinds of failure.
     if (found.error().code == std::errc::resource_unavailable_try_again)

@@ -24,6 +24,7 @@ CONFMAN_DECL void tcp_context::start(transport_handlers handlers) {
 CONFMAN_DECL void tcp_context::stop() {
   names->stop();
   on_peer = {};
+  check_process = {};
   unreachable_.clear();
   events_.clear();
   found_at_.clear();
@@ -46,6 +47,7 @@ CONFMAN_DECL bool tcp_context::stray(const hello& theirs) const {
 }
 
 CONFMAN_DECL void tcp_context::refused_by(node_id peer, std::error_code why) {
+  if (options.claim && why == errc::already_a_member) options.claim->has_original = true;
   if (!running() || (why != errc::unknown_peer && why != errc::wrong_cluster)) return;
   refusals_.insert_or_assign(peer, why);
   schedule_notices();
@@ -114,6 +116,7 @@ CONFMAN_DECL hello tcp_context::greeting(node_id to) const {
   h.to = to;
   h.incarnation = incarnation;
   h.address = advertised;
+  if (options.claim) h.token = options.claim->token;
   return h;
 }
 

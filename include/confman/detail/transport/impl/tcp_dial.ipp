@@ -222,6 +222,13 @@ CONFMAN_DECL void tcp_dial::say_hello(const connection_ptr& c) {
   hello mine = context_->greeting(plan_.peer);
   plan_.guest = plan_.guest || context_->joining();
   mine.guest = plan_.guest;
+  if (const result<host_port> own = parse_address(mine.address); own && mine.token != 0) {
+    std::error_code unknown;
+    const asio::ip::address source = unmapped(c->wire.socket().local_endpoint(unknown).address());
+    const auto numeric = numeric_address(own->host);
+    const host_addresses named = numeric ? host_addresses{*numeric} : context_->names->last_good(own->host);
+    mine.source_is_doubtful = std::find(named.begin(), named.end(), source) == named.end();
+  }
   gather_buffer bytes;
   append_hello_frame(frame_kind::hello, mine, bytes);
   c->greeting = bytes.str();

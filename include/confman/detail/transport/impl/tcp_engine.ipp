@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "confman/detail/transport/name_lookup.hpp"
 #include "confman/detail/transport/tcp_engine.hpp"
 #include "confman/wire/message_codec.hpp"
 
@@ -46,6 +47,10 @@ CONFMAN_DECL failure tcp_engine::listen() {
       return {address.error().code, "node " + std::to_string(peer.value()) + ": " + address.error().what};
     addresses_.emplace(peer, *std::move(address));
   }
+  // The first hello should already know where this member's own name leads.
+  if (const result<host_port> own = parse_address(options.advertise);
+      options.claim && own && !numeric_address(own->host))
+    (void)context_->names->ask_briefly(own->host, own_name_timeout);
   return listener_->listen();
 }
 
@@ -102,6 +107,11 @@ CONFMAN_DECL void tcp_engine::start(cluster_id cluster, incarnation_id incarnati
   const std::weak_ptr<tcp_engine> weak = weak_from_this();
   context_->on_peer = [weak](const hello& theirs, const asio::ip::address& from, bool again) {
     if (const auto self = weak.lock()) self->on_peer(theirs, from, again);
+  };
+  context_->check_process = [weak](const hello& theirs) {
+    const auto self = weak.lock();
+    return self && self->links_.contains(theirs.from) ? self->links_.at(theirs.from)->check_process(theirs)
+                                                      : failure();
   };
   for (const auto& [peer, addresses] : addresses_) begin_link(peer, addresses);
   observe_certificate();
@@ -265,7 +275,7 @@ CONFMAN_DECL void tcp_engine::on_peer(const hello& theirs, const asio::ip::addre
   // learn of: it gets its answers as long as the old one isn't there.
   const bool stray = context_->stray(theirs);
   if (stray && link->second->member()) return;
-  link->second->heard(*advertised, from, again, !stray);
+  link->second->heard(*advertised, from, theirs.source_is_doubtful, again, !stray);
 }
 
 // Peers dial this node as soon as they have heard from it. If none gets here, a person has to know why the

@@ -110,9 +110,10 @@ CONFMAN_DECL void tcp_link::told(const host_port& address) {
   connect();
 }
 
-CONFMAN_DECL void tcp_link::heard(const host_port& advertised, const asio::ip::address& from, bool again,
-                                  bool bound) {
-  const bool news = addresses_.heard(advertised, from);
+CONFMAN_DECL void tcp_link::heard(const host_port& advertised, const asio::ip::address& from, bool doubtful,
+                                  bool again, bool bound) {
+  source_is_doubtful_ = doubtful;
+  (void)addresses_.heard(advertised, from);
   if (stopped_) return;
   if (bound && up() && context_->stray(connection_->welcome)) {
     drop_connection();
@@ -122,8 +123,24 @@ CONFMAN_DECL void tcp_link::heard(const host_port& advertised, const asio::ip::a
   if (up() && again && idle()) return doubt();
   if (up()) return;
   if (!dial_) return connect();  // it lives: no need to wait any longer
-  if (news)
-    for (const host_port& address : addresses_.all()) dial_->also(address);
+  for (const host_port& address : candidates()) dial_->also(address);
+}
+
+CONFMAN_DECL failure tcp_link::check_process(const hello& theirs) {
+  if (theirs.token != 0 && theirs.token == copy_)
+    return {errc::already_a_member, name() + " is already running"};
+  if (!up()) return {};
+  const hello& reached = connection_->welcome;
+  if (theirs.token == 0 || reached.token == 0 || theirs.token == reached.token ||
+      theirs.incarnation != reached.incarnation)
+    return {};
+
+  if (!dial_) {
+    challenger_ = theirs.token;
+    dial();
+  }
+  return {errc::busy,
+          "it is checking whether " + name() + " has been restarted; the connection will be retried"};
 }
 
 CONFMAN_DECL asio::ip::address tcp_link::local_address() const {
@@ -159,11 +176,28 @@ CONFMAN_DECL void tcp_link::connect() {
   timer_.cancel();
   names_late_ = false;
   queued_as_member_ = false;
+  challenger_ = 0;
   dial();
 }
 
+// A machine that merely has the peer's host name connects too, but never answers at the peer's address.
+CONFMAN_DECL std::vector<host_port> tcp_link::candidates() const {
+  const std::optional<host_port>& advertised = addresses_.advertised();
+  // Of two processes, the one at the peer's address is the original.
+  const bool guesses = challenger_ == 0 && (!source_is_doubtful_ || !advertised ||
+                                            context_->names->leads_nowhere(advertised->host));
+  const machine_claim* const claim = context_->options.claim.get();
+  std::vector<host_port> all = addresses_.all();
+  std::erase_if(all, [&](const host_port& address) {
+    if (address == addresses_.guess()) return !guesses;
+    return claim && addresses_.is_hearsay(address) && claim->avoids(to_string(address));
+  });
+  return all;
+}
+
 CONFMAN_DECL void tcp_link::dial() {
-  dial_plan plan{peer_, addresses_.all(), {}, false, addresses_.guess(), false};
+  dial_plan plan{peer_, candidates(), {}, false, addresses_.guess(), false};
+  if (plan.addresses.empty()) return on_failed({});
   const auto last =
       answered_ ? std::find(plan.addresses.begin(), plan.addresses.end(), *answered_) : plan.addresses.end();
   if (last != plan.addresses.end()) {
@@ -187,7 +221,12 @@ CONFMAN_DECL void tcp_link::dial() {
 
 CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
   const auto dial = std::exchange(dial_, nullptr);
+  const std::uint64_t challenger = std::exchange(challenger_, 0);
   if (connection_) {  // the one in doubt
+    // If the other process of the two connects again, it has run beside the one at the peer's address.
+    const std::uint64_t before = connection_->welcome.token;
+    if (challenger != 0 && (c->welcome.token == before || c->welcome.token == challenger))
+      copy_ = c->welcome.token == before ? challenger : before;
     drop_connection();
     context_->unreachable(peer_);
   }
@@ -206,7 +245,8 @@ CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
   answered_ = c->address;
   answered_there_ = c->endpoint;
   last_write_ = c->up_since;
-  report_address(*c, addresses_.in_list() && dial->silent(*addresses_.in_list()));
+  const std::optional<host_port>& listed = addresses_.in_list();
+  report_address(*c, listed && dial->silent(*listed));
   take_frames(c);
   if (c != connection_) return;
   read(c);
@@ -214,7 +254,15 @@ CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
 }
 
 CONFMAN_DECL void tcp_link::report_address(const tcp_connection& c, bool list_silent) {
-  if (guest_ || context_->stray(c.welcome) || !addresses_.is_news(c.address, list_silent)) return;
+  if (guest_ || context_->stray(c.welcome)) return;
+  // Only the group can tell an operator's change from a mistyped address of a member that was added again.
+  // A later connection at the listed address withdraws such a report.
+  const bool stays = addresses_.may_await_move(c.address) && addresses_.advertised() == c.address;
+  if ((std::exchange(has_reported_stay_, stays) && addresses_.in_list() == c.address) || stays)
+    context_->found_at(peer_, to_string(c.address));
+  const machine_claim* const claim = context_->options.claim.get();
+  const bool is_avoided = claim && addresses_.in_list() && claim->avoids(to_string(*addresses_.in_list()));
+  if (!addresses_.is_news(c.address, list_silent || is_avoided)) return;
   context_->found_at(peer_, to_string(c.address));
   context_->report({errc::bad_address,
                     "node " + std::to_string(peer_.value()) + " answers at " + to_string(c.address) +
@@ -225,6 +273,7 @@ CONFMAN_DECL void tcp_link::report_address(const tcp_connection& c, bool list_si
 
 CONFMAN_DECL void tcp_link::on_failed(std::vector<failure> why) {
   dial_.reset();
+  challenger_ = 0;
   if (connection_) return;  // the one in doubt stays
   queue_.clear();
   for (failure& one : why) context_->report(std::move(one));

@@ -18,9 +18,6 @@
 
 namespace confman::detail {
 
-// The longest that listen() blocks its caller. /etc/hosts and a nearby name server answer sooner.
-inline constexpr std::chrono::milliseconds own_name_timeout{200};
-
 CONFMAN_DECL std::optional<event> plain_text_warning(const asio::ip::tcp::endpoint& port,
                                                      const security* tls) {
   if (unmapped(port.address()).is_loopback() || (tls && tls->stage() == tls_stage::only)) return std::nullopt;

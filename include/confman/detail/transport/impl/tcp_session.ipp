@@ -91,6 +91,11 @@ CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
     return wrong.code == errc::unknown_peer && awaits_member_list() ? defer(*theirs) : refuse(wrong);
   }
   if (failure other = taken(*theirs)) return refuse(other);
+  if (failure copy = context_->check_process ? context_->check_process(*theirs) : failure()) {
+    if (copy.code == errc::busy) return refuse_quietly(copy);
+    copy.what += ", so the second process, which connects from " + where_ + ", runs on a copy of its disk";
+    return refuse(copy);
+  }
   guest_ = !ours.peer_known;
   if (guest_ && context_->guests.count(theirs->from) == 0 && !room_for_guest())
     return refuse({errc::busy, "node " + std::to_string(theirs->from.value()) + " at " + where_ +
