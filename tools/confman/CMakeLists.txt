@@ -42,7 +42,8 @@ add_executable(confman_cli
   changes/settings_commands.cpp
   cluster/backup_command.cpp cluster/backup_file.cpp cluster/cluster.cpp cluster/member_commands.cpp
   cluster/surveys.cpp
-  files/file_commands.cpp files/layout_store.cpp files/sync_command.cpp files/synced_file.cpp
+  files/file_commands.cpp files/layout_store.cpp files/saved_state.cpp files/sync_command.cpp
+  files/synced_file.cpp
   hosts/host_commands.cpp hosts/space_hints.cpp
   keys/key_commands.cpp keys/watch_command.cpp keys/writer.cpp
   locks/lease_commands.cpp locks/lock_command.cpp

@@ -38,6 +38,7 @@ constexpr flag_usage flags[] = {
     {"if-revision", 0, "REVISION", "",
      "only if the key was last written at REVISION; 0 means that the key must not exist"},
     {"stale", 0, "", "", "use the member's local data, even without a leader; it may be stale"},
+    {"state", 0, "PATH", "", "read a reader's saved values in this data directory, instead of a cluster"},
     {"file", 'f', "FILE", "", "take the value from this file"},
     {"exact", 0, "", "", "treat KEY as one key even if it ends with a /"},
     {"long", 'l', "", "", "show size, revision, time and actor"},
@@ -147,7 +148,8 @@ const std::vector<command_usage> commands = {
      "import app.yaml /prod/ --dry-run\nimport app.yaml /prod/ --prune --yes\n"
      "export /prod/ --typed | confman import - /staging/ --yes\nimport profiles.yaml /prod/ --document 2\n"
      "import app.yaml /prod/ --stages --bake 2m", true},
-    {"export", "[DIRECTORY]", "output format typed revision stale", "write a directory's keys to a file",
+    {"export", "[DIRECTORY]", "output format typed revision stale state",
+     "write a directory's keys to a file",
      "The default format, dump, can represent any key and value. With another format,\n"
      "the export fails if that format can't represent a key or value. Without --typed,\n"
      "numbers and booleans are quoted, and nulls and empty maps are left out.",

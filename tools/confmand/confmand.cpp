@@ -11,9 +11,13 @@
 #include <new>
 #include <string>
 #include <system_error>
+#include <thread>
 
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/platform/remedies.hpp"
+#include "confman/detail/transport/own_addresses.hpp"
+#include "confman/transport/address.hpp"
+#include "confman/transport/host_addresses.hpp"
 #include "confman/transport/security.hpp"
 #include "http_api.hpp"
 #include "log.hpp"
@@ -162,6 +166,31 @@ failure check_directory(const std::string& directory) {
           "--directory " + directory + ": this path or one of its parents is a file; specify a directory"};
 }
 
+// A member may start before DHCP or a VPN has given the machine its address.
+bool await_address(const confman::options& member, const confmand::logger& log) {
+  constexpr std::chrono::seconds limit{30};
+  const auto own = member.members.find(member.self);
+  const std::string& listen =
+      member.listen.empty() && own != member.members.end() ? own->second : member.listen;
+  const confman::result<confman::host_port> place = confman::parse_address(listen);
+  const auto ip = place ? confman::detail::numeric_address(place->host) : std::nullopt;
+  if (!ip || ip->is_loopback() || ip->is_unspecified() || ip->is_multicast()) return true;
+  const auto is_missing = [&] {
+    return !confman::detail::is_own_address(*ip) &&
+           confman::detail::try_to_listen(listen) == errc::bad_address;
+  };
+  if (!is_missing()) return true;
+  log(severity::warning, event_kind::host,
+      "no interface of this machine has the address of " + listen + ", so the start waits up to " +
+          std::to_string(limit.count()) +
+          " s for it. Behind NAT or in a container, set --listen to 0.0.0.0:PORT");
+  for (const auto end = std::chrono::steady_clock::now() + limit; is_missing();) {
+    if (std::chrono::steady_clock::now() >= end) return false;
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+  return true;
+}
+
 int run(confmand::settings settings) {
   std::error_code unknown;
   if (!settings.backup_directory.empty() &&
@@ -179,6 +208,11 @@ int run(confmand::settings settings) {
     if (const failure error = check_directory(settings.map.directory)) return fail(error);
     std::cout << "the settings are good\n";
     return 0;
+  }
+  // Unlike a refused start, this one is worth a service manager's retry.
+  if (!await_address(settings.map, log)) {
+    log(severity::error, event_kind::life, "ended: the listen address has not come up");
+    return exit_stopped_by_itself;
   }
   share_out_files(settings, log);
   return service(settings, log).run();

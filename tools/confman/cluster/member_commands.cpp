@@ -161,26 +161,11 @@ std::optional<member_change> change_asked_for(cluster& in, const invocation& ask
   return member_change{action::update, who};
 }
 
-// A new voter is added as a learner first, and a failure after that step does not remove it. Only the leader
-// knows for certain, so the answer is also yes if the leader was lost in the meantime.
-bool may_have_added(cluster& in, const node_status& before, const member_change& change,
-                    std::error_code cause) {
-  if (change.what != action::add_voter || before.members.contains(change.who.id)) return false;
-  if (cause == errc::learner_behind) return true;
-  try {
-    const node_status now = in.overview();
-    const bool lost_leader = before.leader == before.id && now.leader != now.id;
-    return now.members.contains(change.who.id) || lost_leader;
-  } catch (const command_error&) {
-    return bool(before.leader);
-  }
-}
-
 // Adds advice to the library's message, and corrects the exit code of a change that was partly made.
-[[noreturn]] void fail_change(cluster& in, const node_status& before, const member_change& change,
+[[noreturn]] void fail_change(const node_status& before, const member_change& change,
                               const command_error& error) {
-  const bool partly =
-      error.code() == exit_code::not_done && may_have_added(in, before, change, error.cause());
+  // A new voter is added as a learner first, and stays one if it does not catch up.
+  const bool partly = error.cause() == errc::learner_behind && !before.members.contains(change.who.id);
   const exit_code code = partly ? exit_code::unknown : error.code();
   std::string what = error.what();
   if (error.cause() == errc::majority_at_risk) what += " (--force)";
@@ -287,7 +272,7 @@ void run_members(const invocation& asked) {
     try {
       if (change) in.change_members(*change, asked.has("force"));
     } catch (const command_error& error) {
-      fail_change(in, before, *change, error);
+      fail_change(before, *change, error);
     }
     if (change && change->what == action::remove)
       tell("the member was removed: stop its process if it is still running");

@@ -13,6 +13,7 @@
 #include "files/dump.hpp"
 #include "files/exports.hpp"
 #include "files/layout_store.hpp"
+#include "files/saved_state.hpp"
 #include "hosts/space_hints.hpp"
 #include "keys/writer.hpp"
 #include "system/terminal.hpp"
@@ -352,16 +353,34 @@ std::optional<file_format> format_of_export(const invocation& asked, const std::
   return value_of(files::detail::format_of_path(path));
 }
 
+namespace {
+
+void move_keys_to_tree(export_source& source) {
+  std::vector<item> items = std::exchange(source.read.keys.items, {});
+  for (item& one : items)
+    if (!one.owned) source.tree.entries.push_back({std::move(one.key), std::move(one.value)});
+  source.left_out = items.size() - source.tree.entries.size();
+}
+
+export_source read_saved_export(const invocation& asked) {
+  if (asked.has("revision") || asked.has("stale"))
+    wrong_usage("a saved state has one revision and needs no member: leave out --revision and --stale");
+  const std::string directory = asked.directory(0);
+  export_source source{{{}, directory},
+                       select_with_layouts(read_saved_state(asked.text("state"), directory), directory)};
+  move_keys_to_tree(source);
+  return source;
+}
+
+}  // namespace
+
 export_source read_export(cluster& in, const invocation& asked, const warning_sink& warn) {
   const std::string directory = asked.directory(0);
   export_source source{{{}, directory},
                        read_with_layouts(
                            in, directory, [&] { return read_keys(in, directory); }, warn)};
   source.snapshot = is_snapshot(in, asked, directory, source.read.keys);
-  std::vector<item> items = std::exchange(source.read.keys.items, {});
-  for (item& one : items)
-    if (!one.owned) source.tree.entries.push_back({std::move(one.key), std::move(one.value)});
-  source.left_out = items.size() - source.tree.entries.size();
+  move_keys_to_tree(source);
   return source;
 }
 
@@ -392,8 +411,9 @@ void run_export(const invocation& asked) {
   const std::string path = asked.text("output") == "-" ? "" : asked.text("output");
   const std::optional<file_format> format = format_of_export(asked, path);
   const bool typed = asked.has("typed"), folder = format == file_format::directory;
-  cluster in(asked);
-  const export_source source = read_export(in, asked, tell);
+  std::optional<cluster> in;
+  if (!asked.has("state")) in.emplace(asked);
+  const export_source source = in ? read_export(*in, asked, tell) : read_saved_export(asked);
   const files::file_tree& tree = source.tree;
   const keys_with_layouts& read = source.read;
   warn_of_inexact_export(asked, source);
@@ -401,14 +421,15 @@ void run_export(const invocation& asked) {
   if (tree.entries.empty() && tree.prefix != "/" && (!typed || read.live.empty()))
     throw command_error(exit_code::no,
                         "there are no keys below " + word(tree.prefix) +
-                            (read.live.empty() ? where_missing(in, tree.prefix)
-                                               : ": add --typed to export its nulls and empty maps"));
-  mention_config_space(in, asked, tree.prefix);
+                            (!read.live.empty() ? ": add --typed to export its nulls and empty maps"
+                             : in               ? where_missing(*in, tree.prefix)
+                                                : ""));
+  if (in) mention_config_space(*in, asked, tree.prefix);
   const std::string text = export_text(source, format, typed, tell);
   if (path.empty()) return print(text);
   if (const failure why = folder ? files::write_file(path, tree, {format}) : files::replace_file(path, text))
     refuse_file(why);
-  print_export(asked, path, tree.entries.size(), read.keys, source.snapshot, in_which_space(in));
+  print_export(asked, path, tree.entries.size(), read.keys, source.snapshot, in ? in_which_space(*in) : "");
 }
 
 }  // namespace confman::cli

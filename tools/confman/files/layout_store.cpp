@@ -100,6 +100,22 @@ keys_with_layouts read_with_layouts(cluster& in, const std::string& directory,
   return read;
 }
 
+keys_with_layouts select_with_layouts(const key_list& all, const std::string& directory) {
+  keys_with_layouts read{{all.revision}};
+  const bool has_records =
+      directory.size() <= max_layout_directory_bytes && !directory.starts_with(layout_root);
+  std::vector<item> stored;
+  for (const item& one : all.items) {
+    if (has_records && one.key.starts_with(records_directory(directory))) stored.push_back(one);
+    if (one.key.starts_with(directory) &&
+        (!one.key.starts_with(layout_root) || directory.starts_with(layout_root)))
+      read.keys.items.push_back(one);
+  }
+  std::vector<layout_record> records = decode_records(stored);
+  read.live = live_layouts(records, all.items);
+  return read;
+}
+
 layout_source layouts_at(cluster& in, const std::string& directory, std::uint64_t revision) {
   const result<key_list> stored = list_records(in, directory, revision);
   if (!stored) return {directory};

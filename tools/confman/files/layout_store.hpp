@@ -29,6 +29,8 @@ using warning_sink = std::function<void(std::string_view)>;
 [[nodiscard]] keys_with_layouts read_with_layouts(cluster& in, const std::string& directory,
                                                   const std::function<key_list()>& read_keys,
                                                   const warning_sink& warn);
+// Returns the keys below `directory` with their layouts, of which `all` has the records.
+[[nodiscard]] keys_with_layouts select_with_layouts(const key_list& all, const std::string& directory);
 // Returns a source that gives `directory` the layouts that it had at `revision`.
 [[nodiscard]] layout_source layouts_at(cluster& in, const std::string& directory, std::uint64_t revision);
 // Returns a sentence that names the permission which a role needs for the layouts of `directory`.

@@ -237,6 +237,16 @@ def test_a_member_follows_its_name_to_a_new_address(c):
     on_own_machine(c, script)
 
 
+def test_a_member_waits_for_its_address(c):
+    script = """
+        address=192.0.2.1
+        (sleep 1 && ip address add 192.0.2.1/32 dev lo) &
+        start --directory data
+        listens 192.0.2.1 7401
+        stop"""
+    on_own_machine(c, script)
+
+
 def test_a_recovery_copes_with_read_only_and_full_disks(c):
     script = """
         volume old 32m
