@@ -189,7 +189,11 @@ class member_process final : public process,
   // --- served_map
   map_reader& state() override { return raft_->map(); }
   bool ready() const override { return raft_->ready(); }
-  node_status status() const override { return raft_->status(); }
+  node_status status() const override {
+    node_status now = raft_->status();
+    now.members = service::without_avoided(std::move(now.members), home_.settings.claim.get());
+    return now;
+  }
   void report(event what) override { w_.net.trace(home_.host, "service: {}", what.what); }
   timeline_id timeline() const override { return raft_->map().timeline(); }
   std::string replaces() const override { return raft_->raft().metadata().replaces; }

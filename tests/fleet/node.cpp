@@ -7,6 +7,8 @@
 #include <optional>
 #include <utility>
 
+#include "confman/config_map.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/startup/resumed_read.hpp"
 #include "confman/detail/startup/write_router.hpp"
 #include "unit/map/replicas.hpp"
@@ -16,6 +18,22 @@ namespace {
 
 using startup::membership_rules;
 using startup::rejoin;
+
+// read_node_config() makes this plan.
+startup::member_plan first_plan(node_machine& at) {
+  const startup::directory_facts stored = at.inspect();
+  const std::string& own = at.is_listed()            ? at.member.host.address
+                           : !stored.address.empty() ? stored.address
+                                                     : at.list.begin()->second;
+  startup::member_plan plan{
+      {},
+      startup::number_entries(at.list, stored.has_joined ? stored.members : startup::member_list(), own,
+                              stored.node),
+      at.member.of.name};
+  for (const auto& [id, address] : plan.members)
+    if (address == own) plan.self = node_id(id);
+  return plan;
+}
 
 class node_process final : public reader_process,
                            private startup::membership_owner,
@@ -93,7 +111,15 @@ class node_process final : public reader_process,
 
   // The member confirms its state once a second, as control_bridge does with the real clock.
   void look_at_member(replica& of) {
+    own_->facts.list.reset();
+    if (const read_guard map = of.map().read(); written_format(map) >= system_keys_format) {
+      const record* const stored = find_system(map, startup::list_record_key);
+      own_->facts.list = stored
+                             ? startup::stored_list{stored->modify_revision(), std::string(stored->value())}
+                             : startup::stored_list();
+    }
     own_->facts.status = of.status();
+    if (own_->facts.is_ready) at_.notes.members = startup::addresses_of(own_->facts.status.members);
     own_->facts.is_fresh = own_->facts.is_ready && now() - own_->fresh_as_of < in_ms(2500 * ms);
     if (!of.ready() || now() < own_->confirm_at) return;
     own_->confirm_at = now() + in_ms(second);
@@ -235,7 +261,72 @@ class node_process final : public reader_process,
     return at_.resume_set_aside();
   }
 
-  void start_member(rejoin how) override {
+  [[nodiscard]] startup::own_place place() override {
+    const bool is_here = is_listed_ || at_.notes.address == member_.host.address;
+    return {is_here ? member_.host.address : "", is_listed_};
+  }
+  template <class Then>
+  void ask_status(const which_member& whom, Then then) {
+    const auto answered = [this, then](protocol::answer&& got) {
+      if (!running_) return;
+      const auto* const said = std::get_if<protocol::status_answer>(&got.body);
+      then(got.error ? result<startup::probe_answer>(got.error)
+                     : startup::probe_answer{said->node, said->cluster, said->dropped});
+      step_later(1);
+    };
+    client_.call(call_kind::local_read, protocol::status{}, answered, whom);
+  }
+  void probe(const std::string& address) override {
+    ask_status(address, [this, address](const auto& answer) { rules_.on_probe(address, answer); });
+  }
+  // Where the list never changes, the first plan is right.
+  [[nodiscard]] failure discard(rejoin how) override {
+    if (!w_.lists) fail(invariant::directory_kept, "discards a directory that has the right id");
+    knew_directory_ = false;
+    return at_.set_aside(how);
+  }
+  void mark_copy(incarnation_id directory) override {
+    if (!at_.has_copy) fail(invariant::directory_kept, "takes its directory for a copy");
+    w_.judge.count("detected copies");
+    at_.notes.copy = directory;
+  }
+  [[nodiscard]] failure mark_moving(bool is_moving) override {
+    if (is_moving && at_.has_copy) w_.judge.count("copies that started as a move");
+    at_.notes.is_moving = is_moving;
+    return {};
+  }
+  [[nodiscard]] std::uint64_t draw_token() override { return thread_.random(); }
+
+  void store_list(const startup::stored_list& expected) override {
+    transaction change;
+    put_system(expect_system(change, startup::list_record_key, expected.revision), startup::list_record_key,
+               expected.bytes);
+    raft()->propose(prepare_commit(member_.settings, change, {})->write,
+                    [](std::error_code, const apply_result&, const std::string&) {});
+  }
+  void remove_member(const member& who) override {
+    w_.net.trace(site_.host, "removes {}", name_of(who));
+    w_.judge.count(who.id.value() == member_.settings.self ? "removals of the leader"
+                                                           : "removals of unlisted members");
+    raft()->operate(cluster_operation::action::change_members, {{member_change::action::remove, who}});
+  }
+  [[nodiscard]] std::set<node_id> healthy_peers() override {
+    std::set<node_id> healthy;
+    const raft_core& core = raft()->core();
+    for (const node_id id : core.members().ids())
+      if (const progress* const peer = core.progress_of(id);
+          peer && peer->heard && peer->unheard_ticks <= 4 * core.options().election_ticks && peer->match)
+        healthy.insert(id);
+    return healthy;
+  }
+
+  void start_member(const startup::member_plan& plan, rejoin how,
+                    std::shared_ptr<machine_claim> claim) override {
+    if (!w_.lists && (plan.self.value() != member_.settings.self || plan.members != member_.settings.members))
+      fail(invariant::directory_kept, "starts its member with other ids");
+    member_.settings.self = plan.self.value();
+    member_.settings.members = plan.members;
+    member_.settings.claim = std::move(claim);
     if (!at_.sealed.empty())
       fail(invariant::directory_kept, fmt::format("reopens the log after {}", at_.sealed));
     if (const startup::directory_facts found = at_.inspect(); !found.has_data && how == rejoin::no) {
@@ -261,6 +352,7 @@ class node_process final : public reader_process,
       return on_member_failed({refused.code(), refused.what()});
     }
     own_->facts.is_open = true;
+    at_.notes.address = member_.host.address;
     step_later(1);
   }
   void on_member_failed(const failure& why) {
@@ -293,15 +385,10 @@ class node_process final : public reader_process,
 
   void ask_peer(std::uint64_t question) override {
     std::vector<which_member> peers(1);
-    for (const auto& [id, address] : member_.settings.members)
-      if (id != member_.settings.self) peers.emplace_back(address);
-    const auto answered = [this, question](protocol::answer&& got) {
-      if (!running_) return;
-      const auto* const said = std::get_if<protocol::status_answer>(&got.body);
-      rules_.on_peer(question, got.error ? result<node_status>(got.error) : said->node, now());
-      step_later(1);
-    };
-    client_.call(call_kind::local_read, protocol::status{}, answered, peers[peers_asked_++ % peers.size()]);
+    for (const auto& [id, address] : rules_.plan().members)
+      if (id != rules_.plan().self.value()) peers.emplace_back(address);
+    ask_status(peers[peers_asked_++ % peers.size()],
+               [this, question](const auto& answer) { rules_.on_peer(question, answer, now()); });
   }
   [[nodiscard]] bool member_precedes_reader() override {
     const std::unique_ptr<map_state> stopped = std::move(refused_);
@@ -313,6 +400,12 @@ class node_process final : public reader_process,
     w_.net.trace(site_.host, "sets the directory aside, because {}", cause.what);
     if (!at_.sealed.empty()) fail(invariant::directory_kept, fmt::format("repairs after {}", at_.sealed));
     if (w_.net.now() < at_.outage_until) fail(invariant::directory_kept, "repairs without a majority");
+    if (how == rejoin::no) {
+      if (!w_.lists) fail(invariant::directory_kept, "treats its machine as new");
+      if (!std::exchange(at_.has_copy, false)) w_.judge.count("returns of removed machines");
+      knew_directory_ = false;
+      return at_.set_aside(how);
+    }
     w_.judge.count(cause.code == errc::directory_lost                    ? "repairs of lost directories"
                    : cause.what.find("an old copy") != std::string::npos ? "repairs of replaced directories"
                                                                          : "repairs of damaged directories");
@@ -332,8 +425,9 @@ class node_process final : public reader_process,
   node_machine& at_;
   member_site& member_;
   const micros started_ = w_.net.now();
-  membership_rules rules_{{.self = node_id(member_.settings.self),
-                           .is_alone = member_.settings.members.size() == 1,
+  const bool is_listed_ = at_.is_listed();
+  membership_rules rules_{{.plan = first_plan(at_),
+                           .list = {.entries = at_.list, .cluster = member_.of.name},
                            .stored_timeout = in_ms(w_.random.pick(second, 4 * second))},
                           *this,
                           now()};
@@ -351,6 +445,7 @@ class node_process final : public reader_process,
 }  // namespace
 
 std::unique_ptr<process> node_site::launch() {
+  sources = startup::sorted_addresses(at.list);
   return std::make_unique<node_process>(*this);
 }
 

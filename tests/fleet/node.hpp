@@ -2,7 +2,10 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -23,6 +26,9 @@ struct node_machine {
   [[nodiscard]] startup::directory_facts inspect();
   [[nodiscard]] failure set_aside(startup::rejoin how);
   [[nodiscard]] failure resume_set_aside();
+  [[nodiscard]] bool is_listed() const;
+  // Gives this machine the durable contents of the other one's disk.
+  void take_disk_of(node_machine& other);
   void remove_marks();
   // The directory vanishes with its lock, so the member fails.
   void lose_directory();
@@ -35,12 +41,22 @@ struct node_machine {
   node_site* runner = nullptr;  // This process has started the member, and has not stopped it.
   bool shows_ready = false;     // A holder has set this mark, which survives its crash.
 
+  // The directory has these facts in small files, whose faults the simulation leaves out.
+  struct {
+    std::string address;
+    startup::member_list members;
+    incarnation_id copy;
+    bool is_moving = false;
+  } notes;
+
   // --- The operator sets these.
+  startup::member_list list;  // Each process takes it at its start.
   sim::disk image;
   operator_change change = operator_change::none;  // It is committed, and has not been reversed.
   bool is_held = false;                            // No process starts.
   bool denies_access = false;                      // The member cannot open its directory.
   bool crashes_in_repairs = false;
+  bool has_copy = false;    // The disk is a copy of one that is still in use.
   micros ill_until = 0;     // The faults of the disk and of the member's network end at this time.
   micros outage_until = 0;  // Until this time, too many machines are down for a majority.
   std::string_view sealed;  // For this reason, nobody may open or move the log while the holder lives.
@@ -69,6 +85,49 @@ struct node_site final : reader_site {
   member_state state = member_state::joining;
   bool has_started = false, is_ready = false;
   std::uint64_t revision = 0;
+};
+
+// The operators of both kinds of worlds share these steps.
+class node_fleet {
+ public:
+  explicit node_fleet(world& in);
+  node_fleet(node_fleet&&) = delete;
+  virtual ~node_fleet();
+
+ protected:
+  node_machine& add_machine(machine& on, std::uint64_t processes);
+  void note(const node_machine& on, std::string_view event);
+  // Lets the time pass, and starts the processes that should run.
+  void pass(micros time);
+  void await(micros limit, const std::function<shortfall()>& lacks);
+  // Describes the first process of the machine that is down or fails the test.
+  [[nodiscard]] static shortfall find(const node_machine& on, invariant which, std::string_view what,
+                                      const std::function<bool(const node_site&)>& passes);
+  void stop(node_machine& on);
+  void start_and_wait(node_machine& on);
+  // Waits until every remaining process has what it should have.
+  void finish();
+
+  [[nodiscard]] static node_id id_of(const node_machine& on) { return node_id(on.member.settings.self); }
+  [[nodiscard]] static bool votes(const node_machine& on);
+  // Returns the leader if it can take a change of the members now.
+  [[nodiscard]] const member_site* idle_leader() const;
+  [[nodiscard]] static bool has_changed(const node_machine& on, operator_change how,
+                                        const member_site& leader);
+  static void propose(const member_site& leader, member_change::action what, const node_machine& on);
+  void change_members(node_machine& on, operator_change how);
+  // Proposes the next step that reverses change_members(), if one is left.
+  static void reverse_change(const member_site& leader, const node_machine& on);
+  // Runs every 100 ms.
+  virtual void on_step() = 0;
+
+  world& w_;
+  network& net_;
+  dice& random_;
+  std::deque<node_machine> machines_;
+
+ private:
+  void supervise(node_machine& on);
 };
 
 }  // namespace fleet_sim

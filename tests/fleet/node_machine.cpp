@@ -40,14 +40,21 @@ startup::directory_facts node_machine::inspect() {
   startup::directory_facts facts;
   for (const std::string& name : member_files(disk))
     facts.has_data = facts.has_data || name == log_format::identity_name || name.starts_with("log-");
+  facts.has_lock = holder != nullptr;
   facts.mark = is_present(disk, learner_mark) ? startup::rejoin::as_learner
                : is_present(disk, voter_mark) ? startup::rejoin::as_voter
                                               : startup::rejoin::no;
   log_format::identity who;
   std::uint32_t version = 0;
   const auto bytes = read_small_file(disk, fmt::format("{}/{}", data_path, log_format::identity_name));
-  if (bytes && log_format::decode(*bytes, who, version) == log_format::decoded::good)
+  if (bytes && log_format::decode(*bytes, who, version) == log_format::decoded::good) {
     facts.incarnation = who.incarnation;
+    facts.node = who.node;
+    facts.address = notes.address;
+    facts.members = notes.members;
+    facts.is_copy = notes.copy == who.incarnation;
+    facts.is_moving = notes.is_moving;
+  }
   const cluster_metadata known = load_metadata(disk, data_path, facts.incarnation);
   facts.timeline = known.timeline;
   facts.has_joined = facts.has_data && !known.joining;
@@ -74,9 +81,12 @@ failure node_machine::interrupt(Steps steps) {
 failure node_machine::set_aside(startup::rejoin how) {
   return interrupt([&]() -> failure {
     const bool votes = how == startup::rejoin::as_voter;
-    if (failure refused =
-            set_mark(member.disk, votes ? voter_mark : learner_mark, votes ? learner_mark : voter_mark))
+    if (how == startup::rejoin::no) {
+      for (const char* const mark : {voter_mark, learner_mark}) (void)member.disk.remove(mark);
+    } else if (failure refused = set_mark(member.disk, votes ? voter_mark : learner_mark,
+                                          votes ? learner_mark : voter_mark)) {
       return refused;
+    }
     if (member_files(member.disk).empty()) return {};
     if (failure refused = set_mark(member.disk, moving_mark)) return refused;
     return move_files();
@@ -111,12 +121,24 @@ void node_machine::remove_marks() {
   *saved_state = {};
 }
 
+bool node_machine::is_listed() const {
+  return std::any_of(list.begin(), list.end(),
+                     [this](const auto& entry) { return entry.second == member.host.address; });
+}
+
+void node_machine::take_disk_of(node_machine& other) {
+  other.member.disk.copy_durable_to(image);
+  member.disk.put_back(image);
+  notes = other.notes;
+}
+
 void node_machine::lose_directory() {
   member.w.net.trace(member.host, "loses its directory");
   if (runner) member.on_failed(failure(errc::directory_lost));
   member.crash(false);
   member.disk.power_off(sim::survival::all);
   member.disk.wipe();
+  notes = {};
   *saved_state = {};
   holder = runner = nullptr;
   sealed = {};

@@ -1,45 +1,19 @@
 // The operator of a node world runs a few episodes. After each, all machines must vote again.
 #include <algorithm>
-#include <deque>
-#include <functional>
 #include <string>
 
 #include "fleet/node.hpp"
 
 namespace fleet_sim {
 
-class node_operator {
+class node_operator final : node_fleet {
  public:
-  explicit node_operator(world& in) : w_(in), net_(in.net), random_(in.random) {
-    w_.current = &w_.judge.found("shop");
-    w_.settings.auto_join = true;
-    w_.settings.request_timeout = in_ms(random_.pick(2 * second, 5 * second));
-    for (const machine* const each : w_.first_machines_) {
-      w_.addresses.push_back(each->address);
-      w_.settings.members[w_.addresses.size()] = each->address;
-    }
-    for (machine* const each : w_.first_machines_) {
-      node_machine& added = machines_.emplace_back(w_.add_member(*w_.current, *each, machines_.size() + 1));
-      for (std::uint64_t n = random_.pick(1, 1, 2, 3); n > 0; --n) {
-        auto made = std::make_unique<node_site>(w_, net_.add_machine(), added);
-        made->down_until = random_.below(second);
-        added.sites.push_back(made.get());
-        w_.others_.push_back(std::move(made));
-      }
-    }
+  explicit node_operator(world& in) : node_fleet(in) {
     w_.others_.emplace_back(make_client(w_, net_.add_machine()))->start();
-  }
-  node_operator(node_operator&&) = delete;
-  // The processes refer to the machines.
-  ~node_operator() {
-    net_.halted = true;
-    for (node_machine& each : machines_) each.lose_power();
   }
 
   void run() {
     if (!w_.gentle) w_.judge.excuse(3600 * second);
-    w_.next_fault_ = UINT64_MAX;
-    w_.observe();
     recover();
     for (std::uint64_t n = random_.between(2, 4); n > 0 && !net_.halted; --n) {
       if (!patient_ || random_.chance(300)) {
@@ -59,93 +33,16 @@ class node_operator {
         treat(*patient_);
       recover();
     }
-    w_.healing = true;
-    await(40 * second, [this] { return w_.lacks(); });
+    finish();
   }
 
  private:
   [[nodiscard]] bool is_alone() const { return machines_.size() == 1; }
-  void note(const node_machine& on, std::string_view event) {
-    net_.trace(on.member.host, "operator: {}", event);
-    w_.judge.count(event);
+  void on_step() override {
+    if (net_.now() >= next_fault_) disturb();
   }
-
-  // --- the passing of time
-
-  void pass(micros time) {
-    for (const micros end = net_.now() + time; net_.now() < end && !net_.halted; net_.run(100 * ms)) {
-      for (node_machine& each : machines_) supervise(each);
-      if (net_.now() >= next_fault_) disturb();
-    }
-  }
-  void await(micros limit, const std::function<shortfall()>& lacks) {
-    for (const micros end = net_.now() + limit; !net_.halted; pass(200 * ms)) {
-      const shortfall left = lacks();
-      if (left.what.empty()) return;
-      if (net_.now() >= end)
-        w_.judge.fail(left.which, fmt::format("after {} s, {}", limit / second, left.what));
-    }
-  }
-  // Describes the first process of the machine that is down or fails the test.
-  template <class Test>
-  [[nodiscard]] static shortfall find(const node_machine& on, invariant which, std::string_view what,
-                                      Test passes) {
-    for (const node_site* const each : on.sites)
-      if (!each->running || each->leaving || !each->has_started || !passes(*each))
-        return {which, fmt::format("{} on {} {}, and its member is {}", each->host.address,
-                                   on.member.host.address, what, to_string(each->state))};
-    return {};
-  }
-
-  void supervise(node_machine& on) {
-    if (net_.now() >= on.ill_until) {
-      on.member.disk.stop_failing();
-      on.denies_access = false;
-      on.member.host.side = std::max(on.member.host.side, 0);
-      if (!on.sealed.empty()) on.holder->stop([] {});
-    }
-    for (node_site* const each : on.sites)
-      if (!on.is_held && net_.now() >= each->down_until) each->start();
-    const member_site* const leader = on.change == operator_change::none ? nullptr : w_.leader();
-    if (leader && !has_changed(on, on.change, *leader))
-      w_.judge.fail(invariant::change_stands, on.member.host.address + " has undone the operator's change");
-  }
-
-  // --- the members
-
-  [[nodiscard]] static node_id id_of(const node_machine& on) { return node_id(on.member.settings.self); }
-  [[nodiscard]] static bool has_changed(const node_machine& on, operator_change how,
-                                        const member_site& leader) {
-    const configuration& members = leader.raft->core().members();
-    return how == operator_change::removal ? !members.contains(id_of(on)) : !members.is_voter(id_of(on));
-  }
-  [[nodiscard]] static bool votes(const node_machine& on) {
-    if (!on.member.raft || on.member.leaving || on.member.raft->raft().failed()) return false;
-    const raft_core& core = on.member.raft->core();
-    return core.members().is_voter(id_of(on)) &&
-           core.members().find_member(id_of(on))->incarnation == core.options().incarnation;
-  }
-  // Returns the leader if it can take a change of the members now.
-  [[nodiscard]] const member_site* idle_leader() const {
-    const member_site* const leader = w_.leader();
-    return leader && !leader->raft->core().change_under_way() ? leader : nullptr;
-  }
-  static void propose(const member_site& leader, member_change::action what, const node_machine& on) {
-    leader.raft->operate(cluster_operation::action::change_members,
-                         {{what, {id_of(on), {}, on.member.host.address}}});
-  }
-
   void change_members(node_machine& on, operator_change how) {
-    const bool removes = how == operator_change::removal;
-    note(on, removes ? "removals" : "demotions");
-    await(20 * second, [&]() -> shortfall {
-      const member_site* const leader = idle_leader();
-      if (leader && has_changed(on, how, *leader)) return {};
-      if (leader)
-        propose(*leader, removes ? member_change::action::remove : member_change::action::add_learner, on);
-      return {invariant::progress, "the operator's change is not committed"};
-    });
-    on.change = how;
+    node_fleet::change_members(on, how);
     changed_ = &on;
   }
 
@@ -158,10 +55,7 @@ class node_operator {
     await(60 * second, [this]() -> shortfall {
       const member_site* const leader = idle_leader();
       if (!leader) return {invariant::node_service, "the cluster has not recovered"};
-      if (changed_ && has_changed(*changed_, operator_change::removal, *leader))
-        propose(*leader, member_change::action::add_learner, *changed_);
-      else if (changed_ && has_changed(*changed_, operator_change::demotion, *leader))
-        propose(*leader, member_change::action::add_voter, *changed_);
+      if (changed_) reverse_change(*leader, *changed_);
       for (const node_machine& each : machines_) {
         const auto is_well = [&](const node_site& p) {
           return p.is_ready &&
@@ -348,22 +242,6 @@ class node_operator {
     job.down_until = 0;
   }
 
-  void stop(node_machine& on) {
-    on.is_held = true;
-    for (node_site* const each : on.sites) each->stop([] {});
-    await(20 * second, [&]() -> shortfall {
-      const bool runs =
-          std::any_of(on.sites.begin(), on.sites.end(), [](const site* p) { return bool(p->running); });
-      return {invariant::progress, runs ? on.member.host.address + " does not stop" : ""};
-    });
-  }
-  void start_and_wait(node_machine& on) {
-    on.is_held = false;
-    await(40 * second, [&] {
-      return find(on, invariant::deployment, "is not ready", [](const node_site& p) { return p.is_ready; });
-    });
-  }
-
   void deploy() {
     for (node_machine& each : machines_) {
       const auto others = std::count_if(machines_.begin(), machines_.end(),
@@ -393,10 +271,6 @@ class node_operator {
     w_.judge.count("ordered restarts");
   }
 
-  world& w_;
-  network& net_;
-  dice& random_;
-  std::deque<node_machine> machines_;
   node_machine* patient_ = nullptr;  // The episode concerns this machine.
   node_machine* changed_ = nullptr;  // The operator has removed or demoted this one.
   micros next_fault_ = UINT64_MAX;

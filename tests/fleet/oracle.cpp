@@ -12,9 +12,9 @@ namespace fleet_sim {
 namespace {
 
 constexpr const char* invariant_names[] = {
-    "progress",   "one holder",   "believed lease", "lease kept",    "nothing left",
-    "watch copy", "reader state", "write order",    "bulk delay",    "waiting",
-    "renewal",    "node service", "directory kept", "change stands", "deployment"};
+    "progress",       "one holder",    "believed lease", "lease kept",    "nothing left",  "watch copy",
+    "reader state",   "write order",   "bulk delay",     "waiting",       "renewal",       "node service",
+    "directory kept", "change stands", "deployment",     "listed voters", "clusters apart"};
 
 // A member puts the name of a client's certificate before the `who` of a lock that it holds for that client.
 std::string_view owner_of(const record& ephemeral) {

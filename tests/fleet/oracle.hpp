@@ -37,6 +37,8 @@ enum class invariant {
   directory_kept,
   change_stands,
   deployment,
+  listed_voters,
+  clusters_apart,
 };
 
 using tags = std::set<std::string, std::less<>>;

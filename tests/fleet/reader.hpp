@@ -13,6 +13,7 @@
 #include "confman/detail/node/reader/reader_runtime.hpp"
 #include "confman/detail/service/feed_server.hpp"
 #include "confman/detail/service/server.hpp"
+#include "confman/detail/startup/placement.hpp"
 #include "confman/detail/watch/watch_source.hpp"
 #include "confman/storage/memory_file_system.hpp"
 #include "fleet/client_side.hpp"
@@ -36,7 +37,7 @@ struct reader_site : site {
   }
 
   const bool relay;
-  const std::vector<std::string> sources;
+  std::vector<std::string> sources;
   const bool saves = w.nodes || w.random.coin();
   std::shared_ptr<memory_file_system> files = std::make_shared<memory_file_system>();
   watched_copy watched;
@@ -132,6 +133,7 @@ class reader_process : public process, private reader_runtime::owner, private se
         *readers::load_state(*at.files, "/data", o.prefix, o.max_state_bytes);
     if (saved && !saved->matches(o.cluster)) saved.reset();
     if (w_.nodes) runtime_.expect_member();
+    if (w_.nodes) runtime_.expect_list(startup::digest_of(o.addresses));
     runtime_.start(thread_, std::move(saved));
     if (w_.random.coin()) write_later();
     if (w_.random.coin()) read_later();

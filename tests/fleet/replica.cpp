@@ -261,9 +261,30 @@ void replica::operate(cluster_operation::action what, std::vector<member_change>
 
 // --- the network
 
+// A world of lists tries the addresses that the transport would try, but simulates no handshake.
+member_site* replica::route(node_id to) {
+  if (!w_.lists) return w_.find_member(home_.of, to);
+  const member* const known = core().members().find_member(to);
+  const machine_claim& claim = *options_.group.join.claim;
+  const auto& given = options_.group.join.addresses;
+  std::vector<std::string> addresses{known ? known->address : contacts_[to],
+                                     given.contains(to) ? given.at(to) : ""};
+  std::erase_if(addresses, [&](const std::string& address) { return claim.avoids(address); });
+  addresses.push_back(heard_from_[to]);
+  for (const std::string& address : addresses) {
+    member_site* const there = w_.member_at(address);
+    if (!there || !there->raft || there->raft->core().options().self != to) continue;
+    if (known && known->address != address && known->incarnation == there->raft->incarnation_)
+      input(0, [this, to, address] { group_->heard_at(to, address); });
+    return there;
+  }
+  member_site* const listed = w_.member_at(addresses.front());
+  return listed && !listed->raft ? listed : nullptr;
+}
+
 // A message is lost if either process has ended before it arrives, as it is with a connection.
 void replica::send(message&& m) {
-  member_site* const to = w_.find_member(home_.of, m.to);
+  member_site* const to = route(m.to);
   if (!to || thread.ended() || !w_.net.reaches(home_.host, to->host)) return;
   if (!to->raft) return input(w_.net.delay(), [this, peer = m.to] { group_->unreachable(peer); });
   replica& peer = *to->raft;
@@ -274,11 +295,13 @@ void replica::send(message&& m) {
   w_.net.mix(bytes.size());
   micros& arrival = last_arrival_[m.to];
   arrival = std::max(arrival, w_.net.now() + w_.net.delay() + to->host.lag);
-  peer.input(arrival - w_.net.now(), [&peer, body = bytes.str(), format, sender_reads = reads_] {
-    message got = *decode_message(std::string_view(body), format);
-    got.reads = sender_reads;
-    if (!peer.group_->stopped()) (void)peer.group_->receive(std::move(got));
-  });
+  peer.input(arrival - w_.net.now(),
+             [&peer, body = bytes.str(), format, sender_reads = reads_, &from = home_.host] {
+               message got = *decode_message(std::string_view(body), format);
+               got.reads = sender_reads;
+               if (peer.w_.lists) peer.heard_from_[got.from] = from.address;
+               if (!peer.group_->stopped()) (void)peer.group_->receive(std::move(got));
+             });
 }
 
 // --- the disk

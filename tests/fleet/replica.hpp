@@ -102,6 +102,7 @@ class replica final : private group_owner, private request_receiver, private upl
 
   void recover();
   void pump();
+  [[nodiscard]] member_site* route(node_id to);
   void continue_leaving();
   template <class Operation>
   [[nodiscard]] bool admit(Operation& operation);
@@ -126,6 +127,7 @@ class replica final : private group_owner, private request_receiver, private upl
 
   // --- group_owner
   void send(message&& m) override;
+  void on_contact(node_id peer, const std::string& address) override { contacts_[peer] = address; }
   void write(write_batch&& batch) override;
   void fetch(const entry_fetch& what) override;
   void take_snapshot(map_capture&& state, const snapshot_meta& meta) override;
@@ -165,6 +167,7 @@ class replica final : private group_owner, private request_receiver, private upl
   tick_clock clock_;
   const std::unique_ptr<loop_timer> timer_;
   std::map<node_id, micros> last_arrival_;  // A connection keeps its messages in order.
+  std::map<node_id, std::string> contacts_, heard_from_;
   micros disk_free_ = 0;
   std::optional<tick_count> leaves_by_;
   bool hands_over_ = false;

@@ -43,7 +43,8 @@ void site::stop(std::function<void()> then) {
 
 // --- the world
 
-world::world(std::uint64_t seed, bool print, bool of_nodes) : net(seed, print), nodes(of_nodes) {
+world::world(std::uint64_t seed, bool print, kind of)
+    : net(seed, print), nodes(of != kind::fleet), lists(of == kind::lists) {
   net.jitter = gentle ? 500 : random.pick(500, 5 * ms, 40 * ms);
   net.loss = !gentle && random.chance(250) ? 20 : 0;
   net.window = random.pick(4 << 10, 64 << 10);
@@ -61,7 +62,7 @@ world::world(std::uint64_t seed, bool print, bool of_nodes) : net(seed, print), 
   if (tls)
     settings.clients.roles = {{"app", client_role::everything()}, {"monitor", client_role::everything()}};
 
-  for (std::uint64_t n = gentle ? 3 : random.pick(1, 3, 3, 3, 5); n > 0; --n)
+  for (std::uint64_t n = gentle ? 3 : random.pick(lists ? 3 : 1, 3, 3, 3, 5); n > 0; --n)
     first_machines_.push_back(&net.add_machine());
   if (nodes) return;
   const bool knows_all = gentle || random.coin();
@@ -112,6 +113,12 @@ member_site& world::add_member(history& of, machine& on, std::uint64_t id) {
 member_site* world::find_member(const history& of, node_id id) const {
   for (const std::unique_ptr<member_site>& each : members_)
     if (&each->of == &of && each->settings.self == id.value()) return each.get();
+  return nullptr;
+}
+
+member_site* world::member_at(const std::string& address) const {
+  for (const std::unique_ptr<member_site>& each : members_)
+    if (each->host.address == address) return each.get();
   return nullptr;
 }
 

@@ -110,8 +110,9 @@ struct backup;
 
 class world {
  public:
-  // A world `of_nodes` begins without processes; run_nodes() adds them.
-  world(std::uint64_t seed, bool print, bool of_nodes);
+  // Only a world of a fleet begins with processes. The operators of the others add them.
+  enum class kind : std::uint8_t { fleet, nodes, lists };
+  world(std::uint64_t seed, bool print, kind of);
   world(world&&) = delete;
   ~world();
 
@@ -126,6 +127,7 @@ class world {
   [[nodiscard]] bool is_calm_since(micros time) const noexcept { return time >= judge.disturbed_until; }
   // Returns the member with this id, or null.
   [[nodiscard]] member_site* find_member(const history& of, node_id id) const;
+  [[nodiscard]] member_site* member_at(const std::string& address) const;
   [[nodiscard]] std::shared_ptr<security> client_certificate(std::string role = "app") const;
 
   network net;
@@ -133,6 +135,7 @@ class world {
   oracle judge{net};
 
   const bool nodes;  // The members belong to the processes of confman::node.
+  const bool lists;  // Their lists change, so messages go by address.
   // A gentle world has one fault at a time, which invariants 3 and 8 assume.
   const bool gentle = random.chance(400);
   const bool tls = !nodes && random.chance(300);
@@ -143,7 +146,7 @@ class world {
   // The members grant the relay's role the right to feed readers, but the other readers do not.
   const bool has_false_relay = tls && random.chance(300);
   // The members name a program, so a new cluster raises its format, and they exchange their rows.
-  const bool names_program = !old_members && random.chance(400);
+  const bool names_program = lists || (!old_members && random.chance(400));
   const micros time_to_live = gentle ? 6 * second : random.pick(3 * second, 4 * second);
   options settings;  // All members share them.
 
@@ -153,6 +156,7 @@ class world {
   bool only_renewals = false;          // All other faults are over, so invariant 10 applies.
 
  private:
+  friend class node_fleet;
   friend class node_operator;
 
   // --- world.cpp
@@ -197,7 +201,8 @@ class world {
   std::uint64_t last_number_ = 0;
 };
 
-// Runs a world of nodes, in place of world::run().
+// These run a world of nodes or of lists, in place of world::run().
 void run_nodes(world& w);
+void run_lists(world& w);
 
 }  // namespace fleet_sim

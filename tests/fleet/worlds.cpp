@@ -92,14 +92,31 @@ constexpr std::string_view important_events_of_nodes[] = {
     "locks under clients' leases",
 };
 
+constexpr std::string_view important_events_of_lists[] = {
+    "scale-ups",
+    "scale-downs",
+    "replacements",
+    "rollbacks of a list",
+    "new names for old disks",
+    "reordered lists",
+    "removals of unlisted members",
+    "removals of the leader",
+    "returns of removed machines",
+    "detected copies",
+    "copies that started as a move",
+    "vetoed bootstraps",
+    "operators' changes beside a list",
+};
+
 struct world_kind {
   std::string_view name;
-  bool nodes;
+  world::kind of;
   std::uint64_t usual_seeds;
   std::span<const std::string_view> important;
 };
-constexpr world_kind of_fleets{"fleet", false, 50, important_events};
-constexpr world_kind of_nodes{"node", true, 3, important_events_of_nodes};
+constexpr world_kind of_fleets{"fleet", world::kind::fleet, 50, important_events};
+constexpr world_kind of_nodes{"node", world::kind::nodes, 3, important_events_of_nodes};
+constexpr world_kind of_lists{"list", world::kind::lists, 2, important_events_of_lists};
 
 const char* variable(const char* name) {
   return std::getenv(name);  // NOLINT(concurrency-mt-unsafe): the suite has one thread
@@ -147,9 +164,9 @@ struct outcome {
 
 outcome run_world(const world_kind& kind, std::uint64_t seed, bool trace = false) {
   const crash_notice notice(kind, seed);
-  world w(seed, trace, kind.nodes);
+  world w(seed, trace, kind.of);
   try {
-    kind.nodes ? run_nodes(w) : w.run();
+    w.lists ? run_lists(w) : w.nodes ? run_nodes(w) : w.run();
   } catch (const std::exception& thrown) {
     w.judge.fail(invariant::progress, thrown.what());
   }
@@ -196,6 +213,10 @@ TEST_CASE("fleet worlds keep their invariants") {
 
 TEST_CASE("node worlds keep their invariants") {
   run_worlds(of_nodes);
+}
+
+TEST_CASE("list worlds keep their invariants") {
+  run_worlds(of_lists);
 }
 
 TEST_CASE("a seed gives the same fleet again") {
