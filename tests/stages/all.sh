@@ -33,6 +33,22 @@ stage_workflow() {
   "$conda_root/actionlint/bin/actionlint" .github/workflows/*.yml
 }
 
+# The tools of Kubernetes, Compose and systemd accept the deployment samples. None of them runs a container.
+stage_samples() {
+  local samples=examples/deploy root=$build/samples
+  source tests/lib/conda.sh
+  install_missing systemd=systemd-analyze
+  install_venv
+  conda_environment compose docker-compose
+  "$conda_root/compose/bin/docker-compose" --file $samples/compose.yaml config --quiet
+  python3 -m venv "$root/venv"
+  "$root/venv/bin/pip" install --quiet kubernetes-validate
+  "$root/venv/bin/kubernetes-validate" --strict $samples/statefulset.yaml
+  sed 's|/usr/local/bin/billing|/bin/true|' $samples/billing.service >"$root/billing.service"
+  # The tool only warns about unknown directives.
+  [ -z "$(systemd-analyze verify "$root/billing.service" 2>&1 | tee /dev/stderr)" ]
+}
+
 # --- confmand's page in Chromium ---
 
 stage_browser() {

@@ -1,10 +1,16 @@
 // This server has a confman::node, and prints its probes and its setting whenever they change. Its arguments
 // are the steps of its start. While the file that FAIL_SYNC names exists, the next sync fails.
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
 #include <csignal>
+#include <cstddef>
 #include <cstdio>
 #include <cstdlib>
 #include <optional>
@@ -38,6 +44,22 @@ void serve(const std::string& name, const std::optional<confman::node>& node) {
   }
 }
 
+// systemd's RestrictAddressFamilies installs such a filter.
+void forbid_netlink() {
+  std::array<sock_filter, 6> rules{{
+      {BPF_LD | BPF_W | BPF_ABS, 0, 0, offsetof(seccomp_data, nr)},
+      {BPF_JMP | BPF_JEQ | BPF_K, 0, 3, SYS_socket},
+      {BPF_LD | BPF_W | BPF_ABS, 0, 0, offsetof(seccomp_data, args)},
+      {BPF_JMP | BPF_JEQ | BPF_K, 0, 1, AF_NETLINK},
+      {BPF_RET | BPF_K, 0, 0, SECCOMP_RET_ERRNO | EAFNOSUPPORT},
+      {BPF_RET | BPF_K, 0, 0, SECCOMP_RET_ALLOW},
+  }};
+  const sock_fprog program{rules.size(), rules.data()};
+  if (::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
+      ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0)
+    throw std::runtime_error("the filter cannot be installed");
+}
+
 // Returns the name of this process afterwards.
 std::string fork_workers(int count) {
   for (int number = 1; number <= count; ++number)
@@ -64,6 +86,8 @@ int main(int argc, char** argv) try {
       name = "daemon";
     } else if (step == "nobody") {
       if (::setgid(65534) != 0 || ::setuid(65534) != 0) throw std::runtime_error("the user cannot change");
+    } else if (step == "no-netlink") {
+      forbid_netlink();
     } else if (step == "return") {
       return 0;
     } else {

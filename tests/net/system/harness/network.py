@@ -52,6 +52,14 @@ class Machine:
         for target, source in (files | {directory: self.path(directory) for directory in private}).items():
             self.run("mount", "--bind", self.network.path(source), target)
 
+    def move(self, address):
+        """Gives the machine another address, or none."""
+        self.run("ip", "address", "flush", "dev", "eth0")
+        if address:
+            bits, flags = (64, ["nodad"]) if ":" in address else (24, [])
+            self.run("ip", "address", "add", f"{address}/{bits}", "dev", "eth0", *flags)
+        self.address = address
+
     def path(self, absolute):
         """Returns where the test finds a file of the machine's private directories."""
         return self.home + absolute

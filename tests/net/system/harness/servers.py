@@ -3,9 +3,10 @@
 import contextlib
 import os
 import re
+import shutil
 import signal
 
-from .checks import eventually, until
+from .checks import equal, eventually, until
 from .cluster import Cluster
 from .paths import built
 
@@ -46,6 +47,45 @@ class ServerCluster(Cluster):
         for member in self.members.values():
             shows(member, "16 workers, values, ready, voting")
         return self
+
+    # --- a list that changes
+
+    def add(self, machine):
+        """Returns the number of a further machine, which is not listed yet."""
+        self.machines[i := max(self.machines) + 1] = machine
+        self.options.setdefault("members", self.list_of(self.nodes))
+        return i
+
+    def list_of(self, nodes):
+        return ",".join(self.machines[i].name for i in nodes)
+
+    def relist(self, *nodes):
+        """Processes that start from now on list these machines, and so does the command line."""
+        self.nodes, self.addresses = nodes, {i: f"{self.machines[i].name}:7401" for i in nodes}
+        self.options["members"] = self.environment["CONFMAN_ADDRESS"] = self.list_of(nodes)
+        return self
+
+    def deploy(self, *nodes, **options):
+        """Restarts these machines one at a time, gated only by node.ready()."""
+        for i in nodes:
+            if i in self.members and self.running(i):
+                self.stop(i)
+            shows(self.start(i, **options).members[i], "values, ready")
+
+    def copy_disk(self, source, target):
+        """Copies the data as a snapshot of the disk does."""
+        with self.members[source].paused() if self.running(source) else contextlib.nullcontext():
+            shutil.copytree(self.data(source), target, dirs_exist_ok=True)
+
+    def voters(self):
+        """Returns the host names of the voters. A learner has the suffix ' learner'."""
+        found = self("members", "--json", "--timeout", "3s", code=None)
+        members = found.json()["members"] if found.code == 0 else []
+        return sorted(m["address"].rpartition(":")[0] + ("" if m["voter"] else " learner") for m in members)
+
+    def await_voters(self, *nodes):
+        wanted = sorted(self.machines[i].name for i in nodes or self.nodes)
+        until(self.voters, lambda seen: equal(seen, wanted, "the voters"), 60, pause=0.3)
 
 
 def states(process, name="server"):
