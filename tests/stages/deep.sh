@@ -25,6 +25,8 @@ stage_build_tsan() {
 
 stage_tsan() { run_ctest tsan -L network; }
 
+stage_endurance() { run_pytest test test_endurance.py --thorough -s; }
+
 # --- the whole library under clang-tidy ---
 
 stage_clang_tidy() { run_clang_tidy; }

@@ -29,8 +29,9 @@ target_link_libraries(confman_node_server PRIVATE confman::node)
 confman_own_target(confman_node_server)
 
 file(GLOB_RECURSE files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_LIST_DIR}" net/system/test_*.py)
-# These need an installation, a browser, other readers or other platforms, which their stages provide.
-list(FILTER files EXCLUDE REGEX "^(test_transcripts|page/|cli/test_exports|platforms/test_(mixed|windows))")
+# These take long, or need an installation, a browser, other tools or other platforms. They have own stages.
+list(FILTER files EXCLUDE REGEX
+  "^(test_(transcripts|endurance)|page/|cli/test_exports|platforms/test_(mixed|windows))")
 foreach(file IN LISTS files)
   confman_test(${file} process COMMAND tests/net/run.sh -v tests/net/system/${file})
   if(file MATCHES "^(runbooks|rollouts|kill)/")
