@@ -26,7 +26,8 @@ struct option_reading : node_log {
     return startup::read_node_config(sources(environment, std::move(flags)), host);
   }
   std::uint64_t id_on(const startup::host_identity& host, const std::string& members) {
-    return read(with(stateful_set, {{"CONFMAN_MEMBERS", members}}), {}, host)->member.self;
+    const node_config config = *read(with(stateful_set, {{"CONFMAN_MEMBERS", members}}), {}, host);
+    return config.kind == node_kind::member ? config.member.self : 0;
   }
   std::string refusal(const variables& more, std::vector<std::string> flags = {}) {
     return read(with(stateful_set, more), std::move(flags)).error().what;

@@ -107,8 +107,7 @@ TEST_CASE("a session outlasts the removal of the member with the lowest id, and 
   auto& members = c.members;
   const p::session_name session = greeted_client(c.address()).must(p::open_session{60'000}).session;
   REQUIRE(eventually([&] {
-    failure refused;
-    members[members.leader()].change_members({{member_change::action::remove, {node_id(1), {}}}}, refused);
+    (void)members[members.leader()].change_members({{member_change::action::remove, {node_id(1), {}}}});
     return !members[2].members().contains(node_id(1));
   }));
   members.stop(2);
