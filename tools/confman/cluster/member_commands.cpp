@@ -164,8 +164,13 @@ std::optional<member_change> change_asked_for(cluster& in, const invocation& ask
 // Adds advice to the library's message, and corrects the exit code of a change that was partly made.
 [[noreturn]] void fail_change(const node_status& before, const member_change& change,
                               const command_error& error) {
-  // A new voter is added as a learner first, and stays one if it does not catch up.
-  const bool partly = error.cause() == errc::learner_behind && !before.members.contains(change.who.id);
+  // A new voter is added as a learner first, and stays one if it does not catch up. A leader of release 0.3.0
+  // that is deposed does not say whether it has got that far.
+  const bool lost_leader =
+      before.leader && (error.cause() == errc::no_leader || error.cause() == errc::not_leader ||
+                        error.cause() == errc::unreachable || error.cause() == errc::timed_out);
+  const bool partly = change.what == action::add_voter && !before.members.contains(change.who.id) &&
+                      (lost_leader || error.cause() == errc::learner_behind);
   const exit_code code = partly ? exit_code::unknown : error.code();
   std::string what = error.what();
   if (error.cause() == errc::majority_at_risk) what += " (--force)";
