@@ -124,18 +124,22 @@ void list_keeper::tidy(list_record& next, const configuration& members) const {
 
 // Returns the marked members that no running member lists. They may be needed for the majority while a
 // listed member is down. While a listed machine has not joined, only dead ones leave, and three voters stay.
-std::set<std::string> list_keeper::find_unlisted(const node_status& own,
-                                                 const std::set<node_id>& healthy) const {
+list_keeper::finding list_keeper::find_unlisted(const node_status& own,
+                                                const std::set<node_id>& healthy) const {
   std::set<std::string> marked, listed;
+  std::string obstacle;
   for (const node_id id : own.members.ids()) {
     const std::string& address = own.members.find_member(id)->address;
     if (record_->marks.contains(address)) marked.insert(address);
     if (!healthy.contains(id)) continue;
     const auto reported = record_->lists.find(id.value());
-    if (reported != record_->lists.end())
-      listed.insert(reported->second.begin(), reported->second.end());
-    else if (marked.contains(address))
-      return {};  // It runs an older release, and may have any list.
+    if (reported == record_->lists.end()) {
+      if (!marked.contains(address)) continue;
+      return {{}, "the member at " + address + " reports no list. Deploy this release to it"};
+    }
+    listed.insert(reported->second.begin(), reported->second.end());
+    if (reported->second != entries_)
+      obstacle = "the member at " + address + " has another list. Deploy the same list to all members";
   }
   std::size_t voters = 0;
   bool is_complete = true;
@@ -143,30 +147,49 @@ std::set<std::string> list_keeper::find_unlisted(const node_status& own,
     const member* const found = member_at(own.members, address);
     const auto mark = record_->marks.find(address);
     const bool was_removed = !found && mark != record_->marks.end() && mark->second == list_mark::listed;
-    if (found && !healthy.contains(found->id)) return {};
+    if (found && !healthy.contains(found->id))
+      return {{}, "the listed member at " + address + " is down or behind. Start it, or unlist it"};
     is_complete = is_complete && (found || was_removed);
+    if (!found && !was_removed)
+      obstacle = "the listed machine " + address + " has not joined. Start it, or unlist it";
     if (found && own.members.is_voter(found->id)) ++voters;
     marked.erase(address);
   }
-  if (voters < (is_complete ? 1U : 3U)) return {};
+  if (voters == 0) return {{}, "no listed machine is a voter. Promote one"};
+  if (!is_complete && voters < 3) return {{}, std::move(obstacle)};
   if (!is_complete)
     std::erase_if(marked, [&](const std::string& address) {
       return healthy.contains(member_at(own.members, address)->id);
     });
-  return marked;
+  return {std::move(marked), std::move(obstacle)};
+}
+
+void list_keeper::note_delay(std::string why, instant now) {
+  if (why != delay_) report_delay_at_ = now + reporting_time;
+  delay_ = std::move(why);
+  if (delay_.empty() || !report_delay_at_ || now < *report_delay_at_) return;
+  report_delay_at_.reset();
+  acts_.on_delayed_removal(delay_);
 }
 
 std::optional<member> list_keeper::choose_removal(list_record& next, const node_status& own, instant now) {
-  const bool has_candidate = std::any_of(next.marks.begin(), next.marks.end(), [&](const auto& each) {
+  const auto candidate = std::find_if(next.marks.begin(), next.marks.end(), [&](const auto& each) {
     return !lists(each.first) && member_at(own.members, each.first);
   });
+  const bool has_candidate = candidate != next.marks.end();
   std::set<node_id> healthy = has_candidate ? acts_.healthy_peers() : std::set<node_id>();
   healthy.insert(own.id);
-  std::set<std::string> unlisted = has_candidate ? find_unlisted(own, healthy) : std::set<std::string>();
+  finding found = has_candidate ? find_unlisted(own, healthy) : finding();
+  std::set<std::string>& unlisted = found.unlisted;
   std::erase_if(unlisted,
                 [&](const std::string& address) { return lists(address) || !next.marks.contains(address); });
   for (auto& [address, mark] : next.marks)
     if (mark == list_mark::leaving && !unlisted.contains(address)) mark = list_mark::listed;
+  note_delay(
+      unlisted.empty() && !found.obstacle.empty()
+          ? "CONFMAN_MEMBERS lacks " + candidate->first + ", but that member stays, because " + found.obstacle
+          : std::string(),
+      now);
   if (unlisted.empty()) return agreed_.reset(), std::nullopt;
 
   const bool continues =

@@ -141,6 +141,7 @@ result<directory_facts> machine_directory::inspect() const {
     facts.incarnation = who.incarnation;
     facts.node = who.node;
     facts.is_copy = is_present(own_ + copy_mark(who.incarnation));
+    facts.original = read_small_file(*files_, own_ + copy_mark(who.incarnation)).value_or("");
     facts.is_moving = is_present(own_ + move_mark);
     if (auto record = read_cluster_record(*files_, path_); record && record->id == who.cluster) {
       facts.cluster = std::move(record->name);
@@ -236,8 +237,11 @@ void machine_directory::on_joined() {
     if (is_present(path)) (void)files_->remove(path);
 }
 
-void machine_directory::mark_copy(incarnation_id directory) {
-  if (files_->open_file(own_ + copy_mark(directory), open_mode::create)) (void)files_->sync_directory(own_);
+// A full disk may have no room for the address.
+void machine_directory::mark_copy(incarnation_id directory, const std::string& original) {
+  const std::string mark = own_ + copy_mark(directory);
+  if (replace_file(*files_, mark, original) && files_->open_file(mark, open_mode::create))
+    (void)files_->sync_directory(own_);
 }
 
 failure machine_directory::mark_moving(bool is_moving) {

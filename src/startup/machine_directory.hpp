@@ -36,7 +36,7 @@ class machine_directory final : public readers::state_store {
   [[nodiscard]] failure lock();
   [[nodiscard]] failure set_aside(rejoin how, bool keeps);
   void on_joined();
-  void mark_copy(incarnation_id directory);
+  void mark_copy(incarnation_id directory, const std::string& original);
   [[nodiscard]] failure mark_moving(bool is_moving);
   void show_readiness(bool is_ready);
   [[nodiscard]] bool holder_is_ready();

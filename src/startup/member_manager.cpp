@@ -209,6 +209,7 @@ void member_manager::finish() noexcept {
   } catch (const std::exception&) {
     member_.reset();
   }
+  prober_.reset();
   refused_.reset();
   directory_->unlock();
   node_.on_manager_ended();
@@ -231,6 +232,7 @@ void member_manager::step() {
   const reader_facts reader = look_at_reader();
   const membership_rules::instant now = manager_time();
   rules_.step(member, reader, now);
+  if (rules_.member_is_fresh()) prober_.reset();
   tell_reader(now);
   log_change();
   node_.may_proceed = rules_.is_ready();
@@ -428,8 +430,8 @@ void member_manager::ask_peer(std::uint64_t question) {
     to->changed.notify_all();
   };
   // The answer must not wait for the application's callbacks.
-  node_.members().async_status(turn == 0 ? which_member() : which_member(others[turn - 1]),
-                               asio::bind_executor(node_.own_queue(), answered));
+  node_.prepare_client(prober_).async_status(turn == 0 ? which_member() : which_member(others[turn - 1]),
+                                             asio::bind_executor(node_.own_queue(), answered));
 }
 
 void member_manager::probe(const std::string& address) {
@@ -439,7 +441,8 @@ void member_manager::probe(const std::string& address) {
     to->is_woken = true;
     to->changed.notify_all();
   };
-  node_.members().async_status(which_member(address), asio::bind_executor(node_.own_queue(), answered));
+  node_.prepare_client(prober_).async_status(which_member(address),
+                                             asio::bind_executor(node_.own_queue(), answered));
 }
 
 std::uint64_t member_manager::draw_token() {
@@ -463,6 +466,10 @@ void member_manager::remove_member(const member& who) {
          "no member has " + name_of(who) + " in its CONFMAN_MEMBERS any more, so the leader is removing it"});
   member_->map->async_change_members({{member_change::action::remove, who}},
                                      asio::bind_executor(node_.own_queue(), [](std::error_code, version) {}));
+}
+
+void member_manager::on_delayed_removal(const std::string& why) {
+  node_.report({severity::warning, event_kind::members, {}, why});
 }
 
 std::set<node_id> member_manager::healthy_peers() {

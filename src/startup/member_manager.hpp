@@ -55,13 +55,16 @@ class member_manager final : private membership_owner {
   }
   void store_list(const stored_list& expected) override;
   void remove_member(const member& who) override;
+  void on_delayed_removal(const std::string& why) override;
   std::set<node_id> healthy_peers() override;
   void stop_member() override;
   void ask_peer(std::uint64_t question) override;
   bool member_precedes_reader() override;
   failure set_aside(rejoin how) override;
   failure discard(rejoin how) override { return directory_->classify(directory_->set_aside(how, false)); }
-  void mark_copy(incarnation_id directory) override { directory_->mark_copy(directory); }
+  void mark_copy(incarnation_id directory, const std::string& original) override {
+    directory_->mark_copy(directory, original);
+  }
   void on_joined() override;
   void show_readiness(bool is_ready) override { directory_->show_readiness(is_ready); }
   [[nodiscard]] bool holder_is_ready() override { return directory_->holder_is_ready(); }
@@ -78,6 +81,7 @@ class member_manager final : private membership_owner {
   membership_rules rules_;
   std::unique_ptr<running_member> member_;
   std::unique_ptr<running_member> refused_;  // It has stopped, and a repair must first compare its state.
+  std::unique_ptr<client> prober_;           // It has a thread, so a healthy member's manager has none.
   membership_status logged_{member_state::joining};
   bool has_warned_ = false;  // The log has said that the machine does not vote.
   bool has_started_ = false;

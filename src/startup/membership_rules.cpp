@@ -105,8 +105,10 @@ void membership_rules::try_start(instant now) {
 
 bool membership_rules::find_place(instant now) {
   placement::decision made = placement_.decide(directory_, owner_.place(), now);
-  if (made.has_found_copy) owner_.mark_copy(directory_.incarnation);
-  directory_.is_copy = directory_.is_copy || made.has_found_copy;
+  if (made.original) {
+    owner_.mark_copy(directory_.incarnation, *made.original);
+    directory_.is_copy = true;
+  }
   if (made.next == placement::verdict::start) return true;
   next_try_ = made.next == placement::verdict::wait ? now : now + seconds(2);
   if (made.next == placement::verdict::discard) {

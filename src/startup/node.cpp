@@ -193,6 +193,9 @@ class node::running {
 
  private:
   [[nodiscard]] bool runs() const { return !is_inherited() && !map->last_failure(); }
+  [[nodiscard]] detail::reader_node& own_reader() const {
+    return static_cast<detail::reader_node&>(*detail::reader_access::node_of(*map));
+  }
 
   // A development cluster may have ended with the parent.
   [[nodiscard]] std::optional<saved_state> last_state() const {
@@ -226,7 +229,7 @@ class node::running {
     if (config.open) directory->expect_members(detail::startup::sorted_addresses(config.open->list.entries));
     const auto start = [&] {
       map = &as_reader.emplace(o).as_map();
-      static_cast<detail::reader_node&>(*detail::reader_access::node_of(*map)).use_store(directory);
+      own_reader().use_store(directory);
       run(*as_reader, config, config.ready_timeout);
     };
     try {
@@ -242,7 +245,8 @@ class node::running {
   // The application already has its reader, so the member of an alias that appears later runs beside that.
   void watch_alias(const node_config& config) {
     const auto looked_up = [this, config](const detail::startup::own_place& place) {
-      if (place.is_listed && !has_late_member_ && !is_served_by_another(place, config.member.directory)) {
+      const bool may_start = place.is_listed && !has_late_member_ && !own_reader().stops();
+      if (may_start && !is_served_by_another(place, config.member.directory)) {
         warn("the listed address " + place.address + " now leads to this machine, so its member starts");
         node_config late = config;
         open_choices open = *config.open;
@@ -251,6 +255,7 @@ class node::running {
         late.ready_timeout = {};
         late_member_ = std::make_unique<running>(std::move(late), late_settings_, std::nullopt, true);
         has_late_member_ = true;
+        own_reader().also_stop(detail::reader_access::node_of(*late_member_->map));
       }
       return std::chrono::seconds(map->ready() || has_late_member_ ? 60 : 2);
     };

@@ -305,7 +305,10 @@ placement::decision placement::decide_for_unlisted(const directory_facts& direct
 placement::decision placement::on_copy(const directory_facts& directory, const own_place& place,
                                        bool is_new) {
   deciding_since_.reset();
-  const std::string& original = previous_.empty() ? directory.address : previous_;
+  // A copy that has run as a move has stored its own address.
+  const std::string& original = !directory.original.empty() ? directory.original
+                                : previous_.empty()         ? directory.address
+                                                            : previous_;
   const bool has_own_entry = place.is_listed && place.address != original;
   return {has_own_entry ? verdict::copy : verdict::unlisted,
           {errc::already_a_member,
@@ -314,7 +317,7 @@ placement::decision placement::on_copy(const directory_facts& directory, const o
                ", so it is never used. To make a separate cluster, give its machines their own "
                "CONFMAN_MEMBERS and empty their directories, or restore a backup under another name. If this "
                "machine is to replace that member, empty the directory"},
-          is_new};
+          is_new ? std::optional(original) : std::nullopt};
 }
 
 // --- readers with another history

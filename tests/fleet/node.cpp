@@ -285,10 +285,11 @@ class node_process final : public reader_process,
     knew_directory_ = false;
     return at_.set_aside(how);
   }
-  void mark_copy(incarnation_id directory) override {
+  void mark_copy(incarnation_id directory, const std::string& original) override {
     if (!at_.has_copy) fail(invariant::directory_kept, "takes its directory for a copy");
     w_.judge.count("detected copies");
     at_.notes.copy = directory;
+    at_.notes.original = original;
   }
   [[nodiscard]] failure mark_moving(bool is_moving) override {
     if (is_moving && at_.has_copy) w_.judge.count("copies that started as a move");
@@ -310,6 +311,7 @@ class node_process final : public reader_process,
                                                            : "removals of unlisted members");
     raft()->operate(cluster_operation::action::change_members, {{member_change::action::remove, who}});
   }
+  void on_delayed_removal(const std::string& why) override { w_.net.trace(site_.host, "{}", why); }
   [[nodiscard]] std::set<node_id> healthy_peers() override {
     std::set<node_id> healthy;
     const raft_core& core = raft()->core();

@@ -46,6 +46,7 @@ struct node_machine {
     std::string address;
     startup::member_list members;
     incarnation_id copy;
+    std::string original;
     bool is_moving = false;
   } notes;
 

@@ -53,6 +53,7 @@ startup::directory_facts node_machine::inspect() {
     facts.address = notes.address;
     facts.members = notes.members;
     facts.is_copy = notes.copy == who.incarnation;
+    if (facts.is_copy) facts.original = notes.original;
     facts.is_moving = notes.is_moving;
   }
   const cluster_metadata known = load_metadata(disk, data_path, facts.incarnation);

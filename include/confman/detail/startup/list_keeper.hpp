@@ -48,6 +48,8 @@ class list_keeper {
 
   // A deployment may pause between two machines, and the leader acts only on lists that have stood this long.
   static constexpr std::chrono::seconds settling_time{10};
+  // Each step of a deployment delays a removal too, so only a cause that lasts this long is reported.
+  static constexpr std::chrono::seconds reporting_time{30};
 
   // The outcomes show in the arguments of later steps.
   class owner {
@@ -55,6 +57,8 @@ class list_keeper {
     // Replaces the record, if its revision is still `expected.revision`.
     virtual void store_list(const stored_list& expected) = 0;
     virtual void remove_member(const member& who) = 0;
+    // Logs why a member stays although the leader's list lacks it. Each cause is reported once.
+    virtual void on_delayed_removal(const std::string& why) = 0;
     // Returns the other members that answer the leader and have caught up.
     [[nodiscard]] virtual std::set<node_id> healthy_peers() = 0;
 
@@ -68,7 +72,10 @@ class list_keeper {
   // Call this repeatedly while the member is up to date. Read `own` after `stored`. `has_added_itself` means
   // that no operator has added this member.
   void step(const stored_list& stored, const node_status& own, bool has_added_itself, instant now);
-  void pause() noexcept { agreed_.reset(); }
+  void pause() noexcept {
+    agreed_.reset();
+    delay_.clear();
+  }
   // Returns the addresses whose removal is no operator's decision.
   [[nodiscard]] std::vector<std::string> dropped() const;
 
@@ -79,18 +86,25 @@ class list_keeper {
     instant since{0};
   };
 
+  struct finding {
+    std::set<std::string> unlisted{};
+    std::string obstacle{};  // It says why other members must stay.
+  };
+
   [[nodiscard]] bool lists(const std::string& address) const;
   void report(list_record& next, const node_status& own, bool has_added_itself) const;
   void tidy(list_record& next, const configuration& members) const;
   [[nodiscard]] std::optional<member> choose_removal(list_record& next, const node_status& own, instant now);
-  [[nodiscard]] std::set<std::string> find_unlisted(const node_status& own,
-                                                    const std::set<node_id>& healthy) const;
+  [[nodiscard]] finding find_unlisted(const node_status& own, const std::set<node_id>& healthy) const;
+  void note_delay(std::string why, instant now);
 
   const std::vector<std::string> entries_;
   owner& acts_;
   std::uint64_t revision_ = 0;
   std::optional<list_record> record_ = list_record();
   std::optional<agreement> agreed_;
+  std::string delay_;
+  std::optional<instant> report_delay_at_;
   instant next_write_ = instant::min(), next_removal_ = instant::min();
 };
 

@@ -72,8 +72,8 @@ class membership_owner : public placement::prober, public list_keeper::owner {
   [[nodiscard]] virtual failure set_aside(rejoin how) = 0;
   // Works like set_aside(), for a directory that no cluster has accepted.
   [[nodiscard]] virtual failure discard(rejoin how) = 0;
-  // Makes directory_facts::is_copy true for this incarnation, if the disk allows it.
-  virtual void mark_copy(incarnation_id directory) = 0;
+  // Sets directory_facts::is_copy and directory_facts::original for this incarnation, if the disk allows it.
+  virtual void mark_copy(incarnation_id directory, const std::string& original) = 0;
   // Sets directory_facts::is_moving durably.
   [[nodiscard]] virtual failure mark_moving(bool is_moving) = 0;
   // Removes the mark and the reader's saved state.

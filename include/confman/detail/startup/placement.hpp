@@ -31,6 +31,7 @@ struct directory_facts {
   std::string address{};   // The member had this address at its last start.
   member_list members{};   // These are the members that it has known last.
   bool is_copy = false;    // Its original has been seen running elsewhere.
+  std::string original{};  // That original has had this address.
   bool has_lock = false;   // The file of the machine's lock exists.
   bool is_moving = false;  // It has come from other addresses, which its log may still have.
 };
@@ -105,7 +106,7 @@ class placement {
   struct decision {
     verdict next = verdict::start;
     failure cause{};
-    bool has_found_copy = false;  // The owner must record that in the directory.
+    std::optional<std::string> original{};  // The owner must record the directory as this member's copy.
   };
   enum class correction : std::uint8_t { none, restart, new_directory };
 

@@ -49,6 +49,11 @@ class reader_node : protected reader_with_runtime, public any_node, protected re
   [[nodiscard]] const std::string& prefix() const noexcept { return options_.prefix; }
   // After close() the client's calls fail with errc::stopped.
   [[nodiscard]] client& members() noexcept { return *client_; }
+  // Tells `other` the reader's cluster and its members. If it is null, this first makes a client that logs
+  // nothing. Unlike that of members(), its thread ends when the caller destroys it.
+  CONFMAN_DECL client& prepare_client(std::unique_ptr<client>& other) const;
+  // Stops `other` when this node stops, or at once if it has.
+  CONFMAN_DECL void also_stop(const std::shared_ptr<any_node>& other);
   [[nodiscard]] CONFMAN_DECL std::shared_ptr<lock_manager> locks();
   [[nodiscard]] CONFMAN_DECL std::optional<std::chrono::milliseconds> age() const noexcept;
   [[nodiscard]] CONFMAN_DECL reader_status own_status() const;
@@ -126,9 +131,12 @@ class reader_node : protected reader_with_runtime, public any_node, protected re
 
   static constexpr std::int64_t never = INT64_MIN;
   std::atomic<std::int64_t> fresh_as_of_{never};  // It counts microseconds of boot_now().
-  mutable std::mutex mutex_;                      // It guards the next two fields.
+  mutable std::mutex mutex_;                      // It guards the next five fields.
   reader_status shown_;                           // own_status() adds the age, the state and the readiness.
   std::string replaces_;
+  std::optional<readers::cluster_identity> pinned_;
+  std::vector<std::string> known_members_;
+  std::weak_ptr<any_node> also_stopped_;
 
   // Only the queue uses the fields below.
   std::shared_ptr<relay> relay_;

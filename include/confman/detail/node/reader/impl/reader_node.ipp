@@ -101,6 +101,22 @@ CONFMAN_DECL reader_node::~reader_node() {
 
 // --- any thread
 
+CONFMAN_DECL client& reader_node::prepare_client(std::unique_ptr<client>& other) const {
+  if (!other) other = std::make_unique<client>(executor(), client_options_of(options_, {}));
+  const std::lock_guard lock(mutex_);
+  if (pinned_) other->engine_->pin(pinned_->name, pinned_->id, pinned_->timeline);
+  other->engine_->hear_of(known_members_);
+  return *other;
+}
+
+CONFMAN_DECL void reader_node::also_stop(const std::shared_ptr<any_node>& other) {
+  {
+    const std::lock_guard lock(mutex_);
+    also_stopped_ = other;
+  }
+  if (stops()) other->stop();
+}
+
 CONFMAN_DECL std::optional<std::chrono::milliseconds> reader_node::age() const noexcept {
   const std::int64_t then = fresh_as_of_.load(std::memory_order_acquire);
   if (then == never) return std::nullopt;
@@ -265,6 +281,10 @@ CONFMAN_DECL bool reader_node::release() {
 CONFMAN_DECL void reader_node::on_stopped() {
   locks_->end_soon();
   map().watches().close();
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<any_node> other = also_stopped_.lock();
+  lock.unlock();
+  if (other) other->stop();
 }
 
 CONFMAN_DECL void reader_node::close_client() {
@@ -349,10 +369,14 @@ CONFMAN_DECL void reader_node::send_commit(const transaction& items, commit_hand
 
 CONFMAN_DECL void reader_node::pin_client(const readers::cluster_identity& cluster) {
   client_->engine_->pin(cluster.name, cluster.id, cluster.timeline);
+  const std::lock_guard lock(mutex_);
+  pinned_ = cluster;
 }
 
 CONFMAN_DECL void reader_node::tell_client(const std::vector<std::string>& addresses) {
   client_->engine_->hear_of(addresses);
+  const std::lock_guard lock(mutex_);
+  known_members_ = addresses;
 }
 
 CONFMAN_DECL void reader_node::publish(readers::core_status&& seen, bool is_ready) {
