@@ -52,8 +52,9 @@ def tables_of(binary):
 
 def case_filter(names):
     """The worlds that must detect these mutants of a fleet or of partitions."""
-    of_nodes = {mutant.name for mutant in instrument.read_tables(['nodes'])}
-    cases = {'node worlds*' if name in of_nodes else 'fleet worlds*,partitioned worlds*' for name in names}
+    worlds = {'nodes': 'node worlds*', 'lists': 'list worlds*'}
+    own = {mutant.name: worlds[table] for table in worlds for mutant in instrument.read_tables([table])}
+    cases = {own.get(name, 'fleet worlds*,partitioned worlds*') for name in names}
     return ','.join(sorted(cases))
 
 

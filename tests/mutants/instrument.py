@@ -22,7 +22,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 TABLES = ['elections', 'replication', 'membership', 'snapshots', 'reads', 'writes', 'files', 'map',
           'transactions', 'default_sessions', 'looking_back', 'notes', 'settings', 'live', 'early_commit']
-FLEET_TABLES = ['fleet', 'nodes']  # Their program is the simulation of tests/fleet.
+FLEET_TABLES = ['fleet', 'nodes', 'lists']  # Their program is the simulation of tests/fleet.
 ROLLOUT_TABLES = ['rollouts']  # Their program is the simulation of readers in tests/scale.
 PARTITION_TABLES = ['partitions']  # Their program is the simulation of partitions in tests/scale.
 # Where an expression may begin and end: what stands before it, and after it.
