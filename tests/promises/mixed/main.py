@@ -45,6 +45,7 @@ BEFORE_LEASES = (
 # These start with release 0.3.0 or later, which has all three.
 SINCE_LEASES = (
     node_fleet.rolling_upgrade_and_downgrade,
+    node_fleet.list_is_followed_after_an_upgrade,
     node_fleet.rollout_survives_upgrade_and_downgrade,
     leases.rolling_upgrade_and_downgrade,
     config_space.rolling_upgrade_and_downgrade,

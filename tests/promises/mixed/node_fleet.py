@@ -118,3 +118,41 @@ def rollout_survives_upgrade_and_downgrade(site, old, new):
         fleet.all_report()
         fleet.shells[second.name]("rollout", "promote", rollout)
         fleet.all_use(mode)
+
+
+def list_is_followed_after_an_upgrade(site, old, new):
+    """The new version removes a voter that nobody lists, and the release can still take the cluster back."""
+
+    def listing(count):
+        return ",".join(site.address(i) for i in range(1, count + 1))
+
+    members = {
+        i: site.peer("node", f"member{i}", id=i, members=listing(4)).start(shop(old)) for i in (1, 2, 3, 4)
+    }
+    confman = site.command_line(old, (1, 2, 3))
+    for member in members.values():
+        member.ready()
+    confman.put("/shop/limit", "7")
+    for member in members.values():
+        member.restart(shop(new))
+    members.pop(4).stop()
+    for member in members.values():
+        member.options["members"] = listing(3)
+        member.restart(shop(new))
+    eventually(lambda: len(confman("members", "--json").json()["members"]) == 3, "the unlisted voter leaves")
+
+    for number, member in members.items():
+        if number != 2:
+            member("snapshot")
+        member.restart(shop(old), kill=number == 2)
+        lead(members, number)
+        equal(member.number("limit"), 7)
+    equal(len({tuple(member("state")) for member in members.values()}), 1)
+
+    # The release does not tell the command line that a learner may have been added.
+    address = site.address("absent")
+    adding = site.command_line(new, members).spawn("members", "add", 9, address, "--timeout", "10s")
+    eventually(lambda: "learner" in confman("members").out, "the learner is added")
+    for number in (1, 2):
+        members[number].stop(kill=True)
+    equal(adding.wait(30), 4)
