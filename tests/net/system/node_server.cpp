@@ -18,7 +18,9 @@
 #include <stdexcept>
 #include <string>
 
+#include "confman/config_map.hpp"
 #include "confman/node.hpp"
+#include "probes.hpp"
 
 extern "C" int fdatasync(int file) {  // NOLINT(readability-inconsistent-declaration-parameter-name)
   static const char* const trigger = std::getenv("FAIL_SYNC");
@@ -30,19 +32,6 @@ extern "C" int fdatasync(int file) {  // NOLINT(readability-inconsistent-declara
 namespace {
 
 const confman::setting<int> workers{"/billing/workers", 4, {.min = 1}};
-volatile std::sig_atomic_t ending = 0;
-
-void serve(const std::string& name, const std::optional<confman::node>& node) {
-  for (std::string last; ending == 0; ::usleep(10'000)) {
-    std::string now = name + ": " + std::to_string(*workers) + " workers";
-    if (node)
-      now += std::string(node->has_values() ? ", values" : ", defaults") +
-             (node->ready() ? ", ready, " : ", unready, ") + std::string(to_string(node->membership().state));
-    if (now == last) continue;
-    last = now;
-    (void)::dprintf(STDOUT_FILENO, "%s\n", now.c_str());
-  }
-}
 
 // systemd's RestrictAddressFamilies installs such a filter.
 void forbid_netlink() {
@@ -73,6 +62,7 @@ int main(int argc, char** argv) try {
   (void)std::signal(SIGTERM, [](int) { ending = 1; });
   std::optional<confman::node> node;
   std::string name = "server";
+  bool lingers = false;
   for (const std::string step : std::span(argv, static_cast<std::size_t>(argc)).subspan(1)) {
     if (step == "start") {
       node.emplace("billing");
@@ -88,6 +78,8 @@ int main(int argc, char** argv) try {
       if (::setgid(65534) != 0 || ::setuid(65534) != 0) throw std::runtime_error("the user cannot change");
     } else if (step == "no-netlink") {
       forbid_netlink();
+    } else if (step == "linger") {
+      lingers = true;
     } else if (step == "return") {
       return 0;
     } else {
@@ -95,7 +87,11 @@ int main(int argc, char** argv) try {
     }
   }
   (void)::dprintf(STDOUT_FILENO, "%s has the id %d\n", name.c_str(), ::getpid());
-  serve(name, node);
+  print_probes(name, workers, node ? &*node : nullptr);
+  if (lingers && node) {  // SIGTERM stops only the map.
+    node->map().stop();
+    ::pause();
+  }
 } catch (const std::exception& error) {
   (void)std::fprintf(stderr, "%s\n", error.what());
   return 1;

@@ -1,4 +1,7 @@
-"""Five machines go through seeded events, gated only by node.ready(), and no administrative command runs."""
+"""Five machines run the README's program through seeded events, gated only by node.ready().
+
+No administrative command runs.
+"""
 
 import contextlib
 import itertools
@@ -14,6 +17,10 @@ from harness import equal, eventually
 from harness.servers import ServerCluster, shows, states
 
 LIST_STANDS = 15  # Each list stands for this many seconds.
+
+
+class ReadmeCluster(ServerCluster):
+    server = "billing_with_probes"
 
 
 class Team:
@@ -164,7 +171,7 @@ class Team:
 
 @pytest.mark.thorough
 def test_endurance(machine, network, cluster, options):
-    c = cluster(*(machine(f"billing-{i}", disk_mib=48) for i in range(5)), kind=ServerCluster).begin()
+    c = cluster(*(machine(f"billing-{i}", disk_mib=48) for i in range(5)), kind=ReadmeCluster).begin()
     c.deploy(*c.nodes)  # The first servers started before the setting had a value.
     team = Team(c, machine, network, options.seed)
     weights = {"deployment": 2, "kill": 4, "full_disk": 2, "damaged_disk": 2, "lost_disk": 2}

@@ -1,6 +1,9 @@
 """A team edits CONFMAN_MEMBERS and deploys, and its machines are renamed, cloned and replaced."""
 
+import contextlib
+import signal
 import time
+from pathlib import Path
 
 import pytest
 from harness import equal, eventually
@@ -25,6 +28,14 @@ def add_reader(c, machine):
     return reader
 
 
+def thread_names(tasks):
+    names = []
+    for task in tasks.iterdir():
+        with contextlib.suppress(OSError):  # The thread has ended.
+            names.append((task / "comm").read_text().strip())
+    return names
+
+
 # --- a machine finds itself
 
 
@@ -45,6 +56,28 @@ def test_machines_find_themselves_in_each_kind_of_network(servers, network):
     c.stop(1)
     alias.run("hostname", "3f9a1c")
     shows(c.start(1).members[1], VOTES)
+
+
+def test_stopping_the_map_stops_the_member_of_a_late_alias(servers, network):
+    c = servers()
+    late = c.machines[3]
+    late.run("hostname", "vm-3")
+    network.resolve(late.name, None)
+    c.start(steps="start linger").members[3].wait_for("so this process is a reader")
+    network.resolve(late.name, late.address)
+    c.change(16)
+    shows(c.members[3], VOTES)
+    c.signal(signal.SIGTERM, 3)
+    own = ("status", "--address", c.addresses[3], "--timeout", "1s")
+    eventually(lambda: c(*own, code=None).code == 3, "the member's port is closed")
+    c.require_running(3)
+
+
+def test_the_probes_of_a_start_leave_no_thread(cluster):
+    for member in cluster(kind=ServerCluster).begin().members.values():
+        tasks = Path(f"/proc/{member.pid}/task")
+        eventually(lambda t=tasks: "confman client" not in thread_names(t), "the client's thread has ended")
+        assert "confman manager" in thread_names(tasks)
 
 
 def test_machines_with_only_ipv6(servers, network):

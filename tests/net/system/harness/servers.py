@@ -14,11 +14,13 @@ from .paths import built
 class ServerCluster(Cluster):
     """The option `steps` has the server's arguments. Forked processes end with the test."""
 
+    server = "confman_node_server"
+
     def command(self, i, steps="start", **options):
         variables = [word for word in super().command(i, **options) if word.startswith("CONFMAN_")]
         own = [f"CONFMAN_ID={i}"] if not self.machines and i in self.nodes else []
         trigger = f"FAIL_SYNC={self.path(f'fail{i}')}"
-        return ["env", trigger, *variables, *own, built(self.build, "confman_node_server"), *steps.split()]
+        return ["env", trigger, *variables, *own, built(self.build, self.server), *steps.split()]
 
     def launch(self, *command, **options):
         return super().launch(*command, start_new_session=True, **options)
