@@ -81,6 +81,8 @@ void list_keeper::step(const stored_list& stored, const node_status& own, bool h
   if (own.role == role::leader) {
     tidy(next, own.members);
     leaving = choose_removal(next, own, now);
+  } else {
+    pause();
   }
   // The mark comes first, because a removal without it would count as an operator's.
   if (next != *record_) {
@@ -147,11 +149,13 @@ list_keeper::finding list_keeper::find_unlisted(const node_status& own,
     const member* const found = member_at(own.members, address);
     const auto mark = record_->marks.find(address);
     const bool was_removed = !found && mark != record_->marks.end() && mark->second == list_mark::listed;
-    if (found && !healthy.contains(found->id))
-      return {{}, "the listed member at " + address + " is down or behind. Start it, or unlist it"};
-    is_complete = is_complete && (found || was_removed);
-    if (!found && !was_removed)
-      obstacle = "the listed machine " + address + " has not joined. Start it, or unlist it";
+    const bool is_down = found && !healthy.contains(found->id), is_missing = !found && !was_removed;
+    // If only another list has the address, that list is the cause.
+    if ((is_down || is_missing) && lists(address))
+      obstacle = "the listed machine " + address + (is_down ? " is down or behind" : " has not joined") +
+                 ". Start it, or unlist it";
+    if (is_down) return {{}, std::move(obstacle)};
+    is_complete = is_complete && !is_missing;
     if (found && own.members.is_voter(found->id)) ++voters;
     marked.erase(address);
   }

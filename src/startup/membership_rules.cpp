@@ -229,9 +229,9 @@ void membership_rules::ask_if_due(instant now) {
   // A source's clock may be 10 % slow and this one as fast, which makes an old read look more recent.
   const instant proved_at = *reader_.fresh_as_of - (now - *reader_.fresh_as_of) / 4;
   if (proved_at <= std::max(*unsure_since_, asked_at_)) return;
+  owner_.ask_peer(++question_);  // After an exception, no answer would come.
   asked_at_ = now;
   asked_after_ = reader_.revision;
-  owner_.ask_peer(++question_);
 }
 
 bool membership_rules::is_set_aside() const noexcept {

@@ -98,9 +98,9 @@ bool placement::ask(const std::string& address, instant now) {
   contact& at = contacts_[address];
   const instant since = deciding_since_.value_or(started_at_);
   if (!at.is_pending && (at.asked_at < since || now >= at.asked_at + probe_interval)) {
+    asks_.probe(address);  // After an exception, no answer would come.
     at.is_pending = true;
     at.asked_at = now;
-    asks_.probe(address);
   }
   return at.settled_at >= since;
 }
@@ -241,15 +241,18 @@ placement::decision placement::decide(const directory_facts& directory, const ow
     const bool has_moved = !place.is_listed || directory.address != place.address;
     if (directory.has_joined && has_moved && !directory.address.empty()) previous_ = directory.address;
     if (directory.is_copy) return on_copy(directory, place, false);
-    if (std::exchange(is_refused_, false)) return on_copy(directory, place, true);
     if (place.is_listed && previous_ == place.address) previous_.clear();
     // A machine that is gone never answers, and review() keeps asking. An earlier answer may be this member's
     // own.
     const bool is_settled = previous_.empty() || ask(previous_, now);
-    if (!is_settled &&
-        (suspects_original_ || (!listens_since_ && now < *deciding_since_ + 2 * probe_interval)))
+    const bool is_suspect = suspects_original_ || is_refused_;
+    if (!is_settled && (is_suspect || (!listens_since_ && now < *deciding_since_ + 2 * probe_interval)))
       return {verdict::wait};
-    if (is_settled && has_original(directory)) return on_copy(directory, place, true);
+    const bool is_at_previous = is_settled && has_original(directory);
+    if (std::exchange(is_refused_, false) || is_at_previous) {
+      if (!is_at_previous) previous_ = place.address;  // The original may have moved to this entry.
+      return on_copy(directory, place, true);
+    }
     // The answer came from this machine's own member, so the previous address still leads here.
     if (std::exchange(suspects_original_, false)) previous_.clear();
     if (!place.is_listed) made = decide_for_unlisted(directory, place, now);

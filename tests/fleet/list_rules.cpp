@@ -118,6 +118,15 @@ TEST_CASE("placement: a disk at a new address is a copy only if its original ans
   }
 }
 
+TEST_CASE("placement: a refused copy from before a move leaves the entry to its original") {
+  new_start twin({"a:1", "d:1", "c:1"}, "d:1");
+  REQUIRE(twin.decide(disk_of_b()).next == placement::verdict::start);
+  twin.rules.on_original();
+  const placement::decision made = twin.decide(disk_of_b());
+  CHECK(made.next == placement::verdict::unlisted);
+  CHECK(made.original.value_or("") == "d:1");
+}
+
 TEST_CASE("placement: a copy that has run as a move may join anew after a restart") {
   directory_facts copy = disk_of_b();
   copy.is_copy = true;
@@ -197,6 +206,11 @@ TEST_CASE("list keeper: the leader says once what delays a removal") {
   std::string cause;
   SUBCASE("another list") {
     first.record.lists[2] = {"a:1", "b:1", "c:1", "d:1"};
+    cause = "b:1 has another list";
+  }
+  SUBCASE("another list has a dead member") {
+    first.record.lists[2] = {"a:1", "b:1", "c:1", "d:1"};
+    first.healthy.erase(node_id(4));
     cause = "b:1 has another list";
   }
   SUBCASE("an older release") {
