@@ -404,6 +404,8 @@ class node_process final : public reader_process,
     if (w_.net.now() < at_.outage_until) fail(invariant::directory_kept, "repairs without a majority");
     if (how == rejoin::no) {
       if (!w_.lists) fail(invariant::directory_kept, "treats its machine as new");
+      if (at_.change != operator_change::none)
+        fail(invariant::change_stands, "takes an operator's removal for the list's");
       if (!std::exchange(at_.has_copy, false)) w_.judge.count("returns of removed machines");
       knew_directory_ = false;
       return at_.set_aside(how);
