@@ -50,9 +50,7 @@ def test_a_small_map_does_not_fill_small_volumes(machine, cluster, kind):
     for _ in range(150):
         c.put("/large", bytes(MIB))
     c.require_running()
-    home = machines[0].home
-    with open(f"{home}/ballast", "wb") as ballast:
-        os.posix_fallocate(ballast.fileno(), 0, shutil.disk_usage(home).free)
+    machines[0].disk.fill()
     eventually(lambda: "free some space" in c("check", code=None).out, "check reports the low space")
 
 
