@@ -32,8 +32,10 @@ bool knock(asio::io_context& io, tcp_node& guest, tcp_node& member) {
   });
 }
 
-std::string greeting_bytes(frame_kind kind, bool guest, std::uint64_t from = 2, std::uint64_t to = 1) {
+std::string greeting_bytes(frame_kind kind, bool guest, std::uint64_t from = 2, std::uint64_t to = 1,
+                           std::uint64_t token = 0) {
   hello h;
+  h.token = token;
   h.cluster = the_cluster;
   h.from = node_id(from);
   h.to = node_id(to);
@@ -358,6 +360,43 @@ TEST_CASE("tcp_transport: a peer's answer that breaks the protocol is reported w
     CHECK(run_until(io, [&] { return a.reported(errc::bad_frame); }));
     CHECK_HAS(a.text_of(errc::bad_frame), address + cause);
   }
+}
+
+TEST_CASE("tcp_transport: a copy is refused although the original closes the earlier connection first") {
+  using asio::ip::tcp;
+  asio::io_context io;
+  tcp::acceptor original(io, {asio::ip::address_v4::loopback(), 0});
+  listening a(io, 1);
+  REQUIRE_FALSE(
+      a.transport.add_peer(node_id(2), "127.0.0.1:" + std::to_string(original.local_endpoint().port())));
+  const auto is_connected = [&] { return a.transport.connected(node_id(2)); };
+  const auto accept = [&](tcp::socket& into) {
+    original.async_accept(into, [](std::error_code) {});
+    REQUIRE(run_until(io, [&] { return into.is_open() && into.available() != 0; }));
+  };
+  const auto welcome = [&](tcp::socket& to) {
+    asio::write(to, asio::buffer(greeting_bytes(frame_kind::welcome, false, 2, 1, 11)));
+    REQUIRE(run_until(io, is_connected));
+  };
+  const auto call_as_copy = [&] {
+    tcp::socket copy(io);
+    copy.connect({asio::ip::address_v4::loopback(), a.transport.port()});
+    asio::write(copy, asio::buffer(greeting_bytes(frame_kind::hello, false, 2, 1, 22)));
+    REQUIRE(run_until(io, [&] { return copy.available() != 0; }));
+  };
+  a.start();
+  tcp::socket first(io), second(io);
+  accept(first);
+  welcome(first);
+
+  call_as_copy();
+  accept(second);
+  first.close();
+  REQUIRE(run_until(io, [&] { return !is_connected(); }));
+  welcome(second);
+  CHECK_FALSE(a.reported(errc::already_a_member));
+  call_as_copy();
+  CHECK(run_until(io, [&] { return a.reported(errc::already_a_member); }));
 }
 
 TEST_CASE("tcp_transport: a caller that does not begin with a hello is reported") {

@@ -180,6 +180,7 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
   bool source_is_doubtful_ = false;
   bool has_reported_stay_ = false;
   std::uint64_t challenger_ = 0;  // The current dial began after a hello with this token.
+  std::uint64_t challenged_ = 0;  // The link had reached the process with this token then.
   std::uint64_t copy_ = 0;        // The process with this token runs beside the one that the link reaches.
   std::chrono::milliseconds backoff_;
   std::uint64_t random_;

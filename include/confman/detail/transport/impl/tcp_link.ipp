@@ -137,6 +137,7 @@ CONFMAN_DECL failure tcp_link::check_process(const hello& theirs) {
 
   if (!dial_) {
     challenger_ = theirs.token;
+    challenged_ = reached.token;
     dial();
   }
   return {errc::busy,
@@ -222,11 +223,11 @@ CONFMAN_DECL void tcp_link::dial() {
 CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
   const auto dial = std::exchange(dial_, nullptr);
   const std::uint64_t challenger = std::exchange(challenger_, 0);
+  // If the other process of the two connects again, it has run beside the one at the peer's address. The peer
+  // closes the earlier connection when it accepts this one, so that one may have ended already.
+  if (challenger != 0 && (c->welcome.token == challenged_ || c->welcome.token == challenger))
+    copy_ = c->welcome.token == challenged_ ? challenger : challenged_;
   if (connection_) {  // the one in doubt
-    // If the other process of the two connects again, it has run beside the one at the peer's address.
-    const std::uint64_t before = connection_->welcome.token;
-    if (challenger != 0 && (c->welcome.token == before || c->welcome.token == challenger))
-      copy_ = c->welcome.token == before ? challenger : before;
     drop_connection();
     context_->unreachable(peer_);
   }
