@@ -56,12 +56,9 @@ void membership_rules::try_start(instant now) {
   next_try_ = now + poll_interval;
   const result<directory_facts> found = owner_.inspect();
   if (!found) return retry(found.error(), now);
-  // The process that has the lock may have set the directory aside.
-  if (!found->has_data && found->has_lock && status_.state == member_state::standby &&
-      owner_.lock().code == errc::directory_in_use) {
-    had_joined_ = false;
-    directory_ = *found;
-  }
+  // The process that has the lock may be replacing the directory. It may also fail, so nothing is forgotten.
+  if (!found->has_data && found->has_lock && status_.state == member_state::standby)
+    if (const failure refused = owner_.lock()) return retry(refused, now);
   // A new directory in its place could bootstrap an empty cluster, or hide a volume that is mounted again.
   if (had_joined_ && !found->has_data && found->mark == rejoin::no) {
     if (!missing_since_) missing_since_ = unsure_since_ = now;

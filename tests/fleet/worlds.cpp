@@ -215,6 +215,12 @@ TEST_CASE("node worlds keep their invariants") {
   run_worlds(of_nodes);
 }
 
+// In this rare world, the directory is lost, and the process that repairs it finds the disk full and ends.
+TEST_CASE("a standby does not bootstrap a cluster after another process's failed repair") {
+  const std::string failure = run_world(of_nodes, 830'885).failure;
+  CHECK_MESSAGE(failure.empty(), failure);
+}
+
 TEST_CASE("list worlds keep their invariants") {
   run_worlds(of_lists);
 }
