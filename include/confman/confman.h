@@ -225,6 +225,9 @@ CONFMAN_API void confman_options_take_flags(confman_options* options, int* argc,
 // Sets the program's version, which the fleet's status shows.
 // Ownership: It copies the text. Threads: One at a time. Errors: The start reports them.
 CONFMAN_API void confman_options_set_version(confman_options* options, const char* version);
+// Sets process_options::strict, which new programs should do.
+// Ownership: Unchanged. Threads: One at a time. Errors: The start reports them.
+CONFMAN_API void confman_options_set_strict(confman_options* options);
 // Makes members refuse a client's new key below `directory`, such as "/billing/", unless a program declares
 // it. Ownership: It copies the text. Threads: One at a time. Errors: The start reports them.
 CONFMAN_API void confman_options_close_directory(confman_options* options, const char* directory);

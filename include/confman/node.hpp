@@ -20,6 +20,9 @@ namespace confman {
 class any_config_map;  // Callers of node::map() must include confman/confman.hpp.
 class reader;          // Callers of node::as_reader() must include confman/reader.hpp.
 
+// This argument sets process_options::strict. New programs should pass it.
+inline constexpr struct strict_t { explicit strict_t() = default; } strict{};
+
 // A node gives a process its cluster's values, for as long as a majority of the members is reachable. On a
 // listed machine it also runs a member in the background. If that member fails, the node reads from the other
 // members, and restarts or repairs it. Settings, watches, locks and map() are not interrupted. Any number of
@@ -48,6 +51,13 @@ class node {
   template <class Char>
   [[nodiscard]] node(std::string program, int& argc, Char** argv)
       : node(option_sources{.process = {.program = std::move(program)}, .flags = take_flags(argc, argv)}) {}
+  // These two constructors work like the previous ones, and set process_options::strict.
+  [[nodiscard]] node(std::string program, strict_t)
+      : node(option_sources{.process = {.program = std::move(program), .strict = true}}) {}
+  template <class Char>
+  [[nodiscard]] node(std::string program, int& argc, Char** argv, strict_t)
+      : node(option_sources{.process = {.program = std::move(program), .strict = true},
+                            .flags = take_flags(argc, argv)}) {}
   // Starts a node with the options that read_node_config() finds in `from`.
   explicit node(const option_sources& from) : node(*read_node_config(from)) {}
   // Starts the node that `config` describes, and attaches the settings in `attached`.
@@ -58,7 +68,8 @@ class node {
 
   node(node&& other) noexcept;
   node& operator=(node&& other) noexcept;
-  // Stops the node. A leader first hands over, and options::snapshot_on_stop takes effect.
+  // Stops the node. A leader first hands over, and options::snapshot_on_stop takes effect. If an exception
+  // destroys the node, a rollout whose value the process uses takes that for harm.
   ~node();
 
   // Gives a forked child a running node, which begins with the inherited values. Call it once in the child,
@@ -92,5 +103,11 @@ class node {
 
   std::unique_ptr<running> running_;
 };
+
+// Blocks until the process gets SIGTERM or SIGINT, and returns that signal's number. main() can then return,
+// and a rollout sees an orderly end instead of a crash. The handlers exist only during the call, so a second
+// signal has its earlier effect. Threads: One thread may wait at a time. Errors: It throws std::system_error
+// if the process has no file descriptor left.
+int wait_for_stop_signal();
 
 }  // namespace confman

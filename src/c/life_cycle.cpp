@@ -135,6 +135,10 @@ void confman_options_set_version(confman_options* options, const char* version) 
         [&](confman_options& o) { o.sources.process.version = required(version, "version"); });
 }
 
+void confman_options_set_strict(confman_options* options) {
+  build(__func__, options, [](confman_options& o) { o.sources.process.strict = true; });
+}
+
 void confman_options_close_directory(confman_options* options, const char* directory) {
   build(__func__, options,
         [&](confman_options& o) { o.sources.process.closed.emplace_back(required(directory, "directory")); });

@@ -26,6 +26,7 @@ constexpr const char* learner_mark = "/rejoin-as-learner";
 constexpr const char* moving_name = "/damaged.new";
 constexpr const char* members_name = "/members";
 constexpr const char* move_mark = "/moved";
+constexpr const char* starts_name = "/starts";
 
 std::string copy_mark(incarnation_id directory) {
   return "/copy-" + std::to_string(directory.value());
@@ -157,18 +158,41 @@ result<directory_facts> machine_directory::inspect() const {
   return facts;
 }
 
+failure machine_directory::lock_machine() {
+  result<native_file_system::file> taken = files_->lock(in(own_, log_format::lock_name));
+  if (!taken) return taken.error();
+  lock_ = *std::move(taken);
+  shows_ready_ = false;
+  (void)files_->resize(*lock_, 0);  // The previous holder may have crashed.
+  return {};
+}
+
+start_record machine_directory::count_start() {
+  start_record found;
+  std::istringstream(read_small_file(*files_, own_ + starts_name).value_or("")) >> found.short_runs >>
+      found.revision >> found.digest;
+  if (const std::lock_guard lock(mutex_); !is_present(own_) || lock_machine()) return found;
+  store({found.short_runs + 1, found.revision, found.digest});
+  return found;
+}
+
+// The file needs no sync, because it is about crashes of the process. Its loss only delays a pause.
+bool machine_directory::store(const start_record& starts) {
+  const std::lock_guard lock(mutex_);
+  if (!holds_lock()) return false;
+  std::string text = std::to_string(starts.short_runs) + ' ' + std::to_string(starts.revision) + ' ' +
+                     std::to_string(starts.digest);
+  text.resize(63, ' ');
+  const std::string_view pieces[] = {text, "\n"};
+  if (auto file = files_->open_file(own_ + starts_name, open_mode::create))
+    (void)files_->write(*file, 0, pieces);
+  return true;
+}
+
 // The member's own lock is taken briefly too. A reader or an older release may hold it, and while this
 // process does, root gives what it creates to the directory's owner.
 failure machine_directory::lock() {
   const std::lock_guard lock(mutex_);
-  const auto lock_machine = [this]() -> failure {
-    result<native_file_system::file> taken = files_->lock(in(own_, log_format::lock_name));
-    if (!taken) return taken.error();
-    lock_ = *std::move(taken);
-    shows_ready_ = false;
-    (void)files_->resize(*lock_, 0);  // The previous holder may have crashed.
-    return {};
-  };
   if (!holds_lock() && is_present(own_))
     if (failure refused = lock_machine()) return refused;
   if (failure refused = files_->make_directory(path_)) return refused;

@@ -11,6 +11,7 @@
 #include "confman/detail/reader/state_file.hpp"
 #include "confman/detail/startup/membership_rules.hpp"
 #include "confman/storage/file_system.hpp"
+#include "crash_loop.hpp"
 
 namespace confman::detail::startup {
 
@@ -41,6 +42,11 @@ class machine_directory final : public readers::state_store {
   void show_readiness(bool is_ready);
   [[nodiscard]] bool holder_is_ready();
 
+  // Returns the record as it was, and adds this start to it if the process can take the lock.
+  [[nodiscard]] start_record count_start();
+  // It does nothing unless this process has the lock, and returns whether it has.
+  bool store(const start_record& starts);
+
   void unlock();
   // Stores directory_facts::members. Precondition: This process has the lock.
   void store_members(const member_list& members);
@@ -54,7 +60,8 @@ class machine_directory final : public readers::state_store {
 
  private:
   void keep_other_history(timeline_id next);
-  // The caller holds mutex_ for these two functions.
+  // The caller holds mutex_ for these three functions.
+  [[nodiscard]] failure lock_machine();
   [[nodiscard]] bool holds_lock();
   [[nodiscard]] failure move_aside(bool keeps);
 

@@ -88,6 +88,7 @@ struct member_manager::inbox {
   std::vector<std::pair<std::uint64_t, result<probe_answer>>> answers;
   std::vector<std::pair<std::string, result<probe_answer>>> probes;
   membership_rules::start_verdict verdict = membership_rules::start_verdict::wait;
+  std::shared_ptr<const std::vector<std::string>> setting_keys;
 };
 
 // This operation wakes the manager when it completes.
@@ -181,6 +182,11 @@ membership_rules::start_verdict member_manager::wait_for_start() {
   return inbox_->verdict;
 }
 
+void member_manager::note_survival_of(std::vector<std::string> keys) {
+  const std::lock_guard lock(inbox_->mutex);
+  inbox_->setting_keys = std::make_shared<const std::vector<std::string>>(std::move(keys));
+}
+
 // --- the thread
 
 void member_manager::run() noexcept {
@@ -235,6 +241,7 @@ void member_manager::step() {
   if (rules_.member_is_fresh()) prober_.reset();
   tell_reader(now);
   log_change();
+  note_survival(now);
   node_.may_proceed = rules_.is_ready();
   if (reader.values == value_state::current && rules_.status().state != member_state::joining)
     node_.end_joining();
@@ -320,6 +327,20 @@ void member_manager::tell_reader(membership_rules::instant now) {
   if (is_member)
     news.fresh_as_of = std::chrono::duration_cast<readers::instant>(member_->node->bridge()->fresh_as_of());
   node_.tell(news);
+}
+
+void member_manager::note_survival(membership_rules::instant now) {
+  if (now < survives_at_) return;
+  std::unique_lock lock(inbox_->mutex);
+  const std::shared_ptr<const std::vector<std::string>> keys = inbox_->setting_keys;
+  lock.unlock();
+  if (!keys) return;
+  survives_at_ = now + start_record::survival_time;
+  if (surviving_ && (!survived_ || survived_->digest != surviving_->digest) && directory_->store(*surviving_))
+    survived_ = surviving_;
+  const map_snapshot state = node_.map().snapshot();
+  if (!surviving_ || surviving_->revision != state.revision())
+    surviving_ = {0, state.revision(), revisions_of(state, *keys, state.revision()).digest};
 }
 
 void member_manager::log_change() {

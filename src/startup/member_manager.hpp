@@ -28,6 +28,9 @@ class member_manager final : private membership_owner {
 
   // Blocks until the server may start, or must not. It returns `fail` if the map stops first.
   [[nodiscard]] membership_rules::start_verdict wait_for_start();
+  // Keeps the directory's start_record from now on. `keys` are those of the settings, which have their
+  // values.
+  void note_survival_of(std::vector<std::string> keys);
 
  private:
   struct inbox;
@@ -42,6 +45,7 @@ class member_manager final : private membership_owner {
   [[nodiscard]] reader_facts look_at_reader();
   void tell_reader(membership_rules::instant now);
   void log_change();
+  void note_survival(membership_rules::instant now);
 
   // --- membership_owner
   result<directory_facts> inspect() override { return directory_->inspect(); }
@@ -89,6 +93,8 @@ class member_manager final : private membership_owner {
   std::size_t peers_asked_ = 0;
   member_list stored_members_;
   std::string removed_last_;  // The log has announced the removal of the member at this address.
+  std::optional<start_record> survived_, surviving_;  // The directory has the first.
+  membership_rules::instant survives_at_{0};
 
   std::thread thread_;
 };

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <atomic>
+#include <exception>
 #include <filesystem>
 #include <limits>
 #include <new>
 #include <optional>
 #include <system_error>
+#include <thread>
 
 #include "confman/detail/base/throw_if_failed.hpp"
 #include "confman/detail/config_map/config_map_events.hpp"
@@ -32,6 +34,7 @@ namespace {
 
 using detail::readers::saved_state;
 using detail::startup::open_choices;
+using detail::startup::start_record;
 using std::chrono::milliseconds;
 
 // A member refuses a new directory that holds other files. A reader's state is only a cache, so a reader that
@@ -133,6 +136,9 @@ class node::running {
       start_in_background(config, std::move(inherited));
     else
       start_member(config);
+    if (config.ready_timeout.count() > 0 &&
+        (kind == node_kind::reader ? given_.reader.process : given_.member.process).strict)
+      detail::reader_access::settings_of(*map).await_start_test(std::chrono::seconds(2));
   }
   running(const running&) = delete;
   running& operator=(const running&) = delete;
@@ -143,7 +149,10 @@ class node::running {
       detail::keep_for_ever(std::move(manager_));
       if (place_) place_->release_name();
       detail::keep_for_ever(std::move(place_));
-    } else if (member_ && given_.member.snapshot_on_stop) {
+      return;
+    }
+    detail::reader_access::settings_of(*map).leave(std::uncaught_exceptions() > exceptions_);
+    if (member_ && given_.member.snapshot_on_stop) {
       map->stop();
       (void)map->wait();  // A failure is in the log.
     }
@@ -316,6 +325,10 @@ class node::running {
     map = &linked_.emplace(of_reader, directory);
     link_ = linked_->link().get();
     detail::throw_if_failed(map->attach(attached_, config.settings_prefix));
+    const bool counts_starts = kind == node_kind::member && !is_hidden_;
+    const start_record starts = counts_starts ? directory->count_start() : start_record();
+    const bool pauses = starts.short_runs >= start_record::max_short_runs;
+    if (pauses) detail::reader_access::settings_of(*map).pause();
     detail::throw_if_failed(map->start());
     const auto began = std::chrono::steady_clock::now();
     manager_ = std::make_unique<detail::startup::member_manager>(*linked_, member, rules, open, directory);
@@ -324,8 +337,12 @@ class node::running {
     const membership_status now = membership();
     if (outcome == verdict::fail)
       throw failure_exception(map->last_failure() ? map->last_failure() : now.cause);
+    std::vector<std::string> keys;
+    for (const auto& [key, how] : attached_.explain()) keys.push_back(config.settings_prefix + key.substr(1));
+    if (pauses) pause_for_correction(starts, keys, began + rules.ready_timeout);
     const bool is_current = link_->ready();
     if (is_current) detail::reader_access::settings_of(*map).follow();
+    if (counts_starts) manager_->note_survival_of(std::move(keys));
     if (outcome == verdict::proceed || rules.ready_timeout.count() == 0) return;
     const milliseconds waited = std::chrono::steady_clock::now() - began < rules.ready_timeout && has_values()
                                     ? rules.stored_timeout
@@ -335,6 +352,33 @@ class node::running {
              (is_current ? " with the cluster's values"
                          : ", and its settings keep their stored or default values for now"),
          errc::timed_out);
+  }
+
+  // The settings then take the current values, so a process that has ended for another reason only loses
+  // time.
+  void pause_for_correction(const start_record& starts, const std::vector<std::string>& keys,
+                            std::chrono::steady_clock::time_point limit) {
+    using clock = std::chrono::steady_clock;
+    const auto look = [&] { return detail::startup::revisions_of(map->snapshot(), keys, starts.revision); };
+    const detail::startup::setting_revisions first = look();
+    if (first.digest != starts.digest && clock::now() < limit) {
+      const std::string key = first.newer.empty() ? std::string() : first.newer.front();
+      warn(
+          "the last " + std::to_string(starts.short_runs) + " runs have each ended within " +
+          std::to_string(start_record::survival_time.count()) + " s, and " +
+          (key.empty() ? "a setting has been erased" : detail::quoted(key, 1024) + " has changed") +
+          (first.newer.size() > 1 ? " together with " + std::to_string(first.newer.size() - 1) + " more"
+                                  : "") +
+          " since the last longer one. The member serves now, and the settings wait, so that you can correct "
+          "the value with `confman put`, or with `confman rollback KEY " +
+          (starts.revision != 0 ? std::to_string(starts.revision) : "REVISION") + "`");
+      for (clock::time_point leaderless = clock::now();
+           clock::now() < std::min(limit, leaderless + start_record::pause_with_leader) &&
+           look().digest == first.digest && !map->last_failure();
+           std::this_thread::sleep_for(milliseconds(50)))
+        if (!link_->ready() || !map->status().leader) leaderless = clock::now();
+    }
+    detail::reader_access::settings_of(*map).resume(*link_);
   }
 
   [[nodiscard]] std::string what_is_awaited(const membership_status& now) const {
@@ -396,6 +440,7 @@ class node::running {
   }
 
   const bool is_hidden_;
+  const int exceptions_ = std::uncaught_exceptions();
   const detail::fork_mark process_;
   node_config given_;
   settings& attached_;

@@ -289,6 +289,8 @@ node_config read_node(const option_sources& from, const given_options& given, co
   options common;
   common.cluster = given.find("cluster") ? given.text("cluster") : from.process.program;
   common.process = from.process;
+  if (given.find("strict")) common.process.strict = given.is_on("strict");
+  if (common.process.strict && !config.stored_timeout) config.stored_timeout = std::chrono::seconds(1);
   if (common.process.name.empty() && !common.process.program.empty())
     common.process.name = given.text("host-name").substr(0, 64);
   common.on_log = make_log(from, given, severity::warning);

@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "confman/detail/rollout/plan.hpp"
+#include "confman/detail/rollout/slots.hpp"
 #include "scale/readers_rollout_hosts.hpp"
 
 namespace readers_sim {
@@ -61,7 +62,7 @@ testimony testimony_of(const process_life& life, const intended_change& one, mic
 // member. If the value spares the other builds, the stage then passes, because nothing shows the death.
 // Returns whether this describes all earlier deaths of the process.
 bool has_died_unseen(const rollout_world& w, const process_life& life, const intended_change& by) {
-  if (!by.only || by.does != effect::kills) return false;
+  if ((!by.only && !by.only_on) || by.does == effect::crashes_check) return false;
   for (const auto& [id, earlier] : w.oracle.lives) {
     const auto fatal = [&by](const episode& e) { return e.serial == by.serial && e.harmed; };
     if (earlier.of != life.of || id == life.id ||
@@ -212,6 +213,9 @@ void rollout_oracle::on_end(intended_change& one, const std::optional<proposer>&
   if (one.attempts.empty() || (one.attempts.back().index == 0) != one.planned.trial_only)
     violate("evidence", one, "has passed without a stage");
   if (one.planned.trial_only) return check_trial(one);
+  // A supervisor restarts each victim, so its machine has failed every try.
+  if (calm && one.planned.tolerance == 0 && !one.victims.empty())
+    violate("evidence", one, "was promoted although it has ended a process");
   check_bake(one, *by);
   check_coverage(one, true);
 }
@@ -324,10 +328,14 @@ void rollout_oracle::check_coverage(const intended_change& one, bool whole_fleet
 void rollout_oracle::on_death(const process_life& life, intended_change& by) {
   const stage_attempt* const attempt = attempt_at(by, life.revision);
   if (attempt == nullptr) violate("containment", by, "has killed a process before its trial");
-  if (!by.victims.insert(life.of).second && !has_died_unseen(static_cast<rollout_world&>(w_), life, by))
+  const bool is_orderly = ends_in_order(by.does);
+  const bool is_first = by.victims.insert(life.of).second;
+  if (is_orderly && ++by.deaths[{life.of, attempt->index}] > rollout::max_tries)
+    violate("containment", by, "has ended " + life.of->address + " four times in one stage");
+  if (!is_orderly && !is_first && !has_died_unseen(static_cast<rollout_world&>(w_), life, by))
     violate("containment", by, "has killed " + life.of->address + " twice");
   ++w_.met[life.is_member ? "value kills a member" : "value kills a reader"];
-  if (by.only) return;
+  if (by.only || by.only_on) return;
   const auto tries_it = [&](const stage_attempt& a) {
     return a.index != 0 || by.does == effect::crashes_check;
   };
@@ -337,7 +345,8 @@ void rollout_oracle::on_death(const process_life& life, intended_change& by) {
   const rollout::stage asked = index == 0 ? rollout::stage{rollout::stage_kind::count, 1}
                                : index <= by.planned.stages.size() ? by.planned.stages[index - 1]
                                                                    : rollout::stage{};
-  if (asked.kind == rollout::stage_kind::count && by.victims.size() > asked.amount + 2)
+  if (asked.kind == rollout::stage_kind::count &&
+      by.victims.size() > (asked.amount + 2) * (is_orderly ? rollout::max_tries : 1))
     violate("containment", by, "has killed more processes than its first stage has");
 }
 

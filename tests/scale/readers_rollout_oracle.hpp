@@ -35,7 +35,14 @@ enum class effect : std::uint8_t {
   crashes_check,
   refused,
   refused_by_billing_2,
+  raises,   // An exception destroys the node.
+  exits,    // The process calls exit().
+  returns,  // main() returns.
 };
+// The process of such an end cannot be told from one that a deployment stops.
+inline bool ends_in_order(effect what) {
+  return what == effect::exits || what == effect::returns;
+}
 inline constexpr int overriding_value = 99;
 inline effect effect_in(int value) {
   return value < 100 ? effect::none : static_cast<effect>(value % 100);
@@ -85,15 +92,17 @@ struct stage_attempt {
 // An operator has asked for this rollout or trial, or has made this plain write.
 struct intended_change {
   [[nodiscard]] int value() const { return serial * 100 + static_cast<int>(does); }
-  [[nodiscard]] bool affects(build of) const {
-    return outcome != rollout::phase::promoted && only.value_or(of) == of;
+  [[nodiscard]] bool affects(const process_life& life) const {
+    return outcome != rollout::phase::promoted && only.value_or(life.runs) == life.runs &&
+           (only_on == nullptr || only_on == life.of);
   }
   [[nodiscard]] bool is_running() const { return id != 0 && ended_revision == 0; }
 
   int serial = 0;  // It is also the token of the request.
   effect does = effect::none;
-  micros delay = 0;             // The effect begins after this much use, which is less than the bake.
-  std::optional<build> only{};  // The harm spares the other builds.
+  micros delay = 0;                  // The effect begins after this much use, which is less than the bake.
+  std::optional<build> only{};       // The harm spares the other builds.
+  const process* only_on = nullptr;  // It spares the other machines.
   std::map<std::string, std::optional<std::string>> keys{};
   rollout::plan planned{};
 
@@ -107,6 +116,7 @@ struct intended_change {
   micros ended = 0;
   rollout::phase outcome = rollout::phase::running;
   std::set<const process*> victims{};
+  std::map<std::pair<const process*, std::uint32_t>, unsigned> deaths{};  // They are by machine and stage.
 };
 
 // A controller has proposed an entry.
@@ -146,6 +156,8 @@ class rollout_oracle {
   std::deque<intended_change> changes;
   std::map<fleet::process_id, process_life> lives;
   bool gentle = false;  // Nothing fails, so each process that has run for a while is known to the leader.
+  bool calm = false;    // Only values do harm, and deployments restart processes.
+  bool strict = false;  // All programs set process_options::strict.
 
  private:
   void apply_to_twin(std::string_view items);

@@ -31,6 +31,7 @@ process_options options_of(const host& h, build of) {
                        of == build::billing_2 ? "2" : "1",
                        h.node.address,
                        {{"zone", h.zone}}};
+  made.strict = h.stage.oracle.strict;
   if (h.has_health)
     made.health = [] { return std::string(); };  // The reporter only asks whether there is one.
   return made;
@@ -60,7 +61,8 @@ class program final : map_source {
         first_(all_, "/a/x", 0, rules_of(life.runs)),
         second_(life.runs == build::search ? setting<int>(all_, "/c/z", 0, rules_of(life.runs))
                                            : setting<int>(all_, "/a/y", 0, rules_of(life.runs))),
-        reporter_(options_of(h, life.runs), {life.id, h.member_id(), "", h.node.clock()}, h.local_map()) {
+        identity_{life.id, h.member_id(), "", h.node.clock()},
+        reporter_(options_of(h, life.runs), identity_, h.local_map()) {
     if (life.overrides) override_.emplace(second_, overriding_value);
     follows_[0] = first_.follow([this](int value) { on_callback(0, value); });
     follows_[1] = second_.follow([this](int value) { on_callback(1, value); });
@@ -97,10 +99,12 @@ class program final : map_source {
     schedule_callbacks();
   }
 
-  void leave() {
+  void leave(fleet::ending how = fleet::ending::stop) {
     if (life_.ended) return;
     life_.left = true;
-    if (!life_.rows.empty()) publish(last_row(life_.rows.back()));
+    if (!life_.rows.empty())
+      publish(
+          last_row(life_.rows.back(), identity_.exposure->departure(how, identity_.started, node_.clock())));
     end();
   }
 
@@ -110,8 +114,10 @@ class program final : map_source {
   }
 
  private:
-  // A callback blocks for this long if its value hangs it.
-  static constexpr micros hang = 2200 * ms;
+  // A callback blocks for this long if its value hangs it. A retry has two bakes.
+  [[nodiscard]] micros hang_of(const episode& e) const {
+    return 2 * w_.oracle.change_of(e.serial).planned.bake_ms * ms + 300 * ms;
+  }
 
   void tell(const std::string&) const override {}
   void changed() const noexcept override { settings_changed_ = true; }
@@ -191,14 +197,14 @@ class program final : map_source {
   // Returns whether the episode's value has this effect on the process.
   [[nodiscard]] bool has(const episode& e, effect what) const {
     const intended_change& one = w_.oracle.change_of(e.serial);
-    return !e.until && one.does == what && one.affects(life_.runs);
+    return !e.until && one.does == what && one.affects(life_);
   }
 
   // Records the values in force, and begins and ends episodes.
   void observe() {
     if (life_.ended) return;
     if (const int fatal = std::exchange(value_that_crashes_check, 0);
-        fatal != 0 && w_.oracle.change_of(fatal / 100).affects(life_.runs))
+        fatal != 0 && w_.oracle.change_of(fatal / 100).affects(life_))
       return die(w_.oracle.change_of(fatal / 100));
     const std::array<int, slots> values{*first_, *second_};
     observed_ = std::exchange(life_.values, values) != values || observed_;
@@ -249,20 +255,26 @@ class program final : map_source {
     for (episode& e : life_.episodes) {
       if (e.until) continue;
       intended_change& one = w_.oracle.change_of(e.serial);
-      e.struck = e.struck || (one.affects(life_.runs) && w_.now() >= e.from + one.delay);
+      e.struck = e.struck || (one.affects(life_) && w_.now() >= e.from + one.delay);
       if (!e.struck) continue;
-      if (one.does == effect::kills || one.does == effect::cuts) e.harmed = true;
+      const bool ends = one.does == effect::kills || one.does == effect::raises || ends_in_order(one.does);
+      if (ends || one.does == effect::cuts) e.harmed = true;
       if (one.does == effect::cuts) node_.unplugged = true;
-      if (one.does == effect::kills) return die(one);
+      if (ends) return die(one);
     }
   }
 
   void die(intended_change& by) {
     if (w_.tracing) fmt::print("{:>9} value {} kills {}\n", w_.now(), by.value(), node_.address);
+    const bool stops = by.does == effect::raises || by.does == effect::returns;
+    if (stops) leave(by.does == effect::raises ? fleet::ending::exception : fleet::ending::stop);
+    if (by.does == effect::exits) leave(fleet::ending::exit);
     end();
     w_.oracle.on_death(life_, by);
-    w_.after(0, [&w = w_, &p = node_, ended = node_.life] {
-      const auto how = w.dice.pick(world::ending::killed, world::ending::killed, world::ending::silent);
+    w_.after(by.does == effect::exits ? 500 * ms : 0, [&w = w_, &p = node_, ended = node_.life, stops] {
+      const auto how = stops
+                           ? world::ending::orderly
+                           : w.dice.pick(world::ending::killed, world::ending::killed, world::ending::silent);
       if (p.life == ended) w.restart(p, how, w.dice.skewed(50 * ms, 4 * second));
     });
   }
@@ -303,16 +315,16 @@ class program final : map_source {
   // One thread cannot wait in a callback. So a callback that hangs is entered late, with the clock of its
   // true beginning, and the reporter takes a step from within it.
   void run_callbacks() {
-    bool hangs = false;
+    micros hang = 0;
     for (const episode& e : life_.episodes) {
       if (!has(e, effect::hangs)) continue;
+      hang = hang_of(e);
       if (w_.now() < e.from + hang)
         return w_.input(node_, e.from + hang - w_.now(), [this] { run_callbacks(); });
-      hangs = true;
     }
     scheduled_ = false;
     for (const std::shared_ptr<followed_call>& call : std::exchange(due_, {})) {
-      clock_.backdated = fleet::duration(hangs ? hang : 0);
+      clock_.backdated = fleet::duration(hang);
       if (!life_.ended) settings_binding::call({call});
     }
     clock_.backdated = {};
@@ -349,6 +361,7 @@ class program final : map_source {
   std::array<subscription, slots> follows_;
   setting_calls due_;
   settings_binding binding_;
+  const process_reporter::identity identity_;
   process_reporter reporter_;
   system_change_log::subscription candidates_;
 };

@@ -145,6 +145,8 @@ class small_fleet : public operated_world {
     const auto mood = dice_.below(5);
     w_.oracle.gentle = mood == 0;
     rough_ = mood > 1;
+    w_.oracle.calm = !rough_;
+    w_.oracle.strict = dice_.coin();
     w_.thorough = dice_.chance(100);
     if (!w_.oracle.gentle) {
       w_.departures_per_mille = dice_.pick(0, 0, 400);
@@ -230,7 +232,8 @@ class small_fleet : public operated_world {
     const effect does = w_.oracle.gentle ? dice_.pick(none, none, none, none, refused, refused_by_billing_2)
                         : dice_.chance(350) ? none
                                             : dice_.pick(kills, kills, kills, sickens, sickens, hangs, throws,
-                                                         cuts, crashes_check, refused, refused_by_billing_2);
+                                                         cuts, crashes_check, refused, refused_by_billing_2,
+                                                         raises, exits, exits, returns, returns);
     static const std::vector<std::string> key_sets[] = {
         {"/a/x"}, {"/a/x"}, {"/a/y"}, {"/a/y"}, {"/c/z"}, {"/a/x", "/a/y"}, {"/a/x", "/c/z", "/undeclared"}};
     const std::vector<std::string>& keys = key_sets[dice_.below(std::size(key_sets))];
@@ -239,6 +242,7 @@ class small_fleet : public operated_world {
     intended_change& one = plan_change(does, keys, stages, dice_.pick(1, 2, 2, 4) * second);
     if (keys.size() == 2 && dice_.chance(300)) one.keys["/a/y"].reset();
     if (dice_.chance(200)) one.only = static_cast<build>(dice_.below(3));
+    if (does >= raises && dice_.coin()) one.only_on = &any_of(w_.hosts).node;
     one.planned.trial_only = trial;
     if (trial) one.planned.stages.clear();
     if (!w_.oracle.gentle) one.planned.tolerance = dice_.pick(0, 100, 100, 3400, 5000);
@@ -473,6 +477,9 @@ TEST_CASE("rollouts: the invariants hold in small worlds with harmful values and
                                  "effect 3 rolled back",
                                  "effect 4 rolled back",
                                  "effect 5 rolled back",
+                                 "effect 9 rolled back",
+                                 "effect 10 rolled back",
+                                 "effect 11 rolled back",
                                  "several keys promoted",
                                  "rollouts side by side",
                                  "rollout holds",

@@ -29,6 +29,9 @@ struct process_options {
   // map. The map's destructor waits for a call that is under way. A call that throws or lasts longer than 2 s
   // counts as unhealthy.
   std::function<std::string()> health{};
+  // This switch turns on the guards that would change the behaviour of programs written for release 0.3.0.
+  // docs/reference/options.md lists them. Its meaning never changes after the release that introduces it.
+  bool strict = false;
 };
 
 namespace detail {

@@ -83,7 +83,7 @@ TEST_CASE_FIXTURE(one_process, "the first row has the catalog that catalog() giv
   CHECK(keys_in_catalog(*reporter.catalog()) == "/prod/workers ");
   CHECK(row().catalog == hash_of_catalog(*reporter.catalog()));
   CHECK(reporter.next_time() == fleet::instant::max());
-  CHECK((last_row(row()).left && last_row(row()).sequence == row().sequence + 1));
+  CHECK((last_row(row(), {}).left && last_row(row(), {}).sequence == row().sequence + 1));
 }
 
 TEST_CASE_FIXTURE(one_process, "later declarations are published after 5 s of quiet, and never withdrawn") {

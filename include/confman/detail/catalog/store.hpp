@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <string_view>
 
 #include "confman/api/map/map_view.hpp"
 #include "confman/config.hpp"
@@ -21,6 +22,8 @@
 
 namespace confman::detail::catalog {
 
+// Each change of the catalogs writes this system key.
+inline constexpr std::string_view index_key = "Cindex";
 inline constexpr std::size_t max_catalogs = 256;
 // Binding catalogs and the others are counted separately, so that the others cannot keep out a binding one.
 inline constexpr std::size_t max_catalogs_per_program = 16;

@@ -52,7 +52,14 @@ class settings_of_map : public std::enable_shared_from_this<settings_of_map> {
   // Publishes the last row, with `left`, on the calling thread if any row was published. The process_host is
   // not called afterwards. Call it when the map stops in an orderly way, before the connections close. end()
   // calls it too. It waits for no callback or health function.
-  CONFMAN_DECL void leave() noexcept;
+  CONFMAN_DECL void leave(bool by_exception = false) noexcept;
+  // See process_agent::await_start_test().
+  CONFMAN_DECL void await_start_test(std::chrono::milliseconds limit);
+  // Keeps the settings from taking any value, and the process from reporting, until resume(). Call it before
+  // begin().
+  void pause() noexcept { paused_ = true; }
+  // Precondition: pause() has been called, and the map runs.
+  CONFMAN_DECL void resume(any_node& node);
   // Makes the process check whether its row has changed.
   CONFMAN_DECL void report_again() noexcept;
   // Returns how many keys have a value that an attached setting refuses now. It needs no report_process(),
@@ -92,7 +99,7 @@ class settings_of_map : public std::enable_shared_from_this<settings_of_map> {
   const std::shared_ptr<event_gate> events_;
   key_check check_key_;
   std::atomic<bool> checking_{false};  // A check for unattached settings is waiting to run.
-  std::atomic<bool> warned_{false};
+  std::atomic<bool> warned_{false}, paused_{false};
   std::atomic<bool> any_{false};
   const std::shared_ptr<std::atomic<std::size_t>> refused_ = std::make_shared<std::atomic<std::size_t>>(0);
   std::atomic<bool> reports_{false};

@@ -131,6 +131,59 @@ inline void add_member_report(process_row& row, const member_report& report) {
   return member_report{last.stage_revision, last.state == candidate_state::refused, last.reason};
 }
 
+enum class ending : std::uint8_t {
+  stop,       // The map was stopped or destroyed.
+  exit,       // The process called exit() while the map ran.
+  exception,  // An exception destroyed the node.
+};
+
+// The last row of a process has this. It travels as the report of a rollout that does not exist.
+struct departure {
+  ending how = ending::stop;
+  duration uptime = duration::max();
+  bool was_exposed = true;  // The process has used a candidate at some time.
+  bool survived = false;    // It has used its present candidates for job_proof_time.
+};
+inline constexpr std::uint64_t departure_id = ~std::uint64_t{0};
+inline constexpr duration job_proof_time = std::chrono::seconds(10);
+
+// The row of an earlier release gives the default departure.
+[[nodiscard]] inline departure departure_of(const process_row& row) noexcept {
+  if (!row.left || row.candidates.empty() || row.candidates.front().rollout != departure_id) return {};
+  const candidate_report& mark = row.candidates.front();
+  const ending how = mark.state == candidate_state::refused   ? ending::exception
+                     : mark.state == candidate_state::dropped ? ending::exit
+                                                              : ending::stop;
+  return {how, duration(mark.stage_revision & (departure_id >> 1)), mark.healthy_before, mark.baked};
+}
+
+// Returns the last row of a process that does not die abruptly.
+[[nodiscard]] inline process_row last_row(process_row row, departure end) {
+  ++row.sequence;
+  row.left = true;
+  const auto is_used = [](const candidate_report& r) {
+    return r.rollout != 0 && (r.state == candidate_state::in_use || r.state == candidate_state::applying);
+  };
+  for (const candidate_report& r : row.candidates)
+    if (end.how == ending::exit && is_used(r) && !r.reason.empty()) end.how = ending::stop;
+  // A leader of release 0.3.0 takes a reason for harm, as it does with these ends of its own processes.
+  for (candidate_report& r : row.candidates) {
+    if (end.how == ending::stop || !is_used(r) || !r.reason.empty()) continue;
+    r.healthy_before = true;
+    r.reason = end.how == ending::exit ? "it has called exit()" : "an exception has ended it";
+  }
+  const candidate_state state = end.how == ending::exception ? candidate_state::refused
+                                : end.how == ending::exit    ? candidate_state::dropped
+                                                             : candidate_state::accepted;
+  row.candidates.insert(row.candidates.begin(), {departure_id,
+                                                 static_cast<std::uint64_t>(end.uptime.count()),
+                                                 state,
+                                                 end.was_exposed,
+                                                 {},
+                                                 end.survived});
+  return row;
+}
+
 enum class presence : std::uint8_t {
   live,
   left,     // It has stopped in an orderly way.

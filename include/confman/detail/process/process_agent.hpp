@@ -86,7 +86,9 @@ class process_agent : public std::enable_shared_from_this<process_agent> {
   // Publishes the first row before it returns, if all settings follow the map.
   CONFMAN_DECL void on_ready();
   // See settings_of_map::leave(). The settings then give up their candidates.
-  CONFMAN_DECL void leave() noexcept;
+  CONFMAN_DECL void leave(fleet::ending how = fleet::ending::stop) noexcept;
+  // Blocks for at most `limit`, while a rollout may name this process to test a start with its values.
+  CONFMAN_DECL void await_start_test(std::chrono::milliseconds limit);
   // Calls leave(), and tells the threads to end.
   CONFMAN_DECL void end() noexcept;
   // Joins the threads, and therefore waits for a running health call. Call it after end().
@@ -99,6 +101,9 @@ class process_agent : public std::enable_shared_from_this<process_agent> {
   [[nodiscard]] static fleet::instant now() noexcept {
     return std::chrono::duration_cast<fleet::instant>(clock::now().time_since_epoch());
   }
+  struct exit_list;
+  [[nodiscard]] CONFMAN_DECL static exit_list& running_at_exit();
+  CONFMAN_DECL static void on_exit() noexcept;
   CONFMAN_DECL void wake() noexcept;
   CONFMAN_DECL void on_row_dropped() noexcept;
   CONFMAN_DECL void step();
@@ -123,13 +128,14 @@ class process_agent : public std::enable_shared_from_this<process_agent> {
   std::shared_ptr<const std::string> catalog_;
 
   std::mutex mutex_;  // It guards the fields below, and is never held during a call.
-  std::condition_variable reports_wake_, health_wake_;
+  std::condition_variable reports_wake_, health_wake_, stepped_;
   std::vector<std::shared_ptr<settings_binding>> bindings_;
   process_reporter::identity identity_;
   health_record health_;
   fleet::instant next_step_{};
   fleet::instant publish_again_at_ = fleet::instant::max();
   bool ready_ = false, woken_ = false, settings_changed_ = false, left_ = false, ended_ = false;
+  bool may_test_start_ = true;
   system_change_log::subscription candidates_;
   std::thread reports_thread_, health_thread_;
 };

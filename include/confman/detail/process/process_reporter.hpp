@@ -2,6 +2,7 @@
 // has no threads and no I/O, and reads no clock. process_agent runs it in a real process.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -41,6 +42,26 @@ class health_record {
   std::string reason_;
 };
 
+// A candidate may end its process before any row mentions it, so the last row is made from this record.
+// Thread safety: any thread may use it.
+class exposure_record {
+ public:
+  void begin(fleet::instant now) noexcept {
+    ever_ = true;
+    since_ = now;
+  }
+  void end() noexcept { since_ = fleet::instant::max(); }
+  [[nodiscard]] bool lasts() const noexcept { return since_.load() != fleet::instant::max(); }
+  [[nodiscard]] fleet::departure departure(fleet::ending how, fleet::instant started,
+                                           fleet::instant now) const noexcept {
+    return {how, now - started, ever_, since_.load() <= now - fleet::job_proof_time};
+  }
+
+ private:
+  std::atomic<bool> ever_{false};
+  std::atomic<fleet::instant> since_{fleet::instant::max()};
+};
+
 // Thread safety: one thread may use it at a time.
 class process_reporter {
  public:
@@ -49,6 +70,7 @@ class process_reporter {
     std::uint64_t member = 0;  // This is the member's id, or 0 for a reader.
     std::string host{};        // This is the name of a process whose options give none.
     fleet::instant started{};  // The map started at this time.
+    std::shared_ptr<exposure_record> exposure = std::make_shared<exposure_record>();
   };
   struct situation {
     fleet::instant now{};
@@ -81,6 +103,10 @@ class process_reporter {
   [[nodiscard]] const fleet::process_row& row() const noexcept { return row_; }
   // Returns the JSON of row().catalog, which is empty while that is 0. It is never null.
   [[nodiscard]] const std::shared_ptr<const std::string>& catalog() const noexcept { return catalog_; }
+  // Returns whether a rollout may still name this process, to test a start with its values.
+  [[nodiscard]] bool may_test_start() const noexcept {
+    return row_.first_revision == 0 || canary_.may_be_named();
+  }
 
  private:
   struct group {
@@ -105,10 +131,11 @@ class process_reporter {
 
   const process_options options_;
   const fleet::instant started_;
+  const std::shared_ptr<exposure_record> exposure_;
   const map_reader& map_;
   std::vector<group> groups_;
   fleet::process_row row_;
-  fleet::instant next_time_{};
+  fleet::instant now_{}, next_time_{};
 
   std::shared_ptr<const std::string> catalog_ = std::make_shared<const std::string>();
   bool catalog_has_settings_ = false;
@@ -119,13 +146,6 @@ class process_reporter {
   std::vector<setting_candidate> used_;
   std::uint64_t last_good_hash_ = 0;  // Refused keys have searched the records with this hash.
 };
-
-// Returns the last row of a process that stops in an orderly way.
-[[nodiscard]] inline fleet::process_row last_row(fleet::process_row row) {
-  ++row.sequence;
-  row.left = true;
-  return row;
-}
 
 }  // namespace confman::detail
 

@@ -263,6 +263,7 @@ class reader_core {
 
   // The rows.
   CONFMAN_DECL void expect_rows(const feed_page& page, instant now) noexcept;
+  CONFMAN_DECL void begin_farewell(std::optional<farewell::open_link> source, instant now);
   CONFMAN_DECL void add_rows(feed_request& request, instant now);
   CONFMAN_DECL void take_receipt(const feed_answer& answer, instant now);
   CONFMAN_DECL void warn_if_not_upgraded(const std::string& address, instant now);

@@ -75,23 +75,28 @@ class canary {
   [[nodiscard]] CONFMAN_DECL std::vector<fleet::candidate_report> reports() const;
   // Returns whether the last update() found the process in a cohort.
   [[nodiscard]] bool active() const noexcept { return !taken_.empty(); }
+  // Returns whether the last update() found a rollout that tests starts, and that the process is not part of.
+  [[nodiscard]] bool may_be_named() const noexcept { return may_be_named_; }
+  // Returns whether the callbacks that apply the candidate still have time. They get one bake.
+  [[nodiscard]] CONFMAN_DECL bool may_be_slow(std::uint64_t rollout, fleet::instant now) const noexcept;
 
  private:
   struct offer;
   struct taken {
     fleet::candidate_report report{};
     bool trial = false;
-    bool exposed = false;    // The process has been given the values to use, in this stage or before.
-    fleet::instant since{};  // The bake began at this time.
+    bool exposed = false;         // The process has been given the values to use, in this stage or before.
+    fleet::instant since{};       // The bake began at this time.
+    fleet::instant applied_by{};  // The callbacks must have returned by this time.
   };
 
-  CONFMAN_DECL static std::map<std::uint64_t, offer> offers_in(const map_view& view,
-                                                               const process_facts& facts);
+  CONFMAN_DECL std::map<std::uint64_t, offer> offers_in(const map_view& view, const process_facts& facts);
   CONFMAN_DECL static void begin_stage(taken& mine, const offer& offered, const process_facts& facts,
                                        fleet::instant now);
   CONFMAN_DECL static void observe(taken& mine, const offer& offered, const process_facts& facts);
 
   std::map<std::uint64_t, taken> taken_;  // The key is the rollout's id.
+  bool may_be_named_ = false;
 };
 
 }  // namespace confman::detail::rollout

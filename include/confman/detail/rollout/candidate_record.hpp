@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include "confman/detail/core/random.hpp"
@@ -34,6 +35,14 @@ template <class Record>
   Record fields;
   if (reader(found); found != record_version || !reader(fields).ok()) return {};
   return fields;
+}
+
+// A record of release 0.3.0 ends before these fields, which then keep their values.
+template <class Archive, class... Fields>
+void appended(Archive& archive, Fields&... fields) {
+  if constexpr (std::is_same_v<Archive, bounded_reader>)
+    if (archive.remaining() == 0) return;
+  archive(fields...);
 }
 
 // Returns a process's place in a rollout, below whole_fleet. A share takes the places below it.
@@ -74,10 +83,12 @@ struct candidate_record {
   std::optional<std::string_view> value{};       // It is empty if the rollout erases the key.
   std::uint64_t bake_ms = 0;
   cohort_rule rule{};
+  bool tests_starts = false;  // The controller may name a strict process as soon as it has started.
 
   template <class Archive>
   void serialize(Archive& archive) {
     archive(rollout, base_revision, value, bake_ms, rule);
+    appended(archive, tests_starts);
   }
 };
 

@@ -1,6 +1,7 @@
 // These functions choose the processes of a stage, and count what the table says about them.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <set>
@@ -9,6 +10,7 @@
 
 #include "confman/config.hpp"
 #include "confman/detail/rollout/records.hpp"
+#include "confman/detail/rollout/slots.hpp"
 #include "confman/detail/rollout/surroundings.hpp"
 
 namespace confman::detail::fleet {
@@ -16,6 +18,10 @@ struct known_process;
 }
 
 namespace confman::detail::rollout {
+
+[[nodiscard]] inline bool is_among(const std::vector<std::uint64_t>& ids, std::uint64_t id) noexcept {
+  return std::find(ids.begin(), ids.end(), id) != ids.end();
+}
 
 // Returns how many voters may fail while a majority remains.
 [[nodiscard]] inline std::size_t spare_voters(const cluster_facts& cluster) noexcept {
@@ -40,9 +46,11 @@ struct choice {
   bool cut_off = false;         // A catalog has more unknown processes than live ones.
 };
 
-// Chooses the cohort of the stage at `index`, which includes what remains of the current one.
+// Chooses the cohort of the stage at `index`, which includes what remains of the current one, and the holders
+// of `slots` if they are safe.
 [[nodiscard]] CONFMAN_DECL choice choose_cohort(const surroundings& at, const running_rollout& one,
-                                                std::size_t index, voters_at_risk risk);
+                                                std::size_t index, voters_at_risk risk,
+                                                const std::vector<slot>& slots = {});
 
 // Each process of a group is failed, done, gone or open.
 struct group_tally {
@@ -61,6 +69,10 @@ struct tally {
   std::string refusal{}, lost_member{};       // These are reasons to end the rollout, or empty.
   bool member_open = false;                   // The evidence of a member is missing.
   std::vector<fleet::process_id> departed{};  // These have left, but the cohort still lists them.
+  std::set<fleet::process_id> jobs{};         // These of them were jobs, and do not count in their groups.
+  // These have left without harm in their reports, and may have used the candidate. No group need list them.
+  std::vector<const fleet::process_row*> ended{};
+  bool has_abrupt_end = false;
 
   [[nodiscard]] CONFMAN_DECL cohort_counts total() const noexcept;
 };
@@ -70,6 +82,9 @@ struct tally {
                                                            const fleet::known_process& p) noexcept;
 
 [[nodiscard]] CONFMAN_DECL tally count_cohort(const surroundings& at, const running_rollout& one);
+// Returns the process's report about the rollout's current stage, or null.
+[[nodiscard]] CONFMAN_DECL const fleet::candidate_report* stage_report(const fleet::process_row& row,
+                                                                       const running_rollout& one) noexcept;
 
 }  // namespace confman::detail::rollout
 

@@ -52,6 +52,9 @@ class controller {
     fleet::instant proposed_at{};
     std::optional<fleet::instant> awaiting_since{};  // The next trial has waited for a catalog since then.
     bool inherited = false;  // An earlier leader began the stage, at an unknown time before `stage_began`.
+    std::optional<fleet::instant> last_end{};  // A slot was last opened at this time.
+    std::optional<fleet::instant>
+        unhealthy_since{};  // Only the fleet's health has held the stage since then.
   };
 
   std::uint64_t term_ = 0;

@@ -63,6 +63,54 @@ struct cohort {
   }
 };
 
+// A slot is a place in the stage whose holder has left before the end of its bake, or follows one that has.
+struct slot {
+  fleet::process_id holder = 0;
+  std::string name{};
+  std::uint64_t member = 0;
+  fleet::catalog_hash catalog = 0;
+  std::uint64_t first_revision = 0;
+  std::uint32_t ends = 0;       // This many holders have left within the stage.
+  bool is_open = false;         // The holder has left.
+  bool may_stay_empty = false;  // Release 0.3.0 lets a fleet shrink in this way.
+  bool of_job = false;          // Any job of the program can hold it.
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(holder, name, member, catalog, first_revision, ends, is_open, may_stay_empty, of_job);
+  }
+};
+
+struct program_health {
+  std::string program;
+  std::uint32_t unhealthy = 0;
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(program, unhealthy);
+  }
+};
+
+// A leader of release 0.3.0 drops this part of the record.
+struct evidence {
+  bool is_kept = false;  // It is false after such a leader's write.
+  // These three describe the current stage.
+  std::vector<slot> slots{};
+  bool is_retry = false;     // The stage bakes twice as long, and only holders of slots must survive it.
+  bool is_unproven = false;  // Processes have left that have no slots, so the stage must be repeated.
+  // These describe the whole rollout.
+  std::uint32_t unreplaced = 0;                    // This many ends have left their slots empty.
+  std::vector<fleet::catalog_hash> tested_jobs{};  // One job of each has survived the values.
+  std::vector<program_health> health_before{};
+  std::string untested_job{}, started_with_values{};  // Each names one such process.
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(is_kept, slots, is_retry, is_unproven, unreplaced, tested_jobs, health_before, untested_job,
+            started_with_values);
+  }
+};
+
 // Running rollouts and outcomes have this record.
 struct rollout_record {
   std::uint64_t token = 0;
@@ -71,10 +119,16 @@ struct rollout_record {
   std::uint64_t term = 0;  // The leader of this term has last written the record.
   std::uint32_t repeats = 0;
   cohort current{};
+  evidence gathered{};
+
+  [[nodiscard]] std::uint64_t bake_ms() const noexcept {
+    return shown.planned.bake_ms * (gathered.is_retry ? 2 : 1);
+  }
 
   template <class Archive>
   void serialize(Archive& archive) {
     archive(token, shown, cluster, timeline, term, repeats, current);
+    appended(archive, gathered);
   }
 };
 

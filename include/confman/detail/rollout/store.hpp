@@ -63,6 +63,11 @@ struct running_rollout;
 [[nodiscard]] CONFMAN_DECL std::optional<std::string> reason_to_abort(const surroundings& at,
                                                                       const running_rollout& one);
 
+// Returns the transaction that promotes a rollout, or that rolls it back if a present catalog refuses a
+// value. `state` and `reason` then have the outcome.
+[[nodiscard]] CONFMAN_DECL transaction checked_promotion(const surroundings& at, const running_rollout& one,
+                                                         phase& state, std::string& reason);
+
 }  // namespace confman::detail::rollout
 
 #if !defined(CONFMAN_COMPILED)

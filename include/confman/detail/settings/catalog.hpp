@@ -10,6 +10,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/settings/type_description.hpp"
 #include "confman/error.hpp"
+#include "confman/settings/process_options.hpp"
 
 namespace confman::detail {
 
@@ -22,6 +23,7 @@ struct program_catalog {
   std::vector<std::string> closed{};  // Each of these directories begins and ends with '/'.
   // A key has several declarations if they conflict. parse_catalog() sorts them by key.
   std::vector<setting_declaration> settings{};
+  bool strict = false;
 
   // Returns "billing 2.4.1", as one printable line.
   [[nodiscard]] CONFMAN_DECL std::string title() const;
@@ -29,6 +31,10 @@ struct program_catalog {
   // sorted by key.
   [[nodiscard]] CONFMAN_DECL bool declares(std::string_view key) const;
 };
+
+// A strict program that closes no directory closes those of its settings, but never the root.
+[[nodiscard]] CONFMAN_DECL program_catalog catalog_of(const process_options& process,
+                                                      std::vector<setting_declaration> settings);
 
 // Returns the JSON form, with one line per setting and no final newline. The order of the settings and
 // repeated declarations do not affect it. It has no default of a key that any declaration marks as secret,

@@ -24,6 +24,7 @@ struct settings_report {
     std::uint64_t rollout = 0;
     std::string failure{};    // If it is empty, the candidate has not failed.
     bool superseded = false;  // The settings have given it up, because a write has changed one of its keys.
+    bool is_slow = false;     // The failure is a callback that has not returned yet.
   };
 
   bool follows = false;  // The settings have taken the map's values. Otherwise the other fields are empty.

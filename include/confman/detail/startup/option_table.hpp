@@ -167,6 +167,7 @@ inline constexpr known_option known_options[] = {
     // A host program has its own --help, so only the manual describes these.
     {"kind", of_host},
     {"dev", of_host | is_switch},
+    {"strict", of_host | is_switch},
     {"ready-timeout", of_host},
     {"stored-timeout", of_host},
     {"ready-on-defaults", of_host | is_switch},

@@ -45,5 +45,6 @@
 #include "confman/detail/rollout/impl/controller.ipp"
 #include "confman/detail/rollout/impl/plan.ipp"
 #include "confman/detail/rollout/impl/records.ipp"
+#include "confman/detail/rollout/impl/slots.ipp"
 #include "confman/detail/rollout/impl/start.ipp"
 #include "confman/detail/rollout/impl/store.ipp"

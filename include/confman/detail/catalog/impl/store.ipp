@@ -14,7 +14,6 @@
 namespace confman::detail::catalog {
 
 // The index has a line for each catalog: 16 digits of its hash, a space, its state and a newline.
-inline constexpr std::string_view index_key = "Cindex";
 inline constexpr std::size_t hash_digits = 16, index_line_bytes = hash_digits + 3;
 
 [[nodiscard]] inline std::string digits_of(catalog_hash hash) {

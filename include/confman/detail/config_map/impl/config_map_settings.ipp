@@ -34,8 +34,19 @@ CONFMAN_DECL void settings_of_map::report_again() noexcept {
   if (reports_.load(std::memory_order_acquire)) agent_->on_settings_change();
 }
 
-CONFMAN_DECL void settings_of_map::leave() noexcept {
-  if (reports_.load(std::memory_order_acquire)) agent_->leave();
+CONFMAN_DECL void settings_of_map::leave(bool by_exception) noexcept {
+  if (reports_.load(std::memory_order_acquire))
+    agent_->leave(by_exception ? fleet::ending::exception : fleet::ending::stop);
+}
+
+CONFMAN_DECL void settings_of_map::await_start_test(std::chrono::milliseconds limit) {
+  if (reports_.load(std::memory_order_acquire)) agent_->await_start_test(limit);
+}
+
+CONFMAN_DECL void settings_of_map::resume(any_node& node) {
+  paused_ = false;
+  begin(node);
+  node.ready() ? follow() : fall_back();
 }
 
 CONFMAN_DECL failure settings_of_map::add(const settings& which, std::string_view below,
@@ -56,7 +67,7 @@ CONFMAN_DECL failure settings_of_map::add(const settings& which, std::string_vie
 
 CONFMAN_DECL void settings_of_map::begin(any_node& node) {
   const std::lock_guard lock(mutex_);
-  if (ended_ || std::exchange(begun_, true)) return;
+  if (ended_ || paused_ || std::exchange(begun_, true)) return;
   for (const auto& one : all_) one->begin();
   if (node.forked()) return;
   settings_binding::map_started(this, [this, &node] { check_unattached(node); });
@@ -86,11 +97,13 @@ CONFMAN_DECL std::vector<std::shared_ptr<attached_settings>> settings_of_map::co
 }
 
 CONFMAN_DECL void settings_of_map::follow() {
+  if (paused_) return;
   for (const auto& one : copy_all()) one->follow();
   if (reports_.load(std::memory_order_acquire)) agent_->on_ready();
 }
 
 CONFMAN_DECL void settings_of_map::fall_back() {
+  if (paused_) return;
   for (const auto& one : copy_all()) one->fall_back();
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <exception>
 #include <random>
 #include <utility>
@@ -52,6 +53,39 @@ CONFMAN_DECL void process_agent::on_row_dropped() noexcept {
 
 // --- the life cycle ---
 
+struct process_agent::exit_list {
+  std::mutex mutex;
+  std::vector<std::weak_ptr<process_agent>> agents;
+};
+
+// The list is never destroyed, because on_exit() runs among the destructors of static objects.
+CONFMAN_DECL process_agent::exit_list& process_agent::running_at_exit() {
+  static exit_list* const list = new exit_list;
+  [[maybe_unused]] static const int is_registered = std::atexit(on_exit);
+  return *list;
+}
+
+// The maps keep running, because other threads may still call them. Their settings keep the candidates, so
+// that no callback runs during the exit.
+CONFMAN_DECL void process_agent::on_exit() noexcept {
+  exit_list& list = running_at_exit();
+  const std::unique_lock listed(list.mutex, std::try_to_lock);  // A forked child may find it locked.
+  if (!listed) return;
+  std::chrono::milliseconds delivery{0};
+  for (const std::weak_ptr<process_agent>& each : list.agents) {
+    const std::shared_ptr<process_agent> agent = each.lock();
+    if (!agent || !agent->published_ || agent->process_.forked_since()) continue;
+    std::unique_lock lock(agent->mutex_);
+    if (agent->left_) continue;
+    agent->ended_ = true;
+    const bool matters = agent->identity_.exposure->lasts();
+    lock.unlock();
+    agent->leave(fleet::ending::exit);
+    delivery = std::max(delivery, std::chrono::milliseconds(matters ? 500 : 20));
+  }
+  std::this_thread::sleep_for(delivery);
+}
+
 CONFMAN_DECL void process_agent::begin() {
   try {
     // The id is drawn here, because the children of a fork before the start must not share it.
@@ -62,6 +96,10 @@ CONFMAN_DECL void process_agent::begin() {
         map_->system_changes().listen({key_tag::candidate, key_tag::last_good}, [weak = weak_from_this()] {
           if (const auto self = weak.lock()) self->wake();
         });
+    if (exit_list& list = running_at_exit(); const std::unique_lock listed{list.mutex, std::try_to_lock}) {
+      std::erase_if(list.agents, [](const auto& each) { return each.expired(); });
+      list.agents.push_back(weak_from_this());
+    }
     const std::lock_guard lock(mutex_);
     if (ended_ || begun_) return;
     identity_ = {std::max<std::uint64_t>(id, 1), identity_.member, std::move(host), now()};
@@ -91,7 +129,12 @@ CONFMAN_DECL void process_agent::on_ready() {
   step();
 }
 
-CONFMAN_DECL void process_agent::leave() noexcept {
+CONFMAN_DECL void process_agent::await_start_test(std::chrono::milliseconds limit) {
+  std::unique_lock lock(mutex_);
+  (void)stepped_.wait_for(lock, limit, [this] { return !ready_ || left_ || !may_test_start_; });
+}
+
+CONFMAN_DECL void process_agent::leave(fleet::ending how) noexcept {
   if (begun_ && process_.forked_since()) return;  // The row belongs to the parent.
   process_host gone;
   {
@@ -99,7 +142,8 @@ CONFMAN_DECL void process_agent::leave() noexcept {
     gone = std::exchange(host_, {});
     try {
       if (gone.publish && row_.sequence != 0)
-        gone.publish(last_row(row_), catalog_, row_delivery(weak_from_this()));
+        gone.publish(last_row(row_, identity_.exposure->departure(how, identity_.started, now())), catalog_,
+                     row_delivery(weak_from_this()));
     } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): the process then counts as lost
     }
   }
@@ -156,6 +200,8 @@ CONFMAN_DECL void process_agent::step() {
   publish(reporter, again);
   lock.lock();
   next_step_ = reporter.next_time();
+  may_test_start_ = reporter.may_test_start();
+  stepped_.notify_all();
   reports_wake_.notify_one();
 }
 

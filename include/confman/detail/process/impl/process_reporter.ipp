@@ -32,7 +32,7 @@ CONFMAN_DECL std::string health_record::verdict(fleet::instant now) const {
 
 CONFMAN_DECL process_reporter::process_reporter(const process_options& options, const identity& who,
                                                 const map_reader& map)
-    : options_(options), started_(who.started), map_(map) {
+    : options_(options), started_(who.started), exposure_(who.exposure), map_(map) {
   row_.id = who.id;
   row_.member = who.member;
   row_.name = options.name.empty() ? one_line(who.host, fleet::max_name_bytes) : options.name;
@@ -50,6 +50,7 @@ CONFMAN_DECL bool process_reporter::gather() {
 }
 
 CONFMAN_DECL process_reporter::outcome process_reporter::step(const situation& at) {
+  now_ = at.now;
   const auto is_busy = [](const group& one) { return one.report.busy; };
   const auto waits = [](const group& one) { return !one.report.follows; };
   const bool must_gather = at.settings_changed || std::any_of(groups_.begin(), groups_.end(), is_busy) ||
@@ -160,12 +161,13 @@ CONFMAN_DECL void process_reporter::update_catalog(fleet::instant now, fleet::pr
     catalog_due_ = catalog_has_settings_ ? now + catalog_quiet_time : now;
   if (!catalog_due_ || now < *catalog_due_) return;
 
-  program_catalog whole{options_.program, options_.version, options_.closed};
+  std::vector<setting_declaration> all;
   for (const group& one : groups_) {
     if (!one.report.follows) continue;
     std::vector<setting_declaration> own = one.binding->declarations();
-    std::move(own.begin(), own.end(), std::back_inserter(whole.settings));
+    std::move(own.begin(), own.end(), std::back_inserter(all));
   }
+  const program_catalog whole = catalog_of(options_, std::move(all));
   std::string json = catalog_json(whole);
   catalog_due_.reset();
   catalog_has_settings_ = !whole.settings.empty();
@@ -202,7 +204,8 @@ CONFMAN_DECL std::optional<std::string> process_reporter::obstacle_to(std::uint6
   std::optional<std::string> found;
   for (const group& one : groups_)
     for (const settings_report::obstacle& obstacle : one.report.obstacles)
-      if (obstacle.rollout == rollout && found.value_or("").empty()) found = obstacle.failure;
+      if (obstacle.rollout == rollout && found.value_or("").empty())
+        found = obstacle.is_slow && canary_.may_be_slow(rollout, now_) ? "" : obstacle.failure;
   return found;
 }
 
@@ -251,6 +254,7 @@ CONFMAN_DECL void process_reporter::update_candidates(const situation& at, const
       wanted.push_back(std::move(candidate));
   }
   if (must_look_back(view) || any_superseded || wanted != used_ || (has_new_group && !wanted.empty())) {
+    if (wanted != used_) wanted.empty() ? exposure_->end() : exposure_->begin(at.now);
     for (const group& one : groups_) {
       const setting_calls due = one.binding->use(wanted);
       out.due.insert(out.due.end(), due.begin(), due.end());

@@ -14,7 +14,10 @@ namespace confman::detail::readers {
 CONFMAN_DECL void reader_core::set_row(fleet::process_row row, std::shared_ptr<const std::string> catalog,
                                        instant now) {
   if (!running_) return;
+  const bool exits = fleet::departure_of(row).how == fleet::ending::exit;
   rows_.set_own(std::move(row), std::move(catalog), now);
+  // The process ends before the next request, and does not stop its reader.
+  if (exits && has_reported_ && !farewell_) begin_farewell(std::nullopt, now);
   settle(now);
 }
 
@@ -67,14 +70,21 @@ CONFMAN_DECL void reader_core::warn_if_not_upgraded(const std::string& address, 
 
 CONFMAN_DECL std::optional<state_to_save> reader_core::leave(instant now) {
   rows_.set_own_left(now);
-  if (!running_ || !has_reported_ || (uplink_ && uplink_->flushed())) return stop();
+  if (!running_ || !has_reported_ || farewell_ || (uplink_ && uplink_->flushed())) return stop();
   std::optional<farewell::open_link> source;
   if (source_ && uplink_ && !silent_) {
     source = {source_->id, source_->number, *uplink_};
     source_.reset();
   }
+  std::optional<state_to_save> last = stop();
+  begin_farewell(std::move(source), now);
+  return last;
+}
+
+CONFMAN_DECL void reader_core::begin_farewell(std::optional<farewell::open_link> source, instant now) {
   feed_request pattern;
   pattern.number = last_number_;
+  last_number_ += 1U << 20;  // The farewell numbers its own links and requests.
   pattern.cluster = cluster_;
   pattern.prefix = options_.prefix;
   pattern.revision = mirror_.revision();
@@ -82,10 +92,8 @@ CONFMAN_DECL std::optional<state_to_save> reader_core::leave(instant now) {
   std::vector<std::string> addresses = members_.empty() ? options_.sources : members_;
   std::erase(addresses, options_.address);
   for (std::size_t i = 1; i < addresses.size(); ++i) std::swap(addresses[i], addresses[random_.below(i + 1)]);
-  std::optional<state_to_save> last = stop();
   farewell_ = std::make_unique<farewell>(owner_, rows_, std::move(pattern), std::move(source),
                                          std::move(addresses), now);
-  return last;
 }
 
 }  // namespace confman::detail::readers

@@ -35,6 +35,7 @@ struct canary::offer {
 CONFMAN_DECL std::map<std::uint64_t, canary::offer> canary::offers_in(const map_view& view,
                                                                       const process_facts& facts) {
   std::map<std::uint64_t, offer> offers;
+  may_be_named_ = false;
   scan_system(view, system_key(key_tag::candidate, "/"), [&](const record& found) {
     const auto stored = decode_record<candidate_record>(found.value());
     if (!stored) return true;
@@ -44,9 +45,13 @@ CONFMAN_DECL std::map<std::uint64_t, canary::offer> canary::offers_in(const map_
       offered.values = {stored->rollout, found.modify_revision(), stored->rule.trial, {}};
       offered.included = is_in_cohort(*stored, found.modify_revision(), facts);
       offered.leader = stored->rule.leader;
-      offered.bake = std::chrono::milliseconds(std::min(stored->bake_ms, max_bake_ms));
+      offered.bake = std::chrono::milliseconds(std::min(stored->bake_ms, 2 * max_bake_ms));
     }
-    if (!offered.included) return true;
+    if (!offered.included) {
+      if (stored->tests_starts && facts.use_of(plain_key(found.key())) == key_use::followed)
+        may_be_named_ = true;
+      return true;
+    }
     key_change next{plain_key(found.key()), {}, stored->base_revision.value_or(0)};
     const record* const current = view.find(next.key);
     const std::uint64_t revision = current ? current->modify_revision() : 0;
@@ -71,6 +76,7 @@ CONFMAN_DECL void canary::begin_stage(taken& mine, const offer& offered, const p
   if (report.state == fleet::candidate_state::refused) return;
   // What the candidate has harmed in an earlier stage was healthy before, and so is what it has cured.
   report.healthy_before = facts.unhealthy.empty() || (mine.exposed && report.healthy_before);
+  if (report.state != fleet::candidate_state::applying || mine.trial) mine.applied_by = now + offered.bake;
   report.state = fleet::candidate_state::applying;
   report.reason.clear();
   report.baked = false;
@@ -135,6 +141,12 @@ CONFMAN_DECL void canary::drop(std::uint64_t rollout) noexcept {
   fleet::candidate_state& state = found->second.report.state;
   if (state == fleet::candidate_state::applying || state == fleet::candidate_state::in_use)
     state = fleet::candidate_state::dropped;
+}
+
+CONFMAN_DECL bool canary::may_be_slow(std::uint64_t rollout, fleet::instant now) const noexcept {
+  const auto found = taken_.find(rollout);
+  return found != taken_.end() && found->second.report.state == fleet::candidate_state::applying &&
+         now < found->second.applied_by;
 }
 
 CONFMAN_DECL std::vector<fleet::candidate_report> canary::reports() const {

@@ -11,10 +11,6 @@
 
 namespace confman::detail::rollout {
 
-[[nodiscard]] inline bool is_among(const std::vector<std::uint64_t>& ids, std::uint64_t id) noexcept {
-  return std::find(ids.begin(), ids.end(), id) != ids.end();
-}
-
 CONFMAN_DECL void add_voters(std::set<std::uint64_t>& voters, const cohort& of,
                              const cluster_facts& cluster) {
   if (of.rule.share >= whole_fleet) return;
@@ -38,7 +34,12 @@ CONFMAN_DECL std::set<std::uint64_t> absent_voters(const surroundings& at) {
 class cohort_chooser {
  public:
   cohort_chooser(const surroundings& at, const running_rollout& one, std::size_t index, voters_at_risk risk)
-      : at_(at), one_(one), shown_(one.stored.shown), before_(one.stored.current), risk_(std::move(risk)) {
+      : at_(at),
+        one_(one),
+        shown_(one.stored.shown),
+        before_(one.stored.current),
+        risk_(std::move(risk)),
+        jobs_(at, shown_.planned) {
     cohort_rule& rule = made_.chosen.rule;
     rule.trial = index == 0;
     for (std::size_t i = rule.trial ? 0 : 1; i <= index; ++i) {
@@ -54,11 +55,19 @@ class cohort_chooser {
     replacing_ = !before_.groups.empty() && index == shown_.stage_index;
   }
 
-  choice run() && {
+  choice run(const std::vector<slot>& slots) && {
     gather();
+    const auto take_holders = [&](bool of_jobs) {
+      std::set<fleet::process_id> holders;
+      for (const slot& one : slots)
+        if (one.of_job == of_jobs) holders.insert(one.holder);
+      for (prospect& p : pool_)
+        if (!p.taken && holders.contains(p.row->id) && admits(*p.row, false)) take(p, true);
+    };
     const cohort_rule& rule = made_.chosen.rule;
     for (prospect& p : pool_)
       if (grows_ && before_.rule.names(p.row->id) && admits(*p.row, true)) take(p, true);
+    take_holders(false);
     for (prospect& p : pool_)
       if (!p.taken && rule.matches(shown_.id, p.row->id, p.row->labels) && admits(*p.row, false))
         take(p, p.row->member != 0 && rule.share < whole_fleet);
@@ -68,6 +77,7 @@ class cohort_chooser {
       if (!p.taken && size_ < count_ && admits(*p.row, false)) take(p, true);
     for (prospect& p : pool_)
       if (shown_.planned.trial_only && !groups_.contains(p.row->catalog)) take(p, true);
+    take_holders(true);  // A job must not take the place of a server.
     for (const fleet::catalog_hash hash : returning_) made_.awaits_catalog |= !groups_.contains(hash);
     std::sort(made_.chosen.rule.named.begin(), made_.chosen.rule.named.end());
     for (auto& [hash, processes] : groups_) {
@@ -81,7 +91,8 @@ class cohort_chooser {
   enum class usefulness : std::uint8_t { follows, shadows, none };
   struct prospect {
     const fleet::process_row* row = nullptr;
-    std::tuple<bool, int, usefulness, std::uint64_t, std::uint32_t> rank{};  // The lowest is chosen first.
+    // The lowest rank is chosen first.
+    std::tuple<bool, bool, int, usefulness, std::uint64_t, std::uint32_t> rank{};
     bool taken = false;
   };
 
@@ -141,11 +152,13 @@ class cohort_chooser {
       }
       if (away || risk_.absent.contains(row.member)) return true;
       if (row.member != 0) newest[row.member] = std::max(newest[row.member], row.first_revision);
-      // In a rolling restart, the process that has started last is the least likely to leave.
-      const std::uint64_t age = replacing_ ? ~row.first_revision : 0;
+      // In a rolling restart, the process that has started last is the least likely to leave. Among jobs,
+      // the oldest is most likely a server.
+      const bool is_job = jobs_.suspects(row);
+      const std::uint64_t age = is_job ? row.first_revision : replacing_ ? ~row.first_revision : 0;
       // A process that is unhealthy already cannot show harm.
       const bool unhealthy = !row.unhealthy.empty() && !made_.chosen.rule.trial;
-      pool_.push_back({&row, {unhealthy, cost_of(row), use, age, place_in(shown_.id, row.id)}});
+      pool_.push_back({&row, {unhealthy, is_job, cost_of(row), use, age, place_in(shown_.id, row.id)}});
       return true;
     });
     std::erase_if(pool_, [&newest](const prospect& p) {
@@ -183,6 +196,7 @@ class cohort_chooser {
   const status& shown_;
   const cohort& before_;
   voters_at_risk risk_;
+  const job_census jobs_;
   std::size_t count_ = 0, size_ = 0;
   bool every_catalog_ = false, grows_ = false, replacing_ = false;
   std::map<fleet::catalog_hash, std::vector<std::string_view>> declared_;
@@ -193,8 +207,8 @@ class cohort_chooser {
 };
 
 CONFMAN_DECL choice choose_cohort(const surroundings& at, const running_rollout& one, std::size_t index,
-                                  voters_at_risk risk) {
-  return cohort_chooser(at, one, index, std::move(risk)).run();
+                                  voters_at_risk risk, const std::vector<slot>& slots) {
+  return cohort_chooser(at, one, index, std::move(risk)).run(slots);
 }
 
 }  // namespace confman::detail::rollout

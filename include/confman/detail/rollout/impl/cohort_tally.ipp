@@ -15,16 +15,28 @@ CONFMAN_DECL fleet::presence judged_presence(const surroundings& at, const fleet
   return doubtful ? fleet::presence::unknown : p.state;
 }
 
+CONFMAN_DECL const fleet::candidate_report* stage_report(const fleet::process_row& row,
+                                                         const running_rollout& one) noexcept {
+  for (const fleet::candidate_report& r : row.candidates)
+    if (r.rollout == one.stored.shown.id && r.stage_revision == one.stage_revision) return &r;
+  return nullptr;
+}
+
 class cohort_counter {
  public:
-  cohort_counter(const surroundings& at, const running_rollout& one) : at_(at), one_(one) {}
+  cohort_counter(const surroundings& at, const running_rollout& one)
+      : at_(at), one_(one), jobs_(at, one.stored.shown.planned) {}
 
   tally run() && {
     at_.rows.for_each([this](const fleet::known_process& p) {
       if (p.row->member != 0 && p.binding && p.state == fleet::presence::live)
         members_.push_back(p.row.get());
       if (made_.refusal.empty()) look_for_refusal(p);
-      if (has_failed(p)) failed_.push_back(&p);
+      if (!uses_candidate(p)) return true;
+      if (p.state == fleet::presence::lost || is_harmed(p))
+        failed_.push_back(&p);
+      else if (p.state == fleet::presence::left && !is_listed(p.row->id))
+        made_.ended.push_back(p.row.get());
       return true;
     });
     for (const cohort_group& group : one_.stored.current.groups) {
@@ -65,33 +77,47 @@ class cohort_counter {
     }
   }
 
-  [[nodiscard]] bool has_failed(const fleet::known_process& p) const {
+  [[nodiscard]] bool uses_candidate(const fleet::known_process& p) const {
     const fleet::candidate_report* const r = report_of(&p);
     if (!r || (r->state != state::in_use && r->state != state::applying)) return false;
     const auto& keys = one_.payload.candidates;
-    return (p.state == fleet::presence::lost || (r->healthy_before && !r->reason.empty())) &&
-           std::any_of(keys.begin(), keys.end(),
+    return std::any_of(keys.begin(), keys.end(),
                        [&p](const stored_change& c) { return p.speaks_for(c.key); });
+  }
+
+  // The reason of an exit() is meant only for a leader of release 0.3.0.
+  [[nodiscard]] bool is_harmed(const fleet::known_process& p) const noexcept {
+    const fleet::candidate_report* const r = report_of(&p);
+    return r && r->state != state::refused && r->healthy_before && !r->reason.empty() &&
+           fleet::departure_of(*p.row).how != fleet::ending::exit;
+  }
+
+  [[nodiscard]] bool is_listed(fleet::process_id id) const noexcept {
+    const std::vector<cohort_group>& groups = one_.stored.current.groups;
+    return std::any_of(groups.begin(), groups.end(), [id](const cohort_group& group) {
+      return std::binary_search(group.processes.begin(), group.processes.end(), id);
+    });
+  }
+
+  [[nodiscard]] bool holds_servers_slot(fleet::process_id id) const noexcept {
+    const std::vector<slot>& slots = one_.stored.gathered.slots;
+    return std::any_of(slots.begin(), slots.end(),
+                       [id](const slot& s) { return s.holder == id && !s.of_job; });
   }
 
   // Such a process's failure counts in the group of its catalog, or else in the first.
   void count_unlisted(const fleet::known_process& p) {
     const std::vector<cohort_group>& groups = one_.stored.current.groups;
+    if (groups.empty() || is_listed(p.row->id)) return;
     std::size_t own = 0;
-    for (std::size_t i = 0; i < groups.size(); ++i) {
-      if (std::binary_search(groups[i].processes.begin(), groups[i].processes.end(), p.row->id)) return;
+    for (std::size_t i = 0; i < groups.size(); ++i)
       if (groups[i].catalog == p.row->catalog) own = i;
-    }
-    if (groups.empty()) return;
     ++made_.groups[own].counts.size;
     count(made_.groups[own], p.row->id, 0);
   }
 
   [[nodiscard]] const fleet::candidate_report* report_of(const fleet::known_process* p) const noexcept {
-    if (!p || !p->binding) return nullptr;
-    for (const fleet::candidate_report& r : p->row->candidates)
-      if (r.rollout == one_.stored.shown.id && r.stage_revision == one_.stage_revision) return &r;
-    return nullptr;
+    return p && p->binding ? stage_report(*p->row, one_) : nullptr;
   }
 
   // Returns whether the member runs under another process id, although the old process has not left.
@@ -113,24 +139,35 @@ class cohort_counter {
     if (checked && seen != fleet::presence::left) return void(++sum.done);
     const bool restarted =
         seen != fleet::presence::left && has_restarted(id, member, seen == fleet::presence::live);
-    if (member != 0 && (restarted || seen == fleet::presence::lost))
+    const bool is_trial = one_.stored.current.rule.trial;
+    const bool threw = p && !is_trial && fleet::departure_of(*p->row).how == fleet::ending::exception;
+    const bool died = restarted || seen == fleet::presence::lost;
+    made_.has_abrupt_end = made_.has_abrupt_end || died;
+    if (member != 0 && (died || threw))
       made_.lost_member = name_of(p, member) +
-                          (restarted ? " has restarted without a known shutdown" : " is lost") +
+                          (threw       ? " has ended with an exception"
+                           : restarted ? " has restarted without a known shutdown"
+                                       : " is lost") +
                           ", and it is a member of the cluster";
+    if (threw) return add(sum.counts.lost, sum.first_lost, "an exception has ended it");
     // Harm comes first, so that a process that stops because of it is not replaced by the next victim.
-    if (r && r->state != state::refused && r->healthy_before && !r->reason.empty())
-      return add(sum.counts.unhealthy, sum.first_unhealthy, r->reason);
+    if (r && is_harmed(*p)) return add(sum.counts.unhealthy, sum.first_unhealthy, r->reason);
     // After all members have restarted, an orderly stop looks like a crash that the candidate has caused.
     if (restarted && !p)
       return add(sum.counts.lost, sum.first_lost,
                  "it has restarted, and no running member saw how it stopped");
-    if (restarted || seen == fleet::presence::lost) return add(sum.counts.lost, sum.first_lost, {});
+    if (died) return add(sum.counts.lost, sum.first_lost, {});
     if (seen == fleet::presence::unknown)
       return add(sum.counts.unknown, sum.first_silent,
                  p ? "its relay or member is gone, so it may be dead or reconnecting"
                    : "the leader has no report from it, so it may be dead or reconnecting");
     if (seen == fleet::presence::left) {
       made_.departed.push_back(id);
+      if (!is_trial) made_.ended.push_back(p->row.get());
+      if (!is_trial && jobs_.was_job(*p->row) && !holds_servers_slot(id)) {
+        made_.jobs.insert(id);
+        return void(--sum.counts.size);
+      }
       ++sum.counts.left;
       return void(++sum.gone);
     }
@@ -147,6 +184,7 @@ class cohort_counter {
 
   const surroundings& at_;
   const running_rollout& one_;
+  const job_census jobs_;
   std::vector<const fleet::process_row*> members_;
   std::vector<const fleet::known_process*> failed_;
   tally made_;

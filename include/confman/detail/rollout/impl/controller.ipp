@@ -21,7 +21,7 @@ class controller::turn {
   using decision = std::optional<proposal>;
 
   turn(const surroundings& at, const std::vector<running_rollout>& all, running_rollout one, memory& kept)
-      : at_(at), all_(all), one_(std::move(one)), kept_(kept) {}
+      : at_(at), all_(all), one_(std::move(one)), kept_(kept), jobs_(at, shown_.planned) {}
 
   decision run() && {
     // A deposed leader decides nothing. A term from before a restore says nothing about this leader.
@@ -31,6 +31,9 @@ class controller::turn {
       kept_ = {one_.stage_revision, at_.now, {}, 0, {}, {}, stored_.term != at_.cluster.term};
     if (stored_.current.groups.empty()) return begin(0, false);
     seen_ = count_cohort(at_, one_);
+    take_departures();
+    if (voters_ended_ > spare_voters(at_.cluster) && voters_ended_ > 1)
+      return end(phase::rolled_back, "most voters have ended together while they used the values");
     // This write fails every transaction that an earlier leader has in flight.
     if (stored_.term != at_.cluster.term) return rewrite();
     shown_.cohort = seen_.total();
@@ -48,6 +51,171 @@ class controller::turn {
   [[nodiscard]] std::uint32_t tolerated(const group_tally& group) const noexcept {
     return in_trial() ? 0 : tolerated(group.counts.size);
   }
+
+  // --- slots
+
+  // Every write of the record includes the departures.
+  void take_departures() {
+    if (!std::exchange(gathered_.is_kept, true))
+      for (const cohort_group& group : stored_.current.groups) gathered_.is_unproven |= group.left != 0;
+    for (const fleet::process_row* const row : seen_.ended) take_end(*row);
+    const std::set<fleet::process_id> departed(seen_.departed.begin(), seen_.departed.end());
+    for (cohort_group& group : stored_.current.groups) {
+      std::erase_if(group.processes, [this](fleet::process_id id) { return seen_.jobs.contains(id); });
+      group.left += static_cast<std::uint32_t>(std::erase_if(
+          group.processes, [&departed](fleet::process_id id) { return departed.contains(id); }));
+    }
+    std::erase_if(stored_.current.members,
+                  [&departed](const cohort_member& one) { return departed.contains(one.process); });
+    std::erase_if(gathered_.slots, [this](const slot& s) { return s.of_job && has_tested_jobs(s.catalog); });
+  }
+
+  [[nodiscard]] bool has_tested_jobs(fleet::catalog_hash hash) const {
+    return is_among(gathered_.tested_jobs, hash);
+  }
+
+  void take_end(const fleet::process_row& row) {
+    std::vector<slot>& slots = gathered_.slots;
+    const auto held =
+        std::find_if(slots.begin(), slots.end(), [&](const slot& s) { return s.holder == row.id; });
+    const bool is_held = held != slots.end();
+    if (is_held && held->is_open) return;
+    const fleet::candidate_report* const report = stage_report(row, one_);
+    const bool has_baked = report != nullptr && report->baked;
+    slot open = slot_of(at_, row);
+    open.of_job = is_held ? held->of_job : jobs_.was_job(row);
+    open.ends = 1 + (is_held ? held->ends : 0);
+    if (is_held) slots.erase(held);
+    if (open.of_job && (has_baked || fleet::departure_of(row).survived) && !has_tested_jobs(row.catalog))
+      gathered_.tested_jobs.push_back(row.catalog);
+    if (has_baked) return;
+    if (is_among(at_.cluster.voters, row.member) && !gathered_.is_retry) ++voters_ended_;
+    if (open.of_job && !is_held) {
+      const auto stands_for_it = [&](const slot& s) { return s.of_job && s.catalog == row.catalog; };
+      if (has_tested_jobs(row.catalog) || std::any_of(slots.begin(), slots.end(), stands_for_it)) return;
+      if (!jobs_.can_test(row)) return void(gathered_.untested_job = row.name);
+    }
+    if (gathered_.is_retry && !is_held) return;
+    slots.push_back(std::move(open));
+    has_new_slot_ = true;
+    kept_.last_end = at_.now;
+  }
+
+  [[nodiscard]] bool tolerates(const std::vector<slot>& open) const {
+    const cohort_counts all = seen_.total();
+    const auto counts_alone = [](const slot& s) { return s.member != 0 || s.of_job; };
+    return open.empty() || (std::none_of(open.begin(), open.end(), counts_alone) &&
+                            open.size() + all.lost + all.unhealthy <= tolerated(all.size));
+  }
+
+  [[nodiscard]] std::vector<slot> open_slots(std::uint32_t least_ends) const {
+    std::vector<slot> open = gathered_.slots;
+    std::erase_if(open, [&](const slot& s) { return !s.is_open || s.ends < least_ends; });
+    return open;
+  }
+
+  decision end_after_tries(const slot& last) {
+    return end(phase::rolled_back, std::to_string(last.ends) +
+                                       " processes in turn have ended while they used " +
+                                       "the values (the last was " + last.name + ")");
+  }
+
+  // Returns the evidence for a repeat in which the successors hold their slots.
+  [[nodiscard]] evidence with_successors(const std::vector<const fleet::process_row*>& found) const {
+    evidence next = gathered_;
+    for (std::size_t i = 0; i < found.size(); ++i) {
+      if (found[i] == nullptr) continue;
+      next.slots[i].holder = found[i]->id;
+      next.slots[i].is_open = false;
+      if (tests_start(*found[i])) next.started_with_values = found[i]->name;
+    }
+    return next;
+  }
+
+  [[nodiscard]] bool tests_start(const fleet::process_row& row) const {
+    const catalog::entry* const own = at_.catalogs.find(row.catalog);
+    return shown_.stage_index == 1 && own != nullptr && own->content->strict;
+  }
+
+  // A strict process waits only briefly in its start, so the other canaries' bakes begin again.
+  decision test_starts() {
+    if (shown_.stage_index != 1 || stored_.repeats >= max_repeats / 2 || open_slots(0).empty()) return {};
+    const std::vector<const fleet::process_row*> found = find_successors(at_, one_, jobs_);
+    if (std::none_of(found.begin(), found.end(),
+                     [this](const auto* row) { return row && tests_start(*row); }))
+      return {};
+    next_ = with_successors(found);
+    return repeat();
+  }
+
+  // Every holder has baked or left. Returns whether the slots let the stage pass. Otherwise `next` has what
+  // to do, which may be to wait for successors.
+  bool settle_slots(bool witnessed, decision& next) {
+    const std::vector<slot> open = open_slots(0);
+    if (open.empty() || (witnessed && tolerates(open))) return true;
+    if (const std::vector<slot> spent = open_slots(max_tries); !spent.empty())
+      return next = end_after_tries(spent.front()), false;
+    const std::vector<const fleet::process_row*> found = find_successors(at_, one_, jobs_);
+    next_ = with_successors(found);
+    std::vector<slot> empty, retried;
+    for (std::size_t i = 0; i < found.size(); ++i)
+      if (gathered_.slots[i].is_open) (found[i] != nullptr ? retried : empty).push_back(gathered_.slots[i]);
+    const fleet::duration patience =
+        std::max<fleet::duration>(std::chrono::milliseconds(shown_.planned.bake_ms), fleet::lost_after);
+    if (!empty.empty() && at_.now - kept_.last_end.value_or(at_.now) < patience) return false;
+
+    for (const slot& one : empty) {
+      if (one.of_job)
+        next_->untested_job = one.name;
+      else if (!one.may_stay_empty || !witnessed)
+        next_->unreplaced += one.ends;
+      if (!one.of_job) inherited_ends_ = std::max(inherited_ends_, one.ends);
+    }
+    if (next_->unreplaced > 1 + tolerated(seen_.total().size)) {
+      next = end(phase::rolled_back, std::to_string(next_->unreplaced) + " processes have ended while they " +
+                                         "used the values, and were not replaced (such as " +
+                                         (empty.empty() ? open : empty).front().name + "). If the fleet is " +
+                                         "shrinking, raise --tolerate");
+      return false;
+    }
+    // The other holders have baked.
+    next_->slots.clear();
+    if (witnessed && tolerates(retried)) return true;
+    for (std::size_t i = 0; i < found.size(); ++i)
+      if (found[i] != nullptr)
+        next_->slots.push_back({.holder = found[i]->id,
+                                .catalog = found[i]->catalog,
+                                .ends = gathered_.slots[i].ends,
+                                .of_job = gathered_.slots[i].of_job});
+    next_->is_retry = true;
+    return next = repeat(), false;
+  }
+
+  // A successor that is no safe canary gives its remaining tries to the processes that replace it.
+  void fit_slots(const cohort& next, bool repeated) {
+    if (next_) gathered_ = *std::exchange(next_, std::nullopt);
+    gathered_.is_kept = true;
+    gathered_.is_unproven = false;
+    if (!repeated || gathered_.slots.empty()) gathered_.is_retry = false;
+    if (!repeated) {
+      const bool is_last = next.rule.share == whole_fleet;
+      gathered_.slots = is_last ? slots_between_holders(at_, next, jobs_) : std::vector<slot>();
+      return;
+    }
+    std::set<fleet::process_id> chosen, holders;
+    for (const cohort_group& group : next.groups)
+      chosen.insert(group.processes.begin(), group.processes.end());
+    std::erase_if(gathered_.slots, [&](const slot& s) {
+      if (s.is_open || chosen.contains(s.holder)) return holders.insert(s.holder), false;
+      return inherited_ends_ = std::max(inherited_ends_, s.ends), true;
+    });
+    for (const fleet::process_id id : next.rule.named)
+      if (chosen.contains(id) && !holders.contains(id) && !stored_.current.rule.names(id) && !next.rule.trial)
+        gathered_.slots.push_back({.holder = id, .ends = inherited_ends_});
+    if (gathered_.slots.empty()) gathered_.is_retry = false;
+  }
+
+  // --- the judgement
 
   [[nodiscard]] static std::string failure_text(const group_tally& group) {
     const std::string of = " of " + std::to_string(group.counts.size);
@@ -126,6 +294,8 @@ class controller::turn {
     for (const auto& [hash, group] : ungrouped_)
       if (group.failed() > tolerated(group)) return end(outcome, failure_text(group));
     if (!seen_.lost_member.empty()) return end(outcome, seen_.lost_member);
+    if (const std::vector<slot> spent = open_slots(max_tries); !tolerates(spent))
+      return end_after_tries(spent.front());
     if (exposes_majority())
       return end(outcome, "after a membership change, the majority needs a canary's vote");
     return {};
@@ -155,7 +325,9 @@ class controller::turn {
     for (const group_tally& group : seen_.groups) {
       if (group.failed() + group.open() > tolerated(group)) settled = false;
       if (group.done == 0 && group.open() != 0) settled = false;
-      if (group.done == 0) witnessed = false;
+      // A program has only jobs if each of three tries has found nothing else.
+      const bool has_only_jobs = group.counts.size == 0 && stored_.repeats + 1 >= max_tries;
+      if (group.done == 0 && !has_only_jobs) witnessed = false;
       if (group.failed() + group.silent() > tolerated(group)) silent = &group;
       gone += group.gone;
     }
@@ -165,10 +337,14 @@ class controller::turn {
       silent = &group;
     }
     const fleet::duration elapsed = at_.now - kept_.stage_began;
-    const bool baked = in_trial() || elapsed >= std::chrono::milliseconds(shown_.planned.bake_ms);
+    const bool baked = in_trial() || elapsed >= std::chrono::milliseconds(stored_.bake_ms());
+    if (!kept_.last_end && !open_slots(0).empty()) kept_.last_end = at_.now;
     // A repeat takes new canaries, so it waits until the others have shown that they are unharmed.
-    if (settled && (!witnessed || 2 * gone >= chosen_size())) return repeat();
-    if (settled && baked) return begin(shown_.stage_index + 1, false);
+    if (decision next; settled && !settle_slots(witnessed, next)) return next ? next : test_starts();
+    if (settled && (!witnessed || gathered_.is_unproven || (gone != 0 && 2 * gone >= chosen_size())))
+      return repeat_for_all();
+    if (settled && baked) return pass();
+    if (decision next = test_starts()) return next;
     if (in_trial() && elapsed < trial_timeout) return {};
     if (in_trial()) return end(phase::unanswered, silence_text(silent) + " within 5 s");
     if (silent || baked) return hold(silence_text(silent));
@@ -177,6 +353,46 @@ class controller::turn {
     shown_.state = phase::running;
     shown_.reason.clear();
     return rewrite();
+  }
+
+  // A canary may harm others, such as by taking all connections of a shared database.
+  decision pass() {
+    if (in_trial()) return begin(1, false);
+    for (const auto& [program, now] : count_health(at_, one_.payload, false)) {
+      std::uint32_t before = 0;
+      for (const program_health& then : gathered_.health_before)
+        if (then.program == program) before = then.unhealthy;
+      if (now.unhealthy <= before + tolerated(now.processes)) continue;
+      const std::string reason = std::to_string(now.unhealthy) + " of " + std::to_string(now.processes) +
+                                 " processes of " + program + " are unhealthy (" + now.example + "), and " +
+                                 std::to_string(before) + " were at the start";
+      const fleet::instant since = kept_.unhealthy_since.value_or(at_.now);
+      kept_.unhealthy_since = since;
+      if (at_.now - since < std::chrono::milliseconds(shown_.planned.bake_ms)) return hold(reason);
+      return end(phase::rolled_back, reason);
+    }
+    kept_.unhealthy_since.reset();
+    if (shown_.stage_index + 1 == shown_.planned.stages.size() && has_unchecked_catalog())
+      return repeat_for_all();
+    return begin(shown_.stage_index + 1, false);
+  }
+
+  // Only a process can run the `check` functions of a version that has appeared during the last stage.
+  [[nodiscard]] bool has_unchecked_catalog() const {
+    std::set<const program_catalog*> checking;
+    for (const stored_change& one : one_.payload.candidates)
+      for (const auto* const setting : at_.catalogs.settings_over(one.key))
+        for (const catalog::declarer& by : setting->second.by)
+          if (by.setting->has_check) checking.insert(by.program);
+    const auto content_of = [this](const cohort_group& group) {
+      const catalog::entry* const found = at_.catalogs.find(group.catalog);
+      return found != nullptr ? found->content.get() : nullptr;
+    };
+    for (const cohort_group& group : stored_.current.groups) checking.erase(content_of(group));
+    if (checking.empty() || shown_.planned.forced) return false;
+    const std::vector<cohort_group> now = choose_cohort(at_, one_, shown_.stage_index, {}).chosen.groups;
+    return std::any_of(now.begin(), now.end(),
+                       [&](const auto& group) { return checking.contains(content_of(group)); });
   }
 
   [[nodiscard]] std::string silence_text(const group_tally* group) const {
@@ -201,6 +417,12 @@ class controller::turn {
       return {};
     shown_.state = phase::holding;
     return rewrite();
+  }
+
+  decision repeat_for_all() {
+    if (!next_) next_ = gathered_;
+    next_->slots.clear();
+    return repeat();
   }
 
   decision repeat() {
@@ -278,7 +500,8 @@ class controller::turn {
     for (const running_rollout& other : all_)
       if (other.stored.shown.id != shown_.id) add_voters(risk.exposed, other.stored.current, at_.cluster);
     for (; index < planned.stages.size(); ++index) {
-      choice next = choose_cohort(at_, one_, index, risk);
+      choice next =
+          choose_cohort(at_, one_, index, risk, repeated && next_ ? next_->slots : std::vector<slot>());
       const bool nobody = next.chosen.groups.empty();
       if (index == 0 && trial_waits(next)) return {};
       if (index == 0 && !nobody) return write_stage(index, std::move(next.chosen), repeated);
@@ -289,16 +512,30 @@ class controller::turn {
       if (next.cut_off) return hold("most processes of a program are unreachable");
       if (proven && adds_nobody(next.chosen)) continue;
       if (!nobody) return write_stage(index, std::move(next.chosen), repeated && index == shown_.stage_index);
+      if (inherited_ends_ != 0 && repeated)
+        return end(phase::rolled_back,
+                   "its canary has ended while it used the values, was not replaced, and no other process is "
+                   "a safe canary");
       if (next.available == 0) return hold("no running process follows the keys");
       if (!planned.forced || !in_trial())
         return hold(
             "no canary is safe, because the majority needs every running voter: start the other voters, or "
             "abort the rollout and write the change without stages (--now, or now=1 over HTTP)");
     }
-    return end(planned.trial_only ? phase::accepted : phase::promoted, "");
+    if (planned.trial_only) return end(phase::accepted, "");
+    const std::string& job = (next_ ? *next_ : gathered_).untested_job;
+    proposal made{shown_.id, {}, phase::promoted};
+    if (!job.empty())
+      made.reason = "jobs such as " + job + " have not tested the values, because they end too soon";
+    made.write = checked_promotion(at_, one_, made.state, made.reason);
+    return made;
   }
 
   decision write_stage(std::size_t index, cohort next, bool repeated) {
+    fit_slots(next, repeated);
+    if (stored_.current.groups.empty())
+      for (const auto& [program, now] : count_health(at_, one_.payload, true))
+        gathered_.health_before.push_back({program, now.unhealthy});
     stored_.repeats = repeated ? stored_.repeats + 1 : 0;
     stored_.current = std::move(next);
     shown_.stage_index = static_cast<std::uint32_t>(index);
@@ -332,20 +569,13 @@ class controller::turn {
   // The record lists the cohort, so a large one is written less often. But a member that restarts forgets who
   // has left, and a quick rolling restart makes all of them forget within that pause.
   decision record_departures() {
-    if (seen_.departed.empty()) return {};
+    if (seen_.departed.empty() && !has_new_slot_) return {};
     const fleet::duration pause = std::chrono::milliseconds(500 + shown_.cohort.size / 4);
     if (at_.now - kept_.proposed_at < pause && !member_has_just_left()) return {};
     return rewrite();
   }
 
-  // Every write of the record includes the departures.
   proposal rewrite() {
-    const std::set<fleet::process_id> departed(seen_.departed.begin(), seen_.departed.end());
-    for (cohort_group& group : stored_.current.groups)
-      group.left += static_cast<std::uint32_t>(std::erase_if(
-          group.processes, [&departed](fleet::process_id id) { return departed.contains(id); }));
-    std::erase_if(stored_.current.members,
-                  [&departed](const cohort_member& one) { return departed.contains(one.process); });
     stored_.term = at_.cluster.term;
     proposal made{shown_.id, {}, shown_.state, shown_.reason};
     const std::string key = record_key(running_prefix, shown_.id);
@@ -354,7 +584,11 @@ class controller::turn {
     return made;
   }
 
-  decision end(phase state, const std::string& reason) {
+  decision end(phase state, std::string reason) {
+    if (state == phase::rolled_back && seen_.has_abrupt_end)
+      reason += ". The cause may also be a signal that the program does not handle, such as SIGTERM";
+    if (state == phase::rolled_back && !gathered_.started_with_values.empty())
+      reason += ". Restart " + gathered_.started_with_values + " if it reads the values only at its start";
     return proposal{shown_.id, end_transaction(at_.view, one_, state, reason, at_.wall_time), state,
                     one_line(reason, 1024)};
   }
@@ -365,7 +599,13 @@ class controller::turn {
   memory& kept_;
   rollout_record& stored_ = one_.stored;
   status& shown_ = one_.stored.shown;
+  evidence& gathered_ = one_.stored.gathered;
+  const job_census jobs_;
   tally seen_;
+  std::optional<evidence> next_;      // It takes effect with the next stage or repeat.
+  std::uint32_t inherited_ends_ = 0;  // A new canary of that repeat has used so many tries.
+  std::size_t voters_ended_ = 0;      // This many voters have left since the last write of the record.
+  bool has_new_slot_ = false;
   std::map<fleet::catalog_hash, group_tally> ungrouped_;
   bool adopted_ = false;  // The payload has candidates that are not stored yet.
 };

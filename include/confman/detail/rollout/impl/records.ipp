@@ -94,7 +94,8 @@ CONFMAN_DECL void add_expectations(transaction& t, const payload_record& payload
 
 CONFMAN_DECL void add_candidates(transaction& t, const rollout_record& stored,
                                  const payload_record& payload) {
-  candidate_record next{stored.shown.id, {}, {}, stored.shown.planned.bake_ms, stored.current.rule};
+  candidate_record next{
+      stored.shown.id, {}, {}, stored.bake_ms(), stored.current.rule, stored.shown.stage_index == 1};
   for (const stored_change& one : payload.candidates) {
     if (!stored.shown.planned.trial_only) next.base_revision = one.base_revision;
     next.value = one.value;
@@ -110,6 +111,7 @@ CONFMAN_DECL void add_outcome(transaction& t, const map_view& view, rollout_reco
     shown.changes.resize(listed_changes);
   }
   ended.current = {};
+  ended.gathered = {};
   // Every write of a checked setting runs a trial, so trials must not evict the outcomes of rollouts.
   const std::string_view prefix = shown.planned.trial_only ? trial_outcome_prefix : outcome_prefix;
   std::vector<std::pair<std::uint64_t, std::string_view>> kept;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "confman/detail/catalog/checks.hpp"
+#include "confman/detail/catalog/store.hpp"
 #include "confman/detail/fleet/table.hpp"
 #include "confman/detail/map/system_state.hpp"
 #include "confman/detail/rollout/cohorts.hpp"
@@ -100,6 +102,26 @@ CONFMAN_DECL std::optional<std::string> reason_to_abort(const surroundings& at, 
   return hidden_candidate(at, one);
 }
 
+// A deployment may have brought a stricter catalog since the start.
+CONFMAN_DECL transaction checked_promotion(const surroundings& at, const running_rollout& one, phase& state,
+                                           std::string& reason) {
+  std::vector<catalog::change> changes;
+  for (const auto* const some : {&one.payload.candidates, &one.payload.undeclared})
+    for (const stored_change& next : *some) changes.push_back({next.key, next.value});
+  const bool is_forced = one.stored.shown.planned.forced;
+  if (const failure refused =
+          is_forced
+              ? failure()
+              : catalog::check_changes(at.catalogs, changes, at.view, {.allow_staged = true}).as_failure()) {
+    state = phase::rolled_back;
+    reason = "a catalog has changed since the start: " + refused.what;
+  }
+  transaction t = end_transaction(at.view, one, state, reason, at.wall_time);
+  const record* const index = find_system(at.view, catalog::index_key);
+  if (!is_forced) expect_system(t, catalog::index_key, index != nullptr ? index->modify_revision() : 0);
+  return t;
+}
+
 [[nodiscard]] inline std::optional<transaction> end_by_hand(const surroundings& at, std::uint64_t id,
                                                             phase state, std::string_view actor) {
   std::optional<running_rollout> one = load_running(at.view, id);
@@ -110,6 +132,7 @@ CONFMAN_DECL std::optional<std::string> reason_to_abort(const surroundings& at, 
   if (one->stored.shown.planned.trial_only) state = phase::aborted;
   std::string reason(actor.empty() ? "an operator" : actor);
   reason += state == phase::promoted ? " promoted it" : " aborted it";
+  if (state == phase::promoted) return checked_promotion(at, *one, state, reason);
   return end_transaction(at.view, *one, state, std::move(reason), at.wall_time);
 }
 

@@ -87,6 +87,20 @@ CONFMAN_DECL bool program_catalog::declares(std::string_view key) const {
   return false;
 }
 
+CONFMAN_DECL program_catalog catalog_of(const process_options& process,
+                                        std::vector<setting_declaration> settings) {
+  program_catalog whole{process.program, process.version, process.closed, std::move(settings),
+                        process.strict};
+  if (!whole.strict || !whole.closed.empty()) return whole;
+  std::set<std::string_view> directories;
+  for (const setting_declaration& one : whole.settings)
+    directories.insert(std::string_view(one.key).substr(0, one.key.rfind('/') + 1));
+  for (const std::string_view directory : directories)
+    if (directory.size() > 1 && (whole.closed.empty() || !directory.starts_with(whole.closed.back())))
+      whole.closed.emplace_back(directory);
+  return whole;
+}
+
 [[nodiscard]] inline std::string description_line(std::string text) {
   std::replace_if(
       text.begin(), text.end(), [](char c) { return c == '\n' || c == '\r' || c == '\t'; }, ' ');
@@ -125,7 +139,8 @@ CONFMAN_DECL std::string catalog_json(const program_catalog& catalog) {
     (closed += closed.empty() ? "" : ", ") += json_text(directory);
   const auto write = [&](bool with_defaults) {
     std::string out = "{\n  \"confman_catalog\": 1,\n  \"program\": " + json_text(catalog.program) +
-                      ",\n  \"version\": " + json_text(catalog.version) + ",\n  \"closed\": [" + closed +
+                      ",\n  \"version\": " + json_text(catalog.version) +
+                      (catalog.strict ? ",\n  \"strict\": true" : "") + ",\n  \"closed\": [" + closed +
                       "],\n  \"settings\": [";
     for (const auto& [line, initial] : defaults) {
       out += out.back() == '[' ? "\n" : ",\n";
@@ -219,6 +234,7 @@ class catalog_parser {
     require(format && format->source() == "1", "its format is not 1, so it needs a later release of confman");
     all.program = text(root, "program").value_or("");
     all.version = text(root, "version").value_or("");
+    all.strict = flag(root, "strict");
     require(all.program.size() <= max_catalog_name_bytes && all.version.size() <= max_catalog_name_bytes,
             "its program or version has more than 64 bytes");
     if (const std::optional<json_value> closed = member(root, "closed", kind::array)) {

@@ -39,8 +39,9 @@ CONFMAN_DECL failure validate_process(const process_options& options, std::strin
   const auto wrong = [&owner](const char* field, const std::string& what) {
     return failure(errc::bad_option, words_for(owner + "process." + field) + what);
   };
-  if (options.program.empty() && (!options.version.empty() || !options.name.empty() ||
-                                  !options.labels.empty() || !options.closed.empty() || options.health))
+  if (options.program.empty() &&
+      (!options.version.empty() || !options.name.empty() || !options.labels.empty() ||
+       !options.closed.empty() || options.health || options.strict))
     return wrong("program", " is empty, so the other process options would have no effect: name the program");
   for (const auto& [option, text] :
        {std::pair("program", &options.program), std::pair("version", &options.version),

@@ -232,7 +232,8 @@ CONFMAN_DECL settings_report settings_registry::report(const settings_source* so
       if (const std::uint64_t rollout = value->shown_rollout();
           rollout != 0 && (failed.hangs || failed.call->rollout == rollout))
         all.obstacles.push_back(
-            {rollout, detail::quoted(whole_key(value->key->key), max_key_bytes) + ": " + failed.reason});
+            {rollout, detail::quoted(whole_key(value->key->key), max_key_bytes) + ": " + failed.reason, false,
+             failed.hangs});
   for (const auto& [key, declared] : declared_)
     if (std::optional<settings_report::deviation> one = deviation_of(key, declared))
       all.deviations.push_back(std::move(*one));
@@ -252,8 +253,7 @@ CONFMAN_DECL std::string settings::catalog(const process_options& process, std::
     throw wrong(
         errc::bad_option,
         detail::quoted(below) + " is not a valid prefix: it must begin and end with '/', such as /prod/");
-  std::string json = detail::catalog_json(
-      {process.program, process.version, process.closed, registry_->declarations(below)});
+  std::string json = detail::catalog_json(detail::catalog_of(process, registry_->declarations(below)));
   if (const result<detail::program_catalog> parsed = detail::parse_catalog(json); !parsed)
     throw wrong(parsed.error().code, parsed.error().what);
   return json;

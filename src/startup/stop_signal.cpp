@@ -1,0 +1,83 @@
+#include <csignal>
+
+#include "confman/node.hpp"
+
+#if defined(_WIN32)
+#include <atomic>
+#include <chrono>
+#include <thread>
+#else
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <system_error>
+#endif
+
+namespace confman {
+
+#if defined(_WIN32)
+
+int wait_for_stop_signal() {
+  static std::atomic<int> received;
+  received = 0;
+  const auto note = [](int number) { received = number; };
+  const auto before_term = std::signal(SIGTERM, note), before_int = std::signal(SIGINT, note);
+  while (received == 0) std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  (void)std::signal(SIGTERM, before_term);
+  (void)std::signal(SIGINT, before_int);
+  return received;
+}
+
+#else
+
+// sigwait() would need the signals to be blocked in all of the application's threads.
+int wait_for_stop_signal() {
+  static volatile std::sig_atomic_t write_end = -1;
+  std::array<int, 2> ends{};
+  if (::pipe(ends.data()) != 0)
+    throw std::system_error(errno, std::generic_category(),
+                            "wait_for_stop_signal() cannot create a pipe; raise the limit of open files");
+  for (const int end : ends) (void)::fcntl(end, F_SETFD, FD_CLOEXEC);
+  (void)::fcntl(ends[1], F_SETFL, O_NONBLOCK);
+  static volatile std::sig_atomic_t waiter = 0;
+  write_end = ends[1];
+  waiter = ::getpid();
+
+  struct sigaction own {
+  }, before_term{}, before_int{};
+  own.sa_flags = SA_RESTART;
+  own.sa_handler = [](int number) {
+    if (::getpid() != waiter) {  // A forked child has inherited the handler and the pipe.
+      (void)std::signal(number, SIG_DFL);
+      return (void)std::raise(number);
+    }
+    const int saved = errno;
+    const auto byte = static_cast<char>(number);
+    (void)!::write(write_end, &byte, 1);
+    errno = saved;
+  };
+  sigemptyset(&own.sa_mask);
+  (void)::sigaction(SIGTERM, &own, &before_term);
+  (void)::sigaction(SIGINT, &own, &before_int);
+  sigset_t both, mask;
+  sigemptyset(&both);
+  sigaddset(&both, SIGTERM);
+  sigaddset(&both, SIGINT);
+  (void)::pthread_sigmask(SIG_UNBLOCK, &both, &mask);
+
+  char number = 0;
+  while (::read(ends[0], &number, 1) < 0 && errno == EINTR) {
+  }
+  (void)::pthread_sigmask(SIG_SETMASK, &mask, nullptr);
+  (void)::sigaction(SIGTERM, &before_term, nullptr);
+  (void)::sigaction(SIGINT, &before_int, nullptr);
+  write_end = -1;
+  for (const int end : ends) (void)::close(end);
+  return number;
+}
+
+#endif
+
+}  // namespace confman
