@@ -5,14 +5,13 @@
 #include <chrono>
 #include <confman/node.hpp>
 #include <iostream>
-#include <thread>
 
 confman::setting<int> workers{"/billing/workers", 4, {.min = 1}};
 
 int main(int argc, char** argv) try {
-  const confman::node node("billing", argc, argv);
+  const confman::node node("billing", argc, argv, confman::strict);
   [[maybe_unused]] const auto subscription = workers.follow([](int n) { std::cerr << n << " workers\n"; });
-  for (;;) std::this_thread::sleep_for(std::chrono::hours(1));  // The server's own work goes here.
+  confman::wait_for_stop_signal();       // The server's own work goes here.
 } catch (const std::exception& error) {  // Without this, a mistake in the options would abort the process.
   std::cerr << error.what() << '\n';
   return 1;

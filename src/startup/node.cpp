@@ -128,6 +128,9 @@ class node::running {
     auto& on_log = kind == node_kind::reader ? config.reader.on_log : config.member.on_log;
     on_log = log_ =
         detail::event_gate::guard(std::make_shared<detail::event_gate>(), {.on_log = on_log}).on_log;
+    // This throws if the members could not guard the settings.
+    if (process().strict && !process().program.empty())
+      (void)attached_.catalog(process(), config.settings_prefix);
     if (kind == node_kind::development)
       develop(config);
     else if (kind == node_kind::reader)
@@ -136,8 +139,8 @@ class node::running {
       start_in_background(config, std::move(inherited));
     else
       start_member(config);
-    if (config.ready_timeout.count() > 0 &&
-        (kind == node_kind::reader ? given_.reader.process : given_.member.process).strict)
+    (void)lacks_a_value();
+    if (given_.ready_timeout.count() > 0 && process().strict)
       detail::reader_access::settings_of(*map).await_start_test(std::chrono::seconds(2));
   }
   running(const running&) = delete;
@@ -169,7 +172,7 @@ class node::running {
   }
 
   [[nodiscard]] bool ready() const {
-    if (!runs()) return false;
+    if (!runs() || lacks_a_value()) return false;
     if (has_late_member_) return map->ready() && late_member_->ready();
     return link_ ? link_->may_proceed.load() : map->ready() || (as_reader && given_.ready_on_defaults);
   }
@@ -202,6 +205,19 @@ class node::running {
 
  private:
   [[nodiscard]] bool runs() const { return !is_inherited() && !map->last_failure(); }
+  [[nodiscard]] const process_options& process() const noexcept {
+    return kind == node_kind::reader ? given_.reader.process : given_.member.process;
+  }
+  // A secret has no last known good value, so a start would replace a refused one by the default. A refusal
+  // in a running process must not end its readiness.
+  [[nodiscard]] bool lacks_a_value() const {
+    if (!process().strict || has_all_values_) return false;
+    if (detail::reader_access::settings_of(*map).refused() != 0)
+      for (const auto& [key, how] : attached_.explain())
+        if (!how.refused.empty() && how.layer == setting_layer::initial) return true;
+    has_all_values_ = has_values();
+    return false;
+  }
   [[nodiscard]] detail::reader_node& own_reader() const {
     return static_cast<detail::reader_node&>(*detail::reader_access::node_of(*map));
   }
@@ -441,6 +457,7 @@ class node::running {
 
   const bool is_hidden_;
   const int exceptions_ = std::uncaught_exceptions();
+  mutable std::atomic<bool> has_all_values_{false};
   const detail::fork_mark process_;
   node_config given_;
   settings& attached_;

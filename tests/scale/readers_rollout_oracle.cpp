@@ -315,6 +315,10 @@ void rollout_oracle::check_coverage(const intended_change& one, bool whole_fleet
   const stage_attempt& attempt = one.attempts.back();
   if (!gentle || (!whole_fleet && !attempt.chosen.rule.labels.empty())) return;
   std::set<build> covered;
+  // The test of a start keeps the cohort, in which another catalog's canary may have left.
+  if (std::any_of(attempt.chosen.groups.begin(), attempt.chosen.groups.end(),
+                  [](const rollout::cohort_group& group) { return group.processes.empty(); }))
+    return;
   for (const rollout::cohort_group& group : attempt.chosen.groups)
     covered.insert(lives.at(group.processes.front()).runs);
   for (const auto& [id, life] : lives) {

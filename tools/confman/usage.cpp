@@ -34,6 +34,7 @@ constexpr flag_usage flags[] = {
     {"no-note", 0, "", "", "record no actor or comment, and use no transaction"},
     {"yes", 'y', "", "", "don't ask for confirmation"},
     {"dry-run", 'n', "", "", "show what would change, and change nothing"},
+    {"keep-secrets", 0, "", "", "restore the other keys, and leave the secrets as they are"},
     {"revision", 0, "REVISION", "", "read the data as of this revision"},
     {"if-revision", 0, "REVISION", "",
      "only if the key was last written at REVISION; 0 means that the key must not exist"},
@@ -133,7 +134,7 @@ const std::vector<command_usage> commands = {
      "Compares a key, or a directory if KEY ends with /. FROM defaults to the oldest\n"
      "revision in the member's history, and TO to the current revision.",
      "diff /billing/ 1200\ndiff / 1200 1300 --json"},
-    {"rollback", "KEY REVISION", "yes dry-run comment actor", "restore a key or a directory/ to a revision",
+    {"rollback", "KEY REVISION", "yes dry-run keep-secrets comment actor", "restore a key or a directory/ to a revision",
      "Shows what would change, and asks for confirmation. Keys that didn't exist\n"
      "at that revision are erased. Without --stages it implies --now.",
      "rollback /billing/timeout 1200 --dry-run\nrollback /billing/ 1200 -m 'undo ticket 4711' --yes", true},
@@ -189,7 +190,7 @@ const std::vector<command_usage> commands = {
     {"settings add", "FILE", "", "store a catalog before its program runs",
      "Members validate writes against the catalog from now on. It stays until\n`settings forget` erases it.",
      "settings add new-build.json"},
-    {"settings forget", "PROGRAM [VERSION]", "", "erase a program's catalogs",
+    {"settings forget", "PROGRAM [VERSION]", "", "erase a program's catalogs; VERSION may be a hash",
      "It fails while a process of that program or version is running. The keys remain.",
      "settings forget billing 2.4.0\nsettings forget billing"},
     {"fleet", "[PREFIX]", "all", "show which processes use which values",
@@ -286,7 +287,7 @@ const std::vector<command_usage> commands = {
      "backup billing-$(date +%F).backup"},
     {"check", "[FILE]", "skip wait rotation", "check the cluster or a backup; exit code 1 on a problem",
      "The checks: leader, answers, spare, members, lag, states, disk, bounds,\n"
-     "certificates, versions, leases, values, splits, strays, rollouts, limits.\n"
+     "certificates, versions, leases, values, splits, strays, rollouts, limits,\nprocesses. "
      "A partitioned cluster also has: hosts, partitions, replicas, moves.\n"
      "With --wait it repeats the checks until they all pass. Run that between the\n"
      "restarts of a rolling restart. Add --rotation before you remove an old CA.",

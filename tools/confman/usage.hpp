@@ -53,7 +53,7 @@ inline constexpr std::string_view format_names =
     "dump json yaml toml env properties ini gflags directory etcd consul";
 inline constexpr std::string_view check_names =
     "leader answers spare members lag states disk bounds certificates versions leases values splits strays "
-    "rollouts limits";
+    "rollouts limits processes";
 inline constexpr std::string_view host_check_names = "hosts partitions replicas moves";
 
 }  // namespace confman::cli

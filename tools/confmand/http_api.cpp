@@ -97,7 +97,7 @@ http_api::http_api(asio::io_context& io, confman::config_map& map, const setting
       settings_(s),
       answers_{answer_bytes_at_once},
       repeated_(map),
-      checks_(io, map),
+      checks_(map),
       leader_(io),
       watches_(io, map),
       server_(io, {s.max_connections, s.map.max_value_bytes, s.idle_timeout, s.pause_timeout}, *this),

@@ -1,8 +1,6 @@
 #include "write_checks.hpp"
 
 #include <algorithm>
-#include <asio/steady_timer.hpp>
-#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -12,10 +10,6 @@
 namespace confmand {
 
 namespace {
-
-// The leader ends an unanswered trial sooner. This limit applies if there is no leader.
-constexpr std::chrono::seconds longest_trial{15};
-constexpr std::chrono::milliseconds trial_poll_interval{25};
 
 const char* name_of(catalog::finding_kind kind) {
   switch (kind) {
@@ -88,74 +82,27 @@ catalog::verdict write_checks::check(const confman::transaction& t, const check_
   return accepted(catalog::check_transaction(*all, t.encoded(), map_.snapshot(), options_for(wishes)));
 }
 
-class write_checks::running_trial : public std::enable_shared_from_this<running_trial> {
- public:
-  running_trial(write_checks& owner, call c, std::string items, catalog::verdict found, continuation next)
-      : map_(owner.map_),
-        call_(std::move(c)),
-        items_(std::move(items)),
-        found_(std::move(found)),
-        next_(std::move(next)),
-        timer_(owner.io_) {}
-
-  // Starts the trial, or asks for its state if it has started.
-  void ask() {
-    using confman::detail::control_access;
-    auto done =
-        guarded<const answer&>(call_, [self = shared_from_this()](const answer& got) { self->take(got); });
-    if (id_ != 0) return control_access::ask(map_, control::list_rollouts{id_}, {}, std::move(done));
-    control_access::ask(map_, control::start_rollout{items_, {.trial_only = true}}, {}, std::move(done));
-  }
-
- private:
-  using answer = confman::result<control::rollout_list>;
-
-  void take(const answer& got) {
-    const std::error_code error = got.error().code;
-    // The trial's own outcome may be unknown, but the key has certainly not been written.
-    if (error == confman::errc::outcome_unknown || error == confman::errc::timed_out)
-      throw trial_unanswered("the cluster did not start the trial in time");
-    // A member is busy for some seconds after its start, until it has heard from all processes.
-    if (error == confman::errc::busy) return ask_later(10 * trial_poll_interval, got.error().what);
-    if (error == confman::errc::bad_option)
-      throw problem_with_text({error, got.error().what + "; or skip the checks with force=1"});
-    if (!got) throw problem_with_text(got.error());
-    const rollout::status& now = got->rollouts.at(0);
-    id_ = now.id;
-    has_ended(now.state) ? finish(now) : ask_later(trial_poll_interval, "the trial did not end in time");
-  }
-
-  void ask_later(std::chrono::milliseconds pause, const std::string& why) {
-    if (std::chrono::steady_clock::now() > deadline_) throw trial_unanswered(why);
-    timer_.expires_after(pause);
-    timer_.async_wait([self = shared_from_this()](std::error_code) { self->ask(); });
-  }
-
-  void finish(const rollout::status& ended) {
-    const bool refused = ended.state == rollout::phase::refused;
-    if (!refused && ended.state != rollout::phase::accepted) throw trial_unanswered(ended.reason);
-    if (refused || !ended.reason.empty())
-      (refused ? found_.refusals : found_.warnings)
-          .push_back({catalog::finding_kind::bad_value,
-                      ended.changes.size() == 1 ? ended.changes.front().key : "", ended.reason});
-    found_.needs_trial = false;
-    next_(accepted(std::move(found_)));
-  }
-
-  confman::config_map& map_;
-  const call call_;
-  const std::string items_;
-  std::uint64_t id_ = 0;
-  catalog::verdict found_;
-  const continuation next_;
-  asio::steady_timer timer_;
-  const std::chrono::steady_clock::time_point deadline_ = std::chrono::steady_clock::now() + longest_trial;
-};
-
 void write_checks::trial(const call& c, const confman::transaction& t, catalog::verdict found,
                          continuation next) {
   if (const confman::failure wrong = t.problem()) throw problem_with_text(wrong);
-  std::make_shared<running_trial>(*this, c, t.encoded(), std::move(found), std::move(next))->ask();
+  using answer = confman::result<control::verdict>;
+  const auto finish = [before = std::move(found), then = std::move(next)](const answer& got) {
+    if (got.error().code == confman::errc::bad_option)
+      throw problem_with_text({got.error().code, got.error().what + "; or skip the checks with force=1"});
+    if (got.error().code == confman::errc::timed_out)
+      throw trial_unanswered("the cluster did not start the trial in time");
+    if (!got) throw problem_with_text(got.error());
+    if (got->needs_trial) throw trial_unanswered(got->warnings.at(0).message);
+    catalog::verdict all = before;
+    all.needs_trial = false;
+    for (const control::finding& one : got->refusals)
+      all.refusals.push_back({catalog::finding_kind::bad_value, one.key, one.message});
+    for (const control::finding& one : got->warnings)
+      all.warnings.push_back({catalog::finding_kind::bad_value, one.key, one.message});
+    then(accepted(std::move(all)));
+  };
+  confman::detail::control_access::ask(map_, control::try_change{t.encoded()}, {},
+                                       guarded<const answer&>(c, finish));
 }
 
 confman::transaction marked_as_forced(const confman::transaction& t) {

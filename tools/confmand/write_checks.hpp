@@ -23,7 +23,7 @@ namespace catalog = confman::detail::catalog;
 class write_checks {
  public:
   // Both must outlive this object, which must outlive the last handler of `io`.
-  write_checks(asio::io_context& io, confman::config_map& map) : io_(io), map_(map) {}
+  explicit write_checks(confman::config_map& map) : map_(map) {}
 
   // Any thread may call these three. The checks throw the problem `bad_value` if the write is refused.
   [[nodiscard]] std::shared_ptr<const catalog::catalog_set> catalogs();
@@ -38,9 +38,6 @@ class write_checks {
   void trial(const call& c, const confman::transaction& t, catalog::verdict found, continuation next);
 
  private:
-  class running_trial;
-
-  asio::io_context& io_;
   confman::config_map& map_;
   std::mutex mutex_;
   catalog::store store_;

@@ -81,7 +81,7 @@ class settings {
   // omits dynamic keys. If a map reports the process, it also has the settings that have existed since
   // attach(). `below` is the directory of attach(), such as "/prod/". By default it is the directory to which
   // the group is attached, or else "/". Throws failure_exception with bad_option if `process` names no
-  // program or an argument is invalid, and with value_too_large beyond 4,000 settings or 256 KiB.
+  // program or an argument is invalid, and with value_too_large beyond 16,384 settings or 4 MiB.
   [[nodiscard]] CONFMAN_DECL std::string catalog(const process_options& process,
                                                  std::string_view below = {}) const;
 

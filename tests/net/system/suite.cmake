@@ -27,8 +27,11 @@ endif()
 add_executable(confman_node_server net/system/node_server.cpp)
 target_link_libraries(confman_node_server PRIVATE confman::node)
 confman_own_target(confman_node_server)
+add_executable(confman_ending_server net/system/rollouts/ending_server.cpp)
+target_link_libraries(confman_ending_server PRIVATE confman::node)
+confman_own_target(confman_ending_server)
 # This is the README's program too, with the printing of its probes as the server's own work.
-string(REGEX REPLACE "for \\(;;\\) [^\n]*own work[^\n]*" "print_probes(\"server\", workers, &node);"
+string(REGEX REPLACE "confman::wait_for_stop_signal[^\n]*own work[^\n]*" "print_probes(\"server\", workers, &node);"
        probed "${readme}")
 file(CONFIGURE OUTPUT billing_with_probes.cpp CONTENT "#include \"probes.hpp\"\n@probed@" @ONLY)
 add_executable(billing_with_probes "${CMAKE_CURRENT_BINARY_DIR}/billing_with_probes.cpp")

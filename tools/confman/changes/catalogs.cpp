@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iterator>
 #include <map>
+#include <set>
 
 #include "exit_code.hpp"
 
@@ -62,6 +63,42 @@ std::vector<catalog::entry> read_catalogs(cluster& in, std::string_view program)
 secret_keys read_secrets(cluster& in, const std::string& prefix) {
   if (!in.is_upgraded()) return {};
   return secret_keys(value_of(in.ask(control::list_secrets{prefix})).keys);
+}
+
+secret_keys read_strict_secrets(cluster& in, const std::string& prefix) {
+  if (!in.is_upgraded()) return {};
+  return secret_keys(value_of(in.ask(control::list_secrets{prefix})).strict);
+}
+
+std::vector<catalog::entry> read_live_catalogs(cluster& in, bool pinned) {
+  std::set<catalog::catalog_hash> wanted;
+  for (const control::catalog_summary& one : catalog_summaries(in))
+    if (one.binding && (one.processes != 0 || (pinned && one.pinned))) wanted.insert(one.hash);
+  std::vector<catalog::entry> all = wanted.empty() ? std::vector<catalog::entry>() : read_catalogs(in);
+  std::erase_if(all, [&](const catalog::entry& one) { return !wanted.contains(one.hash); });
+  return all;
+}
+
+std::vector<std::string> unread_keys(cluster& in, const std::vector<catalog::entry>& own,
+                                     std::vector<catalog::entry> others) {
+  constexpr std::uint64_t most_listed = 20'000;
+  std::set<std::string> directories;
+  for (const catalog::entry& one : own)
+    for (const detail::setting_declaration& setting : one.content->settings)
+      directories.insert(setting.key.substr(0, setting.key.rfind('/') + 1));
+  directories.erase("/");
+  others.insert(others.end(), own.begin(), own.end());
+  const catalog::catalog_set all(std::move(others));
+  std::vector<std::string> unread;
+  for (const std::string& directory : directories) {
+    const auto list = [&] { return in.list({.prefix = directory, .one_level = true, .limit = most_listed}); };
+    result<key_list> stored = unless(errc::not_allowed, list);
+    if (!stored) continue;
+    for (item& one : stored->items)
+      if (!one.owned && !one.directory && all.settings_over(one.key).empty() && !all.closed_over(one.key))
+        unread.push_back(std::move(one.key));
+  }
+  return unread;
 }
 
 catalog::value_map read_stored(cluster& in, const std::vector<setting_row>& settings,
@@ -122,9 +159,20 @@ std::shared_ptr<const fleet_report> report_on_fleet(cluster& in, std::chrono::mi
   // Each further request would wait for the same timeout.
   if (const failure& why = fleet.error(); why && exit_code_of(why.code) == exit_code::not_done)
     return std::make_shared<const fleet_report>(fleet_report{why, why, why});
-  return std::make_shared<const fleet_report>(
-      fleet_report{std::move(fleet), in.ask(control::list_rollouts{}),
-                   attempt([&] { return check_stored_values(in, read_catalogs(in)); })});
+  fleet_report report{std::move(fleet), in.ask(control::list_rollouts{}),
+                      attempt([&] { return check_stored_values(in, read_catalogs(in)); })};
+  // A program that is not running now may read them.
+  const auto find_unread = [&] {
+    const std::vector<catalog::entry> live = read_live_catalogs(in, true);
+    std::vector<catalog::entry> stopped = read_catalogs(in);
+    std::erase_if(stopped, [&](const catalog::entry& one) {
+      return std::ranges::any_of(
+          live, [&](const auto& own) { return own.content->program == one.content->program; });
+    });
+    return unread_keys(in, live, std::move(stopped));
+  };
+  if (result<std::vector<std::string>> unread = attempt(find_unread)) report.unread = *std::move(unread);
+  return std::make_shared<const fleet_report>(std::move(report));
 }
 
 std::vector<machine_problem> machine_problems(cluster& in, const survey& all) {

@@ -25,6 +25,13 @@ void require_upgrade(cluster& in, std::string_view what);
 [[nodiscard]] std::vector<catalog::entry> read_catalogs(cluster& in, std::string_view program = {});
 // Returns the secret settings that begin with `prefix` or lie above it.
 [[nodiscard]] secret_keys read_secrets(cluster& in, const std::string& prefix);
+// Returns those of them that a strict program declares. JSON listings hide only these.
+[[nodiscard]] secret_keys read_strict_secrets(cluster& in, const std::string& prefix);
+// Returns the binding catalogs that processes run, and with `pinned` also those that were added by hand.
+[[nodiscard]] std::vector<catalog::entry> read_live_catalogs(cluster& in, bool pinned);
+// Returns the stored keys beside the settings of `own` that neither it nor `others` declare or close.
+[[nodiscard]] std::vector<std::string> unread_keys(cluster& in, const std::vector<catalog::entry>& own,
+                                                   std::vector<catalog::entry> others = {});
 
 // Returns the keys of these settings and the keys of their fields, and all keys in the directories `whole`.
 [[nodiscard]] catalog::value_map read_stored(cluster& in, const std::vector<setting_row>& settings,

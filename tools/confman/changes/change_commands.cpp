@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <set>
 
 #include "changes/catalogs.hpp"
@@ -57,10 +58,13 @@ void show_directory_history(cluster& in, const invocation& asked, const std::str
   constexpr std::size_t most_keys = 1000;  // Each costs a request.
   std::vector<item> keys = in.list({directory}).items;
   std::erase_if(keys, [](const item& one) { return one.owned; });
+  const result<control::key_names> erased =
+      in.ask(control::list_erased{directory});  // Release 0.3.0 refuses it.
+  if (erased)
+    for (const std::string& key : erased->keys) keys.push_back({key});
   if (keys.empty())
-    throw command_error(
-        exit_code::no,
-        fmt::format("there are no keys below {}. For an erased key, name that key", word(directory)));
+    throw command_error(exit_code::no, fmt::format("there are no keys below {}{}", word(directory),
+                                                   erased ? "" : ". For an erased key, name that key"));
   if (keys.size() > most_keys)
     wrong_usage(fmt::format("{} has more than {}: name a key, or a smaller directory", word(directory),
                             counted(most_keys, "key")));
@@ -76,7 +80,7 @@ void show_directory_history(cluster& in, const invocation& asked, const std::str
   keep_newest(changes, asked.number("limit"));
   print(history_view(history_to_show(in, directory, std::move(changes)), in.oldest_revision(),
                      asked.has("json"), true));
-  if (!asked.has("json"))
+  if (!erased && !asked.has("json"))
     tell(fmt::format("these are the keys that exist below {}. For an erased key, name that key",
                      word(directory)));
 }
@@ -118,6 +122,66 @@ plan plan_rollback_to(cluster& in, const std::string& key, std::uint64_t revisio
   return changes;
 }
 
+// The history has no earlier secrets, so one that has changed keeps a whole directory from being restored.
+// `skipped` gets the secrets that were written or erased after `revision`, or may have been.
+plan plan_without_secrets(cluster& in, const std::string& what, std::uint64_t revision,
+                          std::vector<std::string>& skipped) {
+  const secret_keys secrets = read_secrets(in, what);
+  result<plan> whole = unless(errc::compacted, [&] { return plan_rollback_to(in, what, revision); });
+  if (whole) {
+    std::erase_if(*whole, [&](const key_change& c) {
+      return secrets.covers(c.key) && (skipped.push_back(c.key), true);
+    });
+    return *std::move(whole);
+  }
+  if (!what.ends_with('/')) throw command_error(whole.error());
+  std::vector<item> keys = in.list({what}).items;
+  std::erase_if(keys, [&](const item& one) {
+    return one.owned || one.written.revision <= revision || is_hidden(one.key, what);
+  });
+  const auto is_secret = [&](const item& one) { return secrets.covers(one.key); };
+  if (std::ranges::none_of(keys, is_secret)) throw command_error(whole.error());
+  for (std::string& key : value_of(in.ask(control::list_erased{what})).keys)
+    if (!is_hidden(key, what)) keys.push_back({std::move(key)});
+  plan changes;
+  for (const item& one : keys) {
+    if (is_secret(one)) {
+      skipped.push_back(one.key);
+      continue;
+    }
+    // The error says that the key existed neither then nor now.
+    if (result<plan> own = unless(errc::bad_option, [&] { return plan_rollback_to(in, one.key, revision); }))
+      std::ranges::move(*own, std::back_inserter(changes));
+  }
+  std::ranges::sort(changes, {}, &key_change::key);
+  return changes;
+}
+
+// Returns what differs between two revisions, from the rollbacks to each of them.
+std::vector<key_change> diff_by_durable_history(cluster& in, const std::string& what, std::uint64_t from,
+                                                std::optional<std::uint64_t> to) {
+  std::vector<std::string> secrets, later_secrets;
+  std::map<std::string, key_change> found;
+  for (key_change& c : plan_without_secrets(in, what, from, secrets))
+    found[c.key] = {c.key, std::move(c.after), std::move(c.before), 0, {c.before_revision}};
+  for (key_change& c : to ? plan_without_secrets(in, what, *to, later_secrets) : plan()) {
+    key_change& both = found.try_emplace(c.key, key_change{c.key, c.before}).first->second;
+    both.after = std::move(c.after);
+    both.made = {};
+  }
+  std::vector<key_change> changes;
+  for (auto& [key, c] : found) {
+    if (c.before == c.after) continue;
+    if (c.made.revision != 0)
+      if (const std::optional<item> now = in.get(key); now && now->written.revision == c.made.revision)
+        c.made = now->written;
+    changes.push_back(std::move(c));
+  }
+  for (const std::string& key : secrets)
+    tell(fmt::format("the secret {} has changed after revision {}", word(key), from));
+  return changes;
+}
+
 }  // namespace
 
 void run_history(const invocation& asked) {
@@ -128,7 +192,11 @@ void run_history(const invocation& asked) {
   if (asked.has("purge")) return purge_history(in, asked, key);
   const bool durable = in.is_upgraded();
   const std::string directory = key.ends_with('/') ? key : key + '/';
-  if (durable && key == directory && in.has_keys_below(directory))
+  const auto has_erased_keys = [&] {
+    const result<control::key_names> erased = in.ask(control::list_erased{directory});
+    return erased && !erased->keys.empty();
+  };
+  if (durable && key == directory && (in.has_keys_below(directory) || has_erased_keys()))
     return show_directory_history(in, asked, key);
   std::vector<key_change> changes;
   try {
@@ -181,6 +249,7 @@ void run_diff(const invocation& asked) {
     from = given_from ? *given_from : std::min(in.oldest_revision(), to);
     from += (to - from) / 4 * quarters;
     auto found = unless(errc::compacted, [&] { return in.diff(key, from, to); });
+    if (!found && given_from && in.is_upgraded()) found = diff_by_durable_history(in, key, from, given_to);
     if (!found && (given_from || quarters == 3)) throw command_error(found.error());
     if (!found) continue;
     changes = *std::move(found);
@@ -209,7 +278,20 @@ void run_rollback(const invocation& asked) {
   writer out(in, explained);
   out.checks().guard_against_rollouts(
       [&](const std::string& other) { return key.ends_with('/') ? other.starts_with(key) : other == key; });
-  plan changes = plan_rollback_to(in, key, revision);
+  std::vector<std::string> kept_secrets;
+  result<plan> whole = asked.has("keep-secrets")
+                           ? plan_without_secrets(in, key, revision, kept_secrets)
+                           : unless(errc::compacted, [&] { return plan_rollback_to(in, key, revision); });
+  if (!whole) {
+    const bool has_remedy =
+        key.ends_with('/') && attempt([&] { return plan_without_secrets(in, key, revision, kept_secrets); });
+    throw command_error(
+        failure(whole.error().code,
+                whole.error().what + (has_remedy ? ". --keep-secrets restores the other keys" : "")));
+  }
+  for (const std::string& secret : kept_secrets)
+    tell(fmt::format("confman: the secret {} keeps its present value", word(secret)));
+  plan changes = *std::move(whole);
   if (changes.empty() && !key.ends_with('/') && !in.get(key))
     throw command_error(
         exit_code::no,

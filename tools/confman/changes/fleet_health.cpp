@@ -26,6 +26,7 @@ class fleet_examination {
     check("strays", &fleet_examination::strays, "no stray key or field is stored");
     check("rollouts", &fleet_examination::rollouts, "no rollout is holding");
     check("limits", &fleet_examination::limits, "catalogs and processes are within their limits");
+    check("processes", &fleet_examination::processes, "all processes are healthy, reachable and guarded");
     return std::move(found_);
   }
 
@@ -35,6 +36,7 @@ class fleet_examination {
   void check(std::string_view name, void (fleet_examination::*function)(), std::string_view good) {
     problems_.clear();
     skipped_.clear();
+    remarks_.clear();
     if (all_.members().ids().empty())
       skipped_ = "there is no cluster to check";
     else if (name != "values" && !is_upgraded(all_))
@@ -46,7 +48,8 @@ class fleet_examination {
       problems_.resize(most_problems + 1);
     }
     for (const std::string& text : problems_) found_.push_back({name, finding::result::problem, text});
-    if (!problems_.empty()) return;
+    for (const std::string& text : remarks_) found_.push_back({name, finding::result::ok, text});
+    if (!problems_.empty() || (!remarks_.empty() && skipped_.empty())) return;
     found_.push_back(skipped_.empty() ? finding{name, finding::result::ok, std::string(good)}
                                       : finding{name, finding::result::skipped, skipped_});
   }
@@ -128,6 +131,7 @@ class fleet_examination {
 
   void strays() {
     skip_if_keys_are_hidden();
+    if (report_ && !report_->unread.empty()) remarks_.push_back(unread_text(report_->unread));
     if (const detail::catalog::verdict* const stored = part(&fleet_report::stored))
       for (const detail::catalog::finding& f : stored->warnings)
         // The message about a hidden field has its own remedy.
@@ -157,10 +161,21 @@ class fleet_examination {
     }
   }
 
+  // Only a strict program fails this check.
+  void processes() {
+    if (const control::fleet_summary* const fleet = part(&fleet_report::fleet)) {
+      if (!fleet->complete) skipped_ = incomplete_fleet;
+      problems_ = fleet->violations;
+      remarks_ = fleet->remarks;
+      if (fleet->unhealthy != 0 && problems_.empty() && remarks_.empty())  // The member runs release 0.3.0.
+        remarks_.push_back(counted(fleet->unhealthy, "process is", "processes are") + " unhealthy");
+    }
+  }
+
   const survey& all_;
   const fleet_report* const report_;
   const metrics& figures_;
-  std::vector<std::string> problems_;
+  std::vector<std::string> problems_, remarks_;
   std::string skipped_;
   std::vector<finding> found_;
 };
@@ -169,6 +184,16 @@ class fleet_examination {
 
 std::vector<finding> examine_fleet(const survey& all) {
   return fleet_examination(all).run();
+}
+
+std::string unread_text(const std::vector<std::string>& keys) {
+  constexpr std::size_t most = 5;
+  std::vector<std::string> shown;
+  for (std::size_t i = 0; i < std::min(most, keys.size()); ++i) shown.push_back(word(keys[i]));
+  if (keys.size() > most) shown.push_back(counted(keys.size() - most, "more", "more"));
+  return fmt::format(
+      "no setting reads the stored {} of {}. If a setting was renamed, copy its value to the new key",
+      keys.size() == 1 ? "value" : "values", listed(shown));
 }
 
 bool is_upgraded(const survey& all) {

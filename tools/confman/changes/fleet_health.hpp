@@ -15,11 +15,14 @@ struct fleet_report {
   result<detail::control::fleet_summary> fleet;  // It has only the keys with a problem.
   result<detail::control::rollout_list> rollouts;
   result<detail::catalog::verdict> stored;  // This is the verdict on the stored values.
+  std::vector<std::string> unread{};        // No running program reads these keys beside its settings.
 };
 
-// Returns at least one finding for each of the checks values, splits, strays, rollouts and limits. Without
-// survey::fleet it has only the members' metrics, which name no keys.
+// Returns at least one finding for each of the checks values, splits, strays, rollouts, limits and processes.
+// Without survey::fleet it has only the members' metrics, which name no keys.
 [[nodiscard]] std::vector<finding> examine_fleet(const survey& all);
+
+[[nodiscard]] std::string unread_text(const std::vector<std::string>& keys);
 
 // Returns whether a member has said that the cluster stores catalogs, rollouts and durable history.
 [[nodiscard]] bool is_upgraded(const survey& all);

@@ -11,6 +11,7 @@
 #include "changes/catalogs.hpp"
 #include "changes/fleet_views.hpp"
 #include "changes/rollouts.hpp"
+#include "confman/detail/catalog/store.hpp"
 #include "confman/detail/rollout/plan.hpp"
 #include "hosts/space_hints.hpp"
 #include "keys/writer.hpp"
@@ -125,19 +126,21 @@ void mention_replaced_versions(cluster& in, const std::vector<control::finding>&
   if (!list.complete) return;  // That version may well be running.
   const std::vector<control::catalog_summary>& all = list.catalogs;
   for (const control::catalog_summary& old : all) {
+    // Builds without a version differ only in their hashes.
+    const std::string version = old.version.empty() ? catalog::digits_of(old.hash) : old.version;
     const auto runs = [&](const control::catalog_summary& other, bool same_version) {
-      return other.program == old.program && (other.version == old.version) == same_version &&
-             other.processes != 0;
+      const bool is_same = old.version.empty() ? other.hash == old.hash : other.version == old.version;
+      return other.program == old.program && is_same == same_version && other.processes != 0;
     };
-    const std::string title = old.program + ' ' + old.version;
-    if (old.version.empty() ||
-        std::ranges::any_of(all, [&](const auto& other) { return runs(other, true); }) ||
+    const std::string title = old.version.empty() ? old.program : old.program + ' ' + old.version;
+    if (std::ranges::any_of(all, [&](const auto& other) { return runs(other, true); }) ||
         std::ranges::none_of(all, [&](const auto& other) { return runs(other, false); }) ||
         std::ranges::none_of(refusals,
                              [&](const auto& f) { return f.message.find(title + ' ') != std::string::npos; }))
       continue;
-    tell(fmt::format("confman: no process runs {}. If none will, run `confman settings forget {} {}`",
-                     printable(title), shell_word(old.program), shell_word(old.version)));
+    tell(fmt::format("confman: no process runs {} {}. If none will, run `confman settings forget {} {}`",
+                     printable(old.program), printable(version), shell_word(old.program),
+                     shell_word(version)));
   }
 }
 
@@ -185,6 +188,10 @@ void gate::check(const plan& changes) {
   }
   if (!has_catalogs()) return;
   refuse_rivals(changes);
+  if (planned_ && asked_.is("import") && !changes.empty() && !is_read_by_a_program(changes)) {
+    tell("confman: no deployed program reads these keys, so they are written without a rollout");
+    planned_.reset();
+  }
   std::vector<transaction> parts;
   // Expectations do not affect the verdict, and would need the permission to read.
   for (const std::span<const key_change> part : parts_of(changes, max_transaction_bytes)) {
@@ -195,6 +202,54 @@ void gate::check(const plan& changes) {
     wrong_usage(fmt::format("{} are too large for one rollout: split the change, or leave out --stages",
                             counted(changes.size(), "change")));
   check_parts(parts);
+}
+
+// A program whose processes are all down counts, because it will read the keys.
+bool gate::is_read_by_a_program(const plan& changes) {
+  std::set<catalog::catalog_hash> undeployed;
+  for (const control::catalog_summary& one : catalog_summaries(to_))
+    if (one.pinned && one.processes == 0) undeployed.insert(one.hash);
+  return std::ranges::any_of(read_catalogs(to_), [&](const catalog::entry& one) {
+    return !undeployed.contains(one.hash) &&
+           std::ranges::any_of(changes, [&](const key_change& c) { return one.content->declares(c.key); });
+  });
+}
+
+void gate::refuse_misplaced_file(const plan& changes, const std::vector<std::string>& keys) {
+  if (asked_.has("force") || keys.empty() || to_.on_partitions()) return;
+  if (std::ranges::all_of(changes, [](const key_change& c) { return c.after.has_value(); })) return;
+  const catalog::catalog_set all(read_catalogs(to_));
+  const auto is_declared = [&](const std::string& key) { return !all.settings_over(key).empty(); };
+  const auto erased =
+      std::ranges::find_if(changes, [&](const auto& c) { return !c.after && is_declared(c.key); });
+  if (erased == changes.end() || std::ranges::any_of(keys, is_declared)) return;
+  // The last setting may simply have been removed from the file.
+  if (std::ranges::count_if(changes, [](const key_change& c) { return c.after && !c.before; }) !=
+      std::ssize(keys))
+    return;
+  throw command_error(
+      exit_code::no,
+      fmt::format("--prune would erase every setting, such as {}, and no program declares any key "
+                  "of the file, such as {}. Nothing was changed: correct DIRECTORY, or add --force",
+                  word(erased->key), word(keys.front())));
+}
+
+// The own key of a struct or map hides the keys of its fields.
+void gate::refuse_hidden_fields(const control::fleet_summary& fleet, const std::string& written) {
+  for (const control::key_usage& usage : fleet.keys) {
+    const std::string below = usage.key + '/';
+    for (const std::set<std::string>& keys : awaited_) {
+      auto field = keys.lower_bound(below);
+      if (field == keys.end() || !field->starts_with(below) || !to_.get(usage.key)) continue;
+      for (; field != keys.end() && field->starts_with(below); ++field)
+        if (to_.get(*field))
+          throw command_error(
+              exit_code::no,
+              fmt::format("{0} no process uses {1}, because the value of {2} hides it: erase {2}, or "
+                          "change that value instead",
+                          written, word(*field), word(usage.key)));
+    }
+  }
 }
 
 void gate::check_parts(const std::vector<transaction>& parts) {
@@ -421,6 +476,11 @@ void gate::judge_uptake(const result<control::fleet_summary>& fleet, std::uint64
   if (!fleet)
     throw command_error(exit_code::unknown,
                         fmt::format("{} it is unknown who uses it: {}", written, fleet.error().what));
+  for (const auto* const texts : {&fleet->problems, &fleet->remarks})
+    for (const std::string& text : *texts) tell("confman: warning: " + printable(text));
+  if (!fleet->violations.empty())
+    throw command_error(exit_code::no, written + ' ' + printable(fleet->violations.front()));
+  refuse_hidden_fields(*fleet, written);
   if (fleet->keys.empty())
     return tell(
         "confman: no declared setting that you may read has changed, so there is nothing to wait for");

@@ -32,6 +32,9 @@ class gate {
   // the command decides that key's state.
   void guard_against_rollouts(const std::function<bool(const std::string&)>& covers);
 
+  // Throws if the plan replaces all settings of a directory by `keys`, which no program declares.
+  void refuse_misplaced_file(const plan& changes, const std::vector<std::string>& keys);
+
   [[nodiscard]] bool rolls_out() const noexcept { return planned_.has_value(); }
   // Starts the rollout of --stages, watches it unless --detach is given, and prints its result. Calls
   // promoted() once the keys have changed. Throws if the rollout has ended otherwise.
@@ -51,6 +54,8 @@ class gate {
   void check_parts(const std::vector<transaction>& parts);
   [[noreturn]] void refuse(const std::vector<transaction>& parts, std::size_t refusals);
   void refuse_rivals(const plan& changes) const;
+  [[nodiscard]] bool is_read_by_a_program(const plan& changes);
+  void refuse_hidden_fields(const control::fleet_summary& fleet, const std::string& written);
   void mention_rollouts(const std::vector<transaction>& parts);
   // `changed` has the settings that any branch of `t` would change.
   void note_awaited(const transaction& t, const std::vector<std::string>& changed);
@@ -62,7 +67,7 @@ class gate {
 
   cluster& to_;
   const invocation& asked_;
-  const std::optional<rollout::plan> planned_;
+  std::optional<rollout::plan> planned_;
   const std::chrono::milliseconds wait_limit_;
   std::vector<std::set<std::string>> awaited_;  // --wait asks about these keys of each branch.
   std::vector<std::pair<std::string, rollout::status>> rivals_;  // Each rollout changes that covered key.

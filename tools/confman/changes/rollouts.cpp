@@ -9,6 +9,7 @@
 
 #include "changes/catalogs.hpp"
 #include "commands.hpp"
+#include "confman/detail/rollout/plan.hpp"
 #include "keys/writer.hpp"
 #include "system/system.hpp"
 #include "system/terminal.hpp"
@@ -28,6 +29,19 @@ result<rollout::status> only_rollout(result<control::rollout_list> answer) {
 // A member that has just replaced another may not know the rollout yet.
 bool may_pass(const failure& why) {
   return why.code == errc::bad_option || exit_code_of(why.code) == exit_code::not_done;
+}
+
+// Polling may also miss a stage with a very short bake.
+void tell_skipped(const rollout::status& before, const rollout::status& now) {
+  const std::vector<rollout::stage>& stages = now.planned.stages;
+  const bool is_promoted = now.state == rollout::phase::promoted && now.reason.empty();
+  const std::size_t reached = is_promoted ? stages.size() : now.stage_index;
+  for (std::size_t i = before.stage_index + 1; i < reached && now.planned.bake_ms >= 500; ++i)
+    if (i != now.stage_index)
+      tell(fmt::format(
+          "stage {} ({}) was skipped, because it adds no safe canary. The leader and the voters that "
+          "the majority needs get the values only at 100%",
+          i, rollout::stage_text(stages[i])));
 }
 
 void end_rollout(cluster& in, const invocation& asked, std::uint64_t id) {
@@ -122,6 +136,7 @@ rollout::status watch_rollout(cluster& in, const invocation& asked, rollout::sta
     in_outage = !next;
     if (!next) continue;
     answered = now;
+    tell_skipped(one, *next);
     new_stage = next->stage_index != one.stage_index || next->state != one.state;
     one = *std::move(next);
   }

@@ -18,7 +18,7 @@ namespace {
 catalog::entry read_catalog_file(const std::string& path) {
   if (path.empty()) wrong_usage("the name of the catalog file is empty");
   // A file that somebody has formatted is longer than the limit of a catalog, which the parser reports.
-  const std::string text = read_input(path, 16 * detail::max_catalog_bytes);
+  const std::string text = read_input(path, 4 * detail::max_catalog_bytes);
   result<catalog::entry> parsed = catalog::parse_entry(without_mark(text));
   if (!parsed) wrong_usage(fmt::format("{}: {}", input_name(path), parsed.error().what));
   return *std::move(parsed);
@@ -93,6 +93,11 @@ catalog::verdict check_cluster_against(const invocation& asked, catalog::entry b
   detail::program_catalog content = *build.content;
   for (detail::setting_declaration& d : content.settings) d.secret = d.secret || secrets.covers(d.key);
   build.content = std::make_shared<const detail::program_catalog>(std::move(content));
+  std::vector<catalog::entry> others = read_catalogs(in);
+  std::erase_if(others,
+                [&](const catalog::entry& one) { return one.content->program == build.content->program; });
+  if (const std::vector<std::string> unread = unread_keys(in, {build}, std::move(others)); !unread.empty())
+    tell("confman: warning: in this build " + unread_text(unread));
   return check_stored_values(in, {std::move(build)});
 }
 

@@ -328,9 +328,10 @@ void run_import(const invocation& asked) {
 
   layout_update update(in, source_of(file, prune));
   std::vector<std::string> keys;
-  if (asked.has("wait"))
+  if (asked.has("wait") || prune)
     for (const files::file_entry& entry : tree.entries) keys.push_back(entry.key);
   plan changes = plan_import(std::move(current), std::move(tree), prune, nulls);
+  if (prune) out.checks().refuse_misplaced_file(changes, keys);
   const bool unchanged = changes.empty();
   out.propose(std::move(changes), &update, notes);
   if (unchanged) out.checks().report_unchanged(keys);

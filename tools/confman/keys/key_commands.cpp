@@ -226,11 +226,12 @@ void run_tree(const invocation& asked) {
   const bool values = !asked.has("keys-only");
   cluster in(asked);
   key_list all = list_directory(in, asked, values, false);
-  if (asked.has("json")) return print(listing_json(all, values));
-  const secret_keys secrets = values ? read_secrets(in, asked.directory(0)) : secret_keys();
+  const bool json = asked.has("json");
+  const secret_keys secrets =
+      !values ? secret_keys() : (json ? read_strict_secrets : read_secrets)(in, asked.directory(0));
   for (item& one : all.items)
-    if (secrets.covers(one.key)) one.value = hidden_value;
-  print(tree_text(all, asked.directory(0), values));
+    if ((one.secret = secrets.covers(one.key))) one.value = hidden_value;
+  print(json ? listing_json(all, values) : tree_text(all, asked.directory(0), values));
 }
 
 void run_txn(const invocation& asked) {

@@ -15,7 +15,8 @@ namespace {
 
 void add_item(json_line& json, const item& one, bool value) {
   json.bytes("key", one.key);
-  if (value) json.bytes("value", one.value);
+  if (value) json.bytes("value", one.secret ? std::nullopt : std::optional(one.value));
+  if (value && one.secret) json.boolean("secret", true);
   json.number("size", one.size)
       .origin(one.written)
       .number("created", one.created)

@@ -29,6 +29,7 @@ struct item {
   std::uint64_t created = 0;  // revision
   bool owned = false;         // a lock or an announcement: it goes with its process
   bool directory = false;     // stands for the keys below it, in a listing of one level
+  bool secret = false;        // The views hide the value.
 };
 
 // An ephemeral key, or a place in a lock's queue.

@@ -34,6 +34,9 @@ class watch_printer {
 
   void on_changes(const std::vector<key_change>& changes, timeline_id timeline) {
     guarded([&] {
+      const auto is_shown = [this](const key_change& one) { return one.after && !secrets.covers(one.key); };
+      if (read_secrets_again && std::ranges::any_of(changes, is_shown))
+        if (result<secret_keys> now = attempt(read_secrets_again)) secrets = *std::move(now);
       std::string lines;
       auto c = changes.begin();
       for (; c != changes.end() && left_ != 0; ++c, --left_) {
@@ -80,8 +83,10 @@ class watch_printer {
   }
   [[nodiscard]] std::future<void> end() { return ended_.get_future(); }
 
-  std::mutex opening;   // held until the line that says where the watch begins is written
-  secret_keys secrets;  // It is set while `opening` is held.
+  std::mutex opening;  // held until the line that says where the watch begins is written
+  // These two are set while `opening` is held. A deployment may declare further secrets at any time.
+  secret_keys secrets;
+  std::function<secret_keys()> read_secrets_again;
 
  private:
   template <class Print>
@@ -162,7 +167,12 @@ void run_watch(const invocation& asked) {
       [printer](const failure& why) { printer->on_end(why); }};
   const std::string begun = in.on_partitions() ? watch_partitions(in, asked, what, listener, *printer)
                                                : watch_revisions(in, asked, what, listener);
-  if (!asked.has("json") && !asked.has("keys-only")) printer->secrets = read_secrets(in, "/");
+  if (!asked.has("keys-only")) {
+    // The printer runs on the thread of `in`, and so needs a client of its own.
+    printer->read_secrets_again = [read = asked.has("json") ? read_strict_secrets : read_secrets,
+                                   beside = std::make_shared<cluster>(asked)] { return read(*beside, "/"); };
+    printer->secrets = printer->read_secrets_again();
+  }
   for (const std::string& key : what.keys) mention_directory(in, key);
   for (const std::string& name : asked.arguments) mention_config_space(in, asked, name);
   tell(begun);

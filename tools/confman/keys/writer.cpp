@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "changes/catalogs.hpp"
+#include "confman/detail/map/history_quotas.hpp"
 #include "exit_code.hpp"
 #include "hosts/space_hints.hpp"
 #include "system/system.hpp"
@@ -31,6 +32,27 @@ constexpr int most_layout_attempts = 100;
       exit_code::unknown,
       fmt::format("{0}. The cluster confirmed {2} of {1}; run the same command again to apply the rest", text,
                   counted(all, "change"), done));
+}
+
+// The quota also holds the versions of other keys, so half of it is already too much.
+void mention_lost_history(const plan& changes) {
+  std::size_t bytes = 0;
+  const key_change* large = nullptr;
+  for (const key_change& c : changes) {
+    if (!c.before) continue;
+    bytes += c.key.size() + c.before->size() + detail::kept_version_overhead;
+    if (c.before->size() > detail::max_kept_value_bytes) large = &c;
+  }
+  if (bytes > detail::shared_history_quota / 2)
+    tell(
+        "confman: warning: this change is too large for the durable history, so `confman rollback` may be "
+        "unable to "
+        "undo it, and other keys may lose their history. Take a backup or an export first");
+  else if (large != nullptr)
+    tell(fmt::format(
+        "confman: warning: the durable history keeps no value of more than 64 KiB, so `confman rollback` "
+        "may be unable to undo the change of {}",
+        word(large->key)));
 }
 
 }  // namespace
@@ -242,6 +264,7 @@ void writer::propose(plan changes, layout_update* update, const std::vector<std:
     common.erase(std::ranges::mismatch(common, changes.back().key).in1, common.end());
     changes = read_secrets(to_, common).marked(std::move(changes));
   }
+  if (!to_.on_partitions()) mention_lost_history(changes);
   if (changes.empty() || asked_.has("dry-run")) {
     print(json ? plan_json(changes, 0, notes) : plan_text(changes, changes.size()));
     if (changes.empty() && update) return propose_only_layouts(*update);

@@ -43,7 +43,7 @@ struct declared_key {
   // This omits the declarations that repeat the type and limits of a newer one.
   std::vector<declarer> distinct{};
   // These are true if they hold for any of the declarations.
-  bool secret = false, staged = false, takes_keys = false, has_check = false;
+  bool secret = false, staged = false, takes_keys = false, has_check = false, strict = false;
 };
 
 // A catalog_set is immutable, so any number of threads may use it. Its pointers and views are valid as long

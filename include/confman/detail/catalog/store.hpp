@@ -28,8 +28,11 @@ inline constexpr std::size_t max_catalogs = 256;
 // Binding catalogs and the others are counted separately, so that the others cannot keep out a binding one.
 inline constexpr std::size_t max_catalogs_per_program = 16;
 inline constexpr std::size_t max_unbinding_catalogs = 64;
-inline constexpr std::size_t max_declared_keys = 4096;
+inline constexpr std::size_t max_declared_keys = 131'072;
 inline constexpr fleet::duration catalog_lifetime = std::chrono::minutes(10);
+
+// Returns the hash as 16 hexadecimal digits.
+[[nodiscard]] CONFMAN_DECL std::string digits_of(catalog_hash hash);
 
 // A store caches the parsed catalogs. Only one thread may use it at a time.
 class store {
@@ -66,6 +69,8 @@ class store {
 
   std::shared_ptr<const catalog_set> set_ = std::make_shared<const catalog_set>();
   std::uint64_t index_revision_ = 0, stamp_ = 0;
+  std::uint64_t searched_for_ = 0;  // All keys had their marks at this stamp and time.
+  fleet::instant searched_at_{};
   std::map<catalog_hash, fleet::instant> last_used_;
 };
 

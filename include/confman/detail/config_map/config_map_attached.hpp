@@ -84,6 +84,12 @@ class attached_settings final : public map_source, public std::enable_shared_fro
 
   [[nodiscard]] bool leads_to(const setting_value& value) const noexcept { return binding_.leads_to(value); }
 
+  // Returns why a setting would refuse these changes, or "". It runs the `check` functions.
+  [[nodiscard]] std::string check(const setting_candidate& changes) {
+    if (const std::lock_guard lock(mutex_); !follows_) return {};
+    return binding_.check(changes, true);
+  }
+
   // Includes these settings in the process's reports. Call it at most once, after attach().
   void report_to(const std::shared_ptr<process_agent>& agent) {
     agent_ = agent;

@@ -79,6 +79,8 @@ class settings_of_map : public std::enable_shared_from_this<settings_of_map> {
   CONFMAN_DECL void end() noexcept;
   // Joins the threads of the settings. Call it after end(), when the node is closed.
   CONFMAN_DECL void finish();
+  // Runs the `check` functions of the attached settings on transaction::encoded(). Errors: bad_value.
+  [[nodiscard]] CONFMAN_DECL failure check(std::string_view items) const;
   // Returns the setting's key in this map. Errors: key_*, and bad_option if the setting is not attached.
   [[nodiscard]] CONFMAN_DECL result<std::string> key_of(const setting_value& value) const;
   // Releases the settings in a forked child. It takes no lock, which a thread of the parent may have held.

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "confman/config.hpp"
 #include "confman/detail/catalog/store.hpp"
@@ -97,6 +98,7 @@ class member_control {
   CONFMAN_DECL void write_catalogs(const moment& m);
   CONFMAN_DECL void drive_rollouts(const moment& m);
   CONFMAN_DECL void count_rollouts(const moment& m);
+  CONFMAN_DECL void resume_calls();
 
   control_owner& owner_;
   const node_id self_;
@@ -120,6 +122,8 @@ class member_control {
   instant last_work_ = instant::min(), next_work_ = instant::max();
   const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>();
   missing_catalogs missing_;
+  silence_log silences_;
+  std::vector<std::shared_ptr<call>> waiting_;  // These calls wait for a trial.
 };
 
 }  // namespace confman::detail::control

@@ -139,10 +139,14 @@ struct fleet_summary {
   // It is false while the member may lack the rows of running processes, as in the seconds after its start.
   bool complete = true;
   std::vector<std::string> problems{};  // These limits are exceeded.
+  // These say which processes are unguarded, unhealthy or out of reach. The second list concerns strict
+  // programs.
+  std::vector<std::string> remarks{}, violations{};
 
   template <class Archive>
   void serialize(Archive& archive) {
     archive(upgraded, live, left, lost, unknown, unhealthy, unreported, keys, truncated, complete, problems);
+    appended(archive, remarks, violations);
   }
 };
 
@@ -180,10 +184,12 @@ struct rollout_list {
 
 struct key_names {
   std::vector<std::string> keys{};
+  std::vector<std::string> strict{};  // A strict program declares these of them.
 
   template <class Archive>
   void serialize(Archive& archive) {
     archive(keys);
+    appended(archive, strict);
   }
 };
 
@@ -218,8 +224,8 @@ struct add_catalog {
   }
 };
 
-// Erases the catalogs of a program, or of one version. It fails while a live process has one of them. The
-// answer has the revision 0 if there was none.
+// Erases the catalogs of a program, or of one version, which may be given by a hash. It fails while a live
+// process has one of them. The answer has the revision 0 if there was none.
 struct forget_catalogs {
   using answer = done;
   std::string program, version{};
@@ -341,10 +347,33 @@ struct list_secrets {
   }
 };
 
+// Lists the keys below `directory` that have a durable history and no value.
+struct list_erased {
+  using answer = key_names;
+  std::string directory;
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(directory);
+  }
+};
+
+// Has running processes check each branch of transaction::encoded(), and answers when they have. If they have
+// not, the verdict still has `needs_trial`, and its warning says why.
+struct try_change {
+  using answer = verdict;
+  std::string items;
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(items);
+  }
+};
+
 // The position of an alternative is its kind on the wire, so add new ones at the end.
 using request = std::variant<list_catalogs, get_catalog, add_catalog, forget_catalogs, check_change,
                              summarize_fleet, list_processes, start_rollout, list_rollouts, end_rollout,
-                             upgrade, purge_history, list_secrets>;
+                             upgrade, purge_history, list_secrets, list_erased, try_change>;
 using answer = std::variant<done, catalog_list, catalog_text, verdict, fleet_summary, process_page,
                             rollout_list, key_names>;
 

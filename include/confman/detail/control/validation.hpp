@@ -3,6 +3,7 @@
 
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "confman/api/map/map_view.hpp"
 #include "confman/config.hpp"
@@ -10,6 +11,7 @@
 #include "confman/detail/catalog/store.hpp"
 #include "confman/detail/control/messages.hpp"
 #include "confman/detail/control/rights.hpp"
+#include "confman/transaction.hpp"
 
 namespace confman::detail::control {
 
@@ -17,6 +19,9 @@ namespace confman::detail::control {
 [[nodiscard]] CONFMAN_DECL catalog::verdict check_for(const rights& who, const catalog::catalog_set& catalogs,
                                                       std::string_view items, const map_view& map,
                                                       catalog::check_options options);
+
+// Returns the puts and erases of each branch of transaction::encoded() that has any.
+[[nodiscard]] CONFMAN_DECL std::vector<transaction> changes_by_branch(std::string_view items);
 
 // It caches the parsed catalogs, and runs no code of the host. Only one thread may use it at a time. Both
 // check functions fail with bad_value, and cost almost nothing for keys that no catalog covers.
@@ -33,7 +38,14 @@ class write_validator {
   [[nodiscard]] CONFMAN_DECL bool knows(const map_view& map, std::string_view program,
                                         std::string_view version);
 
+  // The last check has found that the write changes settings of a strict program, and that only a process can
+  // check one of their values.
+  bool is_strict = false, needs_trial = false;
+
  private:
+  [[nodiscard]] CONFMAN_DECL failure noted(const catalog::catalog_set& catalogs,
+                                           const catalog::verdict& found);
+
   catalog::store catalogs_;
 };
 

@@ -23,7 +23,7 @@ namespace confman::detail::fleet {
 inline constexpr duration silent_after = std::chrono::seconds(3);
 inline constexpr duration lost_after = std::chrono::seconds(10);
 inline constexpr duration absent_rows_stay = std::chrono::minutes(10);
-inline constexpr std::size_t max_catalog_bytes = std::size_t{256} << 10;
+inline constexpr std::size_t max_catalog_bytes = std::size_t{4} << 20;
 inline constexpr std::size_t max_wishes = 8;  // A link asks for at most this many catalogs at a time.
 
 // Truncates the row's texts and lists to their limits, and makes each text one line of UTF-8. It removes the

@@ -6,7 +6,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <type_traits>
 #include <vector>
 
 #include "confman/detail/core/random.hpp"
@@ -35,14 +34,6 @@ template <class Record>
   Record fields;
   if (reader(found); found != record_version || !reader(fields).ok()) return {};
   return fields;
-}
-
-// A record of release 0.3.0 ends before these fields, which then keep their values.
-template <class Archive, class... Fields>
-void appended(Archive& archive, Fields&... fields) {
-  if constexpr (std::is_same_v<Archive, bounded_reader>)
-    if (archive.remaining() == 0) return;
-  archive(fields...);
 }
 
 // Returns a process's place in a rollout, below whole_fleet. A share takes the places below it.

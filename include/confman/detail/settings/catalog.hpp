@@ -14,9 +14,10 @@
 
 namespace confman::detail {
 
-inline constexpr std::size_t max_catalog_bytes = std::size_t{256} << 10;
-// One transaction must be able to mark all keys of a catalog.
-inline constexpr std::size_t max_catalog_settings = 4000;
+inline constexpr std::size_t max_catalog_bytes = std::size_t{4} << 20;
+inline constexpr std::size_t max_catalog_settings = 16'384;
+// Members of release 0.3.0 ignore a larger catalog.
+inline constexpr std::size_t small_catalog_bytes = std::size_t{256} << 10;
 
 struct program_catalog {
   std::string program{}, version{};
@@ -38,8 +39,8 @@ struct program_catalog {
 
 // Returns the JSON form, with one line per setting and no final newline. The order of the settings and
 // repeated declarations do not affect it. It has no default of a key that any declaration marks as secret,
-// and no defaults at all if they would make it longer than max_catalog_bytes. It may still exceed the limits,
-// and parse_catalog() then says so.
+// and no defaults at all if they alone would make it longer than small_catalog_bytes or max_catalog_bytes. It
+// then drops the descriptions too if it must. It may still exceed the limits, and parse_catalog() says so.
 [[nodiscard]] CONFMAN_DECL std::string catalog_json(const program_catalog& catalog);
 
 // Returns the hash that identifies a catalog, which is never 0. It ignores defaults and white space. It takes

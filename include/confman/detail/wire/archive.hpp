@@ -315,4 +315,12 @@ class bounded_reader {
   bool sliced_ = false;
 };
 
+// The last fields of a message may be missing, because an earlier release wrote it. They keep their values.
+template <class Archive, class... Fields>
+void appended(Archive& archive, Fields&... fields) {
+  if constexpr (std::is_same_v<Archive, bounded_reader>)
+    if (archive.remaining() == 0) return;
+  archive(fields...);
+}
+
 }  // namespace confman::detail

@@ -5,6 +5,7 @@
 #include "confman/detail/catalog/impl/checks.ipp"
 #include "confman/detail/catalog/impl/json_schema.ipp"
 #include "confman/detail/catalog/impl/store.ipp"
+#include "confman/detail/control/impl/fleet_remarks.ipp"
 #include "confman/detail/control/impl/fleet_report.ipp"
 #include "confman/detail/control/impl/member_control.ipp"
 #include "confman/detail/control/impl/messages.ipp"

@@ -37,6 +37,7 @@ CONFMAN_DECL catalog_set::catalog_set(std::vector<entry> oldest_first) : entries
       key.by.push_back({program, &setting});
       key.secret = key.secret || setting.secret;
       key.staged = key.staged || setting.staged;
+      key.strict = key.strict || program->strict;
       key.takes_keys = key.takes_keys || setting.type.takes_keys();
       key.has_check = key.has_check || setting.has_check;
     }

@@ -16,7 +16,7 @@ namespace confman::detail::catalog {
 // The index has a line for each catalog: 16 digits of its hash, a space, its state and a newline.
 inline constexpr std::size_t hash_digits = 16, index_line_bytes = hash_digits + 3;
 
-[[nodiscard]] inline std::string digits_of(catalog_hash hash) {
+CONFMAN_DECL std::string digits_of(catalog_hash hash) {
   std::string digits(hash_digits, '0');
   for (auto digit = digits.rbegin(); hash != 0; hash >>= 4) *digit++ = "0123456789abcdef"[hash & 15];
   return digits;
@@ -48,7 +48,7 @@ inline constexpr std::size_t hash_digits = 16, index_line_bytes = hash_digits + 
 }
 
 // Adds the changes that make the `D` keys match `next`. Those that do not fit are left to expire(), but a
-// secret is always marked at once.
+// secret is marked first.
 inline void mark_keys(transaction& t, const map_view& now, const catalog_set& next) {
   const auto has_room = [&] { return t.size() + 1 < max_transaction_items; };
   // A member sends no heartbeat while it applies an entry, and moving one version takes about 2 microseconds.
@@ -61,13 +61,16 @@ inline void mark_keys(transaction& t, const map_view& now, const catalog_set& ne
   const auto guards_a_secret = [&](const record& mark) {
     return mark.value() == declared_secret && has_value_at_or_below(now, plain_key(mark.key()));
   };
-  for (const auto& [key, declared] : next.keys()) {
-    const std::string name = system_key(key_tag::declared, key);
-    const std::string_view wanted = declared.secret ? declared_secret : declared_plain;
-    const record* const mark = find_system(now, name);
-    if (mark == nullptr || (mark->value() != wanted && !guards_a_secret(*mark)))
-      if (has_room() && (has_time_for(key) || declared.secret)) put_system(t, name, wanted);
-  }
+  for (const bool is_secret : {true, false})
+    for (const auto& [key, declared] : next.keys()) {
+      if (!has_room()) return;
+      if (declared.secret != is_secret) continue;
+      const std::string name = system_key(key_tag::declared, key);
+      const std::string_view wanted = declared.secret ? declared_secret : declared_plain;
+      const record* const mark = find_system(now, name);
+      if (mark == nullptr || (mark->value() != wanted && !guards_a_secret(*mark)))
+        if (has_time_for(key) || declared.secret) put_system(t, name, wanted);
+    }
   scan_system(now, system_key(key_tag::declared, "/"), [&](const record& mark) {
     if (!has_room()) return false;
     const std::string key = plain_key(mark.key());
@@ -189,9 +192,17 @@ CONFMAN_DECL std::optional<transaction> store::expire(const map_view& now, fleet
   if (unpins) return step(now, catalog_set(std::move(all)));
   for (const entry& one : set_->entries())
     if (has_expired(one, time)) return erase(now, one.hash);
+  // The search visits every declared key. Without a change, only an erased secret can need it.
+  constexpr fleet::duration search_interval = std::chrono::minutes(1);
+  const bool is_large = set_->keys().size() > max_transaction_items;
+  if (is_large && searched_for_ == stamp_ && time < searched_at_ + search_interval) return std::nullopt;
   transaction marks;
   mark_keys(marks, now, *set_);
-  if (marks.size() == 0) return std::nullopt;
+  if (marks.size() == 0) {
+    searched_for_ = stamp_;
+    searched_at_ = time;
+    return std::nullopt;
+  }
   return step(now, *set_);
 }
 

@@ -551,8 +551,10 @@ CONFMAN_DECL const map_reader& control_access::state(const any_config_map& map) 
 
 CONFMAN_DECL failure any_config_map::check(const transaction& t) const {
   if (failure wrong = t.problem()) return wrong;
-  if (std::optional<failure> verdict = node_->check_remotely(t.encoded())) return *std::move(verdict);
-  return detail::control_access::check(*this, t, detail::control::skipped_checks::none);
+  const std::string items = t.encoded();
+  std::optional<failure> verdict = node_->check_remotely(items);
+  if (!verdict) verdict = detail::control_access::check(*this, t, detail::control::skipped_checks::none);
+  return *verdict ? *std::move(verdict) : settings_->check(items);
 }
 
 CONFMAN_DECL void any_config_map::live_as_member(std::shared_ptr<detail::any_node> node) {

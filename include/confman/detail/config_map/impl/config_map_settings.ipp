@@ -1,13 +1,16 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "confman/detail/config_map/config_map_attached.hpp"
 #include "confman/detail/config_map/config_map_settings.hpp"
+#include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/process/process_agent.hpp"
 
 namespace confman::detail {
@@ -119,6 +122,24 @@ CONFMAN_DECL void settings_of_map::end() noexcept {
 CONFMAN_DECL void settings_of_map::finish() {
   if (agent_) agent_->finish();
   if (threads_) threads_->finish();
+}
+
+CONFMAN_DECL failure settings_of_map::check(std::string_view items) const {
+  std::vector<std::map<std::string_view, std::optional<std::string_view>>> branches(1);
+  transaction_item item;
+  for (transaction_reader reader(items); reader.next(item);) {
+    if (item.kind == item_kind::otherwise) branches.emplace_back();
+    if (item.kind == item_kind::put) branches.back()[item.key] = item.value;
+    if (item.kind == item_kind::erase) branches.back()[item.key].reset();
+  }
+  for (const auto& branch : branches) {
+    setting_candidate changes;
+    for (const auto& [key, value] : branch)
+      changes.keys.push_back({std::string(key), std::optional<std::string>(value), 0});
+    for (const auto& one : copy_all())
+      if (std::string why = one->check(changes); !why.empty()) return {errc::bad_value, std::move(why)};
+  }
+  return {};
 }
 
 CONFMAN_DECL result<std::string> settings_of_map::key_of(const setting_value& value) const {

@@ -215,7 +215,8 @@ struct process_class {
 
 [[nodiscard]] inline std::vector<process_class> classify(const rollout::surroundings& at,
                                                          const std::vector<key_state>& keys,
-                                                         std::optional<std::uint64_t> absent_ms) {
+                                                         std::optional<std::uint64_t> absent_ms,
+                                                         const std::set<fleet::process_id>& ended) {
   std::vector<std::uint64_t> changes;
   changes.reserve(2 * keys.size());
   for (const key_state& key : keys)
@@ -227,7 +228,7 @@ struct process_class {
   at.rows.for_each([&](const fleet::known_process& process) {
     const fleet::process_row& row = *process.row;
     const bool live = process.state == fleet::presence::live;
-    if (!process.binding || process.state == fleet::presence::left) return true;
+    if (!process.binding || process.state == fleet::presence::left || ended.contains(row.id)) return true;
     // A process that the change has killed was last heard up to one heartbeat before that change.
     const auto silent = std::chrono::duration_cast<std::chrono::milliseconds>(at.now - process.absent_since -
                                                                               fleet::silent_after);
@@ -311,7 +312,8 @@ struct process_class {
 }
 
 CONFMAN_DECL void describe_keys(const rollout::surroundings& at, const summarize_fleet& asked,
-                                const rights& who, fleet_summary& into, std::size_t limit) {
+                                const rights& who, fleet_summary& into, std::size_t limit,
+                                const std::set<fleet::process_id>& ended) {
   const catalog::catalog_set& catalogs = at.catalogs;
   const key_state::rollout_map running = running_rollouts(at);
   std::vector<key_state> keys;
@@ -319,7 +321,7 @@ CONFMAN_DECL void describe_keys(const rollout::surroundings& at, const summarize
     if (key > asked.start_after && who.may_read(key))
       keys.emplace_back(at, *catalogs.keys().find(key), running, asked.keys.empty() ? 0 : asked.revision);
   if (keys.empty()) return;
-  const std::vector<process_class> classes = classify(at, keys, asked.absent_ms);
+  const std::vector<process_class> classes = classify(at, keys, asked.absent_ms, ended);
   std::size_t bytes = 0;
   for (const key_state& key : keys) {
     into.truncated = bytes >= limit;
@@ -387,33 +389,6 @@ CONFMAN_DECL process_page describe_processes(const rollout::surroundings& at, co
   };
   at.rows.for_each(visit, asked.start_after);
   return page;
-}
-
-CONFMAN_DECL void missing_catalogs::update(const fleet::table& rows, const catalog::catalog_set& catalogs,
-                                           fleet::instant now) {
-  if (std::exchange(scanned_, rows.changes()) != rows.changes()) {
-    std::map<fleet::catalog_hash, user> used;
-    rows.for_each([&](const fleet::known_process& process) {
-      const fleet::process_row& row = *process.row;
-      if (process.binding && process.state == fleet::presence::live && row.catalog != 0 &&
-          !used.contains(row.catalog))
-        used.emplace(row.catalog, user{row.name, used_[row.catalog].missing_since});
-      return true;
-    });
-    used_ = std::move(used);
-  }
-  for (auto& [hash, one] : used_)
-    one.missing_since =
-        catalogs.find(hash) != nullptr ? std::nullopt : std::optional(one.missing_since.value_or(now));
-}
-
-CONFMAN_DECL std::string missing_catalogs::problem_of(fleet::catalog_hash hash, fleet::instant now) const {
-  const auto found = used_.find(hash);
-  if (found == used_.end() || now < found->second.missing_since.value_or(now) + grace_period) return {};
-  return "the catalog of process " + detail::quoted(found->second.name) +
-         " is not stored, so its settings are not validated: look for the cause in the leader's log, and "
-         "check "
-         "that the map is not full";
 }
 
 }  // namespace confman::detail::control

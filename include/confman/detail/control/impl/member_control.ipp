@@ -109,6 +109,8 @@ CONFMAN_DECL void member_control::on_time() {
   if (leads) collect_catalogs(m);
   write_catalogs(m);
   if (leads) drive_rollouts(m);
+  silences_.update(rows_, now);
+  resume_calls();
 }
 
 CONFMAN_DECL void member_control::follow_members(instant now) {

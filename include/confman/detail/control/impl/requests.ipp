@@ -43,7 +43,11 @@ class member_control::call : public std::enable_shared_from_this<call> {
   }
 
  private:
-  using outcome = std::variant<failure, answer, transaction>;
+  friend member_control;
+  struct pending {};  // The handler runs again after the next change, or after rollout::step_interval.
+  using outcome = std::variant<failure, answer, transaction, pending>;
+  // The leader ends an unanswered trial sooner. This limit applies if there is no leader.
+  static constexpr std::chrono::seconds longest_trial{15};
   static constexpr int max_conflicts = 16;
 
   template <class Request>
@@ -55,6 +59,10 @@ class member_control::call : public std::enable_shared_from_this<call> {
     outcome next = std::visit([this](const auto& r) { return handle(r, moment(home_)); }, asked_);
     if (auto* const failed = std::get_if<failure>(&next)) return fail(std::move(*failed));
     if (auto* const whole = std::get_if<answer>(&next)) return done_(std::move(*whole));
+    if (std::holds_alternative<pending>(next)) {
+      home_.next_work_ = std::min(home_.next_work_, home_.owner_.now() + rollout::step_interval);
+      return home_.waiting_.push_back(shared_from_this());
+    }
     auto then = home_.guarded([self = shared_from_this()](const failure& failed, std::uint64_t revision) {
       self->home_.on_change();
       if (!failed) self->written_ = revision;
@@ -68,6 +76,8 @@ class member_control::call : public std::enable_shared_from_this<call> {
 
   // Any error but outcome_unknown would say that nothing was changed.
   void fail(failure why) {
+    if (is<try_change>() && why.code != errc::not_allowed && why.code != errc::bad_option)
+      return done_(unanswered(std::move(why.what)));
     if (written_ != 0) why = {errc::outcome_unknown, "only a part of the request may be done: " + why.what};
     done_(std::move(why));
   }
@@ -139,6 +149,8 @@ class member_control::call : public std::enable_shared_from_this<call> {
     };
     for (const auto& [key, declared] : m.catalogs->keys())
       if (declared.secret) add(key);
+    for (const std::string& key : names.keys)
+      if (m.catalogs->keys().find(key)->second.strict) names.strict.push_back(key);
     // A password does not become public because its program has been retired.
     scan_system(m.map, system_key(key_tag::declared, "/"), [&](const record& mark) {
       if (mark.value() != declared_secret) return true;
@@ -146,6 +158,21 @@ class member_control::call : public std::enable_shared_from_this<call> {
       return true;
     });
     return answer(std::move(names));
+  }
+
+  outcome handle(const list_erased& r, const moment& m) const {
+    if (failure wrong = validate_key(r.directory)) return wrong;
+    std::set<std::string> erased;
+    for (const key_tag tag : {key_tag::history, key_tag::last_good})
+      scan_system(m.map, system_key(tag, r.directory), [&](const record& version) {
+        if (std::string key = plain_key(version.key()); m.map.find(key) == nullptr && who_.may_read(key))
+          erased.insert(std::move(key));
+        return erased.size() <= max_transaction_keys;
+      });
+    if (erased.size() > max_transaction_keys)
+      return failure(errc::value_too_large, "too many keys have been erased below " +
+                                                detail::quoted(r.directory) + ": name a smaller directory");
+    return answer(key_names{{erased.begin(), erased.end()}});
   }
 
   outcome handle(const add_catalog& r, const moment& m) const {
@@ -168,14 +195,16 @@ class member_control::call : public std::enable_shared_from_this<call> {
     const std::map<fleet::catalog_hash, std::uint32_t> counts = live_processes();
     fleet::catalog_hash next = 0;
     for (const catalog::entry& one : m.catalogs->entries()) {
-      if (one.content->program != r.program || (!r.version.empty() && one.content->version != r.version))
-        continue;
+      const bool is_meant =
+          r.version.empty() || r.version == one.content->version || r.version == catalog::digits_of(one.hash);
+      if (one.content->program != r.program || !is_meant) continue;
       if (failure refused = may_declare(*one.content)) return refused;
       if (counts.contains(one.hash))
-        return failure(errc::bad_option,
-                       one.content->title() +
-                           " is still running, and would publish its catalog again: stop its "
-                           "processes first, or name another version");
+        return failure(
+            errc::bad_option,
+            one.content->title() +
+                " is still running, and would publish its catalog again: stop its "
+                "processes first, or name another version or a hash from `confman settings catalogs`");
       next = one.hash;
     }
     if (next != 0 && !knows_fleet(m)) return incomplete();
@@ -205,12 +234,53 @@ class member_control::call : public std::enable_shared_from_this<call> {
     verdict whole{.declared = std::move(found.declared)};
     if (r.skipped == skipped_checks::all) return answer(std::move(whole));
     whole.needs_trial = found.needs_trial;
+    fleet_summary guards;
+    describe_unguarded(m.at, guards);
+    for (auto* const texts : {&guards.violations, &guards.remarks})
+      for (std::string& text : *texts) whole.warnings.push_back({{}, std::move(text)});
     whole.unlisted = static_cast<std::uint32_t>(found.unlisted);
     for (catalog::finding& one : found.refusals)
       whole.refusals.push_back({std::move(one.key), std::move(one.message)});
     for (catalog::finding& one : found.warnings)
       whole.warnings.push_back({std::move(one.key), std::move(one.message)});
     return answer(std::move(whole));
+  }
+
+  [[nodiscard]] static answer unanswered(std::string why) {
+    return verdict{.warnings = {{{}, std::move(why)}}, .needs_trial = true};
+  }
+
+  // The branches are tried in turn.
+  outcome handle(const try_change& r, const moment& m) {
+    if (!trial_) {
+      if (const result<transaction> t = authorized(r.items); !t) return t.error();
+      trial_ = {changes_by_branch(r.items), m.at.now + longest_trial};
+    }
+    if (!m.upgraded) return answer(verdict());
+    if (written_ != 0) {
+      std::optional<rollout::status> now = rollout::read_status(m.at, started_);
+      if (!now || !rollout::has_ended(now->state))
+        return now && m.at.now < trial_->deadline ? outcome(pending())
+                                                  : unanswered("the trial did not end in time");
+      (void)redact(*now);
+      finding said{now->changes.size() == 1 ? now->changes.front().key : std::string(),
+                   std::move(now->reason)};
+      if (now->state == rollout::phase::refused) return answer(verdict{.refusals = {std::move(said)}});
+      if (now->state != rollout::phase::accepted) return unanswered(std::move(said.message));
+      if (!said.message.empty()) trial_->found.warnings.push_back(std::move(said));
+      written_ = 0;
+      trial_->branches.pop_back();
+    }
+    if (trial_->branches.empty()) return answer(std::move(trial_->found));
+    transaction next = trial_->branches.back();
+    if (!who_.actor.empty()) next.note(who_.actor, "");
+    result<rollout::start> start = m.cluster.complete
+                                       ? rollout::start_rollout(m.at, next.encoded(), {.trial_only = true}, 0)
+                                       : incomplete();
+    if (start.error().code == errc::busy && m.at.now < trial_->deadline) return pending();
+    if (!start) return start.error();
+    started_ = start->id;
+    return std::move(start->write).value_or(transaction());
   }
 
   // --- The fleet
@@ -227,7 +297,15 @@ class member_control::call : public std::enable_shared_from_this<call> {
     });
     for (const node_id id : home_.owner_.status().members.ids())
       summary.unreported += reporting.contains(id.value()) ? 0u : 1u;
-    describe_keys(m.at, r, who_, summary);
+    const std::set<fleet::process_id> ended =
+        r.absent_ms ? home_.silences_.ended_before(
+                          m.at, std::chrono::milliseconds(std::min<std::uint64_t>(*r.absent_ms, 1ULL << 40)),
+                          r.revision)
+                    : std::set<fleet::process_id>();
+    describe_keys(m.at, r, who_, summary, page_bytes, ended);
+    describe_unguarded(m.at, summary);
+    if (r.only_problems) describe_unhealthy(m.at, summary);
+    if (r.only_problems || r.absent_ms) describe_absent(m.at, ended, summary);
     if (home_.rows_.summary().exceeded)
       summary.problems.push_back("the fleet has more than " + std::to_string(fleet::max_rows) +
                                  " processes that report, so some are not counted");
@@ -359,7 +437,17 @@ class member_control::call : public std::enable_shared_from_this<call> {
   std::uint64_t started_ = 0;                  // The last transaction would start this rollout.
   std::optional<std::uint64_t> before_purge_;  // This was written_ when the purge was submitted.
   int conflicts_ = 0;
+  struct trial_progress {
+    std::vector<transaction> branches;  // These remain to be tried, the last one first.
+    instant deadline;
+    verdict found{};
+  };
+  std::optional<trial_progress> trial_;
 };
+
+CONFMAN_DECL void member_control::resume_calls() {
+  for (const std::shared_ptr<call>& one : std::exchange(waiting_, {})) one->run();
+}
 
 CONFMAN_DECL void member_control::handle(request asked, rights who, handler done) {
   std::make_shared<call>(*this, std::move(asked), std::move(who), std::move(done))->start();

@@ -35,25 +35,50 @@ CONFMAN_DECL catalog::verdict check_for(const rights& who, const catalog::catalo
   return catalog::check_transaction(catalogs, items, map, options);
 }
 
+CONFMAN_DECL std::vector<transaction> changes_by_branch(std::string_view items) {
+  std::vector<transaction> branches(1);
+  transaction_item item;
+  for (transaction_reader reader(items); reader.next(item);) {
+    if (item.kind == item_kind::otherwise) branches.emplace_back();
+    if (is_system_key(item.key)) continue;
+    if (item.kind == item_kind::put) branches.back().put(item.key, item.value);
+    if (item.kind == item_kind::erase) branches.back().erase(item.key);
+    if (item.kind == item_kind::erase_below) branches.back().erase_below(item.key);
+  }
+  std::erase_if(branches, [](const transaction& t) { return t.size() == 0; });
+  return branches;
+}
+
+CONFMAN_DECL failure write_validator::noted(const catalog::catalog_set& catalogs,
+                                            const catalog::verdict& found) {
+  for (const std::string& key : found.declared)
+    if (const auto setting = catalogs.keys().find(key); setting != catalogs.keys().end())
+      is_strict = is_strict || setting->second.strict;
+  needs_trial = is_strict && found.needs_trial;
+  return found.as_failure();
+}
+
 CONFMAN_DECL failure write_validator::check(const map_view& map, std::string_view key,
                                             std::optional<std::string_view> value, skipped_checks skipped,
                                             const rights& who) {
   const catalog::catalog_set& catalogs = *catalogs_.refresh(map);
+  is_strict = needs_trial = false;
   if (skipped == skipped_checks::all || !catalogs.may_cover(key)) return {};
   catalog::check_options options{.allow_staged = skipped == skipped_checks::staging};
   if (who.reads) options.may_read = std::cref(who.reads);
   const catalog::change one[] = {{key, value}};
   if (sees_all_of(who, catalogs, key))
-    return catalog::check_changes(catalogs, one, map, options).as_failure();
-  return catalog::check_changes(catalogs, one, catalog::unknown_values(), options).as_failure();
+    return noted(catalogs, catalog::check_changes(catalogs, one, map, options));
+  return noted(catalogs, catalog::check_changes(catalogs, one, catalog::unknown_values(), options));
 }
 
 CONFMAN_DECL failure write_validator::check_items(const map_view& map, std::string_view items,
                                                   skipped_checks skipped, const rights& who) {
   const catalog::catalog_set& catalogs = *catalogs_.refresh(map);
+  is_strict = needs_trial = false;
   if (skipped == skipped_checks::all || catalogs.entries().empty()) return {};
-  return check_for(who, catalogs, items, map, {.allow_staged = skipped == skipped_checks::staging})
-      .as_failure();
+  return noted(catalogs,
+               check_for(who, catalogs, items, map, {.allow_staged = skipped == skipped_checks::staging}));
 }
 
 CONFMAN_DECL bool write_validator::knows(const map_view& map, std::string_view program,

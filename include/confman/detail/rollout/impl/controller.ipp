@@ -137,15 +137,41 @@ class controller::turn {
     return shown_.stage_index == 1 && own != nullptr && own->content->strict;
   }
 
-  // A strict process waits only briefly in its start, so the other canaries' bakes begin again.
+  // A strict process waits only briefly in its start, so it is added before the others have baked. One of
+  // them may be dead already. The cohort therefore loses nobody, and gains only successors on the same
+  // machines.
   decision test_starts() {
-    if (shown_.stage_index != 1 || stored_.repeats >= max_repeats / 2 || open_slots(0).empty()) return {};
-    const std::vector<const fleet::process_row*> found = find_successors(at_, one_, jobs_);
-    if (std::none_of(found.begin(), found.end(),
-                     [this](const auto* row) { return row && tests_start(*row); }))
+    constexpr std::size_t most_named = 64;
+    cohort next = stored_.current;
+    if (shown_.stage_index != 1 || next.rule.share == whole_fleet || stored_.repeats >= max_repeats / 2 ||
+        chosen_size() > most_named || open_slots(0).empty())
       return {};
+    std::vector<const fleet::process_row*> found = find_successors(at_, one_, jobs_);
+    for (std::size_t i = 0; i < found.size(); ++i) {
+      const fleet::process_row* const row = found[i];
+      const slot& open = gathered_.slots[i];
+      if (row == nullptr) continue;
+      if (!tests_start(*row) || open.ends >= max_tries || row->name != open.name ||
+          row->catalog != open.catalog || row->member != open.member || row->member == at_.cluster.leader) {
+        found[i] = nullptr;
+        continue;
+      }
+      auto group = std::find_if(next.groups.begin(), next.groups.end(),
+                                [&](const auto& g) { return g.catalog == open.catalog; });
+      if (group == next.groups.end()) group = next.groups.insert(group, {open.catalog, {}, 1});
+      group->processes.insert(std::upper_bound(group->processes.begin(), group->processes.end(), row->id),
+                              row->id);
+      group->left -= std::min(group->left, 1U);
+      if (row->member != 0) next.members.push_back({row->id, row->member});
+    }
+    if (std::all_of(found.begin(), found.end(), [](const auto* row) { return row == nullptr; })) return {};
+    next.rule = {};
+    for (const cohort_group& group : next.groups)
+      next.rule.named.insert(next.rule.named.end(), group.processes.begin(), group.processes.end());
+    std::sort(next.rule.named.begin(), next.rule.named.end());
+    stored_.current.rule = next.rule;  // No process of it is new.
     next_ = with_successors(found);
-    return repeat();
+    return write_stage(1, std::move(next), true);
   }
 
   // Every holder has baked or left. Returns whether the slots let the stage pass. Otherwise `next` has what

@@ -82,8 +82,8 @@ CONFMAN_DECL failure check_size(const options& o, const caller& who, std::size_t
   if (bytes <= protocol::request_overhead_bytes) return {};
   constexpr std::size_t most_keys_bytes = max_keys_read_together * (sizeof(std::uint32_t) + max_key_bytes);
   if (kind == kind_of<protocol::get_many>() && bytes <= most_keys_bytes + small_request_bytes) return {};
-  // A role that writes no key may still add a catalog, which has at most 256 KiB unless it is indented.
-  if (controls && bytes <= std::size_t{1} << 20 && (who.rights->declare || who.rights->administer)) return {};
+  // A role that writes no key may still add a catalog, which has at most 4 MiB.
+  if (controls && bytes <= std::size_t{5} << 20 && (who.rights->declare || who.rights->administer)) return {};
   if (bytes <= payload + protocol::request_overhead_bytes)
     return authorize_any_write(who, "send a write or transaction of " + std::to_string(bytes) + " bytes");
   return {errc::value_too_large, "the request has " + std::to_string(bytes) + " bytes, but " +

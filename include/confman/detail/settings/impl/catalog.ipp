@@ -108,7 +108,8 @@ CONFMAN_DECL program_catalog catalog_of(const process_options& process,
 }
 
 // Returns the members of a setting's object, apart from its key and default.
-[[nodiscard]] inline std::string declaration_json(const setting_declaration& one, bool secret) {
+[[nodiscard]] inline std::string declaration_json(const setting_declaration& one, bool secret,
+                                                  bool described) {
   std::string out;
   append_json_member(out, "type", type_json(one.type));
   if (one.min) append_json_member(out, "min", json_text(*one.min));
@@ -117,12 +118,14 @@ CONFMAN_DECL program_catalog catalog_of(const process_options& process,
   if (secret) append_json_member(out, "secret", "true");
   if (one.staged) append_json_member(out, "staged", "true");
   if (!one.environment.empty()) append_json_member(out, "environment", json_text(one.environment));
-  if (!one.description.empty())
+  if (described && !one.description.empty())
     append_json_member(out, "description", json_text(description_line(one.description)));
   return out;
 }
 
-CONFMAN_DECL std::string catalog_json(const program_catalog& catalog) {
+// Returns the JSON form with and without the defaults.
+[[nodiscard]] inline std::pair<std::string, std::string> catalog_texts(const program_catalog& catalog,
+                                                                       bool described) {
   std::set<std::string_view> secrets;
   for (const setting_declaration& one : catalog.settings)
     if (one.secret) secrets.insert(one.key);
@@ -130,7 +133,7 @@ CONFMAN_DECL std::string catalog_json(const program_catalog& catalog) {
   std::map<std::pair<std::string_view, std::string>, std::string> defaults;
   for (const setting_declaration& one : catalog.settings) {
     const bool secret = secrets.contains(one.key);
-    std::string& member = defaults[{one.key, declaration_json(one, secret)}];
+    std::string& member = defaults[{one.key, declaration_json(one, secret, described)}];
     if (!secret && one.initial && one.initial->size() <= max_catalog_text_bytes && is_utf8(*one.initial))
       member = std::max(member, ", \"default\": " + json_text(*one.initial));
   }
@@ -149,8 +152,16 @@ CONFMAN_DECL std::string catalog_json(const program_catalog& catalog) {
     }
     return out + "\n  ]\n}";
   };
-  std::string whole = write(true);
-  return whole.size() < max_catalog_bytes ? whole : write(false);  // A file also has a final newline.
+  return {write(true), write(false)};
+}
+
+// The hash covers descriptions, so their presence must not depend on defaults. A file also has a final
+// newline.
+CONFMAN_DECL std::string catalog_json(const program_catalog& catalog) {
+  auto [whole, bare] = catalog_texts(catalog, true);
+  if (bare.size() >= max_catalog_bytes) return catalog_texts(catalog, false).second;
+  const std::size_t limit = bare.size() < small_catalog_bytes ? small_catalog_bytes : max_catalog_bytes;
+  return whole.size() < limit ? std::move(whole) : std::move(bare);
 }
 
 // The members of an object may be in any order. The settings are the objects at depth 2.
@@ -315,10 +326,9 @@ class catalog_parser {
 
 CONFMAN_DECL result<program_catalog> parse_catalog(std::string_view json) {
   if (json.size() > max_catalog_bytes)
-    return failure(
-        errc::value_too_large,
-        "the catalog has " + std::to_string(json.size()) +
-            " bytes, and the limit is 256 KiB: shorten the descriptions, or declare fewer settings");
+    return failure(errc::value_too_large,
+                   "the catalog has " + std::to_string(json.size()) +
+                       " bytes, and the limit is 4 MiB: declare fewer settings, or combine them in structs");
   return catalog_parser().parse(json);
 }
 
