@@ -25,6 +25,9 @@ struct client_role {
   // The role's catalogs and reports count for validation and rollouts, if it may read their keys. Those of
   // other roles are only listed. A relay needs this permission for the readers below it.
   bool declare = false;
+  // Unless this path is empty, `declare` applies only below it. A declared secret loses its history, so a
+  // strict member requires the path from roles that may not administer.
+  std::string declare_below{};
 
   // Returns a role that may read and write every key, administer the cluster, act as a relay and declare.
   [[nodiscard]] static client_role everything() { return {{"/"}, {"/"}, true, true, true}; }

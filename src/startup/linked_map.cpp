@@ -90,17 +90,6 @@ class member_timeout final : public read_operation {
   const std::function<void()> then_;
 };
 
-// Runs a function on a member's thread.
-class member_task final : public node_request {
- public:
-  explicit member_task(std::function<void()> work) : work_(std::move(work)) {}
-  void deliver(request_receiver&) override { std::unique_ptr<member_task>(this)->work_(); }
-  void discard() noexcept override { delete this; }
-
- private:
-  std::function<void()> work_;
-};
-
 }  // namespace
 
 // Gives a read to the reader itself, whichever route the node prefers.
@@ -229,7 +218,7 @@ void linked_node::link() {
   const std::shared_ptr<any_node> member = member_node();
   // The first copy takes long for a large map, and the member's thread must keep answering its peers.
   if (!linked_) runtime_.begin_with_member(member->map(), theirs_);
-  member->send_always(*new member_task([this, &of = *member] {
+  member->send_always(*new posted_task([this, &of = *member] {
     if (of.stops()) return;
     auto& map = static_cast<map_state&>(of.map());
     map.set_follower(*this);

@@ -113,7 +113,7 @@ std::vector<std::string> items_of_lines(given_option list) {
 }
 
 bool is_right_with_path(std::string_view item) {
-  return item.starts_with("read:/") || item.starts_with("write:/");
+  return item.starts_with("read:/") || item.starts_with("write:/") || item.starts_with("declare:/");
 }
 
 // If a path swallowed the next role's name, that role's further rights would go to this one.
@@ -122,7 +122,7 @@ std::string path_of_right(const given_option& list, const std::string& right) {
   bool swallows = path.find_first_of("=:", path.find_first_of(" \t;|\\")) != std::string::npos;
   swallows =
       swallows || is_one_of_words(path.substr(path.find_last_of(" \t;|=") + 1), "administer declare relay");
-  for (const char* const next : {"read:/", "write:/"})
+  for (const char* const next : {"read:/", "write:/", "declare:/"})
     swallows = swallows || path.find(next) != std::string::npos;
   if (swallows)
     list.refuse(right, "one right: put commas between rights, and each role on a line of its own");
@@ -130,7 +130,12 @@ std::string path_of_right(const given_option& list, const std::string& right) {
 }
 
 void read_right(const given_option& list, const std::string& right, client_role& role) {
-  if (is_right_with_path(right))
+  if (right.starts_with("declare:/")) {
+    if (!role.declare_below.empty())
+      list.refuse(right, "the role's only declare:/PATH: name a directory above all of its settings");
+    role.declare = true;
+    role.declare_below = path_of_right(list, right);
+  } else if (is_right_with_path(right))
     (right.starts_with("read") ? role.read : role.write).push_back(path_of_right(list, right));
   else if (right == "administer")
     role.administer = true;
@@ -139,7 +144,7 @@ void read_right(const given_option& list, const std::string& right, client_role&
   else if (right == "relay")
     role.relay = true;
   else if (right != "none")
-    list.refuse(right, "read:/PATH, write:/PATH, administer, declare, relay or none");
+    list.refuse(right, "read:/PATH, write:/PATH, declare:/PATH, administer, declare, relay or none");
 }
 
 // An item that begins with NAME= starts a role: "billing=read:/billing,write:/billing,ops=administer".

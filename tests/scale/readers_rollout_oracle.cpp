@@ -180,6 +180,8 @@ void rollout_oracle::on_record(intended_change& one, const rollout::running_roll
   check_fence(one, *by, passes);
   if (passes && !abandoned) one.attempts.back().index == 0 ? check_trial(one) : check_bake(one, *by);
   if (!begins) return;
+  for (std::uint32_t i = one.attempts.empty() ? 1 : one.attempts.back().index + 1; i < shown.stage_index; ++i)
+    if (one.pauses_at(i)) violate("evidence", one, "has skipped a pause");
   if (!passes && !one.attempts.empty()) ++w_.met["stage repeated"];
   one.attempts.push_back({now.stage_revision, w_.now(), shown.stage_index, now.stored.current});
   check_cohort(one, *by);
@@ -263,6 +265,10 @@ void rollout_oracle::check_trial(const intended_change& one) const {
 
 void rollout_oracle::check_bake(const intended_change& one, const proposer& by) const {
   const stage_attempt& attempt = one.attempts.back();
+  if (one.pauses_at(attempt.index)) {
+    if (!one.continued.contains(attempt.index)) violate("evidence", one, "has passed a pause by itself");
+    return void(++w_.met["pause ends"]);
+  }
   if (w_.now() - std::max(attempt.began, by.elected) < shortest_bake(one))
     violate("evidence", one, "has passed a stage that its leader has not watched for a whole bake");
   std::size_t size = 0, vouching = 0;
@@ -315,12 +321,8 @@ void rollout_oracle::check_coverage(const intended_change& one, bool whole_fleet
   const stage_attempt& attempt = one.attempts.back();
   if (!gentle || (!whole_fleet && !attempt.chosen.rule.labels.empty())) return;
   std::set<build> covered;
-  // The test of a start keeps the cohort, in which another catalog's canary may have left.
-  if (std::any_of(attempt.chosen.groups.begin(), attempt.chosen.groups.end(),
-                  [](const rollout::cohort_group& group) { return group.processes.empty(); }))
-    return;
   for (const rollout::cohort_group& group : attempt.chosen.groups)
-    covered.insert(lives.at(group.processes.front()).runs);
+    if (!group.processes.empty()) covered.insert(lives.at(group.processes.front()).runs);
   for (const auto& [id, life] : lives) {
     if (life.is_member || life.ended || !follows_a_key(life, one)) continue;
     if (life.fresh_since.value_or(attempt.began) + 6 * second > attempt.began) continue;

@@ -97,6 +97,9 @@ struct intended_change {
            (only_on == nullptr || only_on == life.of);
   }
   [[nodiscard]] bool is_running() const { return id != 0 && ended_revision == 0; }
+  [[nodiscard]] bool pauses_at(std::uint32_t index) const {
+    return index != 0 && index <= planned.stages.size() && planned.stages[index - 1].is_pause();
+  }
 
   int serial = 0;  // It is also the token of the request.
   effect does = effect::none;
@@ -105,6 +108,7 @@ struct intended_change {
   const process* only_on = nullptr;  // It spares the other machines.
   std::map<std::string, std::optional<std::string>> keys{};
   rollout::plan planned{};
+  std::set<std::uint32_t> continued{};  // The operator has asked to end the pauses with these indexes.
 
   // The oracle fills these in.
   std::uint64_t id = 0;

@@ -237,8 +237,8 @@ class small_fleet : public operated_world {
     static const std::vector<std::string> key_sets[] = {
         {"/a/x"}, {"/a/x"}, {"/a/y"}, {"/a/y"}, {"/c/z"}, {"/a/x", "/a/y"}, {"/a/x", "/c/z", "/undeclared"}};
     const std::vector<std::string>& keys = key_sets[dice_.below(std::size(key_sets))];
-    const char* const stages =
-        dice_.pick("1", "1", "1", "2", "2", "3", "1,50%", "30%", "zone=eu", "1,zone=eu,60%", "1,3");
+    const char* const stages = dice_.pick("1", "1", "1", "2", "2", "3", "1,50%", "30%", "zone=eu",
+                                          "1,zone=eu,60%", "1,3", "1,pause", "zone=eu,pause,50%,pause");
     intended_change& one = plan_change(does, keys, stages, dice_.pick(1, 2, 2, 4) * second);
     if (keys.size() == 2 && dice_.chance(300)) one.keys["/a/y"].reset();
     if (dice_.chance(200)) one.only = static_cast<build>(dice_.below(3));
@@ -248,6 +248,19 @@ class small_fleet : public operated_world {
     if (!w_.oracle.gentle) one.planned.tolerance = dice_.pick(0, 100, 100, 3400, 5000);
     one.planned.forced = !w_.oracle.gentle && dice_.chance(100);
     start(one);
+    if (one.pauses_at(2)) keep_continuing(one);
+  }
+
+  void keep_continuing(intended_change& one) {
+    w_.after(dice_.between(second, 8 * second), [this, &one] {
+      if (one.ended_revision != 0 || (one.id == 0 && w_.healing)) return;
+      if (const std::uint32_t index = one.attempts.empty() ? 0 : one.attempts.back().index;
+          one.pauses_at(index)) {
+        one.continued.insert(index);
+        ask(control::continue_rollout{one.id, index}, 1);
+      }
+      keep_continuing(one);
+    });
   }
 
   void write_something() {
@@ -484,6 +497,7 @@ TEST_CASE("rollouts: the invariants hold in small worlds with harmful values and
                                  "rollouts side by side",
                                  "rollout holds",
                                  "hold ends",
+                                 "pause ends",
                                  "stage repeated",
                                  "new leader continues",
                                  "proposal fails",

@@ -85,7 +85,7 @@ constexpr flag_usage flags[] = {
     {"catalog", 0, "FILE", "", "read this catalog file instead of the cluster"},
     {"program", 0, "NAME", "", "use only the catalogs of this program"},
     {"all", 0, "", "", "list each process"},
-    {"watch", 0, "", "", "follow the rollout until it ends; exit code 1 unless it is promoted"},
+    {"watch", 0, "", "", "follow the rollout until it ends or pauses; exit code 1 if it fails"},
 };
 
 constexpr flag_usage write_flags[] = {
@@ -202,6 +202,10 @@ const std::vector<command_usage> commands = {
      "put, erase, import, rollback or txn.",
      "rollout\nrollout 12\nrollout 12 --watch"},
     {"rollout abort", "ID", "actor", "end a rollout, and keep the old values", "", "rollout abort 12"},
+    {"rollout continue", "ID", "detach", "end a rollout's pause",
+     "It then watches the rollout until its end or its next pause. A canary that was\n"
+     "restarted during the pause must first survive its bake.",
+     "rollout continue 12"},
     {"rollout promote", "ID", "actor", "write a rollout's values now",
      "All processes get the new values at once, without the remaining stages.", "rollout promote 12"},
     {"lock", "KEY [COMMAND...]", "wait ttl actor", "run a command while holding a lock",

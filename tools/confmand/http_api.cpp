@@ -40,6 +40,7 @@ constexpr methods_of methods_there_are[] = {
     {resource::rollouts, "GET, HEAD, POST, OPTIONS"},
     {resource::abort_rollout, "POST, OPTIONS"},
     {resource::promote_rollout, "POST, OPTIONS"},
+    {resource::continue_rollout, "POST, OPTIONS"},
     {resource::sessions, "POST, OPTIONS"},
     {resource::session, "POST, DELETE, OPTIONS"},
 };
@@ -99,7 +100,7 @@ http_api::http_api(asio::io_context& io, confman::config_map& map, const setting
       repeated_(map),
       checks_(map),
       leader_(io),
-      watches_(io, map),
+      watches_(io, map, checks_),
       server_(io, {s.max_connections, s.map.max_value_bytes, s.idle_timeout, s.pause_timeout}, *this),
       workers_(io, std::min<std::size_t>(s.http_threads, std::max(2u, std::thread::hardware_concurrency())),
                max_waiting_for_workers),
@@ -175,6 +176,7 @@ void http_api::dispatch(const route& r, const call& c) {
     case resource::rollout:
     case resource::abort_rollout:
     case resource::promote_rollout:
+    case resource::continue_rollout:
       return use_rollout(r, c);
     case resource::status:
       return status(c);

@@ -49,14 +49,15 @@ std::vector<confman::difference> differences(const confman::config_map& map, con
   return all;
 }
 
-std::string json_of(const confman::difference& d, bool keys_only) {
+std::string json_of(const confman::difference& d, bool keys_only, bool is_secret) {
   json_writer json;
   origin_in_json(json.bytes("key", d.key()), d);
+  if (is_secret) json.boolean("secret", true);
   for (const auto& [name, entry] : {std::pair("before", &d.before), std::pair("after", &d.after)}) {
     if (!*entry) continue;
     json_writer side;
     side.number("revision", entry->modify_revision());
-    json.raw(name, sized_value(side, entry->value(), keys_only).finish());
+    json.raw(name, sized_value(side, entry->value(), keys_only || is_secret).finish());
   }
   return json.finish();
 }
@@ -186,6 +187,7 @@ void http_api::diff(const call& c) {
     const std::string start_after = parameter(c->req, "start_after").value_or("");
     const std::uint64_t from = revision_parameter(c->req, "from");
     const std::uint64_t to = number_parameter(c->req, "to").value_or(map_.snapshot().revision());
+    const auto catalogs = checks_.catalogs();
     json_writer entries('[');
     std::uint64_t count = 0;
     bool more = false;
@@ -194,7 +196,7 @@ void http_api::diff(const call& c) {
       if (d.key() <= start_after) continue;
       more = count == limit || entries.size() > page_bytes;
       if (more) break;
-      entries.raw({}, json_of(d, keys_only));
+      entries.raw({}, json_of(d, keys_only, catalogs->is_strict_secret(d.key())));
       last = d.key();
       ++count;
     }

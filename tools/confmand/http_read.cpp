@@ -143,13 +143,15 @@ void http_api::list_keys(const call& c) {
                      keys_only = flag_parameter(c->req, "keys_only")] {
     const confman::map_snapshot now = map_.snapshot();
     const std::string part = lower_case(parameter(c->req, "contains").value_or(""));
+    const auto catalogs = checks_.catalogs();
     key_page page(limit);
     now.for_each_prefix(prefix, parameter(c->req, "start_after").value_or(""), [&](const confman::record& r) {
       if (!part.empty() && lower_case(r.key()).find(part) == std::string::npos) return true;
       if (!page.has_room()) return false;
       json_writer entry;
       entry.bytes("key", r.key());
-      if (!keys_only) value_in_json(entry, r.value());
+      if (!keys_only)
+        catalogs->is_strict_secret(r.key()) ? entry.boolean("secret", true) : value_in_json(entry, r.value());
       entry.number("revision", r.modify_revision())
           .number("create_revision", r.create_revision())
           .number("key_version", r.key_version())

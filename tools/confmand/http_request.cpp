@@ -75,7 +75,8 @@ route find_route(std::string_view target) {
   if (take_prefix(rest, "/v1/rollouts/"))
     return find_numbered(rest, {{"", resource::rollout},
                                 {"/abort", resource::abort_rollout},
-                                {"/promote", resource::promote_rollout}});
+                                {"/promote", resource::promote_rollout},
+                                {"/continue", resource::continue_rollout}});
   const bool history = take_prefix(rest, "/v1/history");
   if (!history && !take_prefix(rest, "/v1/kv")) return {};
   // With the first slash encoded, a browser can name the key "/..", too.

@@ -42,6 +42,7 @@ enum class resource {
   rollout,
   abort_rollout,
   promote_rollout,
+  continue_rollout,
   lag,
   metrics,
   healthz,

@@ -58,7 +58,7 @@ json_writer& rollout_in_json(json_writer& json, const rollout::status& one) {
                 (change.value ? item.bytes("value", *change.value) : item.boolean("erase", true)).finish());
   }
   return json.number("id", one.id)
-      .string("state", rollout::phase_name(one.state))
+      .string("state", rollout::state_name(one))
       .boolean("ended", has_ended(one.state))
       .string("reason", one.reason)
       .string("actor", one.actor)
@@ -161,9 +161,19 @@ void http_api::use_rollout(const route& r, const call& c) {
       send_rollout(c, one);
     });
   };
-  const auto found = [c, reads, end, id = r.id](const rollout_answer& got) {
+  const auto resume = [this, c](const rollout::status& one) {
+    if (has_ended(one.state) || !rollout::is_at_pause(one))
+      throw own_problem(409, "rollout_not_paused", "The rollout is not at a pause",
+                        "rollout " + std::to_string(one.id) + " has the state " +
+                            std::string(rollout::state_name(one)) +
+                            (one.reason.empty() ? "" : ": " + one.reason));
+    ask(c, control::continue_rollout{one.id, one.stage_index},
+        [c](const control::rollout_list& now) { send_rollout(c, now.rollouts.at(0)); });
+  };
+  const auto found = [c, reads, end, resume, what = r.what, id = r.id](const rollout_answer& got) {
     if (got.error().code == confman::errc::bad_option) throw no_such_rollout(id);
     if (!got) throw problem_of_control(got.error());
+    if (what == resource::continue_rollout) return resume(got->rollouts.at(0));
     reads ? send_rollout(c, got->rollouts.at(0)) : end(id);
   };
   // Another member may have started the rollout a moment ago.

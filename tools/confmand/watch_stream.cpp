@@ -5,6 +5,7 @@
 
 #include "http_request.hpp"
 #include "json.hpp"
+#include "write_checks.hpp"
 
 namespace confmand {
 
@@ -17,12 +18,12 @@ constexpr std::size_t text_at_once = 16 << 10;  // all that a stream holds of it
 constexpr std::size_t large_value = 4 << 10;
 
 // Without its id.
-std::string event_of(const confman::change& c, bool keys_only) {
+std::string event_of(const confman::change& c, bool keys_only, bool is_secret = false) {
   const bool put = c.kind == confman::change_kind::put;
   json_writer data;
   data.bytes("key", c.key()).number("revision", c.revision()).string("version", to_string(c.at));
   if (put && keys_only) data.number("value_bytes", static_cast<std::uint64_t>(c.entry.value().size()));
-  if (put && !keys_only) value_in_json(data, c.entry.value());
+  if (put && !keys_only) is_secret ? data.boolean("secret", true) : value_in_json(data, c.entry.value());
   if (put)
     data.number("key_version", c.entry.key_version()).number("create_revision", c.entry.create_revision());
   else
@@ -183,6 +184,7 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
     }
     std::string text;
     piece large;
+    const auto catalogs = all_.checks_.catalogs();
     while (next_ < changes.size() && text.size() < text_at_once && !large.owner) {
       const confman::change c = std::move(changes[next_++]);
       // The changes of a transaction share a revision, and come in one batch. A client that is cut off among
@@ -190,10 +192,11 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
       const bool ends_revision = next_ == changes.size() || changes[next_].revision() != c.revision();
       through_ = ends_revision ? c.revision() : c.revision() - 1;
       text += id_line(through_);
-      if (!wish_.keys_only && c.entry.value().size() > large_value)
+      const bool is_secret = catalogs->is_strict_secret(c.key());
+      if (!wish_.keys_only && !is_secret && c.entry.value().size() > large_value)
         large = all_.shared_event(c);
       else
-        text += event_of(c, wish_.keys_only);
+        text += event_of(c, wish_.keys_only, is_secret);
     }
     call_->write({piece_of(std::move(text)), std::move(large)},
                  [self = shared_from_this()] { self->write_some(); });

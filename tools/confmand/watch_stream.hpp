@@ -41,6 +41,8 @@ class quiet_prefixes {
   std::optional<confman::watch_handle> all_;  // while there are prefixes
 };
 
+class write_checks;
+
 // All streams of the server. Belongs to the io_context's thread.
 class watch_streams {
  public:
@@ -52,7 +54,8 @@ class watch_streams {
     confman::timeline_id timeline{};  // `after` belongs to it; 0 skips the check
   };
 
-  watch_streams(asio::io_context& io, const confman::config_map& map) : io_(io), map_(map), quiet_(map) {}
+  watch_streams(asio::io_context& io, const confman::config_map& map, write_checks& checks)
+      : io_(io), map_(map), checks_(checks), quiet_(map) {}
 
   void open(const call& c, wish wanted);
   // Ends each with an error event that says the node is shutting down.
@@ -67,6 +70,7 @@ class watch_streams {
 
   asio::io_context& io_;
   const confman::config_map& map_;
+  write_checks& checks_;
   quiet_prefixes quiet_;
   std::map<std::pair<std::uint64_t, std::string>, std::weak_ptr<const std::string>> large_events_;
   std::unordered_set<std::shared_ptr<stream>> open_;

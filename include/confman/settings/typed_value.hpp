@@ -166,8 +166,9 @@ class typed_value final : public setting_value {
  private:
   using place_type = std::conditional_t<is_small, std::atomic<word_for<T>>, pin_slot>;
 
+  [[nodiscard]] bool has_check() const noexcept override { return rules_.check != nullptr; }
   void describe_type(setting_declaration& all) const override {
-    all.has_check = rules_.check != nullptr;
+    all.has_check = has_check();
     if constexpr (!std::same_as<limit_of<T>, no_limit>) {
       if (rules_.min) all.min = write_text<T>(*rules_.min);
       if (rules_.max) all.max = write_text<T>(*rules_.max);

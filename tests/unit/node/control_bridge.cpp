@@ -13,6 +13,7 @@ namespace confman::testing {
 namespace {
 
 struct unanswering_control final : control_listener {
+  void validate(own_writes::question, std::function<void(own_writes::verdict)>) noexcept override {}
   void on_change() noexcept override {}
   void on_peer(node_id, shared_bytes) noexcept override {}
   void on_leaving() noexcept override {}

@@ -424,8 +424,8 @@ void gate::roll_out(const transaction& t, const std::function<void()>& promoted)
     if (asked_.has("json")) print(rollout_view(one, true));
     throw command_error(code, rollout_outcome(one));
   }
-  if (promoted) promoted();
-  report(one.revision, rollout_outcome(one) + '\n', add_json);
+  if (promoted && !rollout::is_paused(one)) promoted();
+  report(rollout::is_paused(one) ? 0 : one.revision, rollout_outcome(one) + '\n', add_json);
 }
 
 result<control::fleet_summary> gate::wait_for_processes(std::uint64_t revision, std::size_t branch) {

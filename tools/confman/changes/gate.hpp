@@ -2,6 +2,7 @@
 // after it, or roll_out() in place of both the write and the report.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -36,6 +37,9 @@ class gate {
   void refuse_misplaced_file(const plan& changes, const std::vector<std::string>& keys);
 
   [[nodiscard]] bool rolls_out() const noexcept { return planned_.has_value(); }
+  [[nodiscard]] bool pauses() const {
+    return planned_ && std::ranges::any_of(planned_->stages, &rollout::stage::is_pause);
+  }
   // Starts the rollout of --stages, watches it unless --detach is given, and prints its result. Calls
   // promoted() once the keys have changed. Throws if the rollout has ended otherwise.
   void roll_out(const transaction& t, const std::function<void()>& promoted = {});

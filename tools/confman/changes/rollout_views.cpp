@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "confman/detail/rollout/plan.hpp"
 #include "text/amounts.hpp"
 #include "text/text.hpp"
@@ -73,6 +75,8 @@ std::optional<rollout::plan> rollout_plan_of(const invocation& asked) {
   if (asked.has("tolerate"))
     planned.tolerance = flag_value("tolerate", rollout::parse_share(asked.text("tolerate")));
   planned.forced = asked.has("force");
+  if (asked.has("wait") && std::ranges::any_of(planned.stages, &rollout::stage::is_pause))
+    wrong_usage("--wait can't be combined with a pause, at which this command ends: remove --wait");
   require_success(rollout::complete_plan(planned).error());
   return planned;
 }
@@ -81,7 +85,7 @@ void add_rollout(json_line& json, const rollout::status& one) {
   std::vector<std::string> stages;
   stages.reserve(one.planned.stages.size());
   for (const rollout::stage& each : one.planned.stages) stages.push_back(rollout::stage_text(each));
-  json.number("id", one.id).text("state", rollout::phase_name(one.state)).text("reason", one.reason);
+  json.number("id", one.id).text("state", rollout::state_name(one)).text("reason", one.reason);
   json.number("revision", one.state == phase::promoted ? std::optional(one.revision) : std::nullopt);
   json.number("stage", one.stage_index).texts("stages", stages).number("bake_ms", one.planned.bake_ms);
   json.text("tolerate", rollout::share_text(one.planned.tolerance)).boolean("forced", one.planned.forced);
@@ -107,7 +111,7 @@ std::string rollouts_view(const std::vector<rollout::status>& all, bool json) {
   for (const rollout::status& one : all) {
     std::string keys = one.changes.empty() ? "" : one.changes[0].key;
     if (changed_keys(one) > 1) keys += fmt::format(",+{}", changed_keys(one) - 1);
-    rows.push_back({std::to_string(one.id), std::string(rollout::phase_name(one.state)), stage_cell(one),
+    rows.push_back({std::to_string(one.id), std::string(rollout::state_name(one)), stage_cell(one),
                     utc_time(one.started_at), word_or_nothing(one.actor), word_or_nothing(keys),
                     phrase_or_nothing(one.reason)});
   }
@@ -123,7 +127,7 @@ std::string rollout_view(const rollout::status& one, bool json) {
   const bool ended = rollout::has_ended(one.state);
   table rows{
       {"rollout", std::to_string(one.id)},
-      {"state", std::string(rollout::phase_name(one.state))},
+      {"state", std::string(rollout::state_name(one))},
       {ended ? "outcome" : "progress", ended ? rollout_outcome(one) : rollout_progress(one)},
       {"plan", fmt::format("stages {}, each for {}; tolerates {}{}",
                            word(rollout::stages_text(one.planned.stages)), bake_in_words(one.planned),
@@ -141,7 +145,10 @@ std::string rollout_view(const rollout::status& one, bool json) {
 std::string rollout_progress(const rollout::status& one) {
   const std::vector<rollout::stage>& stages = one.planned.stages;
   std::string text = "trial: one process of each program checks the change";
-  if (one.stage_index != 0 && one.stage_index < stages.size())
+  if (rollout::is_at_pause(one))
+    text = fmt::format("stage {} of {} (pause): {}{}", one.stage_index, stages.size() - 1,
+                       cohort_in_words(one.cohort), rollout::is_paused(one) ? "; " + one.reason : "");
+  else if (one.stage_index != 0 && one.stage_index < stages.size())
     text = fmt::format("stage {} of {} ({}, for {}): {}", one.stage_index, stages.size() - 1,
                        rollout::stage_text(stages[one.stage_index]), bake_in_words(one.planned),
                        cohort_in_words(one.cohort));
@@ -153,6 +160,11 @@ std::string rollout_outcome(const rollout::status& one) {
   if (one.state == phase::promoted)
     return fmt::format("rollout {} promoted{}: revision {}", one.id,
                        one.reason.empty() ? "" : " (" + printable(one.reason) + ')', one.revision);
+  if (rollout::is_paused(one))
+    return fmt::format(
+        "rollout {0} is paused at {1}, and has not changed the {2} yet. Run `confman rollout continue {0}` "
+        "or `confman rollout abort {0}`",
+        one.id, stage_name(one), several ? "keys" : "key");
   if (one.state == phase::accepted) return fmt::format("rollout {} passed its trial", one.id);
   const std::string_view verb = one.state == phase::rolled_back  ? "rolled back"
                                 : one.state == phase::refused    ? "refused"
@@ -165,7 +177,8 @@ std::string rollout_outcome(const rollout::status& one) {
 }
 
 exit_code rollout_exit_code(const rollout::status& one) {
-  if (one.state == phase::promoted || one.state == phase::accepted) return exit_code::done;
+  if (one.state == phase::promoted || one.state == phase::accepted || rollout::is_paused(one))
+    return exit_code::done;
   return one.state == phase::unanswered ? exit_code::not_done : exit_code::no;
 }
 

@@ -37,7 +37,7 @@ void tell_skipped(const rollout::status& before, const rollout::status& now) {
   const bool is_promoted = now.state == rollout::phase::promoted && now.reason.empty();
   const std::size_t reached = is_promoted ? stages.size() : now.stage_index;
   for (std::size_t i = before.stage_index + 1; i < reached && now.planned.bake_ms >= 500; ++i)
-    if (i != now.stage_index)
+    if (i != now.stage_index && !stages[i].is_pause())
       tell(fmt::format(
           "stage {} ({}) was skipped, because it adds no safe canary. The leader and the voters that "
           "the majority needs get the values only at 100%",
@@ -67,7 +67,10 @@ void end_rollout(cluster& in, const invocation& asked, std::uint64_t id) {
 result<rollout::status> start_rollout(cluster& in, const transaction& t, const rollout::plan& planned) {
   std::random_device random;
   const std::uint64_t token = (std::uint64_t{random()} << 32 | random()) | 1;
-  return only_rollout(in.ask(control::start_rollout{t.encoded(), planned, token}));
+  result<rollout::status> started = only_rollout(in.ask(control::start_rollout{t.encoded(), planned, token}));
+  if (!started.error().what.starts_with("a stage has a label without a name")) return started;
+  return failure(errc::format_unsupported,
+                 "the member runs release 0.3.0, which has no pause: upgrade all members first");
 }
 
 rollout::status run_trial(cluster& in, const invocation& asked, const transaction& t) {
@@ -110,7 +113,7 @@ rollout::status watch_rollout(cluster& in, const invocation& asked, rollout::sta
   std::string shown;
   bool new_stage = true, in_outage = false;
   auto may_exist = answered;  // Since this time, the cluster has only said that there is no such rollout.
-  while (!rollout::has_ended(one.state)) {
+  while (!rollout::has_ended(one.state) && !rollout::is_paused(one)) {
     // The counts of a large cohort change all the time.
     if (std::string line = rollout_progress(one); line != shown && (new_stage || answered - told >= 2s)) {
       tell(shown = std::move(line));
@@ -161,8 +164,19 @@ void run_rollout(const invocation& asked) {
     throw command_error(exit_code::no,
                         fmt::format("there is no rollout {}: `confman rollout` lists the recent ones", id));
   rollout::status one = value_of(std::move(found));
-  if (!asked.is("rollout")) return end_rollout(in, asked, id);
-  if (!asked.has("watch")) return print(rollout_view(one, json));
+  const bool continues = asked.is("rollout continue");
+  if (!asked.is("rollout") && !continues) return end_rollout(in, asked, id);
+  // A restart during the pause may have ended the rollout, which the outcome below reports.
+  if (continues && !rollout::has_ended(one.state)) {
+    if (!rollout::is_at_pause(one))
+      throw command_error(exit_code::no,
+                          fmt::format("rollout {0} is not at a pause: {1}. `confman rollout {0} --watch` "
+                                      "waits for the next one",
+                                      id, rollout_progress(one)));
+    one = value_of(only_rollout(in.ask(control::continue_rollout{id, one.stage_index})));
+  }
+  if (continues ? asked.has("detach") && !rollout::has_ended(one.state) : !asked.has("watch"))
+    return print(rollout_view(one, json));
   one = watch_rollout(in, asked, std::move(one));
   const exit_code code = rollout_exit_code(one);
   if (json || code == exit_code::done) print(json ? rollout_view(one, true) : rollout_outcome(one) + '\n');

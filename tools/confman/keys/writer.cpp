@@ -245,9 +245,11 @@ void writer::roll_out(const plan& changes, layout_update* update) {
   transaction t = transaction_of(changes);
   add_note(t);
   // The layouts describe the new values, so they must wait for the promotion.
-  if (update && asked_.has("detach") && update->plan_after(changes).differs)
+  const bool ends_early = asked_.has("detach") || gate_.pauses();
+  if (update && ends_early && update->plan_after(changes).differs)
     tell(
-        "confman: with --detach the types and names for `confman export --typed` are not updated: after the "
+        "confman: with --detach or a pause, the types and names for `confman export --typed` are not "
+        "updated: after the "
         "promotion, run this command again without --stages");
   gate_.roll_out(t, [&] {
     if (update) store_layouts(*update);

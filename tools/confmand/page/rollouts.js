@@ -19,6 +19,7 @@ const mostEnded = 5,
   mostChanges = 5;
 const states = {
   running: ['active', 'Running'],
+  paused: ['warn', 'Paused until confman rollout continue'],
   holding: ['warn', 'Waiting for processes'],
   promoted: ['good', 'Completed'],
   refused: ['bad', 'Refused in the trial'],

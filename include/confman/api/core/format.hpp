@@ -21,19 +21,20 @@ using format_number = std::uint16_t;
 
 inline constexpr format_number oldest_format = 1;
 #if defined(CONFMAN_NEXT_FORMAT)
-inline constexpr format_number newest_format = 4;
+inline constexpr format_number newest_format = 5;
 #else
-inline constexpr format_number newest_format = 3;
+inline constexpr format_number newest_format = 4;
 #endif
 
 // A cluster keeps writing this format until a request needs a later one, even if all members read later
 // formats. Users who avoid the newer features can therefore downgrade at any time.
-inline constexpr format_number unasked_format = CONFMAN_NEXT(3 +) 1;
+inline constexpr format_number unasked_format = CONFMAN_NEXT(4 +) 1;
 
 // Returns the name of the first release that reads `format`, for error messages.
 [[nodiscard]] constexpr const char* first_release(format_number format) noexcept {
   constexpr const char* releases[] = {"confman 0.1.0 or later", "confman 0.2.0 or later",
-                                      "confman 0.3.0 or later", CONFMAN_NEXT("the next confman")};
+                                      "confman 0.3.0 or later", "confman 0.4.0 or later",
+                                      CONFMAN_NEXT("the next confman")};
   return format >= 1 && format <= sizeof releases / sizeof *releases ? releases[format - 1]
                                                                      : "a newer confman";
 }

@@ -70,6 +70,9 @@ class catalog_set {
       std::string_view key) const;
   // Returns whether one of settings_over(key) is secret.
   [[nodiscard]] CONFMAN_DECL bool is_secret(std::string_view key) const;
+  // Returns whether a strict program declares such a setting. Listings that are otherwise exact hide its
+  // value.
+  [[nodiscard]] CONFMAN_DECL bool is_strict_secret(std::string_view key) const;
   // Returns the outermost closed directory that contains `key` with a program that closes it, or null.
   using closed_index = std::map<std::string_view, const program_catalog*, std::less<>>;
   [[nodiscard]] CONFMAN_DECL const closed_index::value_type* closed_over(std::string_view key) const;

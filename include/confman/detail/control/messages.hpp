@@ -370,10 +370,22 @@ struct try_change {
   }
 };
 
+// Ends the pause of a rollout. A repeated request cannot end a later pause, because it names the stage.
+struct continue_rollout {
+  using answer = rollout_list;
+  std::uint64_t id = 0;
+  std::uint32_t stage_index = 0;
+
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(id, stage_index);
+  }
+};
+
 // The position of an alternative is its kind on the wire, so add new ones at the end.
 using request = std::variant<list_catalogs, get_catalog, add_catalog, forget_catalogs, check_change,
                              summarize_fleet, list_processes, start_rollout, list_rollouts, end_rollout,
-                             upgrade, purge_history, list_secrets, list_erased, try_change>;
+                             upgrade, purge_history, list_secrets, list_erased, try_change, continue_rollout>;
 using answer = std::variant<done, catalog_list, catalog_text, verdict, fleet_summary, process_page,
                             rollout_list, key_names>;
 

@@ -16,8 +16,9 @@ struct rights {
   std::function<bool(std::string_view key)> reads{}, writes{};
   bool administer = true;
   bool declare = true;
-  std::string actor{};  // If it is set, it replaces the actor that a request names.
-  std::string role{};   // It is empty for a client without a certificate.
+  std::string actor{};              // If it is set, it replaces the actor that a request names.
+  std::string role{};               // It is empty for a client without a certificate.
+  std::string declare_below = "/";  // It ends in '/'.
 
   [[nodiscard]] bool may_read(std::string_view key) const { return !reads || reads(key); }
   [[nodiscard]] bool may_write(std::string_view key) const { return !writes || writes(key); }

@@ -20,11 +20,16 @@ namespace confman::detail::control {
                                                       std::string_view items, const map_view& map,
                                                       catalog::check_options options);
 
+// Errors: not_allowed, if `found` concerns settings of a strict program and the caller may not administer.
+[[nodiscard]] CONFMAN_DECL failure may_force(const rights& who, const catalog::catalog_set& catalogs,
+                                             const catalog::verdict& found);
+
 // Returns the puts and erases of each branch of transaction::encoded() that has any.
 [[nodiscard]] CONFMAN_DECL std::vector<transaction> changes_by_branch(std::string_view items);
 
 // It caches the parsed catalogs, and runs no code of the host. Only one thread may use it at a time. Both
-// check functions fail with bad_value, and cost almost nothing for keys that no catalog covers.
+// check functions fail with bad_value or as may_force(), and cost almost nothing for keys that no catalog
+// covers.
 class write_validator {
  public:
   // Checks a put, or an erase if `value` is empty.
@@ -34,6 +39,9 @@ class write_validator {
   // Checks transaction::encoded().
   [[nodiscard]] CONFMAN_DECL failure check_items(const map_view& map, std::string_view items,
                                                  skipped_checks skipped, const rights& who);
+  [[nodiscard]] std::shared_ptr<const catalog::catalog_set> catalogs(const map_view& map) {
+    return catalogs_.refresh(map);
+  }
   // Returns whether `map` has a catalog of this version of the program.
   [[nodiscard]] CONFMAN_DECL bool knows(const map_view& map, std::string_view program,
                                         std::string_view version);
@@ -44,7 +52,8 @@ class write_validator {
 
  private:
   [[nodiscard]] CONFMAN_DECL failure noted(const catalog::catalog_set& catalogs,
-                                           const catalog::verdict& found);
+                                           const catalog::verdict& found, skipped_checks skipped,
+                                           const rights& who);
 
   catalog::store catalogs_;
 };

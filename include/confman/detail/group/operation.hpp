@@ -22,6 +22,7 @@ class write_operation {
  public:
   std::uint64_t id = 0;     // the submitter's name for it, for cancel(); unique while it waits
   shared_bytes command;     // encoded; the group may send it more than once
+  shared_bytes uploaded;    // The last entry of a large write has its whole value here, for validation.
   tick_count deadline = 0;  // absolute; when it passes: outcome_unknown, or no_leader if it was never sent
   // The command carries a session and a sequence number: it has one effect however often it is proposed, so
   // it is passed on again even where nobody can tell what became of it. Others end with outcome_unknown then.

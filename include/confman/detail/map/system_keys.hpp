@@ -13,6 +13,9 @@ namespace confman::detail {
 
 // The cluster must write this format before it can store a system key.
 inline constexpr format_number system_keys_format = 3;
+// Every leader of this format stops a rollout at a pause. A transaction needs it if it first expects the key.
+inline constexpr format_number pause_format = 4;
+inline constexpr std::string_view pause_format_key = "R4";
 
 // docs/format/system_keys.md specifies the keys and their values.
 enum class key_tag : char {

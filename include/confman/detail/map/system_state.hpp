@@ -72,8 +72,8 @@ CONFMAN_DECL transaction& erase_system(transaction& t, std::string_view key);
 // Erases the kept versions of the plain key `what`, or of all keys below it if it ends in '/'. Every member
 // also drops its whole in-memory history, because at() and diff() would still show the values.
 CONFMAN_DECL transaction& purge_history(transaction& t, std::string_view what);
-// Returns a transaction that changes nothing, but needs system_keys_format.
-[[nodiscard]] CONFMAN_DECL transaction format_raise();
+// Returns a transaction that changes nothing, but needs `format`: system_keys_format or pause_format.
+[[nodiscard]] CONFMAN_DECL transaction format_raise(format_number format = system_keys_format);
 
 // --- durable history
 

@@ -46,11 +46,18 @@ inline constexpr std::string_view transaction_upload_key = "/";
 inline constexpr std::string_view system_upload_key = "/\xffs";
 
 [[nodiscard]] CONFMAN_DECL bool names_system_keys(std::string_view items) noexcept;
+[[nodiscard]] CONFMAN_DECL bool needs_pause_format(std::string_view items) noexcept;
 [[nodiscard]] inline std::string_view upload_key_of(std::string_view items) noexcept {
   return names_system_keys(items) ? system_upload_key : transaction_upload_key;
 }
 
 CONFMAN_DECL void append_item(std::string& bytes, const transaction_item& item);
+// Returns the items of a transaction that puts or erases one key.
+[[nodiscard]] inline std::string items_of_write(std::string_view key, bool puts, std::string_view value) {
+  std::string items;
+  append_item(items, {puts ? item_kind::put : item_kind::erase, key, puts ? value : std::string_view()});
+  return items;
+}
 
 // Reads the items in their order. Never reads beyond the bytes, whatever they are.
 class transaction_reader {

@@ -14,6 +14,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/group/group.hpp"
 #include "confman/detail/group/operation.hpp"
+#include "confman/detail/node/own_writes.hpp"
 
 namespace confman::detail {
 
@@ -25,6 +26,9 @@ class control_listener {
   virtual void on_peer(node_id from, shared_bytes bytes) noexcept = 0;
   // The member stops in an orderly way. It waits briefly for control_bridge::said_goodbye().
   virtual void on_leaving() noexcept = 0;
+  // Calls `done` from any thread, unless the member stops or lacks memory.
+  virtual void validate(own_writes::question asked,
+                        std::function<void(own_writes::verdict)> done) noexcept = 0;
 
  protected:
   ~control_listener() = default;
@@ -76,6 +80,9 @@ class control_bridge final : private read_operation {
   [[nodiscard]] CONFMAN_DECL failure publish(const group& raft, const map_state& map, bool ready);
   CONFMAN_DECL void on_metadata(const cluster_metadata& known);
   CONFMAN_DECL void on_peer(node_id from, shared_bytes bytes) const;
+  void validate(own_writes::question asked, std::function<void(own_writes::verdict)> done) const {
+    if (const auto listener = listener_.lock()) listener->validate(std::move(asked), std::move(done));
+  }
   CONFMAN_DECL void begin_goodbye(group& raft, const map_state& map);
   [[nodiscard]] bool says_goodbye(tick_count now) const noexcept {
     return now < goodbye_until_ && !said_goodbye_;

@@ -18,6 +18,7 @@
 #include "confman/detail/async/caught.hpp"
 #include "confman/detail/group/group.hpp"
 #include "confman/detail/map/map_state.hpp"
+#include "confman/detail/map/system_state.hpp"
 #include "confman/detail/monitor/node_monitor.hpp"
 #include "confman/detail/node/any_node.hpp"
 #include "confman/detail/node/boot_clock.hpp"
@@ -25,6 +26,7 @@
 #include "confman/detail/node/large_write.hpp"
 #include "confman/detail/node/metadata_file.hpp"
 #include "confman/detail/node/node_options.hpp"
+#include "confman/detail/node/own_writes.hpp"
 #include "confman/detail/node/raft_runtime.hpp"
 
 namespace confman::detail {
@@ -135,7 +137,7 @@ class group_node : public Base, protected request_receiver, private upload_port 
   void accept(write_operation& operation) final {
     if (!this->running()) return operation.complete(errc::stopped, {});
     operation.deadline = request_deadline();
-    node().submit_write(operation);
+    submit_entry(operation);
   }
   void accept(read_operation& operation) final {
     if (!this->running()) return operation.complete(errc::stopped);
@@ -153,7 +155,10 @@ class group_node : public Base, protected request_receiver, private upload_port 
     if (!this->running()) return done({failure(errc::stopped)});
     node().group_for_work().submit(std::move(call), request_deadline(), std::move(done));
   }
-  void cancel_upload(std::uint64_t id) final { uploads_.cancel(id, asio::error::operation_aborted); }
+  void cancel_upload(std::uint64_t id) final {
+    own_writes_.end(id, asio::error::operation_aborted);
+    uploads_.cancel(id, asio::error::operation_aborted);
+  }
   [[nodiscard]] tick_count deadline_after(std::chrono::milliseconds time) {
     return node().raft()->now() + static_cast<tick_count>(time / options_.tick) + 1;
   }
@@ -176,6 +181,11 @@ class group_node : public Base, protected request_receiver, private upload_port 
   }
   void work_for_control() {
     bridge_.work(node().group_for_work(), *this->machine_, this->ready_.ready(), options_.request_timeout);
+  }
+  void work_for_own_writes() {
+    if (own_writes_.empty()) return;
+    if (!this->running()) return own_writes_.end({}, errc::stopped);
+    own_writes_.work(node().raft()->now(), !bridge_.holds_writes());
   }
   void publish_to_control(const group& g) {
     if (const failure old = bridge_.publish(g, *this->machine_, this->ready_.ready());
@@ -281,7 +291,19 @@ class group_node : public Base, protected request_receiver, private upload_port 
   [[nodiscard]] const Node& node() const noexcept { return static_cast<const Node&>(*this); }
 
   [[nodiscard]] bool accepts_entries() const final { return this->running(); }
-  void submit_entry(write_operation& entry) final { node().submit_write(entry); }
+  void submit_entry(write_operation& entry) final {
+    if (!options_.validates_own_writes) return node().submit_write(entry);
+    if (const std::uint64_t now = this->machine_->revision(); std::exchange(hashed_at_, now) != now)
+      catalogs_hash_ = system_hash(this->machine_->read(), key_tag::catalog);
+    own_writes_.add(entry, bridge_.holds_writes() ? std::nullopt : std::optional(catalogs_hash_));
+  }
+  void ask_for_verdict(own_writes::question asked) {
+    bridge_.validate(std::move(asked), [this](own_writes::verdict got) {
+      send_always(*new posted_task([this, whole = std::move(got)] {
+        this->running() ? own_writes_.on_verdict(whole) : own_writes_.end({}, errc::stopped);
+      }));
+    });
+  }
   [[nodiscard]] tick_count group_ticks() final { return node().raft()->now(); }
   [[nodiscard]] std::chrono::microseconds steady_time() const final {
     return std::chrono::duration_cast<std::chrono::microseconds>(
@@ -290,6 +312,10 @@ class group_node : public Base, protected request_receiver, private upload_port 
 
   upload_queue uploads_{*this, options_.group,
                         static_cast<tick_count>(options_.request_timeout / options_.tick) + 1};
+  own_writes own_writes_{{[this](write_operation& write) { node().submit_write(write); },
+                          [this](own_writes::question asked) { ask_for_verdict(std::move(asked)); }},
+                         options_.group.max_waiting};
+  std::uint64_t hashed_at_ = 0, catalogs_hash_ = 0;  // The map had this hash of catalogs at this revision.
   incarnation_id incarnation_;
   bool is_unstored_ = false;  // The last attempt to store the metadata has failed.
   std::atomic<bool> offers_leases_{false};

@@ -23,8 +23,9 @@ struct node_options {
   log_options log;
   snapshot_options snapshots;
   bool snapshot_on_stop = false;
-  bool reports_process = false;  // options.process names a program.
-  bool keeps_format = false;     // The operator has chosen the old format, so it needs no warning.
+  bool reports_process = false;       // options.process names a program.
+  bool validates_own_writes = false;  // That program is strict.
+  bool keeps_format = false;          // The operator has chosen the old format, so it needs no warning.
   std::chrono::milliseconds tick{10};
   std::chrono::milliseconds request_timeout{5000};
   history_limits history;

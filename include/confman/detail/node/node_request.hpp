@@ -85,4 +85,15 @@ class request_receiver {
   ~request_receiver() = default;
 };
 
+// Runs a function on the node's thread.
+class posted_task final : public node_request {
+ public:
+  explicit posted_task(std::function<void()> work) : work_(std::move(work)) {}
+  void deliver(request_receiver&) override { std::unique_ptr<posted_task>(this)->work_(); }
+  void discard() noexcept override { delete this; }
+
+ private:
+  std::function<void()> work_;
+};
+
 }  // namespace confman::detail

@@ -129,12 +129,15 @@ class process_reporter {
   CONFMAN_DECL void update_progress(fleet::process_row& next) const;
   CONFMAN_DECL void plan_next_step(const situation& at);
 
+  CONFMAN_DECL void check_values_again();
+
   const process_options options_;
   const fleet::instant started_;
   const std::shared_ptr<exposure_record> exposure_;
   const map_reader& map_;
   std::vector<group> groups_;
   fleet::process_row row_;
+  std::string broken_rule_;
   fleet::instant now_{}, next_time_{};
 
   std::shared_ptr<const std::string> catalog_ = std::make_shared<const std::string>();

@@ -98,6 +98,7 @@ struct feed_request {
   bool closing = false;  // The reader stops. It only delivers rows, and is answered at once.
   // This is not sent. The source's server sets it if the reader's role has the permission `declare`.
   bool declares = false;
+  std::string declares_below{};  // If the source sets this too, it narrows `prefix` for the reader's row.
   // These two fields are appended last.
   feed_demand demand{};
   bool amends = false;  // The message only replaces the demand of the pending request, and gets no answer.

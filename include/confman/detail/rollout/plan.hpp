@@ -34,8 +34,8 @@ inline constexpr std::uint64_t max_bake_ms = 7ull * 24 * 60 * 60 * 1000;
 // Returns 1,1%,10%,100%.
 [[nodiscard]] CONFMAN_DECL std::vector<stage> default_stages();
 
-// Reads a list such as "1, zone=eu, 0.5%, 100%", and appends 100% if it is missing. The result has no trial.
-// Errors: bad_option.
+// Reads a list such as "1, pause, zone=eu, 0.5%, 100%", and appends 100% if it is missing. The result has no
+// trial. Errors: bad_option.
 [[nodiscard]] CONFMAN_DECL result<std::vector<stage>> parse_stages(std::string_view text);
 // Reads a share from "0%" to "100%" with up to two decimals, such as a tolerance. "0" needs no percent sign.
 // Errors: bad_option.
@@ -48,6 +48,19 @@ inline constexpr std::uint64_t max_bake_ms = 7ull * 24 * 60 * 60 * 1000;
 [[nodiscard]] CONFMAN_DECL std::string stages_text(const std::vector<stage>& stages);
 // Returns the enumerator's name, such as "rolled_back".
 [[nodiscard]] CONFMAN_DECL std::string_view phase_name(phase state) noexcept;
+
+// A rollout that waits at a pause is `running`, and has this reason.
+inline constexpr std::string_view paused_text = "it waits for `confman rollout continue`";
+[[nodiscard]] inline bool is_at_pause(const status& one) noexcept {
+  return one.stage_index < one.planned.stages.size() && one.planned.stages[one.stage_index].is_pause();
+}
+[[nodiscard]] inline bool is_paused(const status& one) noexcept {
+  return one.state == phase::running && one.reason == paused_text;
+}
+// Returns phase_name(), or "paused".
+[[nodiscard]] inline std::string_view state_name(const status& one) noexcept {
+  return is_paused(one) ? "paused" : phase_name(one.state);
+}
 
 // Checks a plan from any source, and returns it as it is stored: with the trial first and 100% last, and with
 // the default stages if it has none. Errors: bad_option.

@@ -10,6 +10,7 @@
 #include "confman/api/map/map_view.hpp"
 #include "confman/config.hpp"
 #include "confman/detail/rollout/candidate_record.hpp"
+#include "confman/detail/rollout/plan.hpp"
 #include "confman/detail/rollout/rollout_status.hpp"
 #include "confman/transaction.hpp"
 
@@ -103,11 +104,12 @@ struct evidence {
   std::vector<fleet::catalog_hash> tested_jobs{};  // One job of each has survived the values.
   std::vector<program_health> health_before{};
   std::string untested_job{}, started_with_values{};  // Each names one such process.
+  std::uint32_t continued_at = 0;                     // An operator has ended the pause with this index.
 
   template <class Archive>
   void serialize(Archive& archive) {
     archive(is_kept, slots, is_retry, is_unproven, unreplaced, tested_jobs, health_before, untested_job,
-            started_with_values);
+            started_with_values, continued_at);
   }
 };
 
@@ -122,8 +124,10 @@ struct rollout_record {
   evidence gathered{};
 
   [[nodiscard]] std::uint64_t bake_ms() const noexcept {
-    return shown.planned.bake_ms * (gathered.is_retry ? 2 : 1);
+    return shown.planned.bake_ms * (gathered.is_retry ? 2 : is_at_pause(shown) ? 0 : 1);
   }
+  // In these stages, a strict canary that is restarted gets the values before its constructor returns.
+  [[nodiscard]] bool tests_starts() const noexcept { return shown.stage_index == 1 || is_at_pause(shown); }
 
   template <class Archive>
   void serialize(Archive& archive) {

@@ -20,6 +20,12 @@ struct stage {
   std::uint32_t amount = whole_fleet;  // This is a number of processes, or a share.
   std::string label{}, value{};
 
+  // A pause is a label without a name, which programs of release 0.3.0 can list but never start.
+  [[nodiscard]] static stage pause() { return {stage_kind::label, 0, {}, "pause"}; }
+  [[nodiscard]] bool is_pause() const noexcept {
+    return kind == stage_kind::label && label.empty() && value == "pause";
+  }
+
   friend bool operator==(const stage&, const stage&) = default;
   template <class Archive>
   void serialize(Archive& archive) {

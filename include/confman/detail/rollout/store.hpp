@@ -63,6 +63,10 @@ struct running_rollout;
 [[nodiscard]] CONFMAN_DECL std::optional<std::string> reason_to_abort(const surroundings& at,
                                                                       const running_rollout& one);
 
+// Returns the transaction that ends the pause at `stage_index`, unless the rollout is elsewhere or has it.
+[[nodiscard]] CONFMAN_DECL std::optional<transaction> continue_rollout(const map_view& view, std::uint64_t id,
+                                                                       std::uint32_t stage_index);
+
 // Returns the transaction that promotes a rollout, or that rolls it back if a present catalog refuses a
 // value. `state` and `reason` then have the outcome.
 [[nodiscard]] CONFMAN_DECL transaction checked_promotion(const surroundings& at, const running_rollout& one,

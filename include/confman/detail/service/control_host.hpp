@@ -17,6 +17,14 @@
 
 namespace confman::detail::service {
 
+// Returns the answer to a write whose validation has waited in vain for the member to catch up.
+[[nodiscard]] inline failure cannot_validate(std::error_code of_read) {
+  if (of_read != errc::timed_out) return {of_read, of_read.message()};
+  return {errc::no_leader,
+          "this member could not catch up with a leader in time, so it cannot validate the write: check that "
+          "a majority of the voters is running"};
+}
+
 // Its own work is urgent, so clients' use of the CPU share cannot delay a rollback. It sets no timer while
 // the cluster's format cannot store system keys, except to release held writes. Only the loop's thread may
 // use it, and it must outlive the loop's last handler.
@@ -38,6 +46,16 @@ class control_host final : private control::control_owner {
   CONFMAN_DECL void on_own_row(fleet::process_row row, std::shared_ptr<const std::string> catalog);
   CONFMAN_DECL void handle(control::request asked, control::rights who,
                            control::member_control::handler done);
+
+  struct unchecked_write {
+    std::string items;  // This is transaction::encoded().
+    once token{};
+    control::skipped_checks skipped = control::skipped_checks::none;
+    control::rights who{};
+  };
+  // Checks a write against the current state and catalogs, and has running processes try the values of strict
+  // programs. It calls `done` once, with the reason why the write must not be proposed if there is one.
+  CONFMAN_DECL void validate(unchecked_write write, std::function<void(failure)> done);
 
   // Calls `done` when all peers have acknowledged this member's rows, which may be never.
   CONFMAN_DECL void when_flushed(std::function<void()> done);

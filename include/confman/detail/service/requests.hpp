@@ -134,14 +134,6 @@ struct request_context {
   return e ? wire_bytes(*e) : 1;
 }
 
-// Returns the answer to a write whose validation has waited in vain for the member to catch up.
-[[nodiscard]] inline failure cannot_validate(std::error_code of_read) {
-  if (of_read != errc::timed_out) return {of_read, of_read.message()};
-  return {errc::no_leader,
-          "this member could not catch up with a leader in time, so it cannot validate the write: check that "
-          "a majority of the voters is running"};
-}
-
 // Tells the log what an administrator asks for: "take a snapshot". Unlike refusals, none is left out.
 CONFMAN_DECL void report_administration(const connection& client, const std::string& what);
 

@@ -111,6 +111,8 @@ class setting_value {
   // The registry's record of this value, which owns this object.
   struct kept_value* kept = nullptr;
 
+  [[nodiscard]] virtual bool has_check() const noexcept = 0;
+
  private:
   // Sets the type, the default, the limits and has_check.
   virtual void describe_type(setting_declaration& all) const = 0;

@@ -269,6 +269,7 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
                                                     std::string_view whole) const;
   [[nodiscard]] CONFMAN_DECL std::string check_candidate(const settings_source* source,
                                                          const setting_candidate& whole, bool is_trial) const;
+  [[nodiscard]] CONFMAN_DECL std::string check_again(const settings_source* source) const;
   [[nodiscard]] CONFMAN_DECL calls use_candidates(const settings_source* source,
                                                   const std::vector<setting_candidate>& all);
   // Returns the declarations below the directory `below`, or below that of the source if it is empty.

@@ -153,6 +153,8 @@ class settings_binding {
   // Returns why a setting would refuse `candidate`, or "" if none would. The text has no secret. A trial is
   // checked without the candidates in use, and also fails at a misspelt field.
   [[nodiscard]] CONFMAN_DECL std::string check(const setting_candidate& candidate, bool is_trial) const;
+  // Runs the `check` functions on the values in force, and returns the first refusal or "".
+  [[nodiscard]] CONFMAN_DECL std::string check_again() const;
   // Replaces the candidates in use, and takes the source's newest values in the same step. A candidate ends
   // by itself in the step that takes a change of one of its keys. Refused keys search for their last known
   // good value again. It blocks like the take functions.

@@ -153,7 +153,8 @@ inline constexpr known_option known_options[] = {
      "accept, dial or only: the steps from plain text to TLS without downtime (only)"},
     {"role", restricts, "options.clients options.clients.roles reader_options.clients.roles", "NAME=RIGHTS",
      "rights of clients on the member port whose certificate names this role; repeat for each role. RIGHTS "
-     "is a list of read:/PATH, write:/PATH, administer, relay and declare (publish settings), or none"},
+     "is a list of read:/PATH, write:/PATH, administer, relay and declare[:/PATH] (publish settings), or "
+     "none"},
     {"plain-clients", restricts, "options.clients.plain reader_options.clients.plain", "RIGHTS",
      "rights of clients without a certificate (all, while plain text is accepted)"},
     {"max-clients", 0, "options.clients.max_connections", "N",

@@ -23,6 +23,7 @@
 #include "confman/detail/node/impl/large_write.ipp"
 #include "confman/detail/node/impl/node_base.ipp"
 #include "confman/detail/node/impl/options.ipp"
+#include "confman/detail/node/impl/own_writes.ipp"
 #include "confman/detail/node/impl/setup_warnings.ipp"
 #include "confman/detail/storage/impl/any_storage.ipp"
 #include "confman/detail/storage/impl/file_storage.ipp"

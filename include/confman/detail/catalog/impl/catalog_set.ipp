@@ -78,6 +78,13 @@ CONFMAN_DECL bool catalog_set::is_secret(std::string_view key) const {
   return std::any_of(settings.begin(), settings.end(), [](const auto* one) { return one->second.secret; });
 }
 
+CONFMAN_DECL bool catalog_set::is_strict_secret(std::string_view key) const {
+  if (!may_cover(key)) return false;
+  const auto settings = settings_over(key);
+  return std::any_of(settings.begin(), settings.end(),
+                     [](const auto* one) { return one->second.secret && one->second.strict; });
+}
+
 CONFMAN_DECL const catalog_set::closed_index::value_type* catalog_set::closed_over(
     std::string_view key) const {
   for (std::size_t slash = key.find('/'); slash != key.npos; slash = key.find('/', slash + 1))

@@ -79,6 +79,7 @@ CONFMAN_DECL node_options translate(const options& o) {
   n.snapshots.compress = o.compress_snapshots;
   n.snapshot_on_stop = o.snapshot_on_stop;
   n.reports_process = !o.process.program.empty();
+  n.validates_own_writes = n.reports_process && o.process.strict;
   n.keeps_format = o.keep_format;
   if (n.reports_process && !o.keep_format) n.group.format_if_new = system_keys_format;
   n.group.max_waiting = o.max_pending_requests;

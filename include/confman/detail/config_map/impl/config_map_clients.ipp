@@ -173,6 +173,23 @@ class client_service final : public member_service,
         queued_messages_, max_queued_messages,
         [from, body = std::move(bytes)](service::control_host& host) { host.on_peer(from, body.view()); });
   }
+  void validate(own_writes::question asked, std::function<void(own_writes::verdict)> done) noexcept override {
+    post_control([this, what = std::move(asked), then = std::move(done)](service::control_host& host) {
+      const map_snapshot now = state().snapshot();
+      own_writes::verdict got{
+          what.number,
+          {},
+          system_hash(now, key_tag::catalog),
+          [all = host.validator.catalogs(now)](std::string_view key) { return all->may_cover(key); }};
+      if (!host.validator.check_items(now, what.items, {}, {}) && !host.validator.is_strict)
+        return then(std::move(got));
+      host.validate({what.items, {what.session, what.sequence}}, [this, got, then](failure refused) mutable {
+        if (refused.code == errc::bad_value) ++refused_writes_;
+        got.refused = std::move(refused);
+        then(std::move(got));
+      });
+    });
+  }
   void on_leaving() noexcept override {
     const auto leave = [this](service::control_host& host) {
       map_.settings_->leave();
@@ -224,16 +241,6 @@ class client_service final : public member_service,
       Bound::post(std::move(bound), code,
                   !code && token.session != 0 && !node->awaits_write(token.session, token.sequence));
     }
-  };
-  // Runs a function on the Raft thread.
-  class posted_task final : public node_request {
-   public:
-    explicit posted_task(std::function<void()> work) : work_(std::move(work)) {}
-    void deliver(request_receiver&) override { std::unique_ptr<posted_task>(this)->work_(); }
-    void discard() noexcept override { delete this; }
-
-   private:
-    std::function<void()> work_;
   };
   // Completes a cluster operation with a failure, because an operator needs the message as well as the code.
   struct finish_with_message {

@@ -78,6 +78,8 @@ class member_control::call : public std::enable_shared_from_this<call> {
   void fail(failure why) {
     if (is<try_change>() && why.code != errc::not_allowed && why.code != errc::bad_option)
       return done_(unanswered(std::move(why.what)));
+    if (raises_format_ && why.code == errc::format_unsupported)
+      why.what = "a leader of an earlier release would skip the pause: " + why.what;
     if (written_ != 0) why = {errc::outcome_unknown, "only a part of the request may be done: " + why.what};
     done_(std::move(why));
   }
@@ -111,6 +113,8 @@ class member_control::call : public std::enable_shared_from_this<call> {
   [[nodiscard]] failure may_declare(const program_catalog& content) const {
     if (who_.administer) return {};
     if (!who_.declare) return denied("add or forget catalogs", "declare");
+    if (!lies_under(content, who_.declare_below))
+      return denied("declare keys outside " + detail::quoted(who_.declare_below), "declare_below");
     for (const setting_declaration& one : content.settings)
       if (!who_.may_read(one.key))
         return denied("declare " + detail::quoted(one.key) + ", which it may not read", "read");
@@ -231,6 +235,8 @@ class member_control::call : public std::enable_shared_from_this<call> {
     if (const result<transaction> t = authorized(r.items); !t) return t.error();
     catalog::verdict found = check_for(who_, *m.catalogs, r.items, m.map,
                                        {.allow_staged = r.skipped != skipped_checks::none, .warnings = true});
+    if (r.skipped == skipped_checks::all)
+      if (failure refused = may_force(who_, *m.catalogs, found)) return refused;
     verdict whole{.declared = std::move(found.declared)};
     if (r.skipped == skipped_checks::all) return answer(std::move(whole));
     whole.needs_trial = found.needs_trial;
@@ -253,8 +259,10 @@ class member_control::call : public std::enable_shared_from_this<call> {
   // The branches are tried in turn.
   outcome handle(const try_change& r, const moment& m) {
     if (!trial_) {
-      if (const result<transaction> t = authorized(r.items); !t) return t.error();
       trial_ = {changes_by_branch(r.items), m.at.now + longest_trial};
+      for (const transaction& branch : trial_->branches)
+        if (const result<transaction> t = authorized(branch.encoded()); !t || branch.problem())
+          return t ? failure(errc::bad_option, branch.problem().what) : t.error();
     }
     if (!m.upgraded) return answer(verdict());
     if (written_ != 0) {
@@ -377,6 +385,7 @@ class member_control::call : public std::enable_shared_from_this<call> {
   }
 
   outcome handle(const start_rollout& r, const moment& m) {
+    if (std::exchange(raises_format_, false)) written_ = 0;
     if (written_ != 0) return one_rollout(m, started_);
     result<transaction> change = authorized(r.items);
     if (change && r.planned.forced) change = with_forced_note(*change);
@@ -385,20 +394,36 @@ class member_control::call : public std::enable_shared_from_this<call> {
     const std::string items = change->encoded();
     result<rollout::start> start = rollout::start_rollout(m.at, items, r.planned, r.token);
     if (start && !start->write) return one_rollout(m, start->id);
-    if (!r.planned.forced)
-      if (failure refused = check_for(who_, *m.catalogs, items, m.map, {.allow_staged = true}).as_failure())
-        return refused;
+    const catalog::verdict found = check_for(who_, *m.catalogs, items, m.map, {.allow_staged = true});
+    if (failure refused = r.planned.forced ? may_force(who_, *m.catalogs, found) : found.as_failure())
+      return refused;
     if (!m.cluster.complete) return incomplete();
     if (!start) return start.error();
     if (r.dry_run) return answer(rollout_list());
+    const std::vector<rollout::stage>& stages = r.planned.stages;
+    raises_format_ = written_format(m.map) < pause_format &&
+                     std::find(stages.begin(), stages.end(), rollout::stage::pause()) != stages.end();
+    if (raises_format_) return format_raise(pause_format);
     started_ = start->id;
     return std::move(start->write).value_or(transaction());
   }
 
-  outcome handle(const end_rollout& r, const moment& m) const {
-    for (const std::string& key : rollout::keys_of(m.map, r.id))
+  [[nodiscard]] failure may_steer(const moment& m, std::uint64_t id) const {
+    for (const std::string& key : rollout::keys_of(m.map, id))
       if (!who_.may_write(key))
         return denied("write " + detail::quoted(key) + ", which the rollout changes", "write");
+    return {};
+  }
+
+  outcome handle(const continue_rollout& r, const moment& m) const {
+    if (failure refused = may_steer(m, r.id)) return refused;
+    if (std::optional<transaction> write = rollout::continue_rollout(m.map, r.id, r.stage_index))
+      return std::move(*write);
+    return one_rollout(m, r.id);
+  }
+
+  outcome handle(const end_rollout& r, const moment& m) const {
+    if (failure refused = may_steer(m, r.id)) return refused;
     const std::string& actor = who_.actor.empty() ? r.actor : who_.actor;
     std::optional<transaction> write =
         r.promote ? rollout::promote_rollout(m.at, r.id, actor) : rollout::abort_rollout(m.at, r.id, actor);
@@ -437,6 +462,7 @@ class member_control::call : public std::enable_shared_from_this<call> {
   std::uint64_t started_ = 0;                  // The last transaction would start this rollout.
   std::optional<std::uint64_t> before_purge_;  // This was written_ when the purge was submitted.
   int conflicts_ = 0;
+  bool raises_format_ = false;  // The last transaction only prepares the start of a rollout.
   struct trial_progress {
     std::vector<transaction> branches;  // These remain to be tried, the last one first.
     instant deadline;

@@ -49,11 +49,28 @@ CONFMAN_DECL std::vector<transaction> changes_by_branch(std::string_view items) 
   return branches;
 }
 
-CONFMAN_DECL failure write_validator::noted(const catalog::catalog_set& catalogs,
-                                            const catalog::verdict& found) {
+[[nodiscard]] inline const std::string* strict_key_in(const catalog::catalog_set& catalogs,
+                                                      const catalog::verdict& found) {
   for (const std::string& key : found.declared)
-    if (const auto setting = catalogs.keys().find(key); setting != catalogs.keys().end())
-      is_strict = is_strict || setting->second.strict;
+    if (const auto setting = catalogs.keys().find(key);
+        setting != catalogs.keys().end() && setting->second.strict)
+      return &key;
+  return nullptr;
+}
+
+CONFMAN_DECL failure may_force(const rights& who, const catalog::catalog_set& catalogs,
+                               const catalog::verdict& found) {
+  const std::string* const key = who.administer ? nullptr : strict_key_in(catalogs, found);
+  if (key == nullptr) return {};
+  return denial(who.role, "force a change of " + detail::quoted(*key) + ", which a strict program declares",
+                "administer");
+}
+
+CONFMAN_DECL failure write_validator::noted(const catalog::catalog_set& catalogs,
+                                            const catalog::verdict& found, skipped_checks skipped,
+                                            const rights& who) {
+  if (skipped == skipped_checks::all) return may_force(who, catalogs, found);
+  is_strict = strict_key_in(catalogs, found) != nullptr;
   needs_trial = is_strict && found.needs_trial;
   return found.as_failure();
 }
@@ -63,22 +80,24 @@ CONFMAN_DECL failure write_validator::check(const map_view& map, std::string_vie
                                             const rights& who) {
   const catalog::catalog_set& catalogs = *catalogs_.refresh(map);
   is_strict = needs_trial = false;
-  if (skipped == skipped_checks::all || !catalogs.may_cover(key)) return {};
+  if ((skipped == skipped_checks::all && who.administer) || !catalogs.may_cover(key)) return {};
   catalog::check_options options{.allow_staged = skipped == skipped_checks::staging};
   if (who.reads) options.may_read = std::cref(who.reads);
   const catalog::change one[] = {{key, value}};
   if (sees_all_of(who, catalogs, key))
-    return noted(catalogs, catalog::check_changes(catalogs, one, map, options));
-  return noted(catalogs, catalog::check_changes(catalogs, one, catalog::unknown_values(), options));
+    return noted(catalogs, catalog::check_changes(catalogs, one, map, options), skipped, who);
+  return noted(catalogs, catalog::check_changes(catalogs, one, catalog::unknown_values(), options), skipped,
+               who);
 }
 
 CONFMAN_DECL failure write_validator::check_items(const map_view& map, std::string_view items,
                                                   skipped_checks skipped, const rights& who) {
   const catalog::catalog_set& catalogs = *catalogs_.refresh(map);
   is_strict = needs_trial = false;
-  if (skipped == skipped_checks::all || catalogs.entries().empty()) return {};
+  if ((skipped == skipped_checks::all && who.administer) || catalogs.entries().empty()) return {};
   return noted(catalogs,
-               check_for(who, catalogs, items, map, {.allow_staged = skipped == skipped_checks::staging}));
+               check_for(who, catalogs, items, map, {.allow_staged = skipped == skipped_checks::staging}),
+               skipped, who);
 }
 
 CONFMAN_DECL bool write_validator::knows(const map_view& map, std::string_view program,

@@ -187,7 +187,7 @@ CONFMAN_DECL format_number format_of(const command_view& command) noexcept {
   if (command.guarded) return 2;
   if (command.kind == command_kind::transaction &&
       (command.upload != 0 ? command.key == system_upload_key : names_system_keys(command.value)))
-    return system_keys_format;
+    return needs_pause_format(command.value) ? pause_format : system_keys_format;
   return static_cast<format_number>(
       detail::command_codec::format_of_kind(static_cast<unsigned>(command.kind)));
 }
@@ -253,8 +253,8 @@ CONFMAN_DECL result<command_view> decode(const shared_bytes& bytes, format_numbe
   const unsigned kind = tagged & (guarded ? codec::guarded_kinds - 1u : codec::kind_mask);
   if (format == 0 || kind == 0) return codec::bad_command("its format number or its kind is 0");
   // The header stays the same in every format: fewer bytes were never a command.
-  const bool with_system_keys =
-      format == system_keys_format && kind == static_cast<unsigned>(command_kind::transaction);
+  const bool with_system_keys = (format == system_keys_format || format == pause_format) &&
+                                kind == static_cast<unsigned>(command_kind::transaction);
   const unsigned since = guarded ? 2 : with_system_keys ? format : codec::format_of_kind(kind);
   if (std::max(format, since) > reads)
     return failure(errc::format_unsupported,

@@ -43,8 +43,8 @@ CONFMAN_DECL std::size_t largest_branch(std::string_view items) noexcept {
 
 CONFMAN_DECL void map_state::commit(const command_view& command, apply_result& answer) {
   // A leader raises the format first. This keeps the state loadable whatever the log holds.
-  if (extra_.format < system_keys_format && format_of(command) == system_keys_format)
-    raise_format(system_keys_format);
+  if (extra_.format < system_keys_format || needs_pause_format(command.value))
+    if (const format_number needed = format_of(command); needed >= system_keys_format) raise_format(needed);
   if (command.upload == 0) return commit_items(command.value, command, answer);
   detail::record_builder* const upload = uploads_.complete(command, answer.revision, clock_.now());
   if (upload == nullptr) {

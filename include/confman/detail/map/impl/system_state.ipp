@@ -46,8 +46,9 @@ CONFMAN_DECL transaction& purge_history(transaction& t, std::string_view what) {
   return system_items::add(t, {item_kind::erase, system_key(key_tag::history, what), {}, 0}, true);
 }
 
-CONFMAN_DECL transaction format_raise() {
+CONFMAN_DECL transaction format_raise(format_number format) {
   transaction t;
+  if (format == pause_format) return expect_system(t, pause_format_key, 0);
   system_items::add(t, {item_kind::expect_revision, system_key(key_tag::history, "/"), {}, 0}, true);
   return t;
 }

@@ -70,6 +70,11 @@ CONFMAN_DECL bool names_system_keys(std::string_view items) noexcept {
   return false;
 }
 
+CONFMAN_DECL bool needs_pause_format(std::string_view items) noexcept {
+  transaction_item first;
+  return transaction_reader(items).next(first) && first.expects() && first.key == pause_format_key;
+}
+
 // A `history` key without a revision never exists. Erasing it purges the versions of its plain key.
 CONFMAN_DECL bool is_valid_system_item(const transaction_item& item) noexcept {
   if (!is_system_key(item.key) || item.kind == item_kind::erase_below) return false;

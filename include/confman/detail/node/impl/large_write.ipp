@@ -107,6 +107,7 @@ CONFMAN_DECL void upload_queue::submit_next(large_write& write, tick_count deadl
   sent_entry& sent = entries_.emplace_back();
   sent.id = write.user_.id;
   sent.command = std::move(command);
+  if (last) sent.uploaded = what.value;
   sent.deadline = deadline;
   sent.repeatable = !last || what.repeatable;
   sent.client = what.client;

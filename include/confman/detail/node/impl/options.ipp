@@ -145,8 +145,16 @@ struct size_limit {
   std::size_t value, least, most;
 };
 
-inline failure validate_role(const std::string& option, const std::string& name, const client_role& role) {
-  for (const auto& [field, paths] : {std::pair("read", &role.read), std::pair("write", &role.write)})
+inline failure validate_role(const std::string& option, const std::string& name, const client_role& role,
+                             bool is_strict) {
+  if (is_strict && role.declare && role.declare_below.empty() && !role.administer)
+    return bad_option(fmt::format(
+        "{}declare has no path, so the role could erase the history of other programs' keys by declaring "
+        "them as secrets: write declare:/PATH, or set declare_below, with the directory of its settings",
+        words_for(option) + name));
+  const std::vector<std::string> below(role.declare_below.empty() ? 0 : 1, role.declare_below);
+  for (const auto& [field, paths] :
+       {std::pair("read", &role.read), std::pair("write", &role.write), std::pair("declare_below", &below)})
     for (const std::string& path : *paths) {
       const bool pattern = path.ends_with('*');
       if (const failure wrong = validate_key(path); wrong || pattern)
@@ -160,7 +168,7 @@ inline failure validate_role(const std::string& option, const std::string& name,
   return {};
 }
 
-inline failure validate_clients(const client_access& c, const std::string& owner) {
+inline failure validate_clients(const client_access& c, const std::string& owner, bool is_strict = false) {
   const std::string roles = owner + "clients.roles", plain = owner + "clients.plain";
   for (const auto& [name, role] : c.roles) {
     if (name.empty() || name.size() > 128 || name.find('/') != std::string::npos)
@@ -168,9 +176,9 @@ inline failure validate_clients(const client_access& c, const std::string& owner
           fmt::format("{} contains {}, which is not a valid role name: a name must have 1 "
                       "to 128 bytes and no '/'; for clients without a certificate, use {}",
                       words_for(roles), detail::quoted(name), words_for(plain)));
-    if (failure error = validate_role(roles, "[\"" + name + "\"].", role)) return error;
+    if (failure error = validate_role(roles, "[\"" + name + "\"].", role, is_strict)) return error;
   }
-  if (failure error = c.plain ? validate_role(plain, "->", *c.plain) : failure()) return error;
+  if (failure error = c.plain ? validate_role(plain, "->", *c.plain, is_strict) : failure()) return error;
   for (const auto& [name, time] : {std::pair("hello", c.hello_timeout), std::pair("idle", c.idle_timeout),
                                    std::pair("stall", c.stall_timeout)})
     if (time < std::chrono::milliseconds(100) || time > std::chrono::hours(24))
@@ -255,7 +263,7 @@ CONFMAN_DECL failure validate_common(const options& o, const std::string& owner)
   if (o.directory.find('\0') != std::string::npos)
     return bad_option(directory + " contains a NUL byte: remove it");
   if (failure error = validate_directory_names(o.directory, directory)) return error;
-  if (failure error = validate_clients(o.clients, owner)) return error;
+  if (failure error = validate_clients(o.clients, owner, o.process.strict)) return error;
   if (failure error = validate_roles_apply(o, owner)) return error;
   if (failure error = validate_process(o.process, "/", owner)) return error;
   return validate_sizes(o, owner);

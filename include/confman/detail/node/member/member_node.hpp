@@ -227,6 +227,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     const bool may_ask = may_become_ready();
     base::ask_for_readiness(may_ask);
     if (running()) base::work_for_control();
+    base::work_for_own_writes();
     monitor_.look_at_queues(*group_);
     runtime_.batching_queue().follow_answers();
     bool more = group_->pump();
@@ -310,6 +311,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
   }
   void interrupt() override {
     runtime_.interrupt();
+    base::work_for_own_writes();
     update_status();  // A stalled disk write may delay the rest of the stop.
   }
   bool release() override {

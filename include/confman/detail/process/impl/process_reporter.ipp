@@ -49,6 +49,16 @@ CONFMAN_DECL bool process_reporter::gather() {
   return has_new_group;
 }
 
+// A `check` function that reads another setting is not run when that one changes.
+CONFMAN_DECL void process_reporter::check_values_again() {
+  broken_rule_.clear();
+  for (const group& one : groups_)
+    if (const std::string why = one.binding->check_again(); !why.empty())
+      broken_rule_ = one_line(
+          "a restart would refuse a value in force (put the settings of one rule into one struct): " + why,
+          fleet::max_reason_bytes);
+}
+
 CONFMAN_DECL process_reporter::outcome process_reporter::step(const situation& at) {
   now_ = at.now;
   const auto is_busy = [](const group& one) { return one.report.busy; };
@@ -65,7 +75,9 @@ CONFMAN_DECL process_reporter::outcome process_reporter::step(const situation& a
     // candidate that has killed it. A member has proved that when it became ready.
     if (next.first_revision == 0 && at.age && (next.member != 0 || *at.age <= at.now - started_))
       next.first_revision = view.revision();
-    if (options_.health) next.unhealthy = at.health.verdict(at.now);
+    if (options_.strict && at.settings_changed) check_values_again();
+    next.unhealthy = options_.health ? at.health.verdict(at.now) : std::string();
+    if (next.unhealthy.empty()) next.unhealthy = broken_rule_;
     update_candidates(at, view, next, has_new_group, out);
     next.candidates = canary_.reports();
     if (at.machine) fleet::add_member_report(next, *at.machine);

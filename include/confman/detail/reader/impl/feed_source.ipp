@@ -137,7 +137,7 @@ CONFMAN_DECL void feed_source::take_rows(link_id link, feed_request& request, in
   if (at == uplinks_.end()) {
     using kind = fleet::sender_rights::kind;
     fleet::sender_rights rights{request.relay != 0 ? kind::relay : kind::reader, request.declares,
-                                request.prefix};
+                                request.declares_below.empty() ? request.prefix : request.declares_below};
     at = uplinks_.try_emplace(link, *rows_, std::move(rights), now).first;
   }
   at->second.hear(now);

@@ -44,7 +44,7 @@ class cohort_chooser {
     rule.trial = index == 0;
     for (std::size_t i = rule.trial ? 0 : 1; i <= index; ++i) {
       const stage& next = shown_.planned.stages[i];
-      if (next.kind == stage_kind::label) rule.labels.push_back({next.label, next.value});
+      if (next.kind == stage_kind::label && !next.is_pause()) rule.labels.push_back({next.label, next.value});
       if (next.kind == stage_kind::share) rule.share = next.amount;
       if (next.kind == stage_kind::count) count_ = next.amount;
       if (next.kind != stage_kind::label) every_catalog_ = true;

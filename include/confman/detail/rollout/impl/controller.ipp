@@ -83,19 +83,22 @@ class controller::turn {
     const fleet::candidate_report* const report = stage_report(row, one_);
     const bool has_baked = report != nullptr && report->baked;
     slot open = slot_of(at_, row);
+    open.may_stay_empty = open.may_stay_empty || (has_baked && is_at_pause(shown_));
     open.of_job = is_held ? held->of_job : jobs_.was_job(row);
     open.ends = 1 + (is_held ? held->ends : 0);
     if (is_held) slots.erase(held);
     if (open.of_job && (has_baked || fleet::departure_of(row).survived) && !has_tested_jobs(row.catalog))
       gathered_.tested_jobs.push_back(row.catalog);
-    if (has_baked) return;
+    // A pause is there for restarts, so their successors must show the effect.
+    const bool awaits_successor = is_at_pause(shown_) && !open.of_job;
+    if (has_baked && !awaits_successor) return;
     if (is_among(at_.cluster.voters, row.member) && !gathered_.is_retry) ++voters_ended_;
     if (open.of_job && !is_held) {
       const auto stands_for_it = [&](const slot& s) { return s.of_job && s.catalog == row.catalog; };
       if (has_tested_jobs(row.catalog) || std::any_of(slots.begin(), slots.end(), stands_for_it)) return;
       if (!jobs_.can_test(row)) return void(gathered_.untested_job = row.name);
     }
-    if (gathered_.is_retry && !is_held) return;
+    if (gathered_.is_retry && !is_held && !awaits_successor) return;
     slots.push_back(std::move(open));
     has_new_slot_ = true;
     kept_.last_end = at_.now;
@@ -134,7 +137,19 @@ class controller::turn {
 
   [[nodiscard]] bool tests_start(const fleet::process_row& row) const {
     const catalog::entry* const own = at_.catalogs.find(row.catalog);
-    return shown_.stage_index == 1 && own != nullptr && own->content->strict;
+    return stored_.tests_starts() && own != nullptr && own->content->strict;
+  }
+
+  // The leader or the catalogs may have changed since the cohort was chosen.
+  [[nodiscard]] bool is_fit_cohort(const cohort& kept) const {
+    for (const cohort_member& one : kept.members)
+      if (one.member == at_.cluster.leader) return false;
+    const std::vector<cohort_group> wanted = choose_cohort(at_, one_, shown_.stage_index, {}).chosen.groups;
+    return std::all_of(wanted.begin(), wanted.end(), [&kept](const cohort_group& group) {
+      return std::any_of(kept.groups.begin(), kept.groups.end(), [&group](const cohort_group& own) {
+        return own.catalog == group.catalog && !own.processes.empty();
+      });
+    });
   }
 
   // A strict process waits only briefly in its start, so it is added before the others have baked. One of
@@ -143,7 +158,7 @@ class controller::turn {
   decision test_starts() {
     constexpr std::size_t most_named = 64;
     cohort next = stored_.current;
-    if (shown_.stage_index != 1 || next.rule.share == whole_fleet || stored_.repeats >= max_repeats / 2 ||
+    if (!stored_.tests_starts() || next.rule.share == whole_fleet || stored_.repeats >= max_repeats / 2 ||
         chosen_size() > most_named || open_slots(0).empty())
       return {};
     std::vector<const fleet::process_row*> found = find_successors(at_, one_, jobs_);
@@ -165,13 +180,14 @@ class controller::turn {
       if (row->member != 0) next.members.push_back({row->id, row->member});
     }
     if (std::all_of(found.begin(), found.end(), [](const auto* row) { return row == nullptr; })) return {};
+    if (!is_fit_cohort(next)) return {};
     next.rule = {};
     for (const cohort_group& group : next.groups)
       next.rule.named.insert(next.rule.named.end(), group.processes.begin(), group.processes.end());
     std::sort(next.rule.named.begin(), next.rule.named.end());
     stored_.current.rule = next.rule;  // No process of it is new.
     next_ = with_successors(found);
-    return write_stage(1, std::move(next), true);
+    return write_stage(shown_.stage_index, std::move(next), true);
   }
 
   // Every holder has baked or left. Returns whether the slots let the stage pass. Otherwise `next` has what
@@ -398,9 +414,22 @@ class controller::turn {
       return end(phase::rolled_back, reason);
     }
     kept_.unhealthy_since.reset();
+    if (is_at_pause(shown_) && gathered_.continued_at != shown_.stage_index) return wait_for_operator();
     if (shown_.stage_index + 1 == shown_.planned.stages.size() && has_unchecked_catalog())
       return repeat_for_all();
     return begin(shown_.stage_index + 1, false);
+  }
+
+  // A pause may last for days, so each restart that has passed gives the tries back.
+  decision wait_for_operator() {
+    kept_.stuck_since.reset();
+    if (is_paused(shown_) && gathered_.slots.empty()) return {};
+    gathered_.slots.clear();
+    gathered_.is_retry = false;
+    stored_.repeats = 0;
+    shown_.state = phase::running;
+    shown_.reason = paused_text;
+    return rewrite();
   }
 
   // Only a process can run the `check` functions of a version that has appeared during the last stage.
@@ -518,7 +547,7 @@ class controller::turn {
       return end(phase::aborted,
                  "programs have declared more of its keys since the start, so it exceeds the limit for the "
                  "settings of one rollout. Split the change");
-    if (adopted_) index = 0;
+    if (adopted_) index = gathered_.continued_at = 0;
     const plan& planned = shown_.planned;
     const bool proven = !in_trial() && !repeated && !adopted_;
     const bool complete = at_.cluster.complete;
@@ -536,7 +565,7 @@ class controller::turn {
       if (index == 0 && planned.trial_only) return end(phase::accepted, std::string(unchecked_text));
       if (index == 0) continue;
       if (next.cut_off) return hold("most processes of a program are unreachable");
-      if (proven && adds_nobody(next.chosen)) continue;
+      if (proven && adds_nobody(next.chosen) && !planned.stages[index].is_pause()) continue;
       if (!nobody) return write_stage(index, std::move(next.chosen), repeated && index == shown_.stage_index);
       if (inherited_ends_ != 0 && repeated)
         return end(phase::rolled_back,
@@ -603,6 +632,7 @@ class controller::turn {
 
   proposal rewrite() {
     stored_.term = at_.cluster.term;
+    if (is_paused(shown_) && !gathered_.slots.empty()) shown_.reason.clear();
     proposal made{shown_.id, {}, shown_.state, shown_.reason};
     const std::string key = record_key(running_prefix, shown_.id);
     expect_system(made.write, key, one_.revision);

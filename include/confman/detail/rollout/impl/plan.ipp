@@ -39,6 +39,9 @@ CONFMAN_DECL result<std::uint32_t> parse_share(std::string_view text) {
 }
 
 [[nodiscard]] inline result<stage> parse_stage(std::string_view text) {
+  if (text == "pause") return stage::pause();
+  if (text.starts_with('='))
+    return failure(errc::bad_option, "a stage has a label without a name. Write it like zone=eu");
   if (const std::size_t equals = text.find('='); equals != std::string_view::npos)
     return stage{stage_kind::label, 0, std::string(strip_spaces(text.substr(0, equals))),
                  std::string(strip_spaces(text.substr(equals + 1)))};
@@ -50,7 +53,7 @@ CONFMAN_DECL result<std::uint32_t> parse_share(std::string_view text) {
   if (const auto count = whole_number(text)) return stage{stage_kind::count, *count};
   return failure(errc::bad_option,
                  (text.empty() ? std::string("a stage is empty") : detail::quoted(text) + " is not a stage") +
-                     ". Write numbers of processes, labels or percentages between commas, such as "
+                     ". Write numbers of processes, labels, percentages or `pause` between commas, such as "
                      "1,zone=eu,10%,100%");
 }
 
@@ -78,6 +81,10 @@ CONFMAN_DECL result<std::uint32_t> parse_share(std::string_view text) {
     return failure(errc::bad_option, "a rollout has at most " + std::to_string(max_stages) +
                                          " stages, including 100%. Remove some");
   for (auto next = stages.begin(); next != stages.end(); ++next) {
+    if (next->is_pause()) {
+      if (next != stages.begin() && !next[-1].is_pause() && next[-1] != stage{}) continue;
+      return failure(errc::bad_option, "a pause must stand between two other stages, as in 1,pause,100%");
+    }
     if (std::string problem = stage_problem(*next); !problem.empty())
       return failure(errc::bad_option, std::move(problem));
     const auto covering = std::find_if(stages.begin(), next, [&next](const stage& earlier) {
@@ -125,6 +132,7 @@ CONFMAN_DECL std::string share_text(std::uint32_t share) {
 
 CONFMAN_DECL std::string stage_text(const stage& one) {
   if (one.kind == stage_kind::trial) return "trial";
+  if (one.is_pause()) return "pause";
   if (one.kind == stage_kind::label) return one_line(one.label + '=' + one.value, 128);
   return one.kind == stage_kind::count ? std::to_string(one.amount) : share_text(one.amount);
 }

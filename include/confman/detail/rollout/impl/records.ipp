@@ -94,8 +94,8 @@ CONFMAN_DECL void add_expectations(transaction& t, const payload_record& payload
 
 CONFMAN_DECL void add_candidates(transaction& t, const rollout_record& stored,
                                  const payload_record& payload) {
-  candidate_record next{
-      stored.shown.id, {}, {}, stored.bake_ms(), stored.current.rule, stored.shown.stage_index == 1};
+  candidate_record next{stored.shown.id,      {}, {}, stored.bake_ms(), stored.current.rule,
+                        stored.tests_starts()};
   for (const stored_change& one : payload.candidates) {
     if (!stored.shown.planned.trial_only) next.base_revision = one.base_revision;
     next.value = one.value;

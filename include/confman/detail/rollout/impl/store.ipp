@@ -146,6 +146,20 @@ CONFMAN_DECL std::optional<transaction> promote_rollout(const surroundings& at, 
   return end_by_hand(at, id, phase::promoted, actor);
 }
 
+CONFMAN_DECL std::optional<transaction> continue_rollout(const map_view& view, std::uint64_t id,
+                                                         std::uint32_t stage_index) {
+  std::optional<running_rollout> one = load_running(view, id);
+  if (!one || one->damaged) return {};
+  rollout_record& stored = one->stored;
+  if (!is_at_pause(stored.shown) || stored.shown.stage_index != stage_index ||
+      std::exchange(stored.gathered.continued_at, stage_index) == stage_index)
+    return {};
+  if (is_paused(stored.shown)) stored.shown.reason.clear();
+  transaction t;
+  expect_system(t, record_key(running_prefix, id), one->revision);
+  return put_system(t, record_key(running_prefix, id), encode_record(stored));
+}
+
 CONFMAN_DECL std::optional<transaction> abort_superseded(const surroundings& at) {
   for (const running_rollout& one : load_all_running(at.view))
     if (reason_to_abort(at, one)) return abort_rollout(at, one.stored.shown.id, {});

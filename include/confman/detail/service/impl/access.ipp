@@ -213,7 +213,8 @@ CONFMAN_DECL control::rights rights_of(const caller& who) {
     return [&paths](std::string_view key) { return authorizer::covers(paths, key, authorizer::one_key); };
   };
   const client_role& role = *who.rights;
-  return {within(role.read), within(role.write), role.administer, role.declare, who.actor, who.role};
+  const std::string below = role.declare_below.ends_with('/') ? role.declare_below : role.declare_below + '/';
+  return {within(role.read), within(role.write), role.administer, role.declare, who.actor, who.role, below};
 }
 
 CONFMAN_DECL bool sees_everything(const caller& who) {

@@ -204,7 +204,10 @@ CONFMAN_DECL void handle(const request_context& o, protocol::feed&& r) {
     return o.refuse(std::move(refused));
   const result<feed_server*> feeds = feed_server_of(o.client.home);
   if (!feeds) return o.refuse(feeds.error());
-  asked->declares = who.rights->declare;
+  const std::string& below = o.client.rights().declare_below;
+  if (below.starts_with(asked->prefix)) asked->declares_below = below;
+  asked->declares =
+      who.rights->declare && (below.starts_with(asked->prefix) || asked->prefix.starts_with(below));
   (*feeds)->ask(o, *std::move(asked));
 }
 

@@ -7,7 +7,6 @@
 #include <string>
 #include <utility>
 
-#include "confman/detail/control/answer_to.hpp"
 #include "confman/detail/control/forced_note.hpp"
 #include "confman/detail/map/lock_queue.hpp"
 #include "confman/detail/map/session_table.hpp"
@@ -235,53 +234,23 @@ inline void refuse_write(const call& waiting, failure why) {
 }
 
 [[nodiscard]] inline std::string items_of(const protocol::write& r) {
-  transaction t;
-  const bool puts = r.kind == command_kind::put || r.kind == command_kind::compare_exchange;
-  return (puts ? t.put(r.key, r.value) : t.erase(r.key)).encoded();
+  return items_of_write(r.key, r.kind == command_kind::put || r.kind == command_kind::compare_exchange,
+                        r.value);
 }
 [[nodiscard]] inline std::string items_of(const decoded_commit& r) {
   return r.items;
 }
 
-// The client does not repeat a refused write, so a `check` function that crashes ends only one process.
-template <class Write>
-void propose_after_trial(const call_pointer& waiting, Write r) {
-  control::try_change trial{items_of(r)};
-  auto then = [waiting, asked = std::move(r)](result<control::answer> got) mutable {
-    waiting->finish([&] {
-      if (waiting->client->home.ended()) return refuse_write(*waiting, failure(errc::stopped));
-      const result<control::verdict> found = control::answer_to<control::try_change>(std::move(got));
-      if (found && !found->needs_trial && found->refusals.empty()) return propose(waiting, std::move(asked));
-      refuse_write(*waiting, {errc::bad_value,
-                              found && !found->needs_trial
-                                  ? found->refusals.front().message
-                                  : "only a running process can check the value, and none has: " +
-                                        (found ? found->warnings.front().message : found.error().what)});
-    });
-  };
-  waiting->client->home.control->handle(std::move(trial), waiting->client->rights(), std::move(then));
-}
-
 template <class Write>
 void propose_if_valid(const call_pointer& waiting, Write r) {
-  if (forces(*waiting->client) ||
-      (!find_refusal(*waiting->client, r) && !waiting->client->home.control->validator.is_strict))
+  const connection& client = *waiting->client;
+  if (!find_refusal(client, r) && !client.home.control->validator.is_strict)
     return propose(waiting, std::move(r));
-  // This member may not have applied the change that makes the write valid, or invalid. The write may also be
-  // the retry of one that was applied before a catalog or the key changed; proposing it only repeats the
-  // first answer.
-  const once token = token_of(r.once);
-  waiting->client->home.map().is_decided(
-      token, [waiting, asked = std::move(r)](std::error_code code, bool decided) mutable {
-        waiting->finish([&] {
-          if (waiting->client->home.ended()) return refuse_write(*waiting, failure(errc::stopped));
-          if (code) return refuse_write(*waiting, cannot_validate(code));
-          failure refused = decided ? failure() : find_refusal(*waiting->client, asked);
-          if (refused) return refuse_write(*waiting, std::move(refused));
-          const bool needs_trial = !decided && waiting->client->home.control->validator.needs_trial;
-          needs_trial ? propose_after_trial(waiting, std::move(asked)) : propose(waiting, std::move(asked));
-        });
-      });
+  control_host::unchecked_write write{items_of(r), token_of(r.once), client.skipped(), client.rights()};
+  client.home.control->validate(std::move(write), [waiting, asked = std::move(r)](failure refused) mutable {
+    waiting->finish(
+        [&] { refused ? refuse_write(*waiting, std::move(refused)) : propose(waiting, std::move(asked)); });
+  });
 }
 
 template <class Write>

@@ -299,6 +299,9 @@ CONFMAN_DECL key_reading settings_binding::reading_of(std::string_view whole_key
 CONFMAN_DECL std::string settings_binding::check(const setting_candidate& candidate, bool is_trial) const {
   return registry_->check_candidate(source_, candidate, is_trial);
 }
+CONFMAN_DECL std::string settings_binding::check_again() const {
+  return registry_->check_again(source_);
+}
 CONFMAN_DECL setting_calls settings_binding::use(const std::vector<setting_candidate>& candidates) {
   return registry_->use_candidates(source_, candidates);
 }

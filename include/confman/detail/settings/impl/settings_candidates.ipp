@@ -149,6 +149,25 @@ CONFMAN_DECL std::string settings_registry::check_candidate(const settings_sourc
   return read_candidate(*now, changed, candidate, is_trial, read);
 }
 
+CONFMAN_DECL std::string settings_registry::check_again(const settings_source* source) const {
+  const lock guard(mutex_);
+  if (source == nullptr || source_ != source || origin_ != origin::source) return {};
+  std::vector<std::shared_ptr<kept_value>> values;  // The user's functions may add records and values.
+  for (const auto& [key, record] : records_)
+    for (const std::shared_ptr<kept_value>& value : record->values)
+      if (value->users != 0 && value->value->has_check() && !record->refusing && is_valid_key(key))
+        values.push_back(value);
+  const std::unique_ptr<moment> now = source_->now();
+  candidate_moment changed(*now);
+  add_candidates(*now, changed);
+  for (const std::shared_ptr<kept_value>& value : values) {
+    const setting_input input = read_input(changed, value->key->key, value->value->takes_keys());
+    if (std::string why; !input.empty() && !input.parse(*value->value, why))
+      return detail::quoted(whole_key(value->key->key), max_key_bytes) + ": " + value->key->reason(why);
+  }
+  return {};
+}
+
 CONFMAN_DECL setting_calls settings_registry::use_candidates(const settings_source* source,
                                                              const std::vector<setting_candidate>& all) {
   return update(source, [&](calls& to_call) {

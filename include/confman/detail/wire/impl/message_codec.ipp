@@ -144,7 +144,7 @@ template <class A>
 void wire_fields(A& a, heartbeat& m) {
   a(m.commit, m.round);
   a.since(2, m.clock);
-  CONFMAN_NEXT(a.since(4, m.marker);)
+  CONFMAN_NEXT(a.since(5, m.marker);)
 }
 template <class A>
 void wire_fields(A& a, heartbeat_response& m) {

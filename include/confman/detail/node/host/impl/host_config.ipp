@@ -56,6 +56,7 @@ CONFMAN_DECL void host_node::work_on_config() {
   const tick_count now = host_->now();
   if (running() && now >= bridge_.next_work_at() && std::exchange(control_worked_at_, now) != now)
     work_for_control();
+  work_for_own_writes();
   monitor_.look_at_queues(directory());
 }
 

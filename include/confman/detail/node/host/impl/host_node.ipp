@@ -220,6 +220,7 @@ CONFMAN_DECL void host_node::continue_leaving() {
 
 CONFMAN_DECL void host_node::interrupt() {
   runtime_.interrupt();
+  work_for_own_writes();
   update_status();  // A stalled disk write may delay the rest of the stop.
 }
 
