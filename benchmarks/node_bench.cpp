@@ -1,7 +1,8 @@
 // Measures what a confman::node costs on a listed machine, against a baseline that has only a member. Each
 // side has three processes, and the two sides take turns. The exit status is 1 if a limit is exceeded.
-// Usage: node_bench DIRECTORY KEYS [BASELINE]
-// BASELINE is this program, built with another release. The default is this program with kind=member.
+// Usage: node_bench DIRECTORY KEYS [BASELINE | --strict]
+// BASELINE is this program, built with another release. The default is this program with kind=member. With
+// --strict, it measures what that option costs a node's reads, and its writes of undeclared keys.
 #include <array>
 #include <deque>
 #include <filesystem>
@@ -48,6 +49,7 @@ double fill(confman::any_config_map& map, long keys) {
                   });
   }
   for (int i = 0; i < window; ++i) free_places.acquire();
+  free_places.release(window);
   return failed;
 }
 
@@ -58,17 +60,20 @@ void serve(int argc, char** argv) {
     if (line == "leads") return map.status().role == confman::role::leader ? 1 : 0;
     if (line == "read") return nanoseconds_per_read();
     if (line == "write") return bench::latencies_of(0.5, [&] { map.put("/latency", value); }).percentile(0.5);
-    return fill(map, std::stol(line));
+    if (line != "burst") return fill(map, std::stol(line));
+    const auto start = bench::clock::now();
+    if (fill(map, 20'000) != 0) throw std::runtime_error("some writes have failed");
+    return bench::microseconds_since(start);
   });
 }
 
 class cluster {
  public:
-  cluster(const std::string& program, const std::string& kind, const std::string& directory, int port) {
+  cluster(const std::string& program, const std::string& flag, const std::string& directory, int port) {
     std::filesystem::remove_all(directory);
     for (int id = 1; id <= 3; ++id)
       servers_.emplace_back(
-          std::vector<std::string>{"server", "--confman-kind=" + kind, fmt::format("--confman-id={}", id),
+          std::vector<std::string>{"server", flag, fmt::format("--confman-id={}", id),
                                    fmt::format("--confman-directory={}/{}", directory, id),
                                    "--confman-ready-timeout=1m",
                                    fmt::format("--confman-members=127.0.0.1:{},127.0.0.1:{},127.0.0.1:{}",
@@ -97,20 +102,30 @@ class cluster {
   std::deque<bench::child> servers_;
 };
 
-bool compare_times(std::string_view name, cluster& ours, cluster& baseline, bool on_leader,
-                   const char* call) {
+bool compare_times(std::string_view name, cluster& ours, cluster& baseline, bool on_leader, const char* call,
+                   double limit = 1.15, int rounds = 11) {
   std::vector<double> own, theirs;
-  for (int round = 0; round < 11; ++round) {
+  for (int round = 0; round < rounds; ++round) {
     own.push_back(std::stod(ours.server(on_leader).ask(call)));
     theirs.push_back(std::stod(baseline.server(on_leader).ask(call)));
   }
-  return bench::ratio(name, bench::median(bench::ratios(own, theirs)), 1.15, true);
+  return bench::ratio(name, bench::median(bench::ratios(own, theirs)), limit, true);
+}
+
+bool measure_strict(const std::string& directory, int port) {
+  cluster strict("/proc/self/exe", "--confman-strict", directory + "/node", port);
+  cluster plain("/proc/self/exe", "--confman-kind=auto", directory + "/baseline", port + 5);
+  bool kept = compare_times("strict read of a setting / plain", strict, plain, true, "read", 1.03, 41);
+  kept &= compare_times("strict median write / plain", strict, plain, true, "write", 1.03, 41);
+  return compare_times("strict time of pipelined writes / plain", strict, plain, true, "burst", 1.03, 41) &&
+         kept;
 }
 
 bool measure(const std::string& directory, const std::string& keys, const std::string& other) {
   const int port = 10'000 + ::getpid() % 2000 * 10;  // These ports are below those of outgoing connections.
-  cluster ours("/proc/self/exe", "auto", directory + "/node", port);
-  cluster baseline(other, "member", directory + "/baseline", port + 5);
+  if (other == "--strict") return measure_strict(directory, port);
+  cluster ours("/proc/self/exe", "--confman-kind=auto", directory + "/node", port);
+  cluster baseline(other, "--confman-kind=member", directory + "/baseline", port + 5);
   bool kept = compare_times("read of a setting / baseline", ours, baseline, true, "read");
   kept &= compare_times("median write on the leader / baseline", ours, baseline, true, "write");
   kept &= compare_times("median write on a follower / baseline", ours, baseline, false, "write");
@@ -130,7 +145,7 @@ bool measure(const std::string& directory, const std::string& keys, const std::s
 
 int main(int argc, char** argv) try {
   if (argv[0] == std::string_view("server")) return serve(argc, argv), 0;
-  if (argc < 3) throw std::runtime_error("usage: node_bench DIRECTORY KEYS [BASELINE]");
+  if (argc < 3) throw std::runtime_error("usage: node_bench DIRECTORY KEYS [BASELINE | --strict]");
   return measure(argv[1], argv[2], argc > 3 ? argv[3] : "/proc/self/exe") ? 0 : 1;
 } catch (const std::exception& error) {
   fmt::print(stderr, "error: {}\n", error.what());

@@ -266,7 +266,9 @@ class member_process final : public process,
   }
 
   std::int64_t wall_time() const override { return raft_->wall_time(); }
-  bool is_old(node_id peer) const override { return raft_->bridge().is_old(peer); }
+  bool is_old(node_id peer, format_number format) const override {
+    return raft_->bridge().is_old(peer, format);
+  }
   void send_control(node_id peer, std::string bytes) override { raft_->send_control(peer, bytes); }
   void show(const control::figures& figures) override { shown_ = figures; }
 

@@ -47,6 +47,7 @@ SINCE_LEASES = (
     node_fleet.rolling_upgrade_and_downgrade,
     node_fleet.list_is_followed_after_an_upgrade,
     node_fleet.rollout_survives_upgrade_and_downgrade,
+    node_fleet.pause_needs_every_member,
     leases.rolling_upgrade_and_downgrade,
     config_space.rolling_upgrade_and_downgrade,
     leases.users_follow_a_restore,

@@ -120,6 +120,29 @@ def rollout_survives_upgrade_and_downgrade(site, old, new):
         fleet.all_use(mode)
 
 
+def pause_needs_every_member(site, old, new):
+    """No leader can skip a pause, and the release's readers and command line work with a paused rollout."""
+    fleet = Fleet(site, old, new)
+    confman, plan = fleet.shells[new.name], ("--stages", "2,pause", "--bake", "1s")
+    through_first = ("-a", site.address(1))
+    confman("put", "/shop/mode", "held", *plan, *through_first, code=3).says("upgrade all members")
+    fleet.members[1].options["strict"] = 1
+    for number in (1, 2):
+        fleet.members[number].restart(shop(new))
+    lead(fleet.members, 1)
+    fleet.all_report()
+    confman("put", "/shop/mode", "held", *plan, *through_first, code=3).says("skip the pause", "node 3")
+    confman("put", "/shop/limit", "6", "--wait", *through_first).says("node 3 runs a release that ignores")
+
+    fleet.members[3].restart(shop(new))
+    fleet.all_report()
+    rollout = confman("put", "/shop/mode", "held", *plan, "--json").json()["id"]
+    equal(fleet.users_of("held"), list(fleet.readers.values()))
+    fleet.shells[old.name]("rollout").prints("rollout continue")
+    confman("rollout", "continue", rollout)
+    fleet.all_use("held")
+
+
 def list_is_followed_after_an_upgrade(site, old, new):
     """The new version removes a voter that nobody lists, and the release can still take the cluster back."""
 

@@ -3,7 +3,7 @@
 // A value's text says what it does to a process that uses it: "abort" kills it, "late" kills it after a
 // second, "hang" never returns from the callback, "harm" makes it unhealthy, "cure" makes it healthy, "throw"
 // fails in the callback, and "cut" cuts its network. "bad" fails every check, and "fatal" kills the process
-// that checks it.
+// that checks it. "return", "exit" and "raise" end the process as main(), exit() and an exception do.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -38,8 +38,9 @@ using fleet::presence;
 // The first catalog declares /a, /b, /c, the secret /s and the map /m. The second declares /a and /z.
 inline constexpr fleet::catalog_hash billing = 1, search = 2;
 
-inline catalog::entry catalog_of(fleet::catalog_hash hash, const std::vector<std::string>& keys) {
-  program_catalog content{"program " + std::to_string(hash)};
+inline catalog::entry catalog_of(fleet::catalog_hash hash, const std::vector<std::string>& keys,
+                                 bool strict = false) {
+  program_catalog content{.program = "program " + std::to_string(hash), .strict = strict};
   for (const std::string& key : keys) {
     setting_declaration& one = content.settings.emplace_back();
     one.key = key;
@@ -79,6 +80,7 @@ struct process {
   std::map<std::uint64_t, fleet::instant> uses{};  // It has used these rollouts' values since these times.
   std::set<std::uint64_t> checked{}, used{};
   std::uint64_t killed_by = 0;
+  std::optional<fleet::ending> ending{};
 };
 
 class world {
@@ -115,6 +117,11 @@ class world {
     p.known.state = presence::left;
     p.known.absent_since = now;
     crash(p);
+  }
+  // Unlike leave(), this sends the last row of the present release.
+  void end(process& p, fleet::departure how = {}) {
+    p.row = fleet::last_row(p.row, how);
+    leave(p);
   }
   static void crash(process& p) {
     p.running = false;
@@ -283,6 +290,7 @@ class world {
     for (const candidate& next : wanted)
       if (p.running) take(p, next);
     p.row.candidates = p.bird.reports();
+    if (p.ending) end(p, {*p.ending});
   }
 
   void take(process& p, const candidate& next) {
@@ -299,6 +307,10 @@ class world {
       if (text == "cut") p.cut = true;
       if (text == "throw") return p.bird.refuse(next.rollout, "a callback threw");
       if (text == "hang") return;
+      if (text == "return") p.ending = fleet::ending::stop;
+      if (text == "exit") p.ending = fleet::ending::exit;
+      if (text == "raise") p.ending = fleet::ending::exception;
+      if (p.ending) p.killed_by = next.rollout;
     }
     if (!dies) return p.bird.confirm(next.rollout, next.stage_revision, now);
     p.killed_by = next.rollout;

@@ -298,7 +298,7 @@ class fake_member final : public service::served_map {
   }
 
   std::int64_t wall_time() const override { return 1; }
-  bool is_old(node_id) const override { return false; }
+  bool is_old(node_id, format_number) const override { return false; }
   void send_control(node_id, std::string) override {}
   void show(const control::figures& figures) override { shown_figures = figures; }
   void is_decided(const once& token, std::function<void(std::error_code, bool)> done) override {

@@ -31,6 +31,8 @@ class control_owner {
   [[nodiscard]] virtual timeline_id timeline() const = 0;
   // Returns false if the peer is known to run a release that cannot send rows.
   [[nodiscard]] virtual bool sends_rows(node_id peer) const = 0;
+  // Returns false if the peer is known to run a release that ignores `strict` in a catalog.
+  [[nodiscard]] virtual bool knows_strict(node_id /*peer*/) const { return true; }
 
   // After a success, and after compare_failed, snapshot() has reached the entry's revision.
   virtual void commit(const transaction& t, completion done) = 0;

@@ -55,8 +55,8 @@ class control_bridge final : private read_operation {
   [[nodiscard]] CONFMAN_DECL std::chrono::milliseconds age() const noexcept;
   // Returns the start of that read.
   [[nodiscard]] boot_time fresh_as_of() const noexcept { return boot_time(fresh_at_.load()); }
-  // Returns whether the peer was last heard with a release before 0.3.
-  [[nodiscard]] CONFMAN_DECL bool is_old(node_id peer) const;
+  // Returns whether the peer was last heard with a release that cannot read `format`.
+  [[nodiscard]] CONFMAN_DECL bool is_old(node_id peer, format_number format) const;
   void said_goodbye() noexcept { said_goodbye_ = true; }
   void catalog_settled() noexcept { catalog_settled_ = true; }
 
@@ -110,8 +110,8 @@ class control_bridge final : private read_operation {
   std::atomic<bool> awaits_upgrade_{false};
   std::atomic<bool> said_goodbye_{false};
   std::atomic<boot_time::rep> fresh_at_{0};
-  mutable std::mutex mutex_;  // It guards old_peers_.
-  std::vector<node_id> old_peers_;
+  mutable std::mutex mutex_;  // It guards formats_.
+  std::vector<member_format> formats_;
 };
 
 }  // namespace confman::detail

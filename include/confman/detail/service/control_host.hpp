@@ -11,6 +11,7 @@
 #include "confman/config.hpp"
 #include "confman/detail/control/member_control.hpp"
 #include "confman/detail/control/validation.hpp"
+#include "confman/detail/map/system_keys.hpp"
 #include "confman/detail/service/scheduler.hpp"
 #include "confman/detail/service/served_map.hpp"
 #include "confman/detail/transport/event_loop.hpp"
@@ -79,7 +80,10 @@ class control_host final : private control::control_owner {
   [[nodiscard]] node_status status() const override { return map_.status(); }
   [[nodiscard]] cluster_id cluster() const override { return map_.cluster(); }
   [[nodiscard]] timeline_id timeline() const override { return map_.timeline(); }
-  [[nodiscard]] bool sends_rows(node_id peer) const override { return !map_.is_old(peer); }
+  [[nodiscard]] bool sends_rows(node_id peer) const override {
+    return !map_.is_old(peer, system_keys_format);
+  }
+  [[nodiscard]] bool knows_strict(node_id peer) const override { return !map_.is_old(peer, pause_format); }
   CONFMAN_DECL void commit(const transaction& t, completion done) override;
   CONFMAN_DECL void barrier(std::uint64_t revision, completion done) override;
   void send(node_id peer, std::string bytes) override { map_.send_control(peer, std::move(bytes)); }

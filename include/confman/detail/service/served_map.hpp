@@ -169,8 +169,8 @@ class served_map : public served_source {
 
   // Returns microseconds since 1970.
   [[nodiscard]] virtual std::int64_t wall_time() const = 0;
-  // Returns whether the peer was last heard with a release before 0.3.
-  [[nodiscard]] virtual bool is_old(node_id peer) const = 0;
+  // Returns whether the peer was last heard with a release that cannot read `format`.
+  [[nodiscard]] virtual bool is_old(node_id peer, format_number format) const = 0;
   virtual void send_control(node_id peer, std::string bytes) = 0;
   // The member's own catalog is stored, or cannot be stored, so the host's writes need not wait any longer.
   virtual void catalog_settled() {}

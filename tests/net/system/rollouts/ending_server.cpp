@@ -1,6 +1,6 @@
 // This server has the form of the README's. The first word of /billing/mode says how it ends: abort, throw,
-// return, exit or _exit, and "start" makes it fail only in its start. With the variable ROBUST, no mode harms
-// it. JOB_MS makes it a job that ends after that time. Its arguments are keys and values that it writes.
+// return, exit or _exit, "start" makes it fail only in its start, and "slow" delays its callback. With the
+// variable ROBUST, no mode harms it. JOB_MS makes it a job that ends after that time.
 #include <unistd.h>
 
 #include <atomic>
@@ -11,19 +11,13 @@
 #include <string>
 #include <thread>
 
-#include "confman/config_map.hpp"
 #include "confman/node.hpp"
 
 namespace {
 
 using namespace std::chrono_literals;
 
-std::string is_even(const int& number) {
-  return number % 2 == 0 ? "" : "it must be even";
-}
-
 const confman::setting<std::string> mode{"/billing/mode", "normal"};
-const confman::setting<int> shards{"/billing/shards", 2, {.min = 2, .check = is_even}};
 std::atomic<bool> is_stopped{false};
 
 bool is_harmed_by(const std::string& word) {
@@ -39,15 +33,10 @@ void say(const std::string& line) {
 int main(int argc, char** argv) try {
   const confman::node node("billing", argc, argv, confman::strict);
   if (is_harmed_by("start")) throw std::runtime_error("this mode prevents the start");
-  for (int i = 1; i + 1 < argc; i += 2) {
-    confman::transaction change;
-    change.put(argv[i], argv[i + 1]);
-    say("check: " + node.map().check(change).what);
-    std::error_code refused;
-    node.map().put(argv[i], argv[i + 1], refused);
-    say(refused == confman::errc::bad_value ? "refused" : refused ? refused.message() : "written");
-  }
-  const confman::subscription modes = mode.follow([](const std::string& now) { say("uses " + now); });
+  const confman::subscription modes = mode.follow([](const std::string& now) {
+    if (now.starts_with("slow ")) std::this_thread::sleep_for(3s);
+    say("uses " + now);
+  });
   std::thread([] { is_stopped = confman::wait_for_stop_signal() != 0; }).detach();
   say("started");
 

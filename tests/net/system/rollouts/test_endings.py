@@ -5,71 +5,11 @@ import threading
 import time
 
 import pytest
-from harness import Cluster, built, equal, eventually
+from harness import equal, eventually
+
+from .servers import Servers
 
 ENDS = ["abort", "throw", "return", "exit", "_exit"]
-
-
-class Servers(Cluster):
-    """Processes 1 to 3 are the members. With `supervises`, a process that ends is started again."""
-
-    supervises, start_limit = False, None
-
-    def __init__(self, *arguments, **options):
-        super().__init__(*arguments, election_ms=1000, **options)
-        self.own, self.starts, self.deaths, self.watched = {}, {}, [], set()
-        self.turn, self.over = threading.RLock(), threading.Event()
-        self.supervisor = threading.Thread(target=self.supervise)
-
-    def __exit__(self, *details):
-        self.over.set()
-        if self.supervisor.is_alive():
-            self.supervisor.join()
-        super().__exit__(*details)
-
-    def command(self, i, **options):
-        variables = [word for word in super().command(i, **options) if word.startswith("CONFMAN_")]
-        identity = [f"CONFMAN_ID={i}"] if i in self.nodes else []
-        own = [f"CONFMAN_HOST_NAME=host-{i}", *self.own.get(i, ())]
-        return ["env", *variables, *identity, *own, built(self.build, "confman_ending_server")]
-
-    def run(self, *numbers, **options):
-        with self.turn:
-            for i in numbers:
-                self.starts.setdefault(i, []).append(time.monotonic())
-                self.start(i, **options).watched.add(i)
-
-    def begin(self, size):
-        self.supervisor.start()
-        for first in range(1, size + 1, 20):
-            self.run(*(batch := range(first, min(first + 20, size + 1))))
-            for i in batch:
-                self.members[i].wait_for("started")
-        self("put", "/billing/mode", "calm", "--wait", "30s")
-        eventually(lambda: self("fleet", "--json").json()["live"] == size, "all processes report")
-        return self
-
-    def supervise(self):
-        while not self.over.wait(0.1):
-            with self.turn:
-                for i in [i for i in self.watched if not self.running(i)]:
-                    self.watched.remove(i)
-                    self.deaths.append(i)
-                    recent = [at for at in self.starts[i] if at > time.monotonic() - 10]
-                    if self.supervises and len(recent) < (self.start_limit or len(recent) + 1):
-                        self.run(i)
-
-    def deploy(self, i):
-        with self.turn:
-            self.watched.remove(i)
-        equal(self.stop(i), 0, "the exit status after SIGTERM")
-        self.run(i)
-        self.members[i].wait_for("started")
-
-    def roll_out(self, mode, stages="1,25%,100%", bake="2s"):
-        command = self.spawn("put", "/billing/mode", mode, "--stages", stages, "--bake", bake)
-        said = command.communicate(timeout=150)[1].decode()
-        return command.returncode, said
 
 
 def sizes_and(usual, *others):
@@ -178,10 +118,21 @@ def test_members_with_a_long_back_off_meet_with_a_longer_wait(cluster):
         c.members[i].wait_for("uses fine")
 
 
-def test_a_readers_write_gets_a_trial(cluster, process):
-    c = cluster(kind=Servers).begin(3)
-    writer = process(*c.command(4), "/billing/shards", "3", "/billing/shrads", "4", "/billing/shards", "6")
-    writer.wait_for("started")
-    said = writer.output().splitlines()
-    equal([line for line in said if line in ("refused", "written")], ["refused", "refused", "written"])
-    equal(c.value("/billing/shards"), "6")
+def test_a_pipeline_restarts_the_canary_at_a_pause(cluster):
+    c = cluster(kind=Servers).begin(5)
+    for number, (mode, code) in enumerate((("start fails", 1), ("slow but fine", 0)), 1):
+        paused = c("put", "/billing/mode", mode, "--stages", "1,pause", "--bake", "5s")
+        paused.prints(f"confman rollout continue {number}")
+        equal((c.value("/billing/mode"), c("rollout", number, "--json").json()["state"]), ("calm", "paused"))
+        c.wait_healthy()
+        (canary,) = [i for i in c.members if f"uses {mode}" in c.members[i].output()]
+        with c.turn:
+            c.watched.clear()
+        c.restart(canary).members[canary].wait_for(f"uses {mode}|prevents the start")
+        c("rollout", "continue", number, code=code)
+        if code:
+            c.start(canary).members[canary].wait_for("started")
+    equal(c.value("/billing/mode"), "slow but fine")
+
+    c("put", "/billing/mode", "later", "--stages", "1,pause", "--detach")
+    c("rollout", "continue", 3, code=1).says("not at a pause")

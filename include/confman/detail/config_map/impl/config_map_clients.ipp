@@ -472,7 +472,7 @@ class client_service final : public member_service,
     const auto since = std::chrono::system_clock::now().time_since_epoch();
     return std::chrono::duration_cast<std::chrono::microseconds>(since).count();
   }
-  bool is_old(node_id peer) const override { return bridge().is_old(peer); }
+  bool is_old(node_id peer, format_number format) const override { return bridge().is_old(peer, format); }
   void send_control(node_id peer, std::string bytes) override {
     map_.node_->send_control(peer, shared_bytes::copy(bytes));
   }

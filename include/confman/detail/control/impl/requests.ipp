@@ -312,6 +312,7 @@ class member_control::call : public std::enable_shared_from_this<call> {
                     : std::set<fleet::process_id>();
     describe_keys(m.at, r, who_, summary, page_bytes, ended);
     describe_unguarded(m.at, summary);
+    describe_old_members(m, summary);
     if (r.only_problems) describe_unhealthy(m.at, summary);
     if (r.only_problems || r.absent_ms) describe_absent(m.at, ended, summary);
     if (home_.rows_.summary().exceeded)
@@ -319,6 +320,17 @@ class member_control::call : public std::enable_shared_from_this<call> {
                                  " processes that report, so some are not counted");
     add_catalog_problems(m, summary.problems);
     return answer(std::move(summary));
+  }
+
+  // This is no violation, because the check between the restarts of an upgrade must pass.
+  void describe_old_members(const moment& m, fleet_summary& into) const {
+    const auto is_strict = [](const catalog::entry& one) { return one.binding && one.content->strict; };
+    if (std::none_of(m.catalogs->entries().begin(), m.catalogs->entries().end(), is_strict)) return;
+    for (const node_id id : home_.owner_.status().members.ids())
+      if (!home_.owner_.knows_strict(id))
+        into.remarks.push_back(
+            "node " + std::to_string(id.value()) +
+            " runs a release that ignores `strict` and catalogs above 256 KiB: upgrade it");
   }
 
   // Only the leader tries to store the catalogs of other processes, so only it knows why that fails.

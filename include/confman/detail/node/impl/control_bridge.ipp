@@ -13,9 +13,10 @@ CONFMAN_DECL std::chrono::milliseconds control_bridge::age() const noexcept {
   return std::chrono::duration_cast<std::chrono::milliseconds>(boot_now() - fresh_as_of());
 }
 
-CONFMAN_DECL bool control_bridge::is_old(node_id peer) const {
+CONFMAN_DECL bool control_bridge::is_old(node_id peer, format_number format) const {
   const std::lock_guard lock(mutex_);
-  return std::find(old_peers_.begin(), old_peers_.end(), peer) != old_peers_.end();
+  return std::any_of(formats_.begin(), formats_.end(),
+                     [&](const member_format& each) { return each.id == peer && each.reads < format; });
 }
 
 CONFMAN_DECL void control_bridge::before_first_read() noexcept {
@@ -74,9 +75,7 @@ CONFMAN_DECL failure control_bridge::publish(const group& raft, const map_state&
 
 CONFMAN_DECL void control_bridge::on_metadata(const cluster_metadata& known) {
   const std::lock_guard lock(mutex_);
-  old_peers_.clear();
-  for (const member_format& each : known.formats)
-    if (each.reads < system_keys_format) old_peers_.push_back(each.id);
+  formats_ = known.formats;
 }
 
 CONFMAN_DECL void control_bridge::on_peer(node_id from, shared_bytes bytes) const {

@@ -1,0 +1,194 @@
+// The controller promotes only on positive evidence, however the canaries end.
+#include "unit/rollout/world.hpp"
+
+namespace rollout_test {
+namespace {
+
+// A supervisor starts each process that has ended again, under the same name.
+class supervised_world : public world {
+ public:
+  supervised_world(std::size_t size, bool strict) : world(3, size - 3) {
+    catalogs = catalog::catalog_set({catalog_of(billing, {"/a"}, strict)});
+  }
+
+  process& succeed(const process& old) {
+    replaced_.insert(old.row.id);
+    put("/clock", "");  // A successor's first revision is later.
+    process& next = restart(old);
+    next.row.name = old.row.name;
+    next.immune = old.immune;
+    return next;
+  }
+  void supervise() {
+    for (std::size_t i = 0; supervises && i < all.size(); ++i)
+      if (!all[i].running && !replaced_.contains(all[i].row.id) && now - all[i].heard >= 1s) succeed(all[i]);
+  }
+  // Runs until the rollout ends or pauses.
+  status settle(std::uint64_t id) {
+    for (const fleet::instant until = now + 12min; now < until; supervise()) {
+      step();
+      if (const status shown = of(id); has_ended(shown.state) || is_paused(shown)) break;
+    }
+    return of(id);
+  }
+  [[nodiscard]] std::ptrdiff_t deaths() const {
+    return std::count_if(all.begin(), all.end(), [](const process& p) { return p.killed_by != 0; });
+  }
+
+  bool supervises = true;
+
+ private:
+  std::set<fleet::process_id> replaced_;
+};
+
+constexpr const char* endings[] = {"abort", "raise", "exit", "return"};
+
+TEST_CASE(
+    "rollout slots: a value that ends every process stops in the first stage, after at most three ends") {
+  for (const std::size_t size : {3U, 8U, 200U})
+    for (const std::string how : endings)
+      for (const unsigned variant : {0U, 1U, 2U, 3U}) {
+        CAPTURE(size);
+        CAPTURE(how);
+        CAPTURE(variant);
+        supervised_world w(size, variant % 2 == 0);
+        w.supervises = variant < 2;
+        const status ended = w.settle(w.begin("/a", how, plan_of("1,25%")));
+        CHECK(ended.state == phase::rolled_back);
+        CHECK(ended.stage_index == 1);
+        CHECK(w.deaths() >= 1);
+        CHECK(w.deaths() <= (how == "abort" || how == "raise" ? 1 : 3));
+        CHECK(mentions(ended.reason, "a signal") == (how == "abort"));
+      }
+}
+
+TEST_CASE("rollout slots: a value that ends a quarter of the supervised processes is not promoted") {
+  for (const std::size_t size : {4U, 8U, 40U})
+    for (const std::string how : endings)
+      for (std::size_t first = 0; first < 4; ++first) {
+        CAPTURE(size);
+        CAPTURE(how);
+        CAPTURE(first);
+        supervised_world w(size, first % 2 == 0);
+        for (std::size_t i = 0; i < size; ++i) w.all[i].immune = i % 4 != first;
+        CHECK(w.settle(w.begin("/a", how, plan_of("1,25%"))).state == phase::rolled_back);
+      }
+}
+
+TEST_CASE("rollout slots: only a fleet without `strict` may shrink, and not through exit()") {
+  for (const bool strict : {false, true})
+    for (const fleet::ending how : {fleet::ending::stop, fleet::ending::exit}) {
+      supervised_world w(12, strict);
+      w.supervises = false;
+      const std::uint64_t id = w.begin_first_cohort("/a", "1", plan_of("8"));
+      const std::vector<process*> canaries = w.users(id);
+      for (std::size_t i = 0; i < 3; ++i) w.end(*canaries.at(i), {how});
+      const status ended = w.settle(id);
+      CHECK((ended.state == phase::promoted) == (!strict && how == fleet::ending::stop));
+      CHECK(mentions(ended.reason, "--tolerate") == (ended.state == phase::rolled_back));
+    }
+}
+
+TEST_CASE("rollout slots: a canary may be restarted twice, and its successor must then bake twice as long") {
+  supervised_world w(8, true);
+  const std::uint64_t id = w.begin_first_cohort("/a", "1", plan_of("1", 10s));
+  for (int restarts = 0; restarts < 2; ++restarts) {
+    process& canary = w.only_user(id);
+    w.end(canary);
+    const process& next = w.succeed(canary);
+    w.run(2s);
+    CHECK(&w.only_user(id) == &next);
+  }
+  w.run(15s);
+  CHECK(w.of(id).stage_index == 1);
+  CHECK(w.settle(id).state == phase::promoted);
+}
+
+TEST_CASE("rollout slots: harm outside the cohort holds a stage, and then rolls it back") {
+  for (const bool recovers : {false, true}) {
+    supervised_world w(8, false);
+    const std::uint64_t id = w.begin_first_cohort("/a", "1", plan_of("1", 20s));
+    w.member(1).illness = "the database has no connection left";
+    w.run(30s);
+    CHECK(w.of(id).state == phase::holding);
+    if (recovers) w.member(1).illness.clear();
+    CHECK(w.settle(id).state == (recovers ? phase::promoted : phase::rolled_back));
+  }
+}
+
+TEST_CASE("rollout slots: jobs that end too soon neither stop a rollout nor count as evidence") {
+  supervised_world w(8, true);
+  w.supervises = false;
+  const auto run_job = [&w] {
+    process& job = w.add(0);
+    job.row.name = "job";
+    w.run(1s);
+    w.end(job, {fleet::ending::stop, 1s, !job.used.empty()});
+  };
+  for (int i = 0; i < 3; ++i) run_job();
+  const std::uint64_t id = w.begin("/a", "1", plan_of("1,50%"));
+  for (int i = 0; i < 60 && !has_ended(w.of(id).state); ++i) run_job();
+  CHECK(w.of(id).state == phase::promoted);
+  CHECK(mentions(w.of(id).reason, "jobs such as job have not tested"));
+}
+
+TEST_CASE("rollout pause: it waits for any time and through a failover, and ends only for its own stage") {
+  supervised_world w(8, true);
+  const std::uint64_t id = w.begin("/a", "1", plan_of("1,pause,4,pause"));
+  CHECK_FALSE(continue_rollout(w.map.snapshot(), id, 2));
+  REQUIRE(is_paused(w.settle(id)));
+  w.elect(2);
+  w.tick = 5s;
+  w.run(20min);
+  w.tick = 250ms;
+  CHECK(state_name(w.of(id)) == "paused");
+  CHECK(w.reached(id) == 1);
+  CHECK(w.writes < 10);
+
+  REQUIRE_FALSE(w.commit_some(continue_rollout(w.map.snapshot(), id, 2)));
+  CHECK(w.settle(id).stage_index == 4);
+  CHECK(w.reached(id) == 4);
+  CHECK_FALSE(continue_rollout(w.map.snapshot(), id, 2));
+  CHECK(w.value("/a") == "(absent)");
+  REQUIRE_FALSE(w.commit_some(continue_rollout(w.map.snapshot(), id, 4)));
+  CHECK(w.settle(id).state == phase::promoted);
+}
+
+TEST_CASE("rollout pause: each restarted canary passes the value on, and harm still rolls it back") {
+  supervised_world w(8, true);
+  const std::uint64_t id = w.begin("/a", "1", plan_of("1,pause"));
+  REQUIRE(is_paused(w.settle(id)));
+  for (std::uint32_t restarts = 0; restarts < 2 * max_repeats; ++restarts) {
+    process& canary = w.only_user(id);
+    w.end(canary);
+    const process& next = w.succeed(canary);
+    w.run(1s);
+    CHECK_FALSE(is_paused(w.of(id)));
+    REQUIRE(is_paused(w.settle(id)));
+    CHECK(&w.only_user(id) == &next);
+  }
+  w.only_user(id).illness = "over 5% errors";
+  w.run(1s);
+  CHECK(w.of(id).state == phase::rolled_back);
+}
+
+TEST_CASE("rollout pause: it must stand between two other stages") {
+  CHECK(stages_text(*parse_stages("1, pause ,50%,pause")) == "1,pause,50%,pause,100%");
+  for (const char* const wrong : {"pause", "pause,1", "1,pause,pause", "1,100%,pause"})
+    CHECK(mentions(parse_stages(wrong).error().what, "between two other stages"));
+  CHECK(mentions(parse_stages("1,=pause").error().what, "without a name"));
+}
+
+TEST_CASE("rollout pause: its format cannot be read by release 0.3.0") {
+  const std::string items = format_raise(pause_format).encoded();
+  command_view command;
+  command.kind = command_kind::transaction;
+  command.value = items;
+  CHECK(decode(encode(command), system_keys_format).error().code == errc::format_unsupported);
+  world w(1, 0);
+  REQUIRE_FALSE(w.commit(format_raise(pause_format)));
+  CHECK(written_format(w.map.snapshot()) == pause_format);
+}
+
+}  // namespace
+}  // namespace rollout_test
