@@ -54,7 +54,11 @@ int main(int argc, char** argv) try {
   signals.async_wait([&loop](auto, auto) { loop.stop(); });
 
   confman_node* node = nullptr;
-  if (confman_start("billing", &argc, argv, nullptr, &node)) throw std::runtime_error(confman_last_error());
+  const std::unique_ptr<confman_options, void (*)(confman_options*)> options(confman_options_new(),
+                                                                             confman_options_free);
+  confman_options_set_strict(options.get());
+  if (confman_start("billing", &argc, argv, options.get(), &node))
+    throw std::runtime_error(confman_last_error());
   // The node ends before the loop, to which its callback refers.
   const std::unique_ptr<confman_node, void (*)(confman_node*)> running(node, confman_free);
 

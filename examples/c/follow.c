@@ -24,7 +24,11 @@ int main(int argc, char** argv) {
 
   confman_setting* workers = confman_declare_int("/billing/workers", 4, 1, 10000, "Worker threads", NULL);
   confman_node* node = NULL;
-  if (confman_start("billing", &argc, argv, NULL, &node) || confman_follow(workers, resize_pool, NULL)) {
+  confman_options* options = confman_options_new();
+  confman_options_set_strict(options);
+  const int failed = confman_start("billing", &argc, argv, options, &node);
+  confman_options_free(options);
+  if (failed || confman_follow(workers, resize_pool, NULL)) {
     fprintf(stderr, "%s\n", confman_last_error());
     return 1;
   }

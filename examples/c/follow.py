@@ -21,6 +21,8 @@ lib.confman_declare_int.restype = c_void_p
 lib.confman_read_int.argtypes = [c_void_p]
 lib.confman_read_int.restype = c_int64
 lib.confman_follow.argtypes = [c_void_p, ChangeCallback, c_void_p]
+lib.confman_options_new.restype = c_void_p
+lib.confman_options_set_strict.argtypes = lib.confman_options_free.argtypes = [c_void_p]
 lib.confman_start.argtypes = [c_char_p, POINTER(c_int), POINTER(c_char_p), c_void_p, POINTER(c_void_p)]
 lib.confman_free.argtypes = [c_void_p]
 lib.confman_free.restype = None
@@ -48,7 +50,11 @@ def main() -> None:
     workers = lib.confman_declare_int(b'/billing/workers', 4, 1, 10000, b'Worker threads', None)
     argv = (c_char_p * (len(sys.argv) + 1))(*map(os.fsencode, sys.argv))
     node = c_void_p()
-    check(lib.confman_start(b'billing', byref(c_int(len(sys.argv))), argv, None, byref(node)))
+    options = lib.confman_options_new()
+    lib.confman_options_set_strict(options)
+    failed = lib.confman_start(b'billing', byref(c_int(len(sys.argv))), argv, options, byref(node))
+    lib.confman_options_free(options)
+    check(failed)
     try:
         check(lib.confman_follow(workers, on_change, None))
         signal.sigwait(ending)  # The program's own work goes here.

@@ -81,7 +81,9 @@ def test_good_values_pass_during_deployments_and_beside_jobs(cluster, options):
 def test_a_restarted_canary_tests_a_start(cluster):
     c = cluster(kind=Servers).begin(5)
     command = c.spawn("put", "/billing/mode", "start fails", "--stages", "1,100%", "--bake", "20s")
-    (canary,) = eventually(lambda: [i for i in c.members if "uses start" in c.members[i].output()], "a canary")
+    (canary,) = eventually(
+        lambda: [i for i in c.members if "uses start" in c.members[i].output()], "a canary"
+    )
     with c.turn:
         c.watched.clear()
     c.restart(canary).members[canary].wait_for("this mode prevents the start")

@@ -70,7 +70,9 @@ def test_all_routes_give_one_verdict(cluster):
     verdicts("txn", lambda key, value: by_code("txn", stdin=f"put {key} '{value}'\n"))
     verdicts("import", by_file)
     rolled_out = BAD[:-1] + GOOD[:1] + BAD[-1:]
-    verdicts("rollout", lambda key, value: by_code("put", key, value, "--stages", "--bake", "10ms"), rolled_out)
+    verdicts(
+        "rollout", lambda key, value: by_code("put", key, value, "--stages", "--bake", "10ms"), rolled_out
+    )
     c("erase", "/billing/pool", "--now")
     for i in 1, 4:
         for route in "put", "commit", "callback", "client", "check":
@@ -80,7 +82,10 @@ def test_all_routes_give_one_verdict(cluster):
 
     address = c.become_daemon(3)
     by_status = {200: "accepted", 201: "accepted", 422: "refused"}
-    verdicts("HTTP", lambda key, value: by_status.get((got := request(address, "PUT", f"/v1/kv{key}", value))[0], got))
+    verdicts(
+        "HTTP",
+        lambda key, value: by_status.get((got := request(address, "PUT", f"/v1/kv{key}", value))[0], got),
+    )
     c.stop(3)
     for i in 3, 5:  # The C program is a member, and then a reader.
         writer = [*c.command(i)[:-1], built(c.build, "confman_guarded_writer")]
