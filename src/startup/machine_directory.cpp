@@ -167,10 +167,20 @@ failure machine_directory::lock_machine() {
   return {};
 }
 
-start_record machine_directory::count_start() {
+start_record machine_directory::read_starts() const {
   start_record found;
   std::istringstream(read_small_file(*files_, own_ + starts_name).value_or("")) >> found.short_runs >>
       found.revision >> found.digest;
+  return found;
+}
+
+void machine_directory::uncount_start() {
+  if (const start_record found = read_starts(); found.short_runs != 0)
+    store({found.short_runs - 1, found.revision, found.digest});
+}
+
+start_record machine_directory::count_start() {
+  const start_record found = read_starts();
   if (const std::lock_guard lock(mutex_); !is_present(own_) || lock_machine()) return found;
   store({found.short_runs + 1, found.revision, found.digest});
   return found;

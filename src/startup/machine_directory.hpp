@@ -44,6 +44,7 @@ class machine_directory final : public readers::state_store {
 
   // Returns the record as it was, and adds this start to it if the process can take the lock.
   [[nodiscard]] start_record count_start();
+  void uncount_start();
   // It does nothing unless this process has the lock, and returns whether it has.
   bool store(const start_record& starts);
 
@@ -59,6 +60,7 @@ class machine_directory final : public readers::state_store {
   [[nodiscard]] std::string damaged_path() const { return own_ + "/damaged"; }
 
  private:
+  [[nodiscard]] start_record read_starts() const;
   void keep_other_history(timeline_id next);
   // The caller holds mutex_ for these three functions.
   [[nodiscard]] failure lock_machine();

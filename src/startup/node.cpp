@@ -154,7 +154,10 @@ class node::running {
       detail::keep_for_ever(std::move(place_));
       return;
     }
-    detail::reader_access::settings_of(*map).leave(std::uncaught_exceptions() > exceptions_);
+    const bool by_exception = std::uncaught_exceptions() > exceptions_;
+    detail::reader_access::settings_of(*map).leave(by_exception);
+    // A short program that was written for release 0.3.0 must not look like a crash loop.
+    if (counted_in_ && !by_exception && !process().strict) counted_in_->uncount_start();
     if (member_ && given_.member.snapshot_on_stop) {
       map->stop();
       (void)map->wait();  // A failure is in the log.
@@ -344,7 +347,11 @@ class node::running {
     const bool counts_starts = kind == node_kind::member && !is_hidden_;
     const start_record starts = counts_starts ? directory->count_start() : start_record();
     const bool pauses = starts.short_runs >= start_record::max_short_runs;
-    if (pauses) detail::reader_access::settings_of(*map).pause();
+    if (pauses) {
+      detail::reader_access::settings_of(*map).pause();
+      rules.stored_timeout = rules.ready_timeout;  // The stored values may lack the fatal one.
+    }
+    if (counts_starts) counted_in_ = directory;
     detail::throw_if_failed(map->start());
     const auto began = std::chrono::steady_clock::now();
     manager_ = std::make_unique<detail::startup::member_manager>(*linked_, member, rules, open, directory);
@@ -455,6 +462,7 @@ class node::running {
     if (log_) log_({severity::warning, event_kind::life, code, std::move(what)});
   }
 
+  std::shared_ptr<detail::startup::machine_directory> counted_in_;  // It has counted this start.
   const bool is_hidden_;
   const int exceptions_ = std::uncaught_exceptions();
   mutable std::atomic<bool> has_all_values_{false};

@@ -171,6 +171,7 @@ class member_process final : public process,
     w_.judge.count("control messages");
     serving_.post([this, from, body = std::move(bytes)] { server_.control->on_peer(from, body.view()); });
   }
+  void validate(own_writes::question, std::function<void(own_writes::verdict)>) noexcept override {}
   void on_leaving() noexcept override {
     serving_.post([this] {
       row_.left = true;

@@ -131,10 +131,12 @@ void rollout_oracle::on_entry(std::string_view items, const std::optional<propos
   std::set<std::uint64_t> running;
   for (const rollout::running_rollout& now : rollout::load_all_running(view)) {
     if (now.damaged) throw broken("atomic", "the records of a rollout are incomplete");
+    running.insert(now.stored.shown.id);
+    if (now.stored.token == 0 && now.stored.shown.planned.trial_only)
+      continue;  // It precedes a promotion by hand.
     intended_change& one = change_of(static_cast<int>(now.stored.token));
     if (one.id != now.stored.shown.id) on_start(one, now.stored.shown.id);
     if (std::exchange(one.record_revision, now.revision) != now.revision) on_record(one, now, by);
-    running.insert(one.id);
   }
   for (intended_change& one : changes)
     if (one.is_running() && !running.contains(one.id)) on_end(one, by);

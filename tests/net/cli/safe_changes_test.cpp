@@ -85,7 +85,7 @@ TEST_CASE("cli: settings and rollout take either a subcommand or an argument") {
                                    [](const strings&) { return strings{"1"}; },
                                    [](const strings&) { return strings{"1207"}; },
                                    [](const strings&) { return strings{"billing"}; }};
-  CHECK(complete({"rollout", ""}, sources).words == strings{"abort", "promote", "1207"});
+  CHECK(complete({"rollout", ""}, sources).words == strings{"abort", "continue", "promote", "1207"});
   CHECK(complete({"rollout", "abort", ""}, sources).words == strings{"1207"});
   CHECK(complete({"settings", "forget", ""}, sources).words == strings{"billing"});
   CHECK(complete({"settings", "check", ""}, sources).files);
@@ -238,7 +238,8 @@ TEST_CASE("cli: check and status know of refusals, splits, strays, rollouts and 
         fleet_report{control::fleet_summary{.complete = false}, control::rollout_list(), catalog::verdict()});
     CHECK(problems() == "values: " + std::string(incomplete_fleet) + '\n');
     for (const finding& f : examine_fleet(all))
-      CHECK((f.is == finding::result::skipped) == (f.check == "splits" || f.check == "limits"));
+      CHECK((f.is == finding::result::skipped) ==
+            (f.check == "splits" || f.check == "limits" || f.check == "processes"));
   }
   SUBCASE("an upgraded cluster names the keys") {
     for (member_report& r : all.reports) r.figures.format = 3;

@@ -143,17 +143,20 @@ TEST_CASE("a damaged catalog is refused with its mistake") {
   }
 }
 
-TEST_CASE("a catalog is limited, and gives up its defaults first") {
+TEST_CASE("a catalog is limited, and gives up its defaults first, and then its descriptions") {
   program_catalog large{"large"};
   for (int i = 0; i < 300; ++i)
     large.settings.push_back(declared('/' + std::to_string(i), std::string(1000, 'x')));
   CHECK(!entry_of(large).content->settings[0].initial);
   for (setting_declaration& one : large.settings) one.description.assign(1000, 'd');
-  CHECK(parse_catalog(catalog_json(large)).error().code == confman::errc::value_too_large);
+  CHECK(entry_of(large).content->settings[0].description.size() == 1000);
+  large.settings.resize(5000, large.settings.back());
+  for (std::size_t i = 0; i < large.settings.size(); ++i) large.settings[i].key = '/' + std::to_string(i);
+  CHECK(entry_of(large).content->settings[0].description.empty());
 
   large.settings.assign(confman::detail::max_catalog_settings + 1, declared("/", true));
   for (std::size_t i = 0; i < large.settings.size(); ++i) large.settings[i].key += std::to_string(i);
-  CHECK(has_text(parse_catalog(catalog_json(large)).error().what, "more than 4000 settings"));
+  CHECK(has_text(parse_catalog(catalog_json(large)).error().what, "more than 16384 settings"));
 }
 
 TEST_CASE("whatever bytes parse as a catalog can be used") {

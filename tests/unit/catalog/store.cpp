@@ -155,13 +155,21 @@ TEST_CASE_FIXTURE(stored_catalogs, "the number of catalogs is limited") {
   CHECK(publish(pinned(release("a", 0))) == "done");
 }
 
-TEST_CASE_FIXTURE(stored_catalogs, "the largest catalog fits a transaction, and declared keys are limited") {
-  std::vector<std::string> keys, more;
-  for (int i = 0; i < 4097; ++i) (i < 4000 ? keys : more).push_back('/' + std::to_string(i));
-  const auto largest = release("a", 1, keys);
-  CHECK(publish(largest) == "done");
-  CHECK(has_text(publish(release("b", 1, more)), "4097 keys, and the limit is 4096"));
-  CHECK((forget(largest) && marks().empty()));
+TEST_CASE_FIXTURE(stored_catalogs,
+                  "a large catalog is marked in several steps, and declared keys are limited") {
+  using confman::detail::max_catalog_settings;
+  const auto largest = [](std::size_t program) {
+    std::vector<std::string> keys;
+    for (std::size_t i = 0; i < max_catalog_settings; ++i)
+      keys.push_back('/' + std::to_string(program * max_catalog_settings + i));
+    return release(std::to_string(program), 1, keys);
+  };
+  CHECK(publish(largest(0)) == "done");
+  for (int step = 0; step < 4; ++step) expire(minutes(0));
+  const std::string all = marks();
+  CHECK(static_cast<std::size_t>(std::count(all.begin(), all.end(), ';')) == max_catalog_settings);
+  for (std::size_t program = 1; program < 8; ++program) CHECK(publish(largest(program)) == "done");
+  CHECK(has_text(publish(release("b", 1, {"/more"})), "131073 keys, and the limit is 131072"));
 }
 
 TEST_CASE_FIXTURE(stored_catalogs,
@@ -182,7 +190,7 @@ TEST_CASE_FIXTURE(stored_catalogs,
   };
   const auto one = entry_of(program);
   publish(one);
-  CHECK((marked() == 258 && has_text(marks(), "Dnew=p;Dsecret=s;")));
+  CHECK((marked() == 257 && has_text(marks(), "Dnew=p;Dsecret=s;")));
   expire(minutes(0));
   CHECK(marked() == count + 2);
   forget(one);

@@ -185,7 +185,8 @@ TEST_CASE("custom transport: the decoder reports no format that an old sender ma
   CHECK(shown(heartbeat_response{9}, 2) == 2);
   CHECK(shown(heartbeat{}, 2) == 2);
   CHECK(shown(heartbeat{}, 3) == 2);
-  CHECK(shown(heartbeat{}, 4) == 4);
+  CHECK(shown(heartbeat{}, 4) == 2);
+  CHECK(shown(heartbeat{}, 5) == 5);
 }
 
 TEST_CASE("custom transport: members that announce format 2 move to the next format, and one goes back") {

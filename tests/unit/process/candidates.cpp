@@ -215,7 +215,9 @@ TEST_CASE_FIXTURE(process_with_address, "a callback that throws or hangs fails t
     if (now != 2) return;
     if (!hangs) throw std::runtime_error("no such port");
     step();
-    pass(3s);
+    pass(59s);
+    CHECK(report().state == candidate_state::applying);  // A slow callback gets the whole bake.
+    pass(2s);
     CHECK((report().state == candidate_state::refused && *port == 1));
   });
   run_stage(change);

@@ -131,7 +131,7 @@ TEST_CASE("a closed directory without the directory of attach() is reported") {
 TEST_CASE("a catalog beyond its limits is reported once, and the row goes without it") {
   map_with_a_write cluster;
   test_process process(cluster.map, {.program = "p", .closed = [] {
-                                       std::vector<std::string> all(600, '/' + std::string(500, 'x'));
+                                       std::vector<std::string> all(9000, '/' + std::string(500, 'x'));
                                        for (std::size_t i = 0; i < all.size(); ++i)
                                          all[i] += std::to_string(i) + '/';
                                        return all;

@@ -142,7 +142,7 @@ TEST_CASE("rollout controller: a canary that leaves is replaced, but not while a
     w.leave(*first.at(0));
     first.at(1)->quiet_end = true;
     if (other_dies) world::crash(*first.at(1));
-    w.run(3s);
+    w.run(other_dies ? 3s : 11s);  // Its slot waits 10 s for a successor.
     CHECK(w.of(id).stage_index == 1);
     CHECK(w.reached(id) == (other_dies ? 2 : 3));
     CHECK(w.finish(id).state == (other_dies ? phase::rolled_back : phase::promoted));
@@ -157,7 +157,7 @@ TEST_CASE("rollout controller: it gives up when every canary leaves") {
     for (process* p : w.users(id)) w.leave(*p);
   }
   CHECK(w.of(id).state == phase::rolled_back);
-  CHECK(w.reached(id) == max_repeats + 1);
+  CHECK(w.reached(id) == 2);
 }
 
 TEST_CASE("rollout controller: it holds while processes are unknown, and resumes when they return") {

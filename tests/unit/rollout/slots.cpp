@@ -75,6 +75,37 @@ TEST_CASE("rollout slots: a value that ends a quarter of the supervised processe
       }
 }
 
+TEST_CASE("rollout slots: a large program lends no tolerance to a small one") {
+  supervised_world w(200, true);
+  w.catalogs = catalog::catalog_set({catalog_of(billing, {"/a"}), catalog_of(search, {"/a"})});
+  for (process& p : w.all) p.immune = true;
+  for (int i = 0; i < 8; ++i) w.add(0, search).immune = i == 0;
+  plan lenient = plan_of("100%");
+  lenient.tolerance = 500;
+  CHECK(w.settle(w.begin("/a", "exit", lenient)).state == phase::rolled_back);
+}
+
+TEST_CASE("rollout slots: a check that calls exit() ends its trial with one process") {
+  supervised_world w(8, false);
+  const std::uint64_t id = w.begin("/a", "1", trial_plan());
+  w.step();
+  const fleet::process_id chosen =
+      load_running(w.map.snapshot(), id).value_or(running_rollout()).stored.current.rule.named.at(0);
+  for (process& p : w.all)
+    if (p.row.id == chosen) w.end(p, {fleet::ending::exit});
+  CHECK(w.settle(id).state == phase::unanswered);
+}
+
+TEST_CASE("rollout slots: servers are no jobs just because two predecessors have ended young") {
+  supervised_world w(8, true);
+  w.supervises = false;
+  for (int i = 0; i < 2; ++i) w.end(w.add(0), {fleet::ending::stop, 2s, false});
+  const std::uint64_t id = w.begin("/a", "1", plan_of("1", 5min));
+  for (int i = 0; i < 4000 && !has_ended(w.of(id).state); ++i, w.step())
+    for (process* const user : w.users(id)) w.end(*user, {fleet::ending::exit, 2min, true});
+  CHECK((w.of(id).state == phase::rolled_back && w.of(id).stage_index == 1));
+}
+
 TEST_CASE("rollout slots: only a fleet without `strict` may shrink, and not through exit()") {
   for (const bool strict : {false, true})
     for (const fleet::ending how : {fleet::ending::stop, fleet::ending::exit}) {
@@ -170,6 +201,25 @@ TEST_CASE("rollout pause: each restarted canary passes the value on, and harm st
   w.only_user(id).illness = "over 5% errors";
   w.run(1s);
   CHECK(w.of(id).state == phase::rolled_back);
+}
+
+TEST_CASE("rollout pause: a canary that retires causes no further writes, and force skips no pause") {
+  supervised_world w(8, true);
+  w.supervises = false;
+  const std::uint64_t id = w.begin("/a", "1", plan_of("3,pause"));
+  REQUIRE(is_paused(w.settle(id)));
+  w.end(*w.users(id).front());
+  w.run(15s);
+  const std::size_t writes = w.writes;
+  w.run(1min);
+  CHECK((is_paused(w.of(id)) && w.writes == writes));
+  REQUIRE_FALSE(w.commit_some(continue_rollout(w.map.snapshot(), id, 2)));
+  CHECK(w.settle(id).state == phase::promoted);
+
+  world alone(1, 0);
+  plan forced = plan_of("1,pause");
+  forced.forced = true;
+  CHECK(alone.finish(alone.begin("/a", "1", forced)).state == phase::holding);
 }
 
 TEST_CASE("rollout pause: it must stand between two other stages") {

@@ -45,7 +45,7 @@ inline catalog::entry catalog_of(fleet::catalog_hash hash, const std::vector<std
     setting_declaration& one = content.settings.emplace_back();
     one.key = key;
     one.secret = key == "/s";
-    if (key == "/m") one.type.shape.kind = type_kind::structure;
+    if (key == "/m") one.type.shape.kind = type_kind::opaque;
   }
   return {hash, std::make_shared<const program_catalog>(std::move(content)),
           std::make_shared<const std::string>()};

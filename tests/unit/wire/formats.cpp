@@ -63,6 +63,7 @@ TEST_CASE("two ends speak the newest format that both read") {
   theirs.newest_version = 3;
   CHECK(agreed_format(theirs, 5) == 3);
   CHECK(agreed_format(theirs, 2) == 2);
+  theirs.newest_version = newest_format + 1;
   CHECK(agreed_format(theirs) == newest_format);
 }
 

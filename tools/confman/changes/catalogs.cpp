@@ -103,9 +103,10 @@ std::vector<std::string> unread_keys(cluster& in, const std::vector<catalog::ent
 
 catalog::value_map read_stored(cluster& in, const std::vector<setting_row>& settings,
                                std::vector<std::string> whole) {
-  const auto in_whole = [&, given = whole](const std::string& key) {
-    return std::ranges::any_of(given,
-                               [&](const std::string& directory) { return key.starts_with(directory); });
+  const auto in_whole = [given = std::set(whole.begin(), whole.end())](const std::string& key) {
+    for (std::size_t slash = key.find('/'); slash != key.npos; slash = key.find('/', slash + 1))
+      if (given.contains(key.substr(0, slash + 1))) return true;
+    return false;
   };
   std::map<std::string, std::vector<std::string>> by_directory;
   for (const setting_row& row : settings) {

@@ -140,9 +140,11 @@ plan plan_without_secrets(cluster& in, const std::string& what, std::uint64_t re
     return one.owned || one.written.revision <= revision || is_hidden(one.key, what);
   });
   const auto is_secret = [&](const item& one) { return secrets.covers(one.key); };
-  if (std::ranges::none_of(keys, is_secret)) throw command_error(whole.error());
-  for (std::string& key : value_of(in.ask(control::list_erased{what})).keys)
+  result<control::key_names> erased = in.ask(control::list_erased{what});
+  if (!erased) throw command_error(whole.error());
+  for (std::string& key : erased->keys)
     if (!is_hidden(key, what)) keys.push_back({std::move(key)});
+  if (std::ranges::none_of(keys, is_secret)) throw command_error(whole.error());
   plan changes;
   for (const item& one : keys) {
     if (is_secret(one)) {

@@ -12,6 +12,7 @@
 #include "changes/fleet_views.hpp"
 #include "changes/rollouts.hpp"
 #include "confman/detail/catalog/store.hpp"
+#include "confman/detail/control/validation.hpp"
 #include "confman/detail/rollout/plan.hpp"
 #include "hosts/space_hints.hpp"
 #include "keys/writer.hpp"
@@ -30,50 +31,16 @@ std::chrono::milliseconds wait_limit_of(const invocation& asked) {
   return asked.time(asked.text("wait").empty() ? "timeout" : "wait").value_or(10s);
 }
 
-// A branch has the new value of each key that it changes; an erased key has none.
-using branch_values = std::map<std::string, std::optional<std::string>>;
+using control::branch_values;
 
 // keys_below(directory) returns the keys that an erase of that directory would erase.
 template <class KeysBelow>
 std::vector<branch_values> branches_of(const transaction& t, const KeysBelow& keys_below) {
-  using detail::item_kind;
-  std::vector<branch_values> branches(1);
-  const std::string items = t.encoded();
-  detail::transaction_reader reader(items);
-  for (detail::transaction_item one; reader.next(one);) {
-    if (one.kind == item_kind::otherwise) branches.emplace_back();
-    branch_values& values = branches.back();
-    if (one.kind == item_kind::put) values[std::string(one.key)] = one.value;
-    if (one.kind == item_kind::erase) values[std::string(one.key)].reset();
-    if (one.kind != item_kind::erase_below) continue;
-    std::erase_if(values, [&](const auto& earlier) { return earlier.first.starts_with(one.key); });
-    for (const item& erased : keys_below(std::string(one.key))) values[erased.key].reset();
-  }
-  return branches;
-}
-
-// Returns the changes of these settings, in transactions that a trial accepts. One setting's keys stay
-// together, because the program checks them together.
-std::vector<transaction> trials_of(const branch_values& values, const std::vector<std::string>& settings) {
-  std::vector<transaction> trials;
-  for (const std::string& setting : settings) {
-    std::vector<const branch_values::value_type*> own;
-    std::size_t bytes = 0;
-    for (auto at = values.lower_bound(setting); at != values.end() && at->first.starts_with(setting); ++at) {
-      if (!belongs_to(at->first, setting)) continue;
-      own.push_back(&*at);
-      bytes += at->first.size() + at->second.value_or("").size();
-    }
-    if (own.empty()) continue;
-    if (trials.empty() || trials.back().size() + own.size() > rollout::trial_limit.keys ||
-        trials.back().bytes() + bytes > rollout::trial_limit.bytes)
-      trials.emplace_back();
-    for (const auto* one : own) {
-      const std::optional<std::string>& value = one->second;
-      value ? trials.back().put(one->first, *value) : trials.back().erase(one->first);
-    }
-  }
-  return trials;
+  return control::branches_of(t.encoded(), [&](const std::string& directory) {
+    std::vector<std::string> keys;
+    for (item& one : keys_below(directory)) keys.push_back(std::move(one.key));
+    return keys;
+  });
 }
 
 // Only the value of a setting affects a verdict, so the first request has a short stand-in for each large
@@ -102,6 +69,15 @@ control::verdict verdict_on(cluster& in, const invocation& asked, const transact
     if (is_unused || (!has_findings && std::ranges::none_of(large, is_declared))) return found;
   }
   return value_of(in.ask(control::check_change{std::move(items), skipped}));
+}
+
+// Returns what the member says about processes whose catalogs it lacks or ignores.
+std::vector<std::string> unguarded_processes(cluster& in, std::chrono::milliseconds wait) {
+  const auto ask = [&in] { return in.ask(control::summarize_fleet{.keys = {"/"}}); };
+  result<control::fleet_summary> fleet = wait.count() == 0 ? ask() : when_complete(wait, ask);
+  if (!fleet) return {};
+  std::ranges::move(fleet->remarks, std::back_inserter(fleet->problems));
+  return std::move(fleet->problems);
 }
 
 // The members' messages may or may not end with a period.
@@ -156,7 +132,13 @@ gate::gate(cluster& to, const invocation& asked)
 bool gate::has_catalogs() {
   const std::string_view flag = planned_ ? "--stages" : asked_.has("wait") ? "--wait" : "";
   const auto has_any = [this] { return !catalog_summaries(to_).empty(); };
-  if (flag.empty()) return has_any();
+  if (flag.empty()) {
+    if (has_any()) return true;
+    for (const std::string& text :
+         to_.is_upgraded() ? unguarded_processes(to_, {}) : std::vector<std::string>())
+      tell("confman: warning: " + printable(text));
+    return false;
+  }
   require_upgrade(to_, flag);
   if (to_.holds_now(has_any)) return true;
   throw command_error(
@@ -204,15 +186,19 @@ void gate::check(const plan& changes) {
   check_parts(parts);
 }
 
-// A program whose processes are all down counts, because it will read the keys.
+// A program whose processes are all down counts, because it will read the keys. So does an unguarded one.
 bool gate::is_read_by_a_program(const plan& changes) {
   std::set<catalog::catalog_hash> undeployed;
   for (const control::catalog_summary& one : catalog_summaries(to_))
     if (one.pinned && one.processes == 0) undeployed.insert(one.hash);
-  return std::ranges::any_of(read_catalogs(to_), [&](const catalog::entry& one) {
-    return !undeployed.contains(one.hash) &&
-           std::ranges::any_of(changes, [&](const key_change& c) { return one.content->declares(c.key); });
-  });
+  return std::ranges::any_of(read_catalogs(to_),
+                             [&](const catalog::entry& one) {
+                               return !undeployed.contains(one.hash) &&
+                                      std::ranges::any_of(changes, [&](const key_change& c) {
+                                        return one.content->declares(c.key);
+                                      });
+                             }) ||
+         !unguarded_processes(to_, fleet_wait_of(asked_)).empty();
 }
 
 void gate::refuse_misplaced_file(const plan& changes, const std::vector<std::string>& keys) {
@@ -242,7 +228,7 @@ void gate::refuse_hidden_fields(const control::fleet_summary& fleet, const std::
       auto field = keys.lower_bound(below);
       if (field == keys.end() || !field->starts_with(below) || !to_.get(usage.key)) continue;
       for (; field != keys.end() && field->starts_with(below); ++field)
-        if (to_.get(*field))
+        if (std::ranges::count(fleet.keys, *field, &control::key_usage::key) == 0 && to_.get(*field))
           throw command_error(
               exit_code::no,
               fmt::format("{0} no process uses {1}, because the value of {2} hides it: erase {2}, or "
@@ -377,7 +363,7 @@ void gate::refuse(const std::vector<transaction>& parts, std::size_t refusals) {
 void gate::try_values(const transaction& t, const std::vector<std::string>& settings) {
   const auto keys_below = [&](const std::string& directory) { return to_.list({directory}).items; };
   for (const branch_values& values : branches_of(t, keys_below)) {
-    for (transaction& trial : trials_of(values, settings)) {
+    for (transaction& trial : control::trials_of(values, settings)) {
       const rollout::status ended = run_trial(to_, asked_, trial.note(actor_of(asked_), ""));
       const std::string reason = without_period(ended.reason);
       if (ended.state == rollout::phase::accepted) {

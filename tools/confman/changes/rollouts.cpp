@@ -48,7 +48,9 @@ void end_rollout(cluster& in, const invocation& asked, std::uint64_t id) {
   const bool promote = asked.is("rollout promote");
   const std::string actor = actor_of(asked);
   if (const char* const wrong = detail::wrong_note(actor, "")) wrong_usage(wrong);
-  const rollout::status one = value_of(only_rollout(in.ask(control::end_rollout{id, promote, actor})));
+  result<rollout::status> ended = only_rollout(in.ask(control::end_rollout{id, promote, actor}));
+  if (ended.error().code == errc::bad_value) throw command_error(exit_code::no, ended.error().what);
+  const rollout::status one = value_of(std::move(ended));
   const bool as_asked = (one.state == rollout::phase::promoted) == promote;
   if (asked.has("json"))
     print(rollout_view(one, true));

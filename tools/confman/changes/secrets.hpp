@@ -19,6 +19,8 @@ class secret_keys {
   secret_keys() = default;
   explicit secret_keys(const std::vector<std::string>& keys) : keys_(keys.begin(), keys.end()) {}
 
+  void add(const secret_keys& more) { keys_.insert(more.keys_.begin(), more.keys_.end()); }
+
   // Returns whether `key` is a secret setting, or a field below one.
   [[nodiscard]] bool covers(std::string_view key) const;
   // Sets key_change::secret where it applies.

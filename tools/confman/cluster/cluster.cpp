@@ -339,7 +339,8 @@ bool cluster::is_upgraded() {
 bool cluster::holds_now(const std::function<bool()>& holds) {
   if (holds()) return true;
   // Every role may send this request, and it begins with a linearizable read. Release 0.2.0 refuses it.
-  (void)ask(control::list_rollouts{});
+  // The second waits while a new cluster raises its format and stores the member's catalog.
+  if (ask(control::list_rollouts{})) (void)ask(control::list_catalogs{});
   state_->first_status.reset();
   return holds();
 }

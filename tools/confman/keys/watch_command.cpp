@@ -34,9 +34,7 @@ class watch_printer {
 
   void on_changes(const std::vector<key_change>& changes, timeline_id timeline) {
     guarded([&] {
-      const auto is_shown = [this](const key_change& one) { return one.after && !secrets.covers(one.key); };
-      if (read_secrets_again && std::ranges::any_of(changes, is_shown))
-        if (result<secret_keys> now = attempt(read_secrets_again)) secrets = *std::move(now);
+      learn_secrets(changes);
       std::string lines;
       auto c = changes.begin();
       for (; c != changes.end() && left_ != 0; ++c, --left_) {
@@ -86,9 +84,20 @@ class watch_printer {
   std::mutex opening;  // held until the line that says where the watch begins is written
   // These two are set while `opening` is held. A deployment may declare further secrets at any time.
   secret_keys secrets;
-  std::function<secret_keys()> read_secrets_again;
+  std::function<secret_keys(const std::string& prefix)> read_secrets_again;
 
  private:
+  void learn_secrets(const std::vector<key_change>& changes) {
+    std::optional<std::string> common;
+    for (const key_change& one : changes) {
+      if (!one.after || secrets.covers(one.key)) continue;
+      if (!common) common = one.key;
+      common->erase(std::ranges::mismatch(*common, one.key).in1, common->end());
+    }
+    if (!common || !read_secrets_again) return;
+    if (result<secret_keys> now = attempt([&] { return read_secrets_again(*common); })) secrets.add(*now);
+  }
+
   template <class Print>
   void guarded(const Print& print_lines) {
     const std::lock_guard wait(opening);
@@ -170,8 +179,10 @@ void run_watch(const invocation& asked) {
   if (!asked.has("keys-only")) {
     // The printer runs on the thread of `in`, and so needs a client of its own.
     printer->read_secrets_again = [read = asked.has("json") ? read_strict_secrets : read_secrets,
-                                   beside = std::make_shared<cluster>(asked)] { return read(*beside, "/"); };
-    printer->secrets = printer->read_secrets_again();
+                                   beside = std::make_shared<cluster>(asked)](const std::string& prefix) {
+      return read(*beside, prefix);
+    };
+    printer->secrets = printer->read_secrets_again("/");
   }
   for (const std::string& key : what.keys) mention_directory(in, key);
   for (const std::string& name : asked.arguments) mention_config_space(in, asked, name);

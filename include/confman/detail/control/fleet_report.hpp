@@ -36,8 +36,10 @@ CONFMAN_DECL void describe_keys(const rollout::surroundings& at, const summarize
                                                            const list_processes& asked, const rights& who);
 
 // These three functions add to `remarks` or `violations`. A live process is unguarded if the members do not
-// validate writes against its catalog.
-CONFMAN_DECL void describe_unguarded(const rollout::surroundings& at, fleet_summary& into);
+// validate writes against its catalog. That is a violation only if it declares one of `keys`, or they are
+// empty.
+CONFMAN_DECL void describe_unguarded(const rollout::surroundings& at, const std::vector<std::string>& keys,
+                                     fleet_summary& into);
 CONFMAN_DECL void describe_unhealthy(const rollout::surroundings& at, fleet_summary& into);
 // It names the lost, unknown and `ended` processes whose names no running process has.
 CONFMAN_DECL void describe_absent(const rollout::surroundings& at, const std::set<fleet::process_id>& ended,

@@ -124,6 +124,7 @@ class member_control {
   missing_catalogs missing_;
   silence_log silences_;
   std::vector<std::shared_ptr<call>> waiting_;  // These calls wait for a trial.
+  bool starts_trial_ = false;                   // One of them is committing the start of its trial.
 };
 
 }  // namespace confman::detail::control

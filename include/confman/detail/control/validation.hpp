@@ -1,7 +1,11 @@
 // A write_validator checks writes against the stored catalogs before they are proposed.
 #pragma once
 
+#include <functional>
+#include <map>
+#include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -24,8 +28,20 @@ namespace confman::detail::control {
 [[nodiscard]] CONFMAN_DECL failure may_force(const rights& who, const catalog::catalog_set& catalogs,
                                              const catalog::verdict& found);
 
-// Returns the puts and erases of each branch of transaction::encoded() that has any.
-[[nodiscard]] CONFMAN_DECL std::vector<transaction> changes_by_branch(std::string_view items);
+// A branch has the new value of each key that it changes; an erased key has none.
+using branch_values = std::map<std::string, std::optional<std::string>>;
+// Reads transaction::encoded(). keys_below(directory) returns the keys that an erase of that directory
+// erases.
+[[nodiscard]] CONFMAN_DECL std::vector<branch_values> branches_of(
+    std::string_view items, const std::function<std::vector<std::string>(const std::string&)>& keys_below);
+// Returns the changes of these settings, in transactions that a trial accepts. One setting's keys stay
+// together, because the program checks them together.
+[[nodiscard]] CONFMAN_DECL std::vector<transaction> trials_of(const branch_values& values,
+                                                              const std::vector<std::string>& settings);
+
+// Turns the answer to try_change into an error. It is always bad_value, because a client does not repeat such
+// a write, and a `check` function that crashes then ends only one process.
+[[nodiscard]] CONFMAN_DECL failure refusal_in(const result<verdict>& trial);
 
 // It caches the parsed catalogs, and runs no code of the host. Only one thread may use it at a time. Both
 // check functions fail with bad_value or as may_force(), and cost almost nothing for keys that no catalog
@@ -46,9 +62,9 @@ class write_validator {
   [[nodiscard]] CONFMAN_DECL bool knows(const map_view& map, std::string_view program,
                                         std::string_view version);
 
-  // The last check has found that the write changes settings of a strict program, and that only a process can
-  // check one of their values.
-  bool is_strict = false, needs_trial = false;
+  bool is_covered = false;  // The verdict of the last check may differ on a newer state.
+  bool needs_trial =
+      false;  // That write changes a strict program's setting, and only a process can check it.
 
  private:
   [[nodiscard]] CONFMAN_DECL failure noted(const catalog::catalog_set& catalogs,

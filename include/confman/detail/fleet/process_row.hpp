@@ -165,7 +165,8 @@ inline constexpr duration job_proof_time = std::chrono::seconds(10);
     return r.rollout != 0 && (r.state == candidate_state::in_use || r.state == candidate_state::applying);
   };
   for (const candidate_report& r : row.candidates)
-    if (end.how == ending::exit && is_used(r) && !r.reason.empty()) end.how = ending::stop;
+    if (end.how == ending::exit && r.rollout != 0 && r.state != candidate_state::refused && !r.reason.empty())
+      end.how = ending::stop;
   // A leader of release 0.3.0 takes a reason for harm, as it does with these ends of its own processes.
   for (candidate_report& r : row.candidates) {
     if (end.how == ending::stop || !is_used(r) || !r.reason.empty()) continue;

@@ -90,6 +90,17 @@ class transaction_reader {
   return is_valid_key(key) && key.back() == '/';
 }
 
+// Returns whether the items put or erase a key for which `matters` is true, or erase a directory.
+template <class Matters>
+[[nodiscard]] bool may_change(std::string_view items, const Matters& matters) {
+  transaction_item item;
+  for (transaction_reader reader(items); reader.next(item);) {
+    const bool writes_one = item.kind == item_kind::put || item.kind == item_kind::erase;
+    if (item.kind == item_kind::erase_below || (writes_one && matters(item.key))) return true;
+  }
+  return false;
+}
+
 }  // namespace confman::detail
 
 #if !defined(CONFMAN_COMPILED)

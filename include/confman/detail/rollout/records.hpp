@@ -104,12 +104,13 @@ struct evidence {
   std::vector<fleet::catalog_hash> tested_jobs{};  // One job of each has survived the values.
   std::vector<program_health> health_before{};
   std::string untested_job{}, started_with_values{};  // Each names one such process.
+  std::vector<fleet::catalog_hash> tried{};           // A process of each has passed the trial.
   std::uint32_t continued_at = 0;                     // An operator has ended the pause with this index.
 
   template <class Archive>
   void serialize(Archive& archive) {
     archive(is_kept, slots, is_retry, is_unproven, unreplaced, tested_jobs, health_before, untested_job,
-            started_with_values, continued_at);
+            started_with_values, tried, continued_at);
   }
 };
 

@@ -49,6 +49,9 @@ class job_census {
   std::map<fleet::catalog_hash, count> nameless_;  // Each of these jobs had a name of its own.
 };
 
+// Returns "" if the catalog is not stored.
+[[nodiscard]] CONFMAN_DECL std::string_view program_of(const surroundings& at, fleet::catalog_hash hash);
+
 // Returns the slot of a process that has left.
 [[nodiscard]] CONFMAN_DECL slot slot_of(const surroundings& at, const fleet::process_row& left);
 

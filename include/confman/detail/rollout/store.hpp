@@ -63,6 +63,10 @@ struct running_rollout;
 [[nodiscard]] CONFMAN_DECL std::optional<std::string> reason_to_abort(const surroundings& at,
                                                                       const running_rollout& one);
 
+// Returns the changes of an unforced rollout as transaction::encoded() if a running program has not checked
+// them, and otherwise "". Returns nothing while the rollout's own trial runs.
+[[nodiscard]] CONFMAN_DECL std::optional<std::string> untried_items(const surroundings& at, std::uint64_t id);
+
 // Returns the transaction that ends the pause at `stage_index`, unless the rollout is elsewhere or has it.
 [[nodiscard]] CONFMAN_DECL std::optional<transaction> continue_rollout(const map_view& view, std::uint64_t id,
                                                                        std::uint32_t stage_index);

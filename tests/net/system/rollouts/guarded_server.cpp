@@ -1,7 +1,7 @@
 // This strict server has a setting for each kind of rule. SETTINGS adds that many described ones below the
 // directory of PROGRAM. It answers each line of its input, which is a route, a key and a value. The routes
-// are put, commit, check, callback (a put from a setting's callback), large (a put in several entries) and
-// client.
+// are put, commit, check, callback (an async_put from a setting's callback), large (a put in several entries)
+// and client.
 #include <unistd.h>
 
 #include <cereal/cereal.hpp>
@@ -27,7 +27,13 @@ struct limits {
   }
 };
 
+std::string variable(const char* name, const char* otherwise) {
+  const char* const value = std::getenv(name);
+  return value ? value : otherwise;
+}
+
 std::string is_even(const int& number) {
+  if (number > std::stoi(variable("MOST_SHARDS", "64"))) return "these are too many";
   return number % 2 == 0 ? "" : "it must be even";
 }
 std::string is_long(const std::string& text) {
@@ -52,11 +58,6 @@ void say(const std::string& line) {
   (void)::dprintf(STDOUT_FILENO, "%s\n", line.c_str());
 }
 
-std::string variable(const char* name, const char* otherwise) {
-  const char* const value = std::getenv(name);
-  return value ? value : otherwise;
-}
-
 confman::failure write(confman::any_config_map& map, const std::string& route, const std::string& key,
                        const std::string& value) {
   confman::failure refused;
@@ -71,7 +72,10 @@ confman::failure write(confman::any_config_map& map, const std::string& route, c
   std::promise<confman::failure> outcome;
   const int next = *trigger + 1;
   const auto once = trigger.follow([&](int now) {
-    if (now == next) outcome.set_value(write(map, "put", key, value));
+    if (now != next) return;
+    map.async_put(key, value, [&](std::error_code code, const confman::write_result&) {
+      outcome.set_value({code, ""});
+    });
   });
   map.put("/billing/trigger", std::to_string(next));
   return outcome.get_future().get();

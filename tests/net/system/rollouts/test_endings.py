@@ -112,9 +112,9 @@ def test_members_with_a_long_back_off_meet_with_a_longer_wait(cluster):
         c.run(*c.nodes)
     eventually(lambda: not c.watched, "all members have crashed")
     c.run(1, ready_timeout="10m")
-    c.members[1].wait_for("'/billing/mode' has changed")
     time.sleep(12)
     c.run(2, ready_timeout="10m")
+    c.members[1].wait_for("'/billing/mode' has changed")
     c("put", "/billing/mode", "fine")
     for i in 1, 2:
         c.members[i].wait_for("uses fine")

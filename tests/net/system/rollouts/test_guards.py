@@ -6,7 +6,7 @@ import subprocess
 import time
 
 import pytest
-from harness import built, equal, eventually, free_address, next_line, request, run
+from harness import built, equal, eventually, free_address, in_parallel, next_line, request, run
 
 from .servers import Servers
 
@@ -44,7 +44,7 @@ class Guarded(Servers):
         members, address = ",".join(f"{n}={at}" for n, at in self.addresses.items()), free_address()
         flags = f"--id={i}", f"--members={members}", "--cluster=billing", f"--http={address}"
         self.members[i] = self.launch(built(self.build, "confmand"), *flags, f"--directory={self.data(i)}")
-        eventually(lambda: request(address, "GET", "/v1/kv/billing/workers")[0] == 200, "confmand is ready")
+        eventually(lambda: request(address, "GET", "/v1/kv?prefix=/billing/")[0] == 200, "confmand is ready")
         return address
 
 
@@ -93,6 +93,32 @@ def test_all_routes_give_one_verdict(cluster):
     equal([c.value(key) for key, _ in BAD], ["8", "8", None, "6", None, None, None, None])
 
 
+def test_many_checked_writes_at_once_and_in_one_import(cluster):
+    c = cluster(kind=Guarded)
+    c.own = {i: ["SETTINGS=1500"] for i in c.nodes}
+    c.begin(3)
+    through = ("-a", c.addresses[1])
+    in_parallel([lambda n=n: c("put", "/billing/range", f'{{"low": {n}}}', *through) for n in range(24)])
+    values = {"shards": 4, "flags": {f"number_{n}": 2 for n in range(1, 1501)}}
+    c("import", c.file("all.json", json.dumps(values)), "/billing/", "--yes")
+    equal(c.value("/billing/flags/number_1500"), "2")
+
+
+def test_a_promotion_by_hand_runs_the_checks(cluster):
+    c = cluster(kind=Guarded).begin(4)
+    rollout = c("put", "/billing/shards", "3", "--stages", "--detach", "--json").json()["id"]
+    c("rollout", "promote", rollout, code=1).says("even")
+
+    rollout = c("put", "/billing/shards", "6", "--stages", "1,pause", "--bake", "100ms", "--json").json()[
+        "id"
+    ]
+    c.own[5] = ["PROGRAM=newer", "CONFMAN_CLUSTER=billing", "MOST_SHARDS=4"]
+    c.run(5)
+    eventually(lambda: "newer" in c("settings", "catalogs").out, "the new program has its catalog")
+    c("rollout", "promote", rollout, code=1).says("too many")
+    equal(c.value("/billing/shards"), None)
+
+
 def test_a_rule_across_two_settings_is_reported(cluster):
     c = cluster(kind=Guarded).begin(3)
     c("put", "/billing/spare", "6", "--wait")
@@ -118,12 +144,16 @@ def test_secrets_stay_out_of_listings_and_of_the_way(cluster):
     shown.append(next(line for line in stream.getresponse() if line.startswith(b"data:")).decode())
     stream.close()
     assert not any("second secret" in text for text in shown), shown
-    assert all("/billing/password" in text for text in shown[:2] + shown[3:]), shown
+    equal([text for text in shown[:2] + shown[3:] if "/billing/password" not in text], [])
     equal(c.value("/billing/password"), "second secret")
 
     through = ("-a", c.addresses[1], "--yes")
     c("rollback", "/billing/", before, *through, "--keep-secrets").says("/billing/password keeps")
     equal((c.value("/billing/workers"), c.value("/billing/password")), ("8", "second secret"))
+
+    c.put("/billing/workers", "9")
+    c("erase", "/billing/password")
+    c("rollback", "/billing/", before, *through, "--keep-secrets").says("/billing/password keeps")
 
     c("put", "/billing/password", "short", "--force")
     c.members[4].stdin.close()

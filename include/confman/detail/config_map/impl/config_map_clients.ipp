@@ -181,7 +181,7 @@ class client_service final : public member_service,
           {},
           system_hash(now, key_tag::catalog),
           [all = host.validator.catalogs(now)](std::string_view key) { return all->may_cover(key); }};
-      if (!host.validator.check_items(now, what.items, {}, {}) && !host.validator.is_strict)
+      if (!host.validator.check_items(now, what.items, {}, {}) && !host.validator.is_covered)
         return then(std::move(got));
       host.validate({what.items, {what.session, what.sequence}}, [this, got, then](failure refused) mutable {
         if (refused.code == errc::bad_value) ++refused_writes_;

@@ -1,6 +1,8 @@
 // These functions say which processes an operator should look at.
 #pragma once
 
+#include <algorithm>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -15,7 +17,8 @@ namespace confman::detail::control {
 // Adds one sentence about the processes for which `cause` returns a text, and another for strict ones. A
 // sentence names a few processes, and has the first one's cause.
 template <class Cause>
-void describe_processes_that(const rollout::surroundings& at, std::string_view are, bool strict_fails,
+void describe_processes_that(const rollout::surroundings& at, std::string_view are,
+                             const std::function<bool(const program_catalog&)>& strict_fails,
                              fleet_summary& into, const Cause& cause) {
   struct group {
     std::size_t size = 0;
@@ -25,7 +28,7 @@ void describe_processes_that(const rollout::surroundings& at, std::string_view a
     std::string why = cause(process);
     if (why.empty()) return true;
     const catalog::entry* const own = at.catalogs.find(process.row->catalog);
-    group& some = groups[strict_fails && own != nullptr && own->content->strict ? 1 : 0];
+    group& some = groups[own != nullptr && own->content->strict && strict_fails(*own->content) ? 1 : 0];
     if (++some.size <= max_names) (some.names += some.size == 1 ? "" : ", ") += process.row->name;
     if (some.size == 1) some.why = std::move(why);
     return true;
@@ -38,24 +41,32 @@ void describe_processes_that(const rollout::surroundings& at, std::string_view a
                      "): " + some.why);
 }
 
-CONFMAN_DECL void describe_unguarded(const rollout::surroundings& at, fleet_summary& into) {
-  describe_processes_that(at, "unguarded", true, into, [&at](const fleet::known_process& p) -> std::string {
-    if (p.state != fleet::presence::live || p.silent) return {};
-    const catalog::entry* const own = at.catalogs.find(p.row->catalog);
-    if (p.row->catalog == 0)
-      return "its catalog exceeds the limits, so its settings are not validated and its secrets not hidden. "
-             "See "
-             "its log";
-    if (own == nullptr || own->binding || own->content->settings.empty()) return {};
-    return "its settings are not validated and its secrets not hidden, because its role may not `declare` "
-           "them";
-  });
+CONFMAN_DECL void describe_unguarded(const rollout::surroundings& at, const std::vector<std::string>& keys,
+                                     fleet_summary& into) {
+  const auto concerns = [&keys](const program_catalog& own) {
+    return keys.empty() ||
+           std::any_of(keys.begin(), keys.end(), [&own](const auto& key) { return own.declares(key); });
+  };
+  describe_processes_that(at, "unguarded", concerns, into,
+                          [&at](const fleet::known_process& p) -> std::string {
+                            if (p.state != fleet::presence::live || p.silent) return {};
+                            const catalog::entry* const own = at.catalogs.find(p.row->catalog);
+                            if (p.row->catalog == 0)
+                              return "its catalog exceeds the limits, so its settings are not validated and "
+                                     "its secrets not hidden. See its log";
+                            if (own == nullptr || own->binding || own->content->settings.empty()) return {};
+                            return "its settings are not validated and its secrets not hidden, because its "
+                                   "role may not `declare` "
+                                   "them";
+                          });
 }
 
 CONFMAN_DECL void describe_unhealthy(const rollout::surroundings& at, fleet_summary& into) {
-  describe_processes_that(at, "unhealthy", true, into, [](const fleet::known_process& p) {
-    return p.binding && p.state == fleet::presence::live && !p.silent ? p.row->unhealthy : std::string();
-  });
+  describe_processes_that(
+      at, "unhealthy", [](const program_catalog&) { return true; }, into,
+      [](const fleet::known_process& p) {
+        return p.binding && p.state == fleet::presence::live && !p.silent ? p.row->unhealthy : std::string();
+      });
 }
 
 CONFMAN_DECL void describe_absent(const rollout::surroundings& at, const std::set<fleet::process_id>& ended,
@@ -65,12 +76,14 @@ CONFMAN_DECL void describe_absent(const rollout::surroundings& at, const std::se
     if (p.state == fleet::presence::live && !p.silent) named.insert(p.row->name);
     return true;
   });
-  describe_processes_that(at, "unreachable", false, into, [&](const fleet::known_process& p) -> std::string {
-    const bool is_absent =
-        p.state == fleet::presence::lost || p.state == fleet::presence::unknown || ended.contains(p.row->id);
-    if (!p.binding || !is_absent || !named.insert(p.row->name).second) return {};
-    return "a process that is only cut off keeps its earlier values";
-  });
+  describe_processes_that(
+      at, "unreachable", [](const program_catalog&) { return false; }, into,
+      [&](const fleet::known_process& p) -> std::string {
+        const bool is_absent = p.state == fleet::presence::lost || p.state == fleet::presence::unknown ||
+                               ended.contains(p.row->id);
+        if (!p.binding || !is_absent || !named.insert(p.row->name).second) return {};
+        return "a process that is only cut off keeps its earlier values";
+      });
 }
 
 CONFMAN_DECL void silence_log::update(const fleet::table& rows, fleet::instant now) {

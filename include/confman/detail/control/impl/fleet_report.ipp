@@ -294,13 +294,16 @@ struct process_class {
 // Returns the keys of the settings that a request may concern.
 [[nodiscard]] inline std::set<std::string_view> asked_keys(const fleet::table& rows,
                                                            const catalog::catalog_set& catalogs,
-                                                           const summarize_fleet& asked) {
+                                                           const summarize_fleet& asked, const rights& who,
+                                                           std::size_t most) {
   std::set<std::string_view> keys;
   for (const std::string& key : asked.keys)
     for (const auto* const setting : catalogs.settings_over(key)) keys.insert(setting->first);
-  for (auto at = catalogs.keys().lower_bound(asked.prefix);
-       asked.keys.empty() && at != catalogs.keys().end() && at->first.starts_with(asked.prefix); ++at)
-    keys.insert(at->first);
+  for (auto at = catalogs.keys().lower_bound(std::max(asked.prefix, asked.start_after));
+       asked.keys.empty() && at != catalogs.keys().end() && at->first.starts_with(asked.prefix) &&
+       (asked.only_problems || keys.size() <= most);
+       ++at)
+    if (who.may_read(at->first)) keys.insert(keys.end(), at->first);
   if (!asked.only_problems) return keys;
   std::set<std::string_view> named;
   rows.for_each([&](const fleet::known_process& process) {
@@ -317,7 +320,8 @@ CONFMAN_DECL void describe_keys(const rollout::surroundings& at, const summarize
   const catalog::catalog_set& catalogs = at.catalogs;
   const key_state::rollout_map running = running_rollouts(at);
   std::vector<key_state> keys;
-  for (const std::string_view key : asked_keys(at.rows, catalogs, asked))
+  const std::size_t most = limit / 8 + 2;  // So many keys overfill the page.
+  for (const std::string_view key : asked_keys(at.rows, catalogs, asked, who, most))
     if (key > asked.start_after && who.may_read(key))
       keys.emplace_back(at, *catalogs.keys().find(key), running, asked.keys.empty() ? 0 : asked.revision);
   if (keys.empty()) return;

@@ -66,6 +66,12 @@ class member_control::call : public std::enable_shared_from_this<call> {
     auto then = home_.guarded([self = shared_from_this()](const failure& failed, std::uint64_t revision) {
       self->home_.on_change();
       if (!failed) self->written_ = revision;
+      if (self->runs_trials()) {
+        self->home_.starts_trial_ = false;
+        // The trial's own outcome may be unknown, but no key has changed.
+        if (failed && failed.code != errc::compare_failed) self->give_up_trials(failed.what);
+        return self->run();
+      }
       if (failed && failed.code != errc::compare_failed) return self->fail(failed);
       if (failed && ++self->conflicts_ > max_conflicts)
         return self->fail(failure(errc::busy, "other changes kept interfering with the request: try again"));
@@ -76,8 +82,6 @@ class member_control::call : public std::enable_shared_from_this<call> {
 
   // Any error but outcome_unknown would say that nothing was changed.
   void fail(failure why) {
-    if (is<try_change>() && why.code != errc::not_allowed && why.code != errc::bad_option)
-      return done_(unanswered(std::move(why.what)));
     if (raises_format_ && why.code == errc::format_unsupported)
       why.what = "a leader of an earlier release would skip the pause: " + why.what;
     if (written_ != 0) why = {errc::outcome_unknown, "only a part of the request may be done: " + why.what};
@@ -151,16 +155,29 @@ class member_control::call : public std::enable_shared_from_this<call> {
       const bool above = r.prefix.starts_with(key) && r.prefix[key.size()] == '/';
       if (above || (key.starts_with(r.prefix) && who_.may_read(key))) names.keys.emplace_back(key);
     };
-    for (const auto& [key, declared] : m.catalogs->keys())
-      if (declared.secret) add(key);
-    for (const std::string& key : names.keys)
-      if (m.catalogs->keys().find(key)->second.strict) names.strict.push_back(key);
+    const auto& declared = m.catalogs->keys();
+    const auto add_declared = [&](const auto& one) {
+      if (one.second.secret) add(one.first);
+      if (one.second.strict && !names.keys.empty() && names.keys.back() == one.first)
+        names.strict.emplace_back(one.first);
+    };
     // A password does not become public because its program has been retired.
-    scan_system(m.map, system_key(key_tag::declared, "/"), [&](const record& mark) {
+    const auto add_retired = [&](const record& mark) {
       if (mark.value() != declared_secret) return true;
-      if (const std::string key = plain_key(mark.key()); !m.catalogs->keys().contains(key)) add(key);
+      if (const std::string key = plain_key(mark.key()); !declared.contains(key)) add(key);
       return true;
-    });
+    };
+    const std::string prefix = r.prefix.empty() ? "/" : r.prefix;
+    if (!is_valid_key(prefix)) return answer(std::move(names));
+    for (std::size_t slash = prefix.find('/', 1); slash != prefix.npos; slash = prefix.find('/', slash + 1)) {
+      const std::string above = prefix.substr(0, slash);
+      if (const auto found = declared.find(above); found != declared.end()) add_declared(*found);
+      if (const record* const mark = find_system(m.map, system_key(key_tag::declared, above)))
+        add_retired(*mark);
+    }
+    for (auto at = declared.lower_bound(prefix); at != declared.end() && at->first.starts_with(prefix); ++at)
+      add_declared(*at);
+    scan_system(m.map, system_key(key_tag::declared, prefix), add_retired);
     return answer(std::move(names));
   }
 
@@ -241,8 +258,9 @@ class member_control::call : public std::enable_shared_from_this<call> {
     if (r.skipped == skipped_checks::all) return answer(std::move(whole));
     whole.needs_trial = found.needs_trial;
     fleet_summary guards;
-    describe_unguarded(m.at, guards);
-    for (auto* const texts : {&guards.violations, &guards.remarks})
+    describe_unguarded(m.at, {}, guards);
+    add_catalog_problems(m, guards.problems);
+    for (auto* const texts : {&guards.violations, &guards.remarks, &guards.problems})
       for (std::string& text : *texts) whole.warnings.push_back({{}, std::move(text)});
     whole.unlisted = static_cast<std::uint32_t>(found.unlisted);
     for (catalog::finding& one : found.refusals)
@@ -252,43 +270,75 @@ class member_control::call : public std::enable_shared_from_this<call> {
     return answer(std::move(whole));
   }
 
-  [[nodiscard]] static answer unanswered(std::string why) {
-    return verdict{.warnings = {{{}, std::move(why)}}, .needs_trial = true};
+  void plan_trials(std::string_view items, const moment& m) {
+    trial_ = {{}, m.at.now + longest_trial};
+    const catalog::verdict found = check_for({}, *m.catalogs, items, m.map, {.allow_staged = true});
+    const auto keys_below = [&m](const std::string& directory) {
+      std::vector<std::string> keys;
+      m.map.for_each_prefix(directory, [&keys](const record& one) {
+        keys.emplace_back(one.key());
+        return keys.size() <= max_transaction_lookups;
+      });
+      return keys;
+    };
+    if (!found.needs_trial || !m.upgraded) return;
+    for (const branch_values& values : branches_of(items, keys_below))
+      for (transaction& one : trials_of(values, found.declared)) trial_->waiting.push_back(std::move(one));
   }
 
-  // The branches are tried in turn.
-  outcome handle(const try_change& r, const moment& m) {
-    if (!trial_) {
-      trial_ = {changes_by_branch(r.items), m.at.now + longest_trial};
-      for (const transaction& branch : trial_->branches)
-        if (const result<transaction> t = authorized(branch.encoded()); !t || branch.problem())
-          return t ? failure(errc::bad_option, branch.problem().what) : t.error();
-    }
-    if (!m.upgraded) return answer(verdict());
-    if (written_ != 0) {
+  void give_up_trials(std::string why) {
+    trial_->found = {.warnings = {{{}, std::move(why)}}, .needs_trial = true};
+    trial_->waiting.clear();
+    written_ = 0;
+  }
+
+  // Runs the planned trials in turn. Returns nothing when trial_->found is final.
+  std::optional<outcome> step_trials(const moment& m) {
+    if (!trial_->waiting.empty() && written_ != 0) {
       std::optional<rollout::status> now = rollout::read_status(m.at, started_);
+      if (now && !rollout::has_ended(now->state) && m.at.now < trial_->deadline) return pending();
       if (!now || !rollout::has_ended(now->state))
-        return now && m.at.now < trial_->deadline ? outcome(pending())
-                                                  : unanswered("the trial did not end in time");
+        return give_up_trials("the trial did not end in time"), std::nullopt;
       (void)redact(*now);
       finding said{now->changes.size() == 1 ? now->changes.front().key : std::string(),
                    std::move(now->reason)};
-      if (now->state == rollout::phase::refused) return answer(verdict{.refusals = {std::move(said)}});
-      if (now->state != rollout::phase::accepted) return unanswered(std::move(said.message));
-      if (!said.message.empty()) trial_->found.warnings.push_back(std::move(said));
+      trial_->waiting.pop_back();
       written_ = 0;
-      trial_->branches.pop_back();
+      if (now->state == rollout::phase::refused) {
+        trial_->found = {.refusals = {std::move(said)}};
+        trial_->waiting.clear();
+      } else if (now->state != rollout::phase::accepted) {
+        give_up_trials(std::move(said.message));
+      } else if (!said.message.empty()) {
+        trial_->found.warnings.push_back(std::move(said));
+      }
     }
-    if (trial_->branches.empty()) return answer(std::move(trial_->found));
-    transaction next = trial_->branches.back();
+    if (trial_->waiting.empty()) return {};
+    if (m.at.now >= trial_->deadline)
+      return give_up_trials(m.cluster.complete ? "too many other trials were running" : incomplete().what),
+             std::nullopt;
+    // Each start expects the same counter, so concurrent ones would only conflict.
+    if (home_.starts_trial_ || !m.cluster.complete) return pending();
+    transaction next = trial_->waiting.back();
     if (!who_.actor.empty()) next.note(who_.actor, "");
-    result<rollout::start> start = m.cluster.complete
-                                       ? rollout::start_rollout(m.at, next.encoded(), {.trial_only = true}, 0)
-                                       : incomplete();
-    if (start.error().code == errc::busy && m.at.now < trial_->deadline) return pending();
+    result<rollout::start> start = rollout::start_rollout(m.at, next.encoded(), {.trial_only = true}, 0);
+    if (start.error().code == errc::busy) return pending();
     if (!start) return start.error();
     started_ = start->id;
+    home_.starts_trial_ = true;
     return std::move(start->write).value_or(transaction());
+  }
+  [[nodiscard]] bool runs_trials() const noexcept { return trial_ && !trial_->waiting.empty(); }
+
+  outcome handle(const try_change& r, const moment& m) {
+    if (!trial_) {
+      // A member's own transactions may have items that no client can send.
+      if (who_.reads || who_.writes)
+        if (const result<transaction> t = authorized(r.items); !t) return t.error();
+      plan_trials(r.items, m);
+    }
+    if (std::optional<outcome> next = step_trials(m)) return *std::move(next);
+    return answer(std::move(trial_->found));
   }
 
   // --- The fleet
@@ -311,7 +361,7 @@ class member_control::call : public std::enable_shared_from_this<call> {
                           r.revision)
                     : std::set<fleet::process_id>();
     describe_keys(m.at, r, who_, summary, page_bytes, ended);
-    describe_unguarded(m.at, summary);
+    describe_unguarded(m.at, r.keys, summary);
     describe_old_members(m, summary);
     if (r.only_problems) describe_unhealthy(m.at, summary);
     if (r.only_problems || r.absent_ms) describe_absent(m.at, ended, summary);
@@ -434,8 +484,18 @@ class member_control::call : public std::enable_shared_from_this<call> {
     return one_rollout(m, r.id);
   }
 
-  outcome handle(const end_rollout& r, const moment& m) const {
+  outcome handle(const end_rollout& r, const moment& m) {
     if (failure refused = may_steer(m, r.id)) return refused;
+    if (r.promote && !trial_) {
+      const std::optional<std::string> items = rollout::untried_items(m.at, r.id);
+      if (!items && m.cluster.leader == 0) return failure(errc::no_leader);
+      if (!items) return pending();
+      plan_trials(*items, m);
+    }
+    if (std::optional<outcome> next = r.promote ? step_trials(m) : std::nullopt) return *std::move(next);
+    if (r.promote && !rollout::keys_of(m.map, r.id).empty())
+      if (const failure refused = refusal_in(trial_->found))
+        return failure(refused.code, "the rollout was not promoted: " + refused.what);
     const std::string& actor = who_.actor.empty() ? r.actor : who_.actor;
     std::optional<transaction> write =
         r.promote ? rollout::promote_rollout(m.at, r.id, actor) : rollout::abort_rollout(m.at, r.id, actor);
@@ -476,7 +536,7 @@ class member_control::call : public std::enable_shared_from_this<call> {
   int conflicts_ = 0;
   bool raises_format_ = false;  // The last transaction only prepares the start of a rollout.
   struct trial_progress {
-    std::vector<transaction> branches;  // These remain to be tried, the last one first.
+    std::vector<transaction> waiting;  // These remain to be tried, the last one first.
     instant deadline;
     verdict found{};
   };

@@ -6,6 +6,7 @@
 
 #include "confman/detail/control/validation.hpp"
 #include "confman/detail/map/transaction_items.hpp"
+#include "confman/detail/rollout/plan.hpp"
 
 namespace confman::detail::control {
 
@@ -35,18 +36,50 @@ CONFMAN_DECL catalog::verdict check_for(const rights& who, const catalog::catalo
   return catalog::check_transaction(catalogs, items, map, options);
 }
 
-CONFMAN_DECL std::vector<transaction> changes_by_branch(std::string_view items) {
-  std::vector<transaction> branches(1);
-  transaction_item item;
-  for (transaction_reader reader(items); reader.next(item);) {
-    if (item.kind == item_kind::otherwise) branches.emplace_back();
-    if (is_system_key(item.key)) continue;
-    if (item.kind == item_kind::put) branches.back().put(item.key, item.value);
-    if (item.kind == item_kind::erase) branches.back().erase(item.key);
-    if (item.kind == item_kind::erase_below) branches.back().erase_below(item.key);
+CONFMAN_DECL std::vector<branch_values> branches_of(
+    std::string_view items, const std::function<std::vector<std::string>(const std::string&)>& keys_below) {
+  std::vector<branch_values> branches(1);
+  transaction_item one;
+  for (transaction_reader reader(items); reader.next(one);) {
+    if (one.kind == item_kind::otherwise) branches.emplace_back();
+    branch_values& values = branches.back();
+    if (one.kind == item_kind::put) values[std::string(one.key)] = one.value;
+    if (one.kind == item_kind::erase) values[std::string(one.key)].reset();
+    if (one.kind != item_kind::erase_below) continue;
+    std::erase_if(values, [&](const auto& earlier) { return earlier.first.starts_with(one.key); });
+    for (const std::string& erased : keys_below(std::string(one.key))) values[erased].reset();
   }
-  std::erase_if(branches, [](const transaction& t) { return t.size() == 0; });
   return branches;
+}
+
+CONFMAN_DECL std::vector<transaction> trials_of(const branch_values& values,
+                                                const std::vector<std::string>& settings) {
+  std::vector<transaction> trials;
+  for (const std::string& setting : settings) {
+    std::vector<const branch_values::value_type*> own;
+    std::size_t bytes = 0;
+    for (auto at = values.lower_bound(setting); at != values.end() && at->first.starts_with(setting); ++at) {
+      if (at->first.size() != setting.size() && at->first[setting.size()] != '/') continue;
+      own.push_back(&*at);
+      bytes += at->first.size() + at->second.value_or("").size();
+    }
+    if (own.empty()) continue;
+    if (trials.empty() || trials.back().size() + own.size() > rollout::trial_limit.keys ||
+        trials.back().bytes() + bytes > rollout::trial_limit.bytes)
+      trials.emplace_back();
+    for (const auto* one : own) {
+      const std::optional<std::string>& value = one->second;
+      value ? trials.back().put(one->first, *value) : trials.back().erase(one->first);
+    }
+  }
+  return trials;
+}
+
+CONFMAN_DECL failure refusal_in(const result<verdict>& trial) {
+  if (trial && !trial->needs_trial)
+    return trial->refusals.empty() ? failure() : failure(errc::bad_value, trial->refusals.front().message);
+  return {errc::bad_value, "only a running process can check the value, and none has: " +
+                               (trial ? trial->warnings.front().message : trial.error().what)};
 }
 
 [[nodiscard]] inline const std::string* strict_key_in(const catalog::catalog_set& catalogs,
@@ -62,16 +95,17 @@ CONFMAN_DECL failure may_force(const rights& who, const catalog::catalog_set& ca
                                const catalog::verdict& found) {
   const std::string* const key = who.administer ? nullptr : strict_key_in(catalogs, found);
   if (key == nullptr) return {};
-  return denial(who.role, "force a change of " + detail::quoted(*key) + ", which a strict program declares",
-                "administer");
+  return denial(
+      who.role,
+      "force a change of " + detail::quoted(*key) + ", for which a strict program requires `administer`",
+      "administer");
 }
 
 CONFMAN_DECL failure write_validator::noted(const catalog::catalog_set& catalogs,
                                             const catalog::verdict& found, skipped_checks skipped,
                                             const rights& who) {
   if (skipped == skipped_checks::all) return may_force(who, catalogs, found);
-  is_strict = strict_key_in(catalogs, found) != nullptr;
-  needs_trial = is_strict && found.needs_trial;
+  needs_trial = found.needs_trial && strict_key_in(catalogs, found) != nullptr;
   return found.as_failure();
 }
 
@@ -79,8 +113,9 @@ CONFMAN_DECL failure write_validator::check(const map_view& map, std::string_vie
                                             std::optional<std::string_view> value, skipped_checks skipped,
                                             const rights& who) {
   const catalog::catalog_set& catalogs = *catalogs_.refresh(map);
-  is_strict = needs_trial = false;
-  if ((skipped == skipped_checks::all && who.administer) || !catalogs.may_cover(key)) return {};
+  needs_trial = false;
+  is_covered = (skipped != skipped_checks::all || !who.administer) && catalogs.may_cover(key);
+  if (!is_covered) return {};
   catalog::check_options options{.allow_staged = skipped == skipped_checks::staging};
   if (who.reads) options.may_read = std::cref(who.reads);
   const catalog::change one[] = {{key, value}};
@@ -93,8 +128,10 @@ CONFMAN_DECL failure write_validator::check(const map_view& map, std::string_vie
 CONFMAN_DECL failure write_validator::check_items(const map_view& map, std::string_view items,
                                                   skipped_checks skipped, const rights& who) {
   const catalog::catalog_set& catalogs = *catalogs_.refresh(map);
-  is_strict = needs_trial = false;
-  if ((skipped == skipped_checks::all && who.administer) || catalogs.entries().empty()) return {};
+  needs_trial = false;
+  is_covered = (skipped != skipped_checks::all || !who.administer) && !catalogs.entries().empty() &&
+               may_change(items, [&catalogs](std::string_view key) { return catalogs.may_cover(key); });
+  if (!is_covered) return {};
   return noted(catalogs,
                check_for(who, catalogs, items, map, {.allow_staged = skipped == skipped_checks::staging}),
                skipped, who);

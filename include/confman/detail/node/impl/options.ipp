@@ -149,9 +149,10 @@ inline failure validate_role(const std::string& option, const std::string& name,
                              bool is_strict) {
   if (is_strict && role.declare && role.declare_below.empty() && !role.administer)
     return bad_option(fmt::format(
-        "{}declare has no path, so the role could erase the history of other programs' keys by declaring "
+        "{} has `declare` without a path, so the role could erase the history of other programs' keys by "
+        "declaring "
         "them as secrets: write declare:/PATH, or set declare_below, with the directory of its settings",
-        words_for(option) + name));
+        words_for(option) + name.substr(0, name.find(']') + 1)));
   const std::vector<std::string> below(role.declare_below.empty() ? 0 : 1, role.declare_below);
   for (const auto& [field, paths] :
        {std::pair("read", &role.read), std::pair("write", &role.write), std::pair("declare_below", &below)})

@@ -8,11 +8,13 @@
 
 namespace confman::detail {
 
-// Returns the command with its whole value, if it changes keys.
+// Returns the command with its whole value, if it changes keys or must not overtake such a change.
 [[nodiscard]] inline std::optional<command_view> change_in(const write_operation& write) {
   result<command_view> command =
       write.client || write.live ? failure(errc::bad_command) : decode(write.command);
-  if (!command || (command->kind > command_kind::compare_erase && command->kind != command_kind::transaction))
+  if (!command ||
+      (command->kind > command_kind::compare_erase && command->kind != command_kind::transaction &&
+       command->kind != command_kind::session_close))
     return {};
   if (command->upload != 0) command->value = write.uploaded.view();
   return *command;
@@ -23,19 +25,15 @@ CONFMAN_DECL own_writes::~own_writes() {
 }
 
 CONFMAN_DECL bool own_writes::may_be_covered(const command_view& command) const {
-  if (command.kind != command_kind::transaction) return last_.may_cover(command.key);
-  transaction_item item;
-  for (transaction_reader reader(command.value); reader.next(item);) {
-    const bool writes_one = item.kind == item_kind::put || item.kind == item_kind::erase;
-    if (item.kind == item_kind::erase_below || (writes_one && last_.may_cover(item.key))) return true;
-  }
-  return false;
+  return command.kind == command_kind::transaction ? may_change(command.value, last_.may_cover)
+                                                   : last_.may_cover(command.key);
 }
 
 CONFMAN_DECL void own_writes::add(write_operation& write, std::optional<std::uint64_t> catalogs) {
   const std::optional<command_view> command = change_in(write);
   if (!command) return to_.submit(write);
-  const bool passes = last_.may_cover && catalogs == last_.catalogs && !may_be_covered(*command);
+  const bool passes = command->kind == command_kind::session_close ||
+                      (last_.may_cover && catalogs == last_.catalogs && !may_be_covered(*command));
   if (passes && waiting_.empty()) return to_.submit(write);
   if (waiting_.size() >= capacity_) return write.complete(errc::busy, {});
   waiting_.push_back({&write, 0, passes});

@@ -187,10 +187,12 @@ CONFMAN_DECL void process_reporter::update_catalog(fleet::instant now, fleet::pr
     out.problem =
         "this process cannot publish its catalog, so the members do not check all of its settings: " +
         parsed.error().what;
+    catalog_ = std::make_shared<const std::string>();
+    next.catalog = 0;  // The members report such a process as unguarded.
   } else if (const std::uint64_t hash = hash_of_catalog(json); hash != next.catalog) {
     catalog_ = std::make_shared<const std::string>(std::move(json));
     next.catalog = hash;
-    out.problem = misplaced_directory(whole);
+    if (!options_.closed.empty()) out.problem = misplaced_directory(whole);
   }
 }
 

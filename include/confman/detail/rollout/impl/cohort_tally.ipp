@@ -140,8 +140,11 @@ class cohort_counter {
     const bool restarted =
         seen != fleet::presence::left && has_restarted(id, member, seen == fleet::presence::live);
     const bool is_trial = one_.stored.current.rule.trial;
-    const bool threw = p && !is_trial && fleet::departure_of(*p->row).how == fleet::ending::exception;
-    const bool died = restarted || seen == fleet::presence::lost;
+    const fleet::ending how = p ? fleet::departure_of(*p->row).how : fleet::ending::stop;
+    const bool threw = !is_trial && how == fleet::ending::exception;
+    // A trial has no slots, so a `check` function that calls exit() must end it.
+    const bool died =
+        restarted || seen == fleet::presence::lost || (is_trial && !checked && how != fleet::ending::stop);
     made_.has_abrupt_end = made_.has_abrupt_end || died;
     if (member != 0 && (died || threw))
       made_.lost_member = name_of(p, member) +

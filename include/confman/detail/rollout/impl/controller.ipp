@@ -101,14 +101,31 @@ class controller::turn {
     if (gathered_.is_retry && !is_held && !awaits_successor) return;
     slots.push_back(std::move(open));
     has_new_slot_ = true;
+    if (is_paused(shown_)) shown_.reason.clear();
     kept_.last_end = at_.now;
   }
 
+  // A deployment changes catalogs, so the tolerance of slots is that of their program.
+  [[nodiscard]] cohort_counts counts_of(std::string_view program) const {
+    cohort_counts sum;
+    for (std::size_t i = 0; i < seen_.groups.size(); ++i) {
+      if (program_of(at_, stored_.current.groups[i].catalog) != program) continue;
+      sum.size += seen_.groups[i].counts.size;
+      sum.lost += seen_.groups[i].failed();
+    }
+    return sum;
+  }
+
   [[nodiscard]] bool tolerates(const std::vector<slot>& open) const {
-    const cohort_counts all = seen_.total();
-    const auto counts_alone = [](const slot& s) { return s.member != 0 || s.of_job; };
-    return open.empty() || (std::none_of(open.begin(), open.end(), counts_alone) &&
-                            open.size() + all.lost + all.unhealthy <= tolerated(all.size));
+    std::map<std::string_view, std::uint32_t> ends;
+    for (const slot& one : open) {
+      if (one.member != 0 || one.of_job) return false;
+      ++ends[program_of(at_, one.catalog)];
+    }
+    return std::all_of(ends.begin(), ends.end(), [this](const auto& of) {
+      const cohort_counts all = counts_of(of.first);
+      return of.second + all.lost <= tolerated(all.size);
+    });
   }
 
   [[nodiscard]] std::vector<slot> open_slots(std::uint32_t least_ends) const {
@@ -206,14 +223,16 @@ class controller::turn {
         std::max<fleet::duration>(std::chrono::milliseconds(shown_.planned.bake_ms), fleet::lost_after);
     if (!empty.empty() && at_.now - kept_.last_end.value_or(at_.now) < patience) return false;
 
+    std::uint32_t size = seen_.total().size;
     for (const slot& one : empty) {
-      if (one.of_job)
-        next_->untested_job = one.name;
-      else if (!one.may_stay_empty || !witnessed)
-        next_->unreplaced += one.ends;
-      if (!one.of_job) inherited_ends_ = std::max(inherited_ends_, one.ends);
+      if (one.of_job) next_->untested_job = one.name;
+      if (one.of_job) continue;
+      inherited_ends_ = std::max(inherited_ends_, one.ends);
+      if (one.may_stay_empty && witnessed) continue;
+      next_->unreplaced += one.ends;
+      size = std::min(size, counts_of(program_of(at_, one.catalog)).size);
     }
-    if (next_->unreplaced > 1 + tolerated(seen_.total().size)) {
+    if (next_->unreplaced > 1 + tolerated(size)) {
       next = end(phase::rolled_back, std::to_string(next_->unreplaced) + " processes have ended while they " +
                                          "used the values, and were not replaced (such as " +
                                          (empty.empty() ? open : empty).front().name + "). If the fleet is " +
@@ -284,6 +303,13 @@ class controller::turn {
     return start != nullptr && p.row->first_revision >= start->modify_revision();
   }
 
+  // A candidate can end its process before a row mentions it.
+  [[nodiscard]] bool has_left_unreported(const fleet::known_process& p) const {
+    const fleet::departure end = fleet::departure_of(*p.row);
+    return end.was_exposed && end.uptime != fleet::duration::max() && p.absent_since >= kept_.stage_began &&
+           stage_report(*p.row, one_) == nullptr;
+  }
+
   // Returns whether the process may have taken this stage's candidate, although no group lists it.
   [[nodiscard]] bool is_ungrouped_user(const fleet::known_process& p) const {
     const fleet::process_row& row = *p.row;
@@ -292,7 +318,7 @@ class controller::turn {
       if (group.catalog == row.catalog && may_have_left(p)) return false;
       if (std::binary_search(group.processes.begin(), group.processes.end(), row.id)) return false;
     }
-    if (p.state == fleet::presence::left || !may_have_seen_stage(p)) return false;
+    if (p.state == fleet::presence::left ? !has_left_unreported(p) : !may_have_seen_stage(p)) return false;
     if (row.first_revision == 0 || row.first_revision >= one_.stage_revision) return false;
     if (row.member != 0 && current.rule.share < whole_fleet) return false;
     if (!current.rule.names(row.id) && !current.rule.matches(shown_.id, row.id, row.labels)) return false;
@@ -313,9 +339,11 @@ class controller::turn {
       ungrouped_[group.catalog].counts.size = static_cast<std::uint32_t>(group.processes.size()) + group.left;
     at_.rows.for_each([this](const fleet::known_process& p) {
       if (!is_ungrouped_user(p)) return true;
+      const bool threw = fleet::departure_of(*p.row).how == fleet::ending::exception;
+      if (p.state == fleet::presence::left && !threw) return take_end(*p.row), true;
       group_tally& sum = ungrouped_[p.row->catalog];
       ++sum.counts.size;
-      if (judged_presence(at_, p) == fleet::presence::lost) {
+      if (threw || judged_presence(at_, p) == fleet::presence::lost) {
         if (sum.counts.lost++ == 0) sum.first_lost = p.row->name;
       } else if (p.state != fleet::presence::live || p.silent) {
         if (sum.counts.pending++ == 0) sum.first_silent = p.row->name + ": it may be dead or reconnecting";
@@ -399,7 +427,11 @@ class controller::turn {
 
   // A canary may harm others, such as by taking all connections of a shared database.
   decision pass() {
-    if (in_trial()) return begin(1, false);
+    if (in_trial()) {
+      gathered_.tried.clear();
+      for (const cohort_group& group : stored_.current.groups) gathered_.tried.push_back(group.catalog);
+      return begin(1, false);
+    }
     for (const auto& [program, now] : count_health(at_, one_.payload, false)) {
       std::uint32_t before = 0;
       for (const program_health& then : gathered_.health_before)
@@ -423,8 +455,9 @@ class controller::turn {
   // A pause may last for days, so each restart that has passed gives the tries back.
   decision wait_for_operator() {
     kept_.stuck_since.reset();
-    if (is_paused(shown_) && gathered_.slots.empty()) return {};
-    gathered_.slots.clear();
+    // An open slot stays, because its holder's last row would open it again.
+    if (std::erase_if(gathered_.slots, [](const slot& s) { return !s.is_open; }) == 0 && is_paused(shown_))
+      return {};
     gathered_.is_retry = false;
     stored_.repeats = 0;
     shown_.state = phase::running;
@@ -547,7 +580,12 @@ class controller::turn {
       return end(phase::aborted,
                  "programs have declared more of its keys since the start, so it exceeds the limit for the "
                  "settings of one rollout. Split the change");
-    if (adopted_) index = gathered_.continued_at = 0;
+    if (adopted_) {
+      index = 0;
+      evidence& kept = next_ ? *next_ : gathered_;
+      kept.continued_at = 0;
+      kept.tested_jobs.clear();
+    }
     const plan& planned = shown_.planned;
     const bool proven = !in_trial() && !repeated && !adopted_;
     const bool complete = at_.cluster.complete;
@@ -572,7 +610,7 @@ class controller::turn {
                    "its canary has ended while it used the values, was not replaced, and no other process is "
                    "a safe canary");
       if (next.available == 0) return hold("no running process follows the keys");
-      if (!planned.forced || !in_trial())
+      if (!planned.forced || !in_trial() || planned.stages[index].is_pause())
         return hold(
             "no canary is safe, because the majority needs every running voter: start the other voters, or "
             "abort the rollout and write the change without stages (--now, or now=1 over HTTP)");
@@ -632,7 +670,7 @@ class controller::turn {
 
   proposal rewrite() {
     stored_.term = at_.cluster.term;
-    if (is_paused(shown_) && !gathered_.slots.empty()) shown_.reason.clear();
+
     proposal made{shown_.id, {}, shown_.state, shown_.reason};
     const std::string key = record_key(running_prefix, shown_.id);
     expect_system(made.write, key, one_.revision);

@@ -45,7 +45,9 @@ CONFMAN_DECL job_census::count job_census::predecessors_of(const fleet::process_
 }
 
 CONFMAN_DECL bool job_census::was_job(const fleet::process_row& row) const {
-  return fleet::departure_of(row).uptime < young_ && suspects(row);
+  // Jobs that cannot test a value let it pass, so a process that has far outlived them counts as a server.
+  const fleet::duration limit = can_test(row) ? young_ : std::min(young_, 3 * fleet::job_proof_time);
+  return fleet::departure_of(row).uptime < limit && suspects(row);
 }
 
 // --- slots
@@ -62,7 +64,7 @@ CONFMAN_DECL slot slot_of(const surroundings& at, const fleet::process_row& left
           .may_stay_empty = !is_strict && fleet::departure_of(left).how == fleet::ending::stop};
 }
 
-[[nodiscard]] inline std::string_view program_of(const surroundings& at, fleet::catalog_hash hash) {
+CONFMAN_DECL std::string_view program_of(const surroundings& at, fleet::catalog_hash hash) {
   const catalog::entry* const found = at.catalogs.find(hash);
   return found != nullptr ? std::string_view(found->content->program) : std::string_view();
 }

@@ -234,7 +234,7 @@ class starter {
     if (first.available + first.returning == 0) return refusal(undeclared);
     if (shown_.planned.forced) return {};
     for (const stage& one : stages)
-      if (one.kind == stage_kind::label && !has_label({one.label, one.value}))
+      if (one.kind == stage_kind::label && !one.is_pause() && !has_label({one.label, one.value}))
         return refusal("no running process of these settings has the label " + stage_text(one) +
                        ". `confman fleet --all` lists the labels");
     if (!first.chosen.groups.empty() || first.returning != 0 || awaits_a_voter()) return {};

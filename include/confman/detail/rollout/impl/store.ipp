@@ -7,6 +7,7 @@
 #include "confman/detail/catalog/store.hpp"
 #include "confman/detail/fleet/table.hpp"
 #include "confman/detail/map/system_state.hpp"
+#include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/rollout/cohorts.hpp"
 #include "confman/detail/rollout/records.hpp"
 #include "confman/detail/rollout/store.hpp"
@@ -71,6 +72,25 @@ CONFMAN_DECL std::vector<std::string> keys_of(const map_view& view, std::uint64_
     for (const auto* const changes : {&one->payload.candidates, &one->payload.undeclared})
       for (const stored_change& next : *changes) keys.emplace_back(next.key);
   return keys;
+}
+
+CONFMAN_DECL std::optional<std::string> untried_items(const surroundings& at, std::uint64_t id) {
+  const auto one = load_running(at.view, id);
+  if (!one || one->stored.shown.planned.forced || one->stored.shown.planned.trial_only) return std::string();
+  const rollout_record& stored = one->stored;
+  std::string items;
+  for (const auto* const changes : {&one->payload.candidates, &one->payload.undeclared})
+    for (const stored_change& next : *changes)
+      items += items_of_write(next.key, next.value.has_value(), next.value.value_or(""));
+  if (!catalog::check_transaction(at.catalogs, items, at.view, {.allow_staged = true}).needs_trial)
+    return std::string();
+  if (stored.shown.stage_index == 0 && stored.shown.state == phase::running) return {};
+  const auto is_untried = [&](const cohort_group& group) {
+    return !is_among(stored.gathered.tried, group.catalog);
+  };
+  const std::vector<cohort_group> now =
+      choose_cohort(at, *one, stored.shown.planned.stages.size() - 1, {}).chosen.groups;
+  return std::any_of(now.begin(), now.end(), is_untried) ? items : std::string();
 }
 
 CONFMAN_DECL bool predates_restore(const surroundings& at, const running_rollout& one) {

@@ -66,14 +66,6 @@ CONFMAN_DECL void control_host::handle(control::request asked, control::rights w
   waits ? hold(std::move(run)) : run();
 }
 
-[[nodiscard]] inline failure refusal_in(const result<control::verdict>& trial) {
-  if (trial && !trial->needs_trial)
-    return trial->refusals.empty() ? failure() : failure(errc::bad_value, trial->refusals.front().message);
-  // A client does not repeat a refused write, so a `check` function that crashes ends only one process.
-  return {errc::bad_value, "only a running process can check the value, and none has: " +
-                               (trial ? trial->warnings.front().message : trial.error().what)};
-}
-
 // This member may not have applied the change that makes the write valid, or invalid. The write may also be
 // the retry of one that was applied before a catalog or the key changed; proposing it only repeats the first
 // answer.
@@ -88,7 +80,7 @@ CONFMAN_DECL void control_host::validate(unchecked_write write, std::function<vo
         if (refused || !validator.needs_trial) return then(std::move(refused));
         handle(control::try_change{asked.items}, asked.who, [this, then](result<control::answer> got) {
           then(ended_ ? failure(errc::stopped)
-                      : refusal_in(control::answer_to<control::try_change>(std::move(got))));
+                      : control::refusal_in(control::answer_to<control::try_change>(std::move(got))));
         });
       });
 }

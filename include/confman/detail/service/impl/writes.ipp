@@ -244,7 +244,7 @@ inline void refuse_write(const call& waiting, failure why) {
 template <class Write>
 void propose_if_valid(const call_pointer& waiting, Write r) {
   const connection& client = *waiting->client;
-  if (!find_refusal(client, r) && !client.home.control->validator.is_strict)
+  if (!find_refusal(client, r) && !client.home.control->validator.is_covered)
     return propose(waiting, std::move(r));
   control_host::unchecked_write write{items_of(r), token_of(r.once), client.skipped(), client.rights()};
   client.home.control->validate(std::move(write), [waiting, asked = std::move(r)](failure refused) mutable {
