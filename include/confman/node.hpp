@@ -20,8 +20,11 @@ namespace confman {
 class any_config_map;  // Callers of node::map() must include confman/confman.hpp.
 class reader;          // Callers of node::as_reader() must include confman/reader.hpp.
 
-// This argument sets process_options::strict. New programs should pass it.
-inline constexpr struct strict_t { explicit strict_t() = default; } strict{};
+// This tag sets process_options::strict. New programs should pass `strict` to their node.
+struct strict_t {
+  explicit strict_t() = default;
+};
+inline constexpr strict_t strict{};
 
 // A node gives a process its cluster's values, for as long as a majority of the members is reachable. On a
 // listed machine it also runs a member in the background. If that member fails, the node reads from the other

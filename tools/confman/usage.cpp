@@ -134,7 +134,8 @@ const std::vector<command_usage> commands = {
      "Compares a key, or a directory if KEY ends with /. FROM defaults to the oldest\n"
      "revision in the member's history, and TO to the current revision.",
      "diff /billing/ 1200\ndiff / 1200 1300 --json"},
-    {"rollback", "KEY REVISION", "yes dry-run keep-secrets comment actor", "restore a key or a directory/ to a revision",
+    {"rollback", "KEY REVISION", "yes dry-run keep-secrets comment actor",
+     "restore a key or a directory/ to a revision",
      "Shows what would change, and asks for confirmation. Keys that didn't exist\n"
      "at that revision are erased. Without --stages it implies --now.",
      "rollback /billing/timeout 1200 --dry-run\nrollback /billing/ 1200 -m 'undo ticket 4711' --yes", true},

@@ -36,8 +36,8 @@ if(TARGET confman::c)
   confman_own_target(confman_guarded_writer)
 endif()
 # This is the README's program too, with the printing of its probes as the server's own work.
-string(REGEX REPLACE "confman::wait_for_stop_signal[^\n]*own work[^\n]*" "print_probes(\"server\", workers, &node);"
-       probed "${readme}")
+string(REGEX REPLACE "confman::wait_for_stop_signal[^\n]*own work[^\n]*"
+       "print_probes(\"server\", workers, &node);" probed "${readme}")
 file(CONFIGURE OUTPUT billing_with_probes.cpp CONTENT "#include \"probes.hpp\"\n@probed@" @ONLY)
 add_executable(billing_with_probes "${CMAKE_CURRENT_BINARY_DIR}/billing_with_probes.cpp")
 target_include_directories(billing_with_probes PRIVATE net/system)

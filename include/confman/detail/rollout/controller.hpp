@@ -43,22 +43,9 @@ class controller {
 
  private:
   class turn;
-  // The controller remembers this about a rollout within one term.
-  struct memory {
-    std::uint64_t stage_revision = 0;
-    fleet::instant stage_began{};
-    std::optional<fleet::instant> stuck_since{};
-    std::uint64_t proposed_for = 0;  // The last proposal expects this revision of the rollout's record.
-    fleet::instant proposed_at{};
-    std::optional<fleet::instant> awaiting_since{};  // The next trial has waited for a catalog since then.
-    bool inherited = false;  // An earlier leader began the stage, at an unknown time before `stage_began`.
-    std::optional<fleet::instant> last_end{};  // A slot was last opened at this time.
-    std::optional<fleet::instant>
-        unhealthy_since{};  // Only the fleet's health has held the stage since then.
-  };
 
   std::uint64_t term_ = 0;
-  std::map<std::uint64_t, memory> memories_;
+  std::map<std::uint64_t, stage_memory> memories_;
 };
 
 }  // namespace confman::detail::rollout

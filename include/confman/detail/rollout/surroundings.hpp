@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "confman/api/map/map_view.hpp"
@@ -33,6 +34,20 @@ struct surroundings {
   const cluster_facts& cluster;
   fleet::instant now{};
   std::int64_t wall_time = 0;  // It is in microseconds since 1970. It is only shown, and decides nothing.
+};
+
+// The controller remembers this about a rollout within one term.
+struct stage_memory {
+  std::uint64_t stage_revision = 0;
+  fleet::instant stage_began{};
+  std::optional<fleet::instant> stuck_since{};
+  std::uint64_t proposed_for = 0;  // The last proposal expects this revision of the rollout's record.
+  fleet::instant proposed_at{};
+  std::optional<fleet::instant> awaiting_since{};  // The next trial has waited for a catalog since then.
+  bool inherited = false;  // An earlier leader began the stage, at an unknown time before `stage_began`.
+  std::optional<fleet::instant> last_end{};  // A slot was last opened at this time.
+  // Only the fleet's health has held the stage since then.
+  std::optional<fleet::instant> unhealthy_since{};
 };
 
 }  // namespace confman::detail::rollout

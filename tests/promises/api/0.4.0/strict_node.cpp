@@ -1,7 +1,7 @@
 // A strict node validates its own writes, closes its directories, and stops at a signal.
+#include <atomic>
 #include <confman/confman.hpp>
 #include <confman/node.hpp>
-#include <atomic>
 #include <csignal>
 #include <thread>
 
@@ -10,8 +10,9 @@
 int main() {
   job::within(120);
   confman::settings all;
-  const confman::setting<int> shards{
-      all, "/billing/shards", 2, {.check = [](const int& n) -> std::string { return n % 2 == 0 ? "" : "it is odd"; }}};
+  const confman::setting<int> shards{all, "/billing/shards", 2, {.check = [](const int& n) -> std::string {
+                                       return n % 2 == 0 ? "" : "it is odd";
+                                     }}};
   auto node = confman::node::start(
       confman::read_node_config({.process = {.program = "billing", .strict = true},
                                  .environment = {{{"CONFMAN_DEV", "1"},
@@ -32,6 +33,7 @@ int main() {
   (void)std::signal(SIGTERM, SIG_IGN);
   std::atomic<int> received{0};
   std::thread waiter([&] { received = confman::wait_for_stop_signal(); });
-  job::wait_for("the wait returns the signal", [&] { return received == SIGTERM || std::raise(SIGTERM) != 0; });
+  job::wait_for("the wait returns the signal",
+                [&] { return received == SIGTERM || std::raise(SIGTERM) != 0; });
   waiter.join();
 }

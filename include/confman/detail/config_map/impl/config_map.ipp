@@ -74,8 +74,7 @@ CONFMAN_DECL node_options translate(const options& o) {
   if (o.snapshot_send_bytes_per_second != 0)
     s.transfer.bytes_per_tick = std::max<std::size_t>(
         o.snapshot_send_bytes_per_second * static_cast<std::size_t>(n.tick.count()) / 1000, 1);
-  n.snapshots.cluster = r.cluster;
-  n.snapshots.group = r.group;
+  std::tie(n.snapshots.cluster, n.snapshots.group) = std::pair(r.cluster, r.group);
   n.snapshots.compress = o.compress_snapshots;
   n.snapshot_on_stop = o.snapshot_on_stop;
   n.reports_process = !o.process.program.empty();

@@ -11,17 +11,19 @@
 #include "confman/detail/rollout/controller.hpp"
 #include "confman/detail/rollout/plan.hpp"
 #include "confman/detail/rollout/records.hpp"
+#include "confman/detail/rollout/stage_evidence.hpp"
 #include "confman/detail/rollout/store.hpp"
 
 namespace confman::detail::rollout {
 
 // A turn decides the next transaction of one rollout.
-class controller::turn {
+class controller::turn : stage_evidence {
  public:
   using decision = std::optional<proposal>;
 
-  turn(const surroundings& at, const std::vector<running_rollout>& all, running_rollout one, memory& kept)
-      : at_(at), all_(all), one_(std::move(one)), kept_(kept), jobs_(at, shown_.planned) {}
+  turn(const surroundings& at, const std::vector<running_rollout>& all, running_rollout one,
+       stage_memory& kept)
+      : stage_evidence(at, std::move(one), kept), all_(all) {}
 
   decision run() && {
     // A deposed leader decides nothing. A term from before a restore says nothing about this leader.
@@ -44,129 +46,12 @@ class controller::turn {
   }
 
  private:
-  [[nodiscard]] bool in_trial() const noexcept { return shown_.stage_index == 0; }
-  [[nodiscard]] std::uint32_t tolerated(std::size_t of) const noexcept {
-    return static_cast<std::uint32_t>(std::uint64_t{of} * shown_.planned.tolerance / whole_fleet);
-  }
-  [[nodiscard]] std::uint32_t tolerated(const group_tally& group) const noexcept {
-    return in_trial() ? 0 : tolerated(group.counts.size);
-  }
-
   // --- slots
-
-  // Every write of the record includes the departures.
-  void take_departures() {
-    if (!std::exchange(gathered_.is_kept, true))
-      for (const cohort_group& group : stored_.current.groups) gathered_.is_unproven |= group.left != 0;
-    for (const fleet::process_row* const row : seen_.ended) take_end(*row);
-    const std::set<fleet::process_id> departed(seen_.departed.begin(), seen_.departed.end());
-    for (cohort_group& group : stored_.current.groups) {
-      std::erase_if(group.processes, [this](fleet::process_id id) { return seen_.jobs.contains(id); });
-      group.left += static_cast<std::uint32_t>(std::erase_if(
-          group.processes, [&departed](fleet::process_id id) { return departed.contains(id); }));
-    }
-    std::erase_if(stored_.current.members,
-                  [&departed](const cohort_member& one) { return departed.contains(one.process); });
-    std::erase_if(gathered_.slots, [this](const slot& s) { return s.of_job && has_tested_jobs(s.catalog); });
-  }
-
-  [[nodiscard]] bool has_tested_jobs(fleet::catalog_hash hash) const {
-    return is_among(gathered_.tested_jobs, hash);
-  }
-
-  void take_end(const fleet::process_row& row) {
-    std::vector<slot>& slots = gathered_.slots;
-    const auto held =
-        std::find_if(slots.begin(), slots.end(), [&](const slot& s) { return s.holder == row.id; });
-    const bool is_held = held != slots.end();
-    if (is_held && held->is_open) return;
-    const fleet::candidate_report* const report = stage_report(row, one_);
-    const bool has_baked = report != nullptr && report->baked;
-    slot open = slot_of(at_, row);
-    open.may_stay_empty = open.may_stay_empty || (has_baked && is_at_pause(shown_));
-    open.of_job = is_held ? held->of_job : jobs_.was_job(row);
-    open.ends = 1 + (is_held ? held->ends : 0);
-    if (is_held) slots.erase(held);
-    if (open.of_job && (has_baked || fleet::departure_of(row).survived) && !has_tested_jobs(row.catalog))
-      gathered_.tested_jobs.push_back(row.catalog);
-    // A pause is there for restarts, so their successors must show the effect.
-    const bool awaits_successor = is_at_pause(shown_) && !open.of_job;
-    if (has_baked && !awaits_successor) return;
-    if (is_among(at_.cluster.voters, row.member) && !gathered_.is_retry) ++voters_ended_;
-    if (open.of_job && !is_held) {
-      const auto stands_for_it = [&](const slot& s) { return s.of_job && s.catalog == row.catalog; };
-      if (has_tested_jobs(row.catalog) || std::any_of(slots.begin(), slots.end(), stands_for_it)) return;
-      if (!jobs_.can_test(row)) return void(gathered_.untested_job = row.name);
-    }
-    if (gathered_.is_retry && !is_held && !awaits_successor) return;
-    slots.push_back(std::move(open));
-    has_new_slot_ = true;
-    if (is_paused(shown_)) shown_.reason.clear();
-    kept_.last_end = at_.now;
-  }
-
-  // A deployment changes catalogs, so the tolerance of slots is that of their program.
-  [[nodiscard]] cohort_counts counts_of(std::string_view program) const {
-    cohort_counts sum;
-    for (std::size_t i = 0; i < seen_.groups.size(); ++i) {
-      if (program_of(at_, stored_.current.groups[i].catalog) != program) continue;
-      sum.size += seen_.groups[i].counts.size;
-      sum.lost += seen_.groups[i].failed();
-    }
-    return sum;
-  }
-
-  [[nodiscard]] bool tolerates(const std::vector<slot>& open) const {
-    std::map<std::string_view, std::uint32_t> ends;
-    for (const slot& one : open) {
-      if (one.member != 0 || one.of_job) return false;
-      ++ends[program_of(at_, one.catalog)];
-    }
-    return std::all_of(ends.begin(), ends.end(), [this](const auto& of) {
-      const cohort_counts all = counts_of(of.first);
-      return of.second + all.lost <= tolerated(all.size);
-    });
-  }
-
-  [[nodiscard]] std::vector<slot> open_slots(std::uint32_t least_ends) const {
-    std::vector<slot> open = gathered_.slots;
-    std::erase_if(open, [&](const slot& s) { return !s.is_open || s.ends < least_ends; });
-    return open;
-  }
 
   decision end_after_tries(const slot& last) {
     return end(phase::rolled_back, std::to_string(last.ends) +
                                        " processes in turn have ended while they used " +
                                        "the values (the last was " + last.name + ")");
-  }
-
-  // Returns the evidence for a repeat in which the successors hold their slots.
-  [[nodiscard]] evidence with_successors(const std::vector<const fleet::process_row*>& found) const {
-    evidence next = gathered_;
-    for (std::size_t i = 0; i < found.size(); ++i) {
-      if (found[i] == nullptr) continue;
-      next.slots[i].holder = found[i]->id;
-      next.slots[i].is_open = false;
-      if (tests_start(*found[i])) next.started_with_values = found[i]->name;
-    }
-    return next;
-  }
-
-  [[nodiscard]] bool tests_start(const fleet::process_row& row) const {
-    const catalog::entry* const own = at_.catalogs.find(row.catalog);
-    return stored_.tests_starts() && own != nullptr && own->content->strict;
-  }
-
-  // The leader or the catalogs may have changed since the cohort was chosen.
-  [[nodiscard]] bool is_fit_cohort(const cohort& kept) const {
-    for (const cohort_member& one : kept.members)
-      if (one.member == at_.cluster.leader) return false;
-    const std::vector<cohort_group> wanted = choose_cohort(at_, one_, shown_.stage_index, {}).chosen.groups;
-    return std::all_of(wanted.begin(), wanted.end(), [&kept](const cohort_group& group) {
-      return std::any_of(kept.groups.begin(), kept.groups.end(), [&group](const cohort_group& own) {
-        return own.catalog == group.catalog && !own.processes.empty();
-      });
-    });
   }
 
   // A strict process waits only briefly in its start, so it is added before the others have baked. One of
@@ -252,30 +137,6 @@ class controller::turn {
     return next = repeat(), false;
   }
 
-  // A successor that is no safe canary gives its remaining tries to the processes that replace it.
-  void fit_slots(const cohort& next, bool repeated) {
-    if (next_) gathered_ = *std::exchange(next_, std::nullopt);
-    gathered_.is_kept = true;
-    gathered_.is_unproven = false;
-    if (!repeated || gathered_.slots.empty()) gathered_.is_retry = false;
-    if (!repeated) {
-      const bool is_last = next.rule.share == whole_fleet;
-      gathered_.slots = is_last ? slots_between_holders(at_, next, jobs_) : std::vector<slot>();
-      return;
-    }
-    std::set<fleet::process_id> chosen, holders;
-    for (const cohort_group& group : next.groups)
-      chosen.insert(group.processes.begin(), group.processes.end());
-    std::erase_if(gathered_.slots, [&](const slot& s) {
-      if (s.is_open || chosen.contains(s.holder)) return holders.insert(s.holder), false;
-      return inherited_ends_ = std::max(inherited_ends_, s.ends), true;
-    });
-    for (const fleet::process_id id : next.rule.named)
-      if (chosen.contains(id) && !holders.contains(id) && !stored_.current.rule.names(id) && !next.rule.trial)
-        gathered_.slots.push_back({.holder = id, .ends = inherited_ends_});
-    if (gathered_.slots.empty()) gathered_.is_retry = false;
-  }
-
   // --- the judgement
 
   [[nodiscard]] static std::string failure_text(const group_tally& group) {
@@ -286,70 +147,6 @@ class controller::turn {
         std::to_string(group.counts.unhealthy) + of + " unhealthy (" + group.first_unhealthy + ")";
     if (group.counts.lost != 0) text += ", " + std::to_string(group.counts.lost) + lost;
     return text;
-  }
-
-  // In a rolling restart, the last report of a member or of a reader below it may never arrive.
-  [[nodiscard]] static bool may_have_left(const fleet::known_process& p) noexcept {
-    return p.row->member != 0 || p.state == fleet::presence::unknown;
-  }
-
-  // Returns whether the process may still have run when the stage began. If the leader does not know when
-  // that was, it suspects each process that has started during the rollout.
-  [[nodiscard]] bool may_have_seen_stage(const fleet::known_process& p) const {
-    if (p.state == fleet::presence::live || p.absent_since + fleet::silent_after >= kept_.stage_began)
-      return true;
-    if (!kept_.inherited || may_have_left(p)) return false;
-    const record* const start = find_system(at_.view, record_key(payload_prefix, shown_.id));
-    return start != nullptr && p.row->first_revision >= start->modify_revision();
-  }
-
-  // A candidate can end its process before a row mentions it.
-  [[nodiscard]] bool has_left_unreported(const fleet::known_process& p) const {
-    const fleet::departure end = fleet::departure_of(*p.row);
-    return end.was_exposed && end.uptime != fleet::duration::max() && p.absent_since >= kept_.stage_began &&
-           stage_report(*p.row, one_) == nullptr;
-  }
-
-  // Returns whether the process may have taken this stage's candidate, although no group lists it.
-  [[nodiscard]] bool is_ungrouped_user(const fleet::known_process& p) const {
-    const fleet::process_row& row = *p.row;
-    const cohort& current = stored_.current;
-    for (const cohort_group& group : current.groups) {
-      if (group.catalog == row.catalog && may_have_left(p)) return false;
-      if (std::binary_search(group.processes.begin(), group.processes.end(), row.id)) return false;
-    }
-    if (p.state == fleet::presence::left ? !has_left_unreported(p) : !may_have_seen_stage(p)) return false;
-    if (row.first_revision == 0 || row.first_revision >= one_.stage_revision) return false;
-    if (row.member != 0 && current.rule.share < whole_fleet) return false;
-    if (!current.rule.names(row.id) && !current.rule.matches(shown_.id, row.id, row.labels)) return false;
-    for (const fleet::candidate_report& r : row.candidates)
-      if (r.rollout == shown_.id && r.stage_revision == one_.stage_revision)
-        if (r.state == fleet::candidate_state::accepted) return false;
-    const bool known = at_.catalogs.find(row.catalog) != nullptr;
-    const std::vector<stored_change>& keys = one_.payload.candidates;
-    return std::any_of(keys.begin(), keys.end(), [&](const stored_change& c) {
-      return p.speaks_for(c.key) && (!known || at_.catalogs.declares(row.catalog, c.key));
-    });
-  }
-
-  // A process takes a candidate by its label or share even if the leader lacked its row or catalog when the
-  // stage began, and it may die before it reports that. The tolerance is that of its whole catalog.
-  void count_ungrouped() {
-    for (const cohort_group& group : stored_.current.groups)
-      ungrouped_[group.catalog].counts.size = static_cast<std::uint32_t>(group.processes.size()) + group.left;
-    at_.rows.for_each([this](const fleet::known_process& p) {
-      if (!is_ungrouped_user(p)) return true;
-      const bool threw = fleet::departure_of(*p.row).how == fleet::ending::exception;
-      if (p.state == fleet::presence::left && !threw) return take_end(*p.row), true;
-      group_tally& sum = ungrouped_[p.row->catalog];
-      ++sum.counts.size;
-      if (threw || judged_presence(at_, p) == fleet::presence::lost) {
-        if (sum.counts.lost++ == 0) sum.first_lost = p.row->name;
-      } else if (p.state != fleet::presence::live || p.silent) {
-        if (sum.counts.pending++ == 0) sum.first_silent = p.row->name + ": it may be dead or reconnecting";
-      }
-      return true;
-    });
   }
 
   decision check_failures() {
@@ -687,20 +484,7 @@ class controller::turn {
                     one_line(reason, 1024)};
   }
 
-  const surroundings& at_;
   const std::vector<running_rollout>& all_;
-  running_rollout one_;
-  memory& kept_;
-  rollout_record& stored_ = one_.stored;
-  status& shown_ = one_.stored.shown;
-  evidence& gathered_ = one_.stored.gathered;
-  const job_census jobs_;
-  tally seen_;
-  std::optional<evidence> next_;      // It takes effect with the next stage or repeat.
-  std::uint32_t inherited_ends_ = 0;  // A new canary of that repeat has used so many tries.
-  std::size_t voters_ended_ = 0;      // This many voters have left since the last write of the record.
-  bool has_new_slot_ = false;
-  std::map<fleet::catalog_hash, group_tally> ungrouped_;
   bool adopted_ = false;  // The payload has candidates that are not stored yet.
 };
 
@@ -709,10 +493,10 @@ CONFMAN_DECL std::vector<proposal> controller::step(const surroundings& at) {
   // A new leader has not watched the stage, so it starts the bake again.
   if (std::exchange(term_, at.cluster.term) != at.cluster.term) memories_.clear();
   const std::vector<running_rollout> all = load_all_running(at.view);
-  std::map<std::uint64_t, memory> remaining;
+  std::map<std::uint64_t, stage_memory> remaining;
   std::vector<proposal> proposals;
   for (const running_rollout& one : all) {
-    memory& kept = remaining[one.stored.shown.id] = memories_[one.stored.shown.id];
+    stage_memory& kept = remaining[one.stored.shown.id] = memories_[one.stored.shown.id];
     if (kept.proposed_for == one.revision && at.now - kept.proposed_at < retry_after) continue;
     std::optional<proposal> next = turn(at, all, one, kept).run();
     if (!next) continue;
