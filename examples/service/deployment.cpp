@@ -55,8 +55,7 @@ confman::process_options this_program() {
   return {.program = "parcels",
           .version = std::to_string(version),
           .closed = {"/settings/"},  // an undeclared key in this directory is a typing error
-          .health = health,
-          .strict = true};
+          .health = health};
 }
 
 confman::result<deployment> read_deployment(const std::string& path) {

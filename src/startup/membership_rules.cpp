@@ -363,7 +363,7 @@ membership_rules::start_verdict membership_rules::verdict(instant now) const noe
   const bool joins = status_.state == member_state::joining;
   if (reader_.values == value_state::current) {
     if (!joins) return start_verdict::proceed;
-    return waited >= options_.stored_timeout ? start_verdict::proceed_late : start_verdict::wait;
+    return waited >= options_.ready_timeout ? start_verdict::proceed_late : start_verdict::wait;
   }
   if (joins && (member_ ? !member_->is_linked : directory_.has_joined && starts_ == 0))
     return start_verdict::wait;  // It is loading its stored values.
@@ -372,8 +372,11 @@ membership_rules::start_verdict membership_rules::verdict(instant now) const noe
         is_alone() ? options_.failure_timeout : std::max(options_.failure_timeout, options_.ready_timeout);
     return waited >= limit ? start_verdict::fail : start_verdict::wait;
   }
+  // A deployment may take the next machine down once this server runs, so a member with a leader catches up
+  // first.
+  const bool catches_up = joins && member_ && member_->status.leader;
   const duration limit =
-      reader_.values == value_state::none ? options_.ready_timeout : options_.stored_timeout;
+      reader_.values == value_state::none || catches_up ? options_.ready_timeout : options_.stored_timeout;
   return waited >= limit ? start_verdict::proceed_late : start_verdict::wait;
 }
 

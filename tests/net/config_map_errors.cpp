@@ -540,10 +540,9 @@ TEST_CASE("config_map: a member that can't join says why") {
 TEST_CASE("settings: a catalog above the limit is refused") {
   settings all;
   process_options process{.program = "billing"};
-  for (int i = 0; i < 600; ++i)
+  for (int i = 0; i < 9000; ++i)
     process.closed.push_back('/' + std::to_string(i) + std::string(500, 'd') + '/');
-  check_failure(thrown_by([&] { (void)all.catalog(process); }), errc::value_too_large,
-                "the limit is 256 KiB");
+  check_failure(thrown_by([&] { (void)all.catalog(process); }), errc::value_too_large, "the limit is 4 MiB");
 }
 
 #if defined(CONFMAN_TESTS_LIMIT_THREADS)

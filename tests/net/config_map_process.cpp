@@ -140,7 +140,7 @@ TEST_CASE_FIXTURE(agent_without_node, "a hung callback fails its candidate while
   const subscription follows = port.follow([&](int now) {
     if (now == 2) CHECK(eventually([&] { return reports(fleet::candidate_state::refused) && *port == 1; }));
   });
-  process_test::test_rollout{map, {{"/port", "2"}}}.begin_stage();
+  process_test::test_rollout{.map = map, .values = {{"/port", "2"}}, .bake_ms = 1000}.begin_stage();
   REQUIRE(eventually([&] { return reports(fleet::candidate_state::applying); }));
   std::unique_lock lock(mutex);
   const setting_calls first = std::exchange(due, {});

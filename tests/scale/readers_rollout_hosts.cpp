@@ -123,7 +123,11 @@ node_status hosting_member::status() const {
 
 void hosting_member::commit(const transaction& t, completion then) {
   if (const failure wrong = t.problem()) throw broken("atomic", "a transaction is invalid: " + wrong.what);
-  stage.propose(*this, t.encoded(), driving_ ? std::optional(belief) : std::nullopt, then);
+  // An operator's promotion may have waited for a trial, and then continues in the controller's turn.
+  const std::string items = t.encoded();
+  const bool by_controller =
+      driving_ && belief.leader == this && items.find("operator promoted it") == items.npos;
+  stage.propose(*this, items, by_controller ? std::optional(belief) : std::nullopt, then);
 }
 
 void hosting_member::barrier(std::uint64_t revision, completion then) {

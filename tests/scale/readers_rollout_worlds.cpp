@@ -66,7 +66,12 @@ class operated_world {
       const map_snapshot view = m.snapshot();
       const auto skipped = forced ? control::skipped_checks::all : control::skipped_checks::none;
       const bool refused = static_cast<bool>(control::write_validator().check(view, key, value, skipped, {}));
-      if (refused != (!valid && !forced && find_system(view, system_key(key_tag::declared, key)) != nullptr))
+      const auto is_declared = [&view](const std::string& one) {
+        return find_system(view, system_key(key_tag::declared, one)) != nullptr;
+      };
+      const bool is_closed =
+          w_.oracle.strict && key == "/a/y" && is_declared("/a/x") && value && !view.find(key);
+      if (refused != (!forced && (is_declared(key) ? !valid : is_closed)))
         throw broken("validation",
                      fmt::format("{} is wrong about {}", m.address, value.value_or("an erase")));
       if (refused) return void(++w_.met["write refused"]);

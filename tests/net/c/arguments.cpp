@@ -53,6 +53,7 @@ TEST_CASE("C API: a null handle gives an error or does nothing") {
   confman_options_set(nullptr, "dev", "1");
   confman_options_take_flags(nullptr, nullptr, nullptr);
   confman_options_set_version(nullptr, "1");
+  confman_options_set_strict(nullptr);
   confman_options_close_directory(nullptr, "/a/");
   confman_options_set_settings(nullptr, nullptr);
   confman_options_set_log(nullptr, nullptr, nullptr);

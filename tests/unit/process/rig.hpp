@@ -149,13 +149,13 @@ struct test_process {
 struct test_rollout {
   map_state& map;
   std::map<std::string, std::optional<std::string>> values;
-  std::uint64_t id = 1207;
+  std::uint64_t id = 1207, bake_ms = 60'000;
 
   void begin_stage(bool trial = false) const {
     transaction t;
     for (const auto& [key, value] : values) {
       const std::optional<map_entry> base = map.get(key);
-      rollout::candidate_record stored{id, base ? base->modify_revision() : 0, std::nullopt, 60'000};
+      rollout::candidate_record stored{id, base ? base->modify_revision() : 0, std::nullopt, bake_ms};
       if (value) stored.value = *value;
       stored.rule = {.trial = trial, .share = rollout::whole_fleet};
       put_system(t, system_key(key_tag::candidate, key), rollout::encode_record(stored));

@@ -125,7 +125,9 @@ struct rollout_record {
   evidence gathered{};
 
   [[nodiscard]] std::uint64_t bake_ms() const noexcept {
-    return shown.planned.bake_ms * (gathered.is_retry ? 2 : is_at_pause(shown) ? 0 : 1);
+    return shown.planned.bake_ms * (gathered.is_retry                              ? 2
+                                    : is_at_pause(shown) && gathered.slots.empty() ? 0
+                                                                                   : 1);
   }
   // In these stages, a strict canary that is restarted gets the values before its constructor returns.
   [[nodiscard]] bool tests_starts() const noexcept { return shown.stage_index == 1 || is_at_pause(shown); }

@@ -134,7 +134,8 @@ def test_the_history_of_an_imported_struct(c):
         equal([row[4:6] for row in c("history", key).rows()[1:]], versions)
     equal([x["value"] for x in c("history", "/shipping/", "--limit", 1, "--json").json()["changes"]], ["2"])
     c("erase", "/shipping/", "--yes")
-    c("history", "/shipping/", code=1).says("no keys below")
+    equal([row[3] for row in c("history", "/shipping/").rows()[-2:]], ["erase", "erase"])
+    c("history", "/nothing/", code=1)
 
 
 def test_a_diff_without_the_in_memory_history(c):
@@ -181,7 +182,7 @@ def test_a_large_import_is_rolled_back_by_the_durable_history(c):
         first, second = large.file("good.json", json.dumps(good)), large.file("bad.json", json.dumps(bad))
         revision = large("import", first, "/t/", "--yes", "--json").json()["revision"]
         large("import", second, "/t/", "--prune", "--yes")
-        large("diff", "/t/", revision, code=1)
+        equal(len(large("diff", "/t/", revision, "--json").json()["changes"]), 2150)
         equal(len(large("rollback", "/t/", revision, "--yes", "--json").json()["changes"]), 2150)
         equal(json.loads(large("export", "/t/", "--format", "json").out), good)
 

@@ -1,5 +1,6 @@
 """A function for each section of the guide: it brings the failure about, and says when which of the section's
 steps is due. It gets a Drill, and those steps as arguments. The drill then looks for lost writes."""
+
 import glob
 import os
 import shutil
@@ -94,6 +95,7 @@ def full_disk(drill, signs, make_room):
     def ended():
         drill.site.request(1, "PUT", "/v1/kv/large", b"x" * 900_000)
         return not drill.site.running(3)
+
     eventually(ended, "node 3 ends", 2 * PATIENCE)
     equal(drill.site.members[3].returncode, 1, "the exit status of node 3")
     drill.writer.goes_on()
@@ -158,8 +160,11 @@ def replace_a_machine__that_is_dead(drill, joins, replace):
 def upgrade(drill, ready, back_up, install, go_back, check):
     site = drill.site
     old = os.getenv("OLD_CONFMAND", site.confmand)
-    drill.remarks.add("from today's confmand, since OLD_CONFMAND names no release"
-                      if old == site.confmand else f"from {old}")
+    drill.remarks.add(
+        "from today's confmand, since OLD_CONFMAND names no release"
+        if old == site.confmand
+        else f"from {old}"
+    )
     for n in FIRST:
         node = site.machines[n]
         os.remove(node.path(PROGRAM))
@@ -188,6 +193,7 @@ def plain_text_to_tls(drill, make, copy, accept, restart, clients, dial, only, r
         for n in FIRST:
             drill.follow(*steps, restart, node=n)
             drill.writer.goes_on()
+
     drill.begin()
     drill.follow(make)
     round_of(copy, accept)
@@ -210,8 +216,21 @@ def renew_certificates(drill, ends_soon, expired, renew):
 
 
 # "__" begins the name of a variant.
-ALL = [slow_member, majority_lost, plain_text_to_tls, renew_certificates, member_lost, partition, full_disk,
-       upgrade, restore, damaged_log, leader_lost, replace_a_machine, replace_a_machine__that_is_dead]
+ALL = [
+    slow_member,
+    majority_lost,
+    plain_text_to_tls,
+    renew_certificates,
+    member_lost,
+    partition,
+    full_disk,
+    upgrade,
+    restore,
+    damaged_log,
+    leader_lost,
+    replace_a_machine,
+    replace_a_machine__that_is_dead,
+]
 
 
 @pytest.mark.parametrize("runbook", ALL)
@@ -221,4 +240,5 @@ def test_runbook(runbook, options, directory, network, cleanup):
 
 def test_each_section_has_a_drill():
     drilled = {runbook.__name__.partition("__")[0] for runbook in ALL + test_hosts.ALL}
+    drilled.add("crash_loop")  # It needs crashing servers, which ../rollouts/test_endings.py has.
     assert drilled == set(guide.read(GUIDE)) - {guide.BEGINNING, guide.HOSTS_BEGINNING}

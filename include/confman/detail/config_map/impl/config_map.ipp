@@ -74,16 +74,16 @@ CONFMAN_DECL node_options translate(const options& o) {
   if (o.snapshot_send_bytes_per_second != 0)
     s.transfer.bytes_per_tick = std::max<std::size_t>(
         o.snapshot_send_bytes_per_second * static_cast<std::size_t>(n.tick.count()) / 1000, 1);
-  std::tie(n.snapshots.cluster, n.snapshots.group) = std::pair(r.cluster, r.group);
+  n.snapshots.cluster = r.cluster;
+  n.snapshots.group = r.group;
   n.snapshots.compress = o.compress_snapshots;
   n.snapshot_on_stop = o.snapshot_on_stop;
   n.reports_process = !o.process.program.empty();
   n.validates_own_writes = n.reports_process && o.process.strict;
   n.keeps_format = o.keep_format;
   if (n.reports_process && !o.keep_format) n.group.format_if_new = system_keys_format;
-  n.group.max_waiting = o.max_pending_requests;
+  n.mailbox_capacity = n.group.max_waiting = o.max_pending_requests;
   n.group.max_state_bytes = o.max_state_bytes;
-  n.mailbox_capacity = o.max_pending_requests;
   n.request_timeout = o.request_timeout;
   n.directory = from_here(o.directory);  // The application may call chdir() or daemon() before the start.
   std::random_device device;

@@ -69,7 +69,10 @@ class member_control::call : public std::enable_shared_from_this<call> {
       if (self->runs_trials()) {
         self->home_.starts_trial_ = false;
         // The trial's own outcome may be unknown, but no key has changed.
-        if (failed && failed.code != errc::compare_failed) self->give_up_trials(failed.what);
+        if (failed && failed.code != errc::compare_failed)
+          self->give_up_trials(failed.code == errc::outcome_unknown
+                                   ? "the cluster did not start the trial in time"
+                                   : failed.what);
         return self->run();
       }
       if (failed && failed.code != errc::compare_failed) return self->fail(failed);

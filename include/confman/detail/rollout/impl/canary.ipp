@@ -145,8 +145,7 @@ CONFMAN_DECL void canary::drop(std::uint64_t rollout) noexcept {
 
 CONFMAN_DECL bool canary::may_be_slow(std::uint64_t rollout, fleet::instant now) const noexcept {
   const auto found = taken_.find(rollout);
-  return found != taken_.end() && found->second.report.state == fleet::candidate_state::applying &&
-         now < found->second.applied_by;
+  return found != taken_.end() && now < found->second.applied_by;
 }
 
 CONFMAN_DECL std::vector<fleet::candidate_report> canary::reports() const {

@@ -54,6 +54,16 @@ class controller::turn : stage_evidence {
                                        "the values (the last was " + last.name + ")");
   }
 
+  [[nodiscard]] bool risks_majority(const cohort& next) const {
+    std::set<std::uint64_t> voters;
+    add_voters(voters, next, at_.cluster);
+    if (voters.empty()) return false;
+    voters.merge(absent_voters(at_));
+    for (const running_rollout& other : all_)
+      if (other.stored.shown.id != shown_.id) add_voters(voters, other.stored.current, at_.cluster);
+    return voters.size() > spare_voters(at_.cluster);
+  }
+
   // A strict process waits only briefly in its start, so it is added before the others have baked. One of
   // them may be dead already. The cohort therefore loses nobody, and gains only successors on the same
   // machines.
@@ -82,7 +92,7 @@ class controller::turn : stage_evidence {
       if (row->member != 0) next.members.push_back({row->id, row->member});
     }
     if (std::all_of(found.begin(), found.end(), [](const auto* row) { return row == nullptr; })) return {};
-    if (!is_fit_cohort(next)) return {};
+    if (!is_fit_cohort(next) || risks_majority(next)) return {};
     next.rule = {};
     for (const cohort_group& group : next.groups)
       next.rule.named.insert(next.rule.named.end(), group.processes.begin(), group.processes.end());
@@ -104,9 +114,12 @@ class controller::turn : stage_evidence {
     std::vector<slot> empty, retried;
     for (std::size_t i = 0; i < found.size(); ++i)
       if (gathered_.slots[i].is_open) (found[i] != nullptr ? retried : empty).push_back(gathered_.slots[i]);
-    const fleet::duration patience =
-        std::max<fleet::duration>(std::chrono::milliseconds(shown_.planned.bake_ms), fleet::lost_after);
-    if (!empty.empty() && at_.now - kept_.last_end.value_or(at_.now) < patience) return false;
+    const fleet::duration patience = std::clamp<fleet::duration>(
+        std::chrono::milliseconds(shown_.planned.bake_ms), fleet::lost_after, hold_limit / 2);
+    if (!empty.empty() && at_.now - kept_.last_end.value_or(at_.now) < patience) {
+      if (!witnessed) next = hold(empty.front().name + " has ended, and has no successor yet");
+      return false;
+    }
 
     std::uint32_t size = seen_.total().size;
     for (const slot& one : empty) {
