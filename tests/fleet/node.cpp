@@ -47,7 +47,7 @@ class node_process final : public reader_process,
     step_later(1);
   }
   ~node_process() override {
-    running_ = false;
+    running_ = site_.needs_restart = false;
     if (at_.runner == &site_) end_member();
     if (at_.holder == &site_) {
       at_.holder = nullptr;
@@ -367,6 +367,7 @@ class node_process final : public reader_process,
     own_->facts.sync_failed = failed_syncs() != own_->failed_syncs_before;
     if (why.what.find("no space") != std::string::npos) w_.judge.count("members that ran out of space");
     if (own_->facts.sync_failed || why.code == errc::history_lost) {
+      site_.needs_restart = true;
       at_.sealed = own_->facts.sync_failed ? "a failed sync" : "a lost history";
       w_.judge.count(own_->facts.sync_failed ? "failed syncs" : "lost histories");
     }

@@ -85,6 +85,7 @@ struct node_site final : reader_site {
   // The running process shows these to its probes.
   member_state state = member_state::joining;
   bool has_started = false, is_ready = false;
+  bool needs_restart = false;  // It has sealed a directory, which the machine may have lost since.
   std::uint64_t revision = 0;
 };
 

@@ -77,6 +77,8 @@ void node_fleet::supervise(node_machine& on) {
     if (!on.sealed.empty()) on.holder->stop([] {});
   }
   for (node_site* const each : on.sites)
+    if (net_.now() >= on.ill_until && each->needs_restart && each != on.holder) each->stop([] {});
+  for (node_site* const each : on.sites)
     if (!on.is_held && net_.now() >= each->down_until) each->start();
   const member_site* const leader = on.change == operator_change::none ? nullptr : w_.leader();
   if (leader && !has_changed(on, on.change, *leader))

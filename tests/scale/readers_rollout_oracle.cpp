@@ -170,6 +170,9 @@ void rollout_oracle::on_record(intended_change& one, const rollout::running_roll
   one.holding_since =
       shown.state == phase::holding ? std::optional(one.holding_since.value_or(w_.now())) : std::nullopt;
   if (one.holding_since) ++w_.met["rollout holds"];
+  if (w_.tracing)
+    fmt::print("{:>9} rollout {} is {} with {} slots: {}\n", w_.now(), one.id, rollout::state_name(shown),
+               now.stored.gathered.slots.size(), shown.reason);
   if (!by) return;
   const bool begins = now.stage_revision == w_.cluster.revision();
   const bool passes = begins && !one.attempts.empty() && shown.stage_index > one.attempts.back().index;
@@ -321,7 +324,10 @@ void rollout_oracle::check_cohort(const intended_change& one, const proposer& by
 // each stage but that of a label, and the reader itself must be in the last one.
 void rollout_oracle::check_coverage(const intended_change& one, bool whole_fleet) const {
   const stage_attempt& attempt = one.attempts.back();
-  if (!gentle || (!whole_fleet && !attempt.chosen.rule.labels.empty())) return;
+  const auto has_label = [](const rollout::stage& s) { return !s.label.empty(); };
+  const std::vector<rollout::stage>& stages = one.planned.stages;
+  const auto reached = stages.begin() + std::min<std::ptrdiff_t>(attempt.index, std::ssize(stages));
+  if (!gentle || (!whole_fleet && std::any_of(stages.begin(), reached, has_label))) return;
   std::set<build> covered;
   for (const rollout::cohort_group& group : attempt.chosen.groups)
     if (!group.processes.empty()) covered.insert(lives.at(group.processes.front()).runs);
@@ -338,9 +344,14 @@ void rollout_oracle::on_death(const process_life& life, intended_change& by) {
   if (attempt == nullptr) violate("containment", by, "has killed a process before its trial");
   const bool is_orderly = ends_in_order(by.does);
   const bool is_first = by.victims.insert(life.of).second;
-  if (is_orderly && ++by.deaths[{life.of, attempt->index}] > rollout::max_tries)
+  // An operator who tolerates the loss of one machine lets the value reach that machine again.
+  const bool is_tolerated =
+      by.only_on != nullptr &&
+      by.planned.tolerance * std::size(static_cast<rollout_world&>(w_).hosts) >= rollout::whole_fleet;
+  if (is_orderly && !is_tolerated && ++by.deaths[{life.of, attempt->index}] > rollout::max_tries)
     violate("containment", by, "has ended " + life.of->address + " four times in one stage");
-  if (!is_orderly && !is_first && !has_died_unseen(static_cast<rollout_world&>(w_), life, by))
+  if (!is_orderly && !is_first && !is_tolerated &&
+      !has_died_unseen(static_cast<rollout_world&>(w_), life, by))
     violate("containment", by, "has killed " + life.of->address + " twice");
   ++w_.met[life.is_member ? "value kills a member" : "value kills a reader"];
   if (by.only || by.only_on) return;

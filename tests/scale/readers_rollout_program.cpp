@@ -103,8 +103,7 @@ class program final : map_source {
     if (life_.ended) return;
     life_.left = true;
     if (!life_.rows.empty())
-      publish(
-          last_row(life_.rows.back(), identity_.exposure->departure(how, identity_.started, node_.clock())));
+      publish(identity_.exposure->last_row(life_.rows.back(), how, identity_.started, node_.clock()));
     end();
   }
 

@@ -51,8 +51,8 @@ class operated_world {
 
   void start(const intended_change& one) {
     if (w_.tracing)
-      fmt::print("{:>9} value {} for {} keys, stages {}\n", w_.now(), one.value(), one.keys.size(),
-                 rollout::stages_text(one.planned.stages));
+      fmt::print("{:>9} value {} for {} keys, stages {}, tolerance {}\n", w_.now(), one.value(),
+                 one.keys.size(), rollout::stages_text(one.planned.stages), one.planned.tolerance);
     transaction t;
     t.note("operator", fmt::format("change {}", one.serial));
     for (const auto& [key, value] : one.keys) value ? t.put(key, *value) : t.erase(key);
@@ -258,7 +258,7 @@ class small_fleet : public operated_world {
 
   void keep_continuing(intended_change& one) {
     w_.after(dice_.between(second, 8 * second), [this, &one] {
-      if (one.ended_revision != 0 || (one.id == 0 && w_.healing)) return;
+      if (one.ended_revision != 0 || (one.id == 0 && w_.now() > 60 * second)) return;
       if (const std::uint32_t index = one.attempts.empty() ? 0 : one.attempts.back().index;
           one.pauses_at(index)) {
         one.continued.insert(index);

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -46,20 +47,23 @@ class health_record {
 // Thread safety: any thread may use it.
 class exposure_record {
  public:
-  void begin(fleet::instant now) noexcept {
-    ever_ = true;
-    since_ = now;
+  // Call this before the settings get other candidates, or none.
+  void note(fleet::instant now, bool uses_any, std::vector<fleet::candidate_report> reports) {
+    const std::lock_guard lock(mutex_);
+    ever_ = ever_ || uses_any;
+    since_ = uses_any ? now : fleet::instant::max();
+    reports_ = std::move(reports);
   }
-  void end() noexcept { since_ = fleet::instant::max(); }
   [[nodiscard]] bool lasts() const noexcept { return since_.load() != fleet::instant::max(); }
-  [[nodiscard]] fleet::departure departure(fleet::ending how, fleet::instant started,
-                                           fleet::instant now) const noexcept {
-    return {how, now - started, ever_, since_.load() <= now - fleet::job_proof_time};
-  }
+  // Completes the row that the process has published last.
+  [[nodiscard]] CONFMAN_DECL fleet::process_row last_row(fleet::process_row row, fleet::ending how,
+                                                         fleet::instant started, fleet::instant now) const;
 
  private:
-  std::atomic<bool> ever_{false};
+  mutable std::mutex mutex_;
+  bool ever_ = false;
   std::atomic<fleet::instant> since_{fleet::instant::max()};
+  std::vector<fleet::candidate_report> reports_;
 };
 
 // Thread safety: one thread may use it at a time.

@@ -55,10 +55,12 @@ class job_census {
 // Returns the slot of a process that has left.
 [[nodiscard]] CONFMAN_DECL slot slot_of(const surroundings& at, const fleet::process_row& left);
 
-// Returns the row of a running successor for each slot, or null if it has none or is not open.
+// Returns the row of a running successor for each slot, or null if it has none or is not open. Only with
+// `takes_others` can it run on another machine.
 [[nodiscard]] CONFMAN_DECL std::vector<const fleet::process_row*> find_successors(const surroundings& at,
                                                                                   const running_rollout& one,
-                                                                                  const job_census& jobs);
+                                                                                  const job_census& jobs,
+                                                                                  bool takes_others);
 
 // Returns open slots for the processes that have just left, and that nobody replaces in `next`.
 [[nodiscard]] CONFMAN_DECL std::vector<slot> slots_between_holders(const surroundings& at, const cohort& next,

@@ -157,6 +157,12 @@ class stage_evidence {
     std::set<fleet::process_id> chosen, holders;
     for (const cohort_group& group : next.groups)
       chosen.insert(group.processes.begin(), group.processes.end());
+    // A successor may itself have been replaced, although its row still looks live.
+    for (slot& s : gathered_.slots)
+      for (auto id = chosen.begin(); id != chosen.end() && !s.is_open && !chosen.contains(s.holder); ++id)
+        if (const fleet::known_process* const p = at_.rows.find(*id);
+            p != nullptr && s.member != 0 && p->row->member == s.member)
+          s.holder = *id;
     std::erase_if(gathered_.slots, [&](const slot& s) {
       if (s.is_open || chosen.contains(s.holder)) return holders.insert(s.holder), false;
       return inherited_ends_ = std::max(inherited_ends_, s.ends), true;
@@ -184,13 +190,6 @@ class stage_evidence {
     return start != nullptr && p.row->first_revision >= start->modify_revision();
   }
 
-  // A candidate can end its process before a row mentions it.
-  [[nodiscard]] bool has_left_unreported(const fleet::known_process& p) const {
-    const fleet::departure end = fleet::departure_of(*p.row);
-    return end.was_exposed && end.uptime != fleet::duration::max() && p.absent_since >= kept_.stage_began &&
-           stage_report(*p.row, one_) == nullptr;
-  }
-
   // Returns whether the process may have taken this stage's candidate, although no group lists it.
   [[nodiscard]] bool is_ungrouped_user(const fleet::known_process& p) const {
     const fleet::process_row& row = *p.row;
@@ -199,7 +198,7 @@ class stage_evidence {
       if (group.catalog == row.catalog && may_have_left(p)) return false;
       if (std::binary_search(group.processes.begin(), group.processes.end(), row.id)) return false;
     }
-    if (p.state == fleet::presence::left ? !has_left_unreported(p) : !may_have_seen_stage(p)) return false;
+    if (p.state == fleet::presence::left || !may_have_seen_stage(p)) return false;
     if (row.first_revision == 0 || row.first_revision >= one_.stage_revision) return false;
     if (row.member != 0 && current.rule.share < whole_fleet) return false;
     if (!current.rule.names(row.id) && !current.rule.matches(shown_.id, row.id, row.labels)) return false;
@@ -220,11 +219,9 @@ class stage_evidence {
       ungrouped_[group.catalog].counts.size = static_cast<std::uint32_t>(group.processes.size()) + group.left;
     at_.rows.for_each([this](const fleet::known_process& p) {
       if (!is_ungrouped_user(p)) return true;
-      const bool threw = fleet::departure_of(*p.row).how == fleet::ending::exception;
-      if (p.state == fleet::presence::left && !threw) return take_end(*p.row), true;
       group_tally& sum = ungrouped_[p.row->catalog];
       ++sum.counts.size;
-      if (threw || judged_presence(at_, p) == fleet::presence::lost) {
+      if (judged_presence(at_, p) == fleet::presence::lost) {
         if (sum.counts.lost++ == 0) sum.first_lost = p.row->name;
       } else if (p.state != fleet::presence::live || p.silent) {
         if (sum.counts.pending++ == 0) sum.first_silent = p.row->name + ": it may be dead or reconnecting";

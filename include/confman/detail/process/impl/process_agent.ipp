@@ -142,7 +142,7 @@ CONFMAN_DECL void process_agent::leave(fleet::ending how) noexcept {
     gone = std::exchange(host_, {});
     try {
       if (gone.publish && row_.sequence != 0)
-        gone.publish(last_row(row_, identity_.exposure->departure(how, identity_.started, now())), catalog_,
+        gone.publish(identity_.exposure->last_row(row_, how, identity_.started, now()), catalog_,
                      row_delivery(weak_from_this()));
     } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): the process then counts as lost
     }

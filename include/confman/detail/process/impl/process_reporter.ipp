@@ -30,6 +30,21 @@ CONFMAN_DECL std::string health_record::verdict(fleet::instant now) const {
 
 // --- the row ---
 
+CONFMAN_DECL fleet::process_row exposure_record::last_row(fleet::process_row row, fleet::ending how,
+                                                          fleet::instant started, fleet::instant now) const {
+  const std::lock_guard lock(mutex_);
+  for (const fleet::candidate_report& noted : reports_) {
+    const auto known = std::find_if(row.candidates.begin(), row.candidates.end(),
+                                    [&noted](const auto& one) { return one.rollout == noted.rollout; });
+    if (known == row.candidates.end())
+      row.candidates.insert(known, noted);
+    else if (known->stage_revision < noted.stage_revision)
+      *known = noted;
+  }
+  return fleet::last_row(std::move(row),
+                         {how, now - started, ever_, since_.load() <= now - fleet::job_proof_time});
+}
+
 CONFMAN_DECL process_reporter::process_reporter(const process_options& options, const identity& who,
                                                 const map_reader& map)
     : options_(options), started_(who.started), exposure_(who.exposure), map_(map) {
@@ -268,7 +283,9 @@ CONFMAN_DECL void process_reporter::update_candidates(const situation& at, const
       wanted.push_back(std::move(candidate));
   }
   if (must_look_back(view) || any_superseded || wanted != used_ || (has_new_group && !wanted.empty())) {
-    if (wanted != used_) wanted.empty() ? exposure_->end() : exposure_->begin(at.now);
+    if (wanted != used_)
+      exposure_->note(at.now, !wanted.empty(),
+                      wanted.empty() ? std::vector<fleet::candidate_report>() : canary_.reports());
     for (const group& one : groups_) {
       const setting_calls due = one.binding->use(wanted);
       out.due.insert(out.due.end(), due.begin(), due.end());

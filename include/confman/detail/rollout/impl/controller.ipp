@@ -73,7 +73,7 @@ class controller::turn : stage_evidence {
     if (!stored_.tests_starts() || next.rule.share == whole_fleet || stored_.repeats >= max_repeats / 2 ||
         chosen_size() > most_named || open_slots(0).empty())
       return {};
-    std::vector<const fleet::process_row*> found = find_successors(at_, one_, jobs_);
+    std::vector<const fleet::process_row*> found = find_successors(at_, one_, jobs_, false);
     for (std::size_t i = 0; i < found.size(); ++i) {
       const fleet::process_row* const row = found[i];
       const slot& open = gathered_.slots[i];
@@ -109,14 +109,17 @@ class controller::turn : stage_evidence {
     if (open.empty() || (witnessed && tolerates(open))) return true;
     if (const std::vector<slot> spent = open_slots(max_tries); !spent.empty())
       return next = end_after_tries(spent.front()), false;
-    const std::vector<const fleet::process_row*> found = find_successors(at_, one_, jobs_);
+    // A value may harm only some machines, so the holder's own one gets time to return.
+    const fleet::duration waited = at_.now - kept_.last_end.value_or(at_.now);
+    const std::vector<const fleet::process_row*> found =
+        find_successors(at_, one_, jobs_, waited >= fleet::lost_after);
     next_ = with_successors(found);
     std::vector<slot> empty, retried;
     for (std::size_t i = 0; i < found.size(); ++i)
       if (gathered_.slots[i].is_open) (found[i] != nullptr ? retried : empty).push_back(gathered_.slots[i]);
     const fleet::duration patience = std::clamp<fleet::duration>(
         std::chrono::milliseconds(shown_.planned.bake_ms), fleet::lost_after, hold_limit / 2);
-    if (!empty.empty() && at_.now - kept_.last_end.value_or(at_.now) < patience) {
+    if (!empty.empty() && waited < patience) {
       if (!witnessed) next = hold(empty.front().name + " has ended, and has no successor yet");
       return false;
     }
@@ -143,6 +146,8 @@ class controller::turn : stage_evidence {
     for (std::size_t i = 0; i < found.size(); ++i)
       if (found[i] != nullptr)
         next_->slots.push_back({.holder = found[i]->id,
+                                .name = found[i]->name,
+                                .member = found[i]->member,
                                 .catalog = found[i]->catalog,
                                 .ends = gathered_.slots[i].ends,
                                 .of_job = gathered_.slots[i].of_job});

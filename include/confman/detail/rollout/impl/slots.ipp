@@ -79,7 +79,8 @@ CONFMAN_DECL std::string_view program_of(const surroundings& at, fleet::catalog_
 // A deployment changes catalogs, so a successor only needs the same program.
 CONFMAN_DECL std::vector<const fleet::process_row*> find_successors(const surroundings& at,
                                                                     const running_rollout& one,
-                                                                    const job_census& jobs) {
+                                                                    const job_census& jobs,
+                                                                    bool takes_others) {
   const std::vector<slot>& slots = one.stored.gathered.slots;
   std::set<fleet::process_id> taken;
   for (const cohort_group& group : one.stored.current.groups)
@@ -113,7 +114,9 @@ CONFMAN_DECL std::vector<const fleet::process_row*> find_successors(const surrou
     return !s.of_job && r.name == s.name && r.first_revision > s.first_revision;
   });
   const auto is_new = [&](const row& r) { return r.first_revision >= one.stage_revision; };
-  assign([&](const slot& s, const row& r) { return !s.of_job && is_new(r) && !jobs.suspects(r); });
+  assign([&](const slot& s, const row& r) {
+    return takes_others && !s.of_job && is_new(r) && !jobs.suspects(r);
+  });
   std::reverse(free.begin(), free.end());  // The newest job has the most time left.
   assign([&](const slot& s, const row& r) { return s.of_job && is_new(r) && jobs.suspects(r); });
   return found;
