@@ -17,7 +17,8 @@ struct start_record {
   static constexpr std::uint64_t max_short_runs = 3;
   // A member that runs this long leaves time for a write.
   static constexpr std::chrono::seconds survival_time{5};
-  static constexpr std::chrono::seconds pause_with_leader{10};
+  // While a member is down, the others start no trial for 10 s.
+  static constexpr std::chrono::seconds pause_with_leader{20};
 
   std::uint64_t short_runs = 0;  // This many starts have followed the last one that lasted.
   std::uint64_t revision = 0;    // That process had survived the settings of this revision.

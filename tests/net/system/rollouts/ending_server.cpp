@@ -17,7 +17,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
-const confman::setting<std::string> mode{"/billing/mode", "normal"};
+// With this function, each write needs a trial.
+std::string is_given(const std::string& text) {
+  return text.empty() ? "it is empty" : "";
+}
+
+const confman::setting<std::string> mode{"/billing/mode", "normal", {.check = is_given}};
 std::atomic<bool> is_stopped{false};
 
 bool is_harmed_by(const std::string& word) {

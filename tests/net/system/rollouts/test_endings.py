@@ -95,7 +95,7 @@ def test_a_write_ends_a_crash_loop_within_the_limits_of_systemd(cluster):
     c = cluster(kind=Servers).begin(3)
     c.supervises, c.start_limit = True, 5
     time.sleep(11)  # The members note that they have survived this value.
-    c("put", "/billing/mode", "abort now", "--timeout", "3s", code=None)
+    c("put", "/billing/mode", "abort now", "--timeout", "8s", code=None)
     eventually(lambda: set(c.deaths) == {1, 2, 3}, "all members have crashed")
     began = time.monotonic()
     eventually(lambda: c("put", "/billing/mode", "fine", "--timeout", "5s", code=None).code == 0, "the write")
@@ -106,7 +106,7 @@ def test_a_write_ends_a_crash_loop_within_the_limits_of_systemd(cluster):
 
 def test_members_with_a_long_back_off_meet_with_a_longer_wait(cluster):
     c = cluster(kind=Servers).begin(3)
-    c("put", "/billing/mode", "abort now", "--timeout", "3s", code=None)
+    c("put", "/billing/mode", "abort now", "--timeout", "8s", code=None)
     for _ in range(3):
         eventually(lambda: not c.watched, "all members have crashed")
         c.run(*c.nodes)
