@@ -135,7 +135,9 @@ class stage_evidence {
   [[nodiscard]] bool is_fit_cohort(const cohort& kept) const {
     for (const cohort_member& one : kept.members)
       if (one.member == at_.cluster.leader) return false;
-    const std::vector<cohort_group> wanted = choose_cohort(at_, one_, shown_.stage_index, {}).chosen.groups;
+    const choice fresh = choose_cohort(at_, one_, shown_.stage_index, {});
+    if (fresh.cut_off || fresh.returning > tolerated(fresh.available)) return false;
+    const std::vector<cohort_group>& wanted = fresh.chosen.groups;
     return std::all_of(wanted.begin(), wanted.end(), [&kept](const cohort_group& group) {
       return std::any_of(kept.groups.begin(), kept.groups.end(), [&group](const cohort_group& own) {
         return own.catalog == group.catalog && !own.processes.empty();
