@@ -58,6 +58,19 @@ testimony testimony_of(const process_life& life, const intended_change& one, mic
   return life.revision >= attempt.revision && survived ? testimony::excused : testimony::against;
 }
 
+// Returns whether a reader has left within 10 s of its start, as two earlier ones of its build did without a
+// value.
+bool is_job(const rollout_oracle& truth, const process_life& life) {
+  const auto is_short = [&life](const process_life& one) {
+    return one.runs == life.runs && !one.is_member && one.left &&
+           one.ended.value_or(0) - one.started < 10 * second;
+  };
+  return is_short(life) && std::count_if(truth.lives.begin(), truth.lives.end(), [&](const auto& other) {
+                             return other.first != life.id && is_short(other.second) &&
+                                    other.second.episodes.empty();
+                           }) >= 2;
+}
+
 // A reader takes a candidate by its label or share, and may die of it before its first row has reached any
 // member. If the value spares the other builds, the stage then passes, because nothing shows the death.
 // Returns whether this describes all earlier deaths of the process.
@@ -132,8 +145,11 @@ void rollout_oracle::on_entry(std::string_view items, const std::optional<propos
   for (const rollout::running_rollout& now : rollout::load_all_running(view)) {
     if (now.damaged) throw broken("atomic", "the records of a rollout are incomplete");
     running.insert(now.stored.shown.id);
-    if (now.stored.token == 0 && now.stored.shown.planned.trial_only)
-      continue;  // It precedes a promotion by hand.
+    // Such a trial precedes a promotion by hand, and may lose one more process to a `check` function.
+    if (now.stored.token == 0 && now.stored.shown.planned.trial_only) {
+      for (const fleet::process_id id : now.stored.current.rule.named) tried_by_hand_.insert(id);
+      continue;
+    }
     intended_change& one = change_of(static_cast<int>(now.stored.token));
     if (one.id != now.stored.shown.id) on_start(one, now.stored.shown.id);
     if (std::exchange(one.record_revision, now.revision) != now.revision) on_record(one, now, by);
@@ -292,6 +308,10 @@ void rollout_oracle::check_bake(const intended_change& one, const proposer& by) 
       violate("evidence", one, "has passed a stage that no process of a catalog came through");
     if (against != 0) ++w_.met["failure tolerated"];
     size += group.processes.size();
+    // A job holds no place in a stage.
+    for (const fleet::process_id id : group.processes)
+      if (testimony_of(lives.at(id), one, w_.now()) == testimony::excused && is_job(*this, lives.at(id)))
+        --size;
     vouching += witnesses + tolerated;
   }
   if (2 * vouching <= size) violate("evidence", one, "has passed a stage that half of its cohort had left");
@@ -350,6 +370,7 @@ void rollout_oracle::on_death(const process_life& life, intended_change& by) {
       by.planned.tolerance * std::size(static_cast<rollout_world&>(w_).hosts) >= rollout::whole_fleet;
   if (is_orderly && !is_tolerated && ++by.deaths[{life.of, attempt->index}] > rollout::max_tries)
     violate("containment", by, "has ended " + life.of->address + " four times in one stage");
+  if (by.does == effect::crashes_check && tried_by_hand_.contains(life.id)) return;
   if (!is_orderly && !is_first && !is_tolerated &&
       !has_died_unseen(static_cast<rollout_world&>(w_), life, by))
     violate("containment", by, "has killed " + life.of->address + " twice");

@@ -160,11 +160,12 @@ class program final : map_source {
   }
 
   // If the process drops a candidate, a second call for the same value is due. That call belongs to no
-  // revision, so a row need not wait for it.
+  // revision, so a row need not wait for it. In the test of a start, the first call already has the
+  // candidate.
   [[nodiscard]] bool was_called_with_value(std::size_t slot) const {
     const bool had_candidate = std::any_of(life_.episodes.begin(), life_.episodes.end(),
                                            [&](const episode& e) { return e.serial == called_[slot] / 100; });
-    return called_[slot] == life_.values[slot] ||
+    return called_[slot] == life_.values[slot] || began_with_candidate_[slot] ||
            (had_candidate && called_before_[slot] == life_.values[slot]);
   }
 
@@ -178,8 +179,8 @@ class program final : map_source {
       const bool waits =
           claims && past.back().value == std::to_string(life_.values[slot]) && !was_called_with_value(slot);
       if (waits || latest.handled > life_.revision)
-        throw broken("rows", fmt::format("{} reports revision {} before it has handled it", node_.address,
-                                         latest.handled));
+        throw broken("rows", fmt::format("{} reports revision {} before it has handled {}", node_.address,
+                                         latest.handled, life_.values[slot]));
     }
     life_.rows.push_back(latest);
     node_.publish(latest, reporter_.catalog());
@@ -334,6 +335,8 @@ class program final : map_source {
     clock_.backdated = {};
     called_before_[slot] = std::exchange(called_[slot], value);
     episode* const e = episode_of(value);
+    began_with_candidate_[slot] =
+        !life_.episodes.empty() && (life_.rows.empty() || life_.rows.back().handled == 0);
     if (e == nullptr || !(has(*e, effect::throws) || has(*e, effect::hangs))) return;
     e->harmed = true;
     if (has(*e, effect::throws)) throw std::runtime_error("the callback cannot use it");
@@ -349,6 +352,7 @@ class program final : map_source {
   bool woken_ = false, observed_ = false, scheduled_ = false;
   mutable program_clock clock_{node_};
   std::array<int, slots> called_{}, called_before_{};
+  std::array<bool, slots> began_with_candidate_{};
   micros last_following_ = 0;
   instant next_health_ = instant::max();
   health_record health_;

@@ -95,7 +95,8 @@ struct program_health {
 // A leader of release 0.3.0 drops this part of the record.
 struct evidence {
   bool is_kept = false;  // It is false after such a leader's write.
-  // These three describe the current stage.
+  // These four describe the current stage.
+  std::uint32_t unassigned_ends = 0;  // A slot that has got no new holder had used so many tries.
   std::vector<slot> slots{};
   bool is_retry = false;     // The stage bakes twice as long, and only holders of slots must survive it.
   bool is_unproven = false;  // Processes have left that have no slots, so the stage must be repeated.
@@ -109,8 +110,8 @@ struct evidence {
 
   template <class Archive>
   void serialize(Archive& archive) {
-    archive(is_kept, slots, is_retry, is_unproven, unreplaced, tested_jobs, health_before, untested_job,
-            started_with_values, tried, continued_at);
+    archive(is_kept, unassigned_ends, slots, is_retry, is_unproven, unreplaced, tested_jobs, health_before,
+            untested_job, started_with_values, tried, continued_at);
   }
 };
 

@@ -79,6 +79,11 @@ class stage_evidence {
       if (!jobs_.can_test(row)) return void(gathered_.untested_job = row.name);
     }
     if (gathered_.is_retry && !is_held && !awaits_successor) return;
+    // The holder may have been the awaited process of a slot that was open from the beginning.
+    std::erase_if(slots, [&](const slot& s) {
+      return s.is_open && s.ends == 0 && s.name == row.name &&
+             program_of(at_, s.catalog) == program_of(at_, row.catalog);
+    });
     slots.push_back(std::move(open));
     has_new_slot_ = true;
     if (is_paused(shown_)) shown_.reason.clear();
@@ -151,6 +156,7 @@ class stage_evidence {
     gathered_.is_kept = true;
     gathered_.is_unproven = false;
     if (!repeated || gathered_.slots.empty()) gathered_.is_retry = false;
+    const std::uint32_t unassigned = std::exchange(gathered_.unassigned_ends, 0);
     if (!repeated) {
       const bool is_last = next.rule.share == whole_fleet;
       gathered_.slots = is_last ? slots_between_holders(at_, next, jobs_) : std::vector<slot>();
@@ -169,9 +175,12 @@ class stage_evidence {
       if (s.is_open || chosen.contains(s.holder)) return holders.insert(s.holder), false;
       return inherited_ends_ = std::max(inherited_ends_, s.ends), true;
     });
+    const std::uint32_t ends = std::max(inherited_ends_, unassigned);
+    const std::size_t before = gathered_.slots.size();
     for (const fleet::process_id id : next.rule.named)
       if (chosen.contains(id) && !holders.contains(id) && !stored_.current.rule.names(id) && !next.rule.trial)
-        gathered_.slots.push_back({.holder = id, .ends = inherited_ends_});
+        gathered_.slots.push_back({.holder = id, .ends = ends});
+    if (gathered_.slots.size() == before) gathered_.unassigned_ends = ends;
     if (gathered_.slots.empty()) gathered_.is_retry = false;
   }
 

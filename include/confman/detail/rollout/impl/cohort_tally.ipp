@@ -37,6 +37,8 @@ class cohort_counter {
         failed_.push_back(&p);
       else if (p.state == fleet::presence::left && !is_listed(p.row->id))
         made_.ended.push_back(p.row.get());
+      else if (p.state != fleet::presence::left && p.row->member != 0)
+        using_members_.push_back(&p);
       return true;
     });
     for (const cohort_group& group : one_.stored.current.groups) {
@@ -50,7 +52,9 @@ class cohort_counter {
         if (member != 0 && sum.open() == open_before) made_.member_open = true;
       }
     }
-    for (const fleet::known_process* const p : failed_) count_unlisted(*p);
+    for (const fleet::known_process* const p : failed_) count_unlisted(*p, 0);
+    for (const fleet::known_process* const p : using_members_)
+      if (has_restarted(p->row->id, p->row->member, true)) count_unlisted(*p, p->row->member);
     return std::move(made_);
   }
 
@@ -106,14 +110,14 @@ class cohort_counter {
   }
 
   // Such a process's failure counts in the group of its catalog, or else in the first.
-  void count_unlisted(const fleet::known_process& p) {
+  void count_unlisted(const fleet::known_process& p, std::uint64_t member) {
     const std::vector<cohort_group>& groups = one_.stored.current.groups;
     if (groups.empty() || is_listed(p.row->id)) return;
     std::size_t own = 0;
     for (std::size_t i = 0; i < groups.size(); ++i)
       if (groups[i].catalog == p.row->catalog) own = i;
     ++made_.groups[own].counts.size;
-    count(made_.groups[own], p.row->id, 0);
+    count(made_.groups[own], p.row->id, member);
   }
 
   [[nodiscard]] const fleet::candidate_report* report_of(const fleet::known_process* p) const noexcept {
@@ -189,7 +193,7 @@ class cohort_counter {
   const running_rollout& one_;
   const job_census jobs_;
   std::vector<const fleet::process_row*> members_;
-  std::vector<const fleet::known_process*> failed_;
+  std::vector<const fleet::known_process*> failed_, using_members_;
   tally made_;
 };
 

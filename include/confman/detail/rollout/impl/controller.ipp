@@ -274,7 +274,7 @@ class controller::turn : stage_evidence {
     if (std::erase_if(gathered_.slots, [](const slot& s) { return !s.is_open; }) == 0 && is_paused(shown_))
       return {};
     gathered_.is_retry = false;
-    stored_.repeats = 0;
+    stored_.repeats = gathered_.unassigned_ends = 0;
     shown_.state = phase::running;
     shown_.reason = paused_text;
     return rewrite();
