@@ -341,7 +341,7 @@ TEST_CASE("rollout controller: twenty good rollouts complete during a rolling re
     std::size_t oldest = 0;
     for (int round = 0; round < 20; ++round) {
       const std::uint64_t id = w.begin("/a", std::to_string(round), plan_of("1,10%", 1s));
-      for (int i = 0; i < 30 && !has_ended(w.of(id).state); ++i) {
+      for (int i = 0; i < 60 && !has_ended(w.of(id).state); ++i) {
         process& p = w.all[oldest++];
         if (p.row.member == w.cluster.leader) w.elect(p.row.member % 3 + 1);
         w.leave(p);

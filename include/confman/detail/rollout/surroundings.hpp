@@ -48,6 +48,7 @@ struct stage_memory {
   std::optional<fleet::instant> last_end{};  // A slot was last opened at this time.
   // Only the fleet's health has held the stage since then.
   std::optional<fleet::instant> unhealthy_since{};
+  std::optional<fleet::instant> first_end{};  // A slot was first opened at this time.
 };
 
 }  // namespace confman::detail::rollout

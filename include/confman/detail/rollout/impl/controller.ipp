@@ -102,6 +102,18 @@ class controller::turn : stage_evidence {
     return write_stage(shown_.stage_index, std::move(next), true);
   }
 
+  // A value may harm only some machines, so a holder's own machine gets time to return. If the first one has
+  // not, this deployment gives new names, and its further ends must not prolong the wait.
+  [[nodiscard]] std::vector<const fleet::process_row*> successors(fleet::duration since_last_end) const {
+    if (since_last_end >= fleet::lost_after) return find_successors(at_, one_, jobs_, true);
+    std::vector<const fleet::process_row*> own = find_successors(at_, one_, jobs_, false);
+    if (at_.now - kept_.first_end.value_or(at_.now) < fleet::lost_after) return own;
+    for (std::size_t i = 0; i < own.size(); ++i)
+      if (const slot& s = gathered_.slots[i]; s.is_open && !s.of_job)
+        return own[i] != nullptr ? own : find_successors(at_, one_, jobs_, true);
+    return own;
+  }
+
   // Every holder has baked or left. Returns whether the slots let the stage pass. Otherwise `next` has what
   // to do, which may be to wait for successors.
   bool settle_slots(bool witnessed, decision& next) {
@@ -109,10 +121,8 @@ class controller::turn : stage_evidence {
     if (open.empty() || (witnessed && tolerates(open))) return true;
     if (const std::vector<slot> spent = open_slots(max_tries); !spent.empty())
       return next = end_after_tries(spent.front()), false;
-    // A value may harm only some machines, so the holder's own one gets time to return.
     const fleet::duration waited = at_.now - kept_.last_end.value_or(at_.now);
-    const std::vector<const fleet::process_row*> found =
-        find_successors(at_, one_, jobs_, waited >= fleet::lost_after);
+    const std::vector<const fleet::process_row*> found = successors(waited);
     next_ = with_successors(found);
     std::vector<slot> empty, retried;
     for (std::size_t i = 0; i < found.size(); ++i)
@@ -224,6 +234,7 @@ class controller::turn : stage_evidence {
     const fleet::duration elapsed = at_.now - kept_.stage_began;
     const bool baked = in_trial() || elapsed >= std::chrono::milliseconds(stored_.bake_ms());
     if (!kept_.last_end && !open_slots(0).empty()) kept_.last_end = at_.now;
+    if (!kept_.first_end) kept_.first_end = kept_.last_end;
     // A repeat takes new canaries, so it waits until the others have shown that they are unharmed.
     if (decision next; settled && !settle_slots(witnessed, next)) return next ? next : test_starts();
     if (settled && (!witnessed || gathered_.is_unproven || (gone != 0 && 2 * gone >= chosen_size())))
@@ -322,9 +333,16 @@ class controller::turn : stage_evidence {
     return rewrite();
   }
 
+  // A holder that has not baked keeps its slot, because the value may have ended its predecessors.
   decision repeat_for_all() {
     if (!next_) next_ = gathered_;
-    next_->slots.clear();
+    std::erase_if(next_->slots, [this](const slot& s) {
+      const fleet::known_process* const p = at_.rows.find(s.holder);
+      const fleet::candidate_report* const r = p != nullptr ? stage_report(*p->row, one_) : nullptr;
+      const bool has_passed = r != nullptr && r->state == fleet::candidate_state::in_use && r->baked;
+      return s.is_open || s.of_job || has_passed;
+    });
+    next_->is_retry = false;
     return repeat();
   }
 
