@@ -347,8 +347,9 @@ class any_config_map : public past_reads<any_config_map>,
   CONFMAN_DECL commit_result commit(const transaction& t, failure& error);
   CONFMAN_DECL commit_result commit(const transaction& t);
   // Validates `t` against the programs' catalogs in the local state, as a member validates a client's write.
-  // Call it before you commit a user's input: this map's own writes are not validated. It does not wait for
-  // the cluster, and calls no setting's `check` function. Before `confman upgrade` there are no catalogs.
+  // Without `strict`, this map's own writes are not validated, so call it before you commit a user's input.
+  // It calls this process's `check` functions on the calling thread, and does not wait for the cluster.
+  // Before `confman upgrade` there are no catalogs.
   // Errors: bad_value, those of t.problem(), process_forked; not_a_member on a reader, which has no catalogs,
   // and whose writes the members validate; busy if the program's own catalog is not stored yet, which lasts
   // for at most a second after the member has become ready. A confman::node without a current member of its

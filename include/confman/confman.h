@@ -440,7 +440,7 @@ CONFMAN_API void confman_transaction_note(confman_transaction* transaction, cons
 // Errors: Those of confman_put() and of the transaction's items; COMPARE_FAILED, whose message names the key.
 CONFMAN_API int confman_commit(confman_node* node, const confman_transaction* transaction,
                                uint64_t* revision);
-// Checks a transaction against the catalogs, because a member does not check its own writes.
+// Checks a transaction against the catalogs and check functions. Only a strict member checks its own writes.
 // Ownership: The transaction stays yours. Threads: Any. Errors: BAD_VALUE; BUSY just after the start;
 // UNSUPPORTED on a reader or client, whose writes the members check. A listed node without a current member
 // of its own asks another member instead. The call then blocks, and can fail like a linearizable read.
