@@ -67,13 +67,13 @@ own_place look_up_place(const open_choices& open, std::chrono::milliseconds limi
       if (const result<host_port> parsed = parse_address(address);
           parsed && has_address(open.host, parsed->host))
         found[address] = locality::here;
-    std::string entry = choose_entry(open, found);
+    const std::string entry = choose_entry(open, found);
     const bool stays = !place.address.empty() &&
                        (place.is_listed ? found[place.address] != locality::elsewhere : entry.empty());
     if (stays && place.is_listed) return place;
     if (!stays) {
       place.is_listed = !entry.empty();
-      place.address = place.is_listed                        ? std::move(entry)
+      place.address = place.is_listed                        ? entry
                       : found[open.stored] == locality::here ? open.stored
                                                              : std::string();
     }

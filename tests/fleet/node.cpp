@@ -266,7 +266,7 @@ class node_process final : public reader_process,
     return {is_here ? member_.host.address : "", is_listed_};
   }
   template <class Then>
-  void ask_status(const which_member& whom, Then then) {
+  void ask_status(const which_member& whom, const Then& then) {
     const auto answered = [this, then](protocol::answer&& got) {
       if (!running_) return;
       const auto* const said = std::get_if<protocol::status_answer>(&got.body);

@@ -80,7 +80,7 @@ CONFMAN_DECL failure reader_core::check_list(const link& from, const feed_answer
                 "--state DIRECTORY`, import them, and restart this process"};
   if (is_related) return {};
 
-  const failure foreign(
+  failure foreign(
       errc::unreachable,
       "the source " + from.address +
           " belongs to a cluster that has none of the listed members: correct the DNS "
@@ -99,9 +99,9 @@ CONFMAN_DECL failure reader_core::check_list(const link& from, const feed_answer
   if (2 * agreeing > options_.sources.size() || (!may_pin(from.address) && !has_other_members)) return {};
   if (!is_other_history && !may_pin(from.address)) return {};
   const bool is_uncontradicted = !own.timeline && !cluster_.id && agreeing == strangers_.size();
-  return is_uncontradicted && now >= started_ + std::max<duration>(options_.first_timeout, options_.timeout)
-             ? failure()
-             : foreign;
+  if (is_uncontradicted && now >= started_ + std::max<duration>(options_.first_timeout, options_.timeout))
+    return {};
+  return foreign;
 }
 
 // Records whose state the mirror holds, after each complete delivery.
