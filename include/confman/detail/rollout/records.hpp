@@ -95,11 +95,13 @@ struct program_health {
 // A leader of release 0.3.0 drops this part of the record.
 struct evidence {
   bool is_kept = false;  // It is false after such a leader's write.
-  // These four describe the current stage.
+  // These describe the current stage.
   std::uint32_t unassigned_ends = 0;  // A slot that has got no new holder had used so many tries.
   std::vector<slot> slots{};
   bool is_retry = false;     // The stage bakes twice as long, and only holders of slots must survive it.
   bool is_unproven = false;  // Processes have left that have no slots, so the stage must be repeated.
+  std::vector<std::string> excused{};  // Processes with these names have ended in retries, without slots.
+  std::vector<fleet::process_id> suspects{};  // These are in no group, and their silence has held the stage.
   // These describe the whole rollout.
   std::uint32_t unreplaced = 0;                    // This many ends have left their slots empty.
   std::vector<fleet::catalog_hash> tested_jobs{};  // One job of each has survived the values.
@@ -111,7 +113,7 @@ struct evidence {
   template <class Archive>
   void serialize(Archive& archive) {
     archive(is_kept, unassigned_ends, slots, is_retry, is_unproven, unreplaced, tested_jobs, health_before,
-            untested_job, started_with_values, tried, continued_at);
+            untested_job, started_with_values, tried, continued_at, excused, suspects);
   }
 };
 

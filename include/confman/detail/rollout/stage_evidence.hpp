@@ -21,6 +21,8 @@ namespace confman::detail::rollout {
 // It changes only its own copy of the rollout. Lifetime: it serves one decision.
 class stage_evidence {
  protected:
+  static constexpr std::size_t most_remembered = 64;  // The record lists at most so many names or ids.
+
   stage_evidence(const surroundings& at, running_rollout one, stage_memory& kept)
       : at_(at), one_(std::move(one)), kept_(kept), jobs_(at, shown_.planned) {}
 
@@ -54,6 +56,12 @@ class stage_evidence {
     return is_among(gathered_.tested_jobs, hash);
   }
 
+  [[nodiscard]] bool is_listed(fleet::process_id id) const {
+    return std::any_of(stored_.current.groups.begin(), stored_.current.groups.end(), [id](const auto& group) {
+      return std::binary_search(group.processes.begin(), group.processes.end(), id);
+    });
+  }
+
   void take_end(const fleet::process_row& row) {
     std::vector<slot>& slots = gathered_.slots;
     const auto held =
@@ -78,7 +86,12 @@ class stage_evidence {
       if (has_tested_jobs(row.catalog) || std::any_of(slots.begin(), slots.end(), stands_for_it)) return;
       if (!jobs_.can_test(row)) return void(gathered_.untested_job = row.name);
     }
-    if (gathered_.is_retry && !is_held && !awaits_successor) return;
+    if (gathered_.is_retry && !is_held && !awaits_successor) {
+      if (is_listed(row.id) && gathered_.excused.size() < most_remembered)
+        gathered_.excused.push_back(row.name);
+      return;
+    }
+    if (!open.of_job) open.ends += static_cast<std::uint32_t>(std::erase(gathered_.excused, row.name));
     // The holder may have been the awaited process of a slot that was open from the beginning.
     std::erase_if(slots, [&](const slot& s) {
       return s.is_open && s.ends == 0 && s.name == row.name &&
@@ -155,6 +168,8 @@ class stage_evidence {
     if (next_) gathered_ = *std::exchange(next_, std::nullopt);
     gathered_.is_kept = true;
     gathered_.is_unproven = false;
+    gathered_.suspects.clear();
+    if (!repeated) gathered_.excused.clear();
     if (!repeated || gathered_.slots.empty()) gathered_.is_retry = false;
     const std::uint32_t unassigned = std::exchange(gathered_.unassigned_ends, 0);
     if (!repeated) {
@@ -205,11 +220,11 @@ class stage_evidence {
   [[nodiscard]] bool is_ungrouped_user(const fleet::known_process& p) const {
     const fleet::process_row& row = *p.row;
     const cohort& current = stored_.current;
-    for (const cohort_group& group : current.groups) {
+    if (p.state == fleet::presence::left || is_listed(row.id)) return false;
+    if (is_among(gathered_.suspects, row.id)) return true;
+    for (const cohort_group& group : current.groups)
       if (group.catalog == row.catalog && may_have_left(p)) return false;
-      if (std::binary_search(group.processes.begin(), group.processes.end(), row.id)) return false;
-    }
-    if (p.state == fleet::presence::left || !may_have_seen_stage(p)) return false;
+    if (!may_have_seen_stage(p)) return false;
     if (row.first_revision == 0 || row.first_revision >= one_.stage_revision) return false;
     if (row.member != 0 && current.rule.share < whole_fleet) return false;
     if (!current.rule.names(row.id) && !current.rule.matches(shown_.id, row.id, row.labels)) return false;
@@ -236,6 +251,8 @@ class stage_evidence {
         if (sum.counts.lost++ == 0) sum.first_lost = p.row->name;
       } else if (p.state != fleet::presence::live || p.silent) {
         if (sum.counts.pending++ == 0) sum.first_silent = p.row->name + ": it may be dead or reconnecting";
+        if (p.row->member == 0 && silent_ungrouped_.size() < most_remembered)
+          silent_ungrouped_.push_back(p.row->id);
       }
       return true;
     });
@@ -254,6 +271,7 @@ class stage_evidence {
   std::size_t voters_ended_ = 0;      // This many voters have left since the last write of the record.
   bool has_new_slot_ = false;
   std::map<fleet::catalog_hash, group_tally> ungrouped_;
+  std::vector<fleet::process_id> silent_ungrouped_;
 };
 
 }  // namespace confman::detail::rollout

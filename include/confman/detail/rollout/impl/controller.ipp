@@ -285,6 +285,7 @@ class controller::turn : stage_evidence {
     if (std::erase_if(gathered_.slots, [](const slot& s) { return !s.is_open; }) == 0 && is_paused(shown_))
       return {};
     gathered_.is_retry = false;
+    gathered_.excused.clear();
     stored_.repeats = gathered_.unassigned_ends = 0;
     shown_.state = phase::running;
     shown_.reason = paused_text;
@@ -330,6 +331,8 @@ class controller::turn : stage_evidence {
     if (shown_.state == phase::holding && (!changed || at_.now - kept_.proposed_at < fleet::lost_after))
       return {};
     shown_.state = phase::holding;
+    // If their sources restart, nothing else shows that they were silent before that.
+    gathered_.suspects = silent_ungrouped_;
     return rewrite();
   }
 
