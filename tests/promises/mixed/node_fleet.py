@@ -1,8 +1,9 @@
 """These scenarios mix the versions of confman::node processes, which validate changes and roll them out."""
 
+import contextlib
 import shutil
 
-from peers import equal, eventually, lead, require, there_and_back
+from peers import Wrong, equal, eventually, lead, require, there_and_back
 from safe_changes import shop
 
 
@@ -25,8 +26,12 @@ class Fleet:
         self.all_report()
 
     def all_report(self):
+        def live(confman):
+            with contextlib.suppress(Wrong):  # The command fails until a new cluster has raised its format.
+                return confman("fleet", "--json").json()["live"]
+
         for confman in self.shells.values():
-            eventually(lambda c=confman: c("fleet", "--json").json()["live"] == 5, "five processes report")
+            eventually(lambda c=confman: live(c) == 5, "five processes report")
 
     def users_of(self, mode):
         return [peer for peer in self.everybody if peer("modes")[-1] == mode]
