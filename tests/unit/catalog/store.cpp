@@ -160,6 +160,7 @@ TEST_CASE_FIXTURE(stored_catalogs,
   using confman::detail::max_catalog_settings;
   const auto largest = [](std::size_t program) {
     std::vector<std::string> keys;
+    keys.reserve(max_catalog_settings);
     for (std::size_t i = 0; i < max_catalog_settings; ++i)
       keys.push_back('/' + std::to_string(program * max_catalog_settings + i));
     return release(std::to_string(program), 1, keys);
