@@ -1,6 +1,7 @@
 """Values end servers of the README's form in each possible way, with and without a supervisor."""
 
 import contextlib
+import re
 import threading
 import time
 
@@ -122,9 +123,9 @@ def test_members_with_a_long_back_off_meet_with_a_longer_wait(cluster):
 
 def test_a_pipeline_restarts_the_canary_at_a_pause(cluster):
     c = cluster(kind=Servers).begin(5)
-    for number, (mode, code) in enumerate((("start fails", 1), ("slow but fine", 0)), 1):
+    for mode, code in (("start fails", 1), ("slow but fine", 0)):
         paused = c("put", "/billing/mode", mode, "--stages", "1,pause", "--bake", "5s")
-        paused.prints(f"confman rollout continue {number}")
+        (number,) = re.findall(r"confman rollout continue (\d+)", paused.out)  # Trials have numbers too.
         equal((c.value("/billing/mode"), c("rollout", number, "--json").json()["state"]), ("calm", "paused"))
         c.wait_healthy()
         (canary,) = [i for i in c.members if f"uses {mode}" in c.members[i].output()]
@@ -136,5 +137,5 @@ def test_a_pipeline_restarts_the_canary_at_a_pause(cluster):
             c.start(canary).members[canary].wait_for("started")
     equal(c.value("/billing/mode"), "slow but fine")
 
-    c("put", "/billing/mode", "later", "--stages", "1,pause", "--detach")
-    c("rollout", "continue", 3, code=1).says("not at a pause")
+    later = c("put", "/billing/mode", "later", "--stages", "1,pause", "--detach", "--json").json()["id"]
+    c("rollout", "continue", later, code=1).says("not at a pause")

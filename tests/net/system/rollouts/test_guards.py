@@ -156,8 +156,10 @@ def test_secrets_stay_out_of_listings_and_of_the_way(cluster):
     c("rollback", "/billing/", before, *through, "--keep-secrets").says("/billing/password keeps")
 
     c("put", "/billing/password", "short", "--force")
-    c.members[4].stdin.close()
-    c.deploy(4)
+    with c.turn:
+        c.watched.remove(4)
+    c.stop(4)
+    c.run(4)
     c.members[4].wait_for("started, but not ready")
 
 
