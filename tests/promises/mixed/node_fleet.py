@@ -136,7 +136,7 @@ def pause_needs_every_member(site, old, new):
         fleet.members[number].restart(shop(new))
     lead(fleet.members, 1)
     fleet.all_report()
-    confman("put", "/shop/mode", "held", *plan, *through_first, code=3).says("skip the pause", "node 3")
+    confman("put", "/shop/mode", "held", *plan, *through_first, code=3).says("skip the pause", "member 3")
     confman("put", "/shop/limit", "6", "--wait", *through_first).says("node 3 runs a release that ignores")
 
     fleet.members[3].restart(shop(new))
