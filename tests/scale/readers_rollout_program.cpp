@@ -335,8 +335,11 @@ class program final : map_source {
     clock_.backdated = {};
     called_before_[slot] = std::exchange(called_[slot], value);
     episode* const e = episode_of(value);
+    const auto changes_key = [&](const episode& one) {
+      return w_.oracle.change_of(one.serial).keys.contains(key_of(life_.runs, slot));
+    };
     began_with_candidate_[slot] =
-        !life_.episodes.empty() && (life_.rows.empty() || life_.rows.back().handled == 0);
+        ++calls_[slot] == 1 && std::any_of(life_.episodes.begin(), life_.episodes.end(), changes_key);
     if (e == nullptr || !(has(*e, effect::throws) || has(*e, effect::hangs))) return;
     e->harmed = true;
     if (has(*e, effect::throws)) throw std::runtime_error("the callback cannot use it");
@@ -351,7 +354,7 @@ class program final : map_source {
   mutable bool settings_changed_ = false;
   bool woken_ = false, observed_ = false, scheduled_ = false;
   mutable program_clock clock_{node_};
-  std::array<int, slots> called_{}, called_before_{};
+  std::array<int, slots> called_{}, called_before_{}, calls_{};
   std::array<bool, slots> began_with_candidate_{};
   micros last_following_ = 0;
   instant next_health_ = instant::max();
