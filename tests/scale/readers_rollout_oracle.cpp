@@ -71,10 +71,9 @@ bool is_job(const rollout_oracle& truth, const process_life& life) {
                            }) >= 2;
 }
 
-// A process takes a candidate by its label or share, and may die of it before its first row has reached any
-// member, or while all members have counted it as lost since before the stage. If the value spares the other
-// builds, the stage then passes, because nothing shows the death. Returns whether this describes all earlier
-// deaths of the process.
+// A reader takes a candidate by its label or share, and may die of it before its first row has reached any
+// member. If the value spares the other builds, the stage then passes, because nothing shows the death.
+// Returns whether this describes all earlier deaths of the process.
 bool has_died_unseen(const rollout_world& w, const process_life& life, const intended_change& by) {
   if ((!by.only && !by.only_on) || by.does == effect::crashes_check) return false;
   for (const auto& [id, earlier] : w.oracle.lives) {
@@ -85,11 +84,7 @@ bool has_died_unseen(const rollout_world& w, const process_life& life, const int
     const stage_attempt* const attempt = attempt_at(by, earlier.revision);
     if (lists(*attempt, id) || attempt == attempt_at(by, life.revision)) return false;
     for (const hosting_member* const m : w.voters)
-      if (const fleet::known_process* const p = m->logic ? m->logic->rows().find(id) : nullptr)
-        if (p->state != fleet::presence::lost ||
-            m->clock() - p->absent_since <
-                fleet::lost_after + std::chrono::microseconds(w.now() - attempt->began))
-          return false;
+      if (m->logic && m->logic->rows().find(id) != nullptr) return false;
   }
   return true;
 }

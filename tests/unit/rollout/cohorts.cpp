@@ -358,6 +358,19 @@ TEST_CASE("rollout cohort: the unreported death of an unlisted process counts, a
   check_rolled_back(w.finish(id), "1 of 8 lost (" + late.row.name);
 }
 
+TEST_CASE("rollout cohort: a member that gets the log before the leader has its row cannot end unseen") {
+  world w(3, 4);
+  for (process& p : w.all) p.immune = true;
+  process& returning = w.member(3);
+  returning.immune = false;
+  returning.forgotten = true;
+  const std::uint64_t id = w.begin_first_cohort("/a", "raise", plan_of("100%", 10s));
+  CHECK(w.member(2).uses.contains(id));
+  w.run(2s);
+  returning.forgotten = !returning.running;  // Only a running member can send its row again.
+  check_rolled_back(w.finish(id), returning.row.name);
+}
+
 TEST_CASE("rollout cohort: the tolerated failure of an unlisted process does not make up for a departure") {
   world w(1, 0);
   process& listed = w.add(0);

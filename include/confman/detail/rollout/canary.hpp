@@ -18,6 +18,9 @@ namespace confman::detail::rollout {
 
 // A process drops its candidates at this age(). The margin to the promised 30 s allows for late updates.
 inline constexpr fleet::duration candidate_lease = std::chrono::seconds(28);
+// A member that the last stage does not name may count as lost, although it gets log entries again. It waits
+// this long for its rows to reach the leader, which would otherwise not notice if the candidate ended it.
+inline constexpr fleet::duration unnamed_member_delay = std::chrono::seconds(3);
 
 enum class key_use : std::uint8_t {
   undeclared,  // No setting of the process reads the key.
@@ -51,7 +54,7 @@ struct candidate {
 };
 
 // Call update() after each change of a setting's key or of a `candidate` key, after each health call or
-// change of leadership, and at least once a second while active(). Put reports() into the row after every
+// change of leadership, and at least once a second while active() or waits(). Put reports() into the row after every
 // call of a non-const function. Threads: it is not thread-safe.
 class canary {
  public:
@@ -75,6 +78,8 @@ class canary {
   [[nodiscard]] CONFMAN_DECL std::vector<fleet::candidate_report> reports() const;
   // Returns whether the last update() found the process in a cohort.
   [[nodiscard]] bool active() const noexcept { return !taken_.empty(); }
+  // Returns whether the last update() held a candidate back for unnamed_member_delay.
+  [[nodiscard]] bool waits() const noexcept { return !delayed_until_.empty(); }
   // Returns whether the last update() found a rollout that tests starts, and that the process is not part of.
   [[nodiscard]] bool may_be_named() const noexcept { return may_be_named_; }
   // Returns whether the callbacks that apply the candidate still have time. They get one bake.
@@ -95,7 +100,9 @@ class canary {
                                        fleet::instant now);
   CONFMAN_DECL static void observe(taken& mine, const offer& offered, const process_facts& facts);
 
-  std::map<std::uint64_t, taken> taken_;  // The key is the rollout's id.
+  // The keys of both maps are ids of rollouts.
+  std::map<std::uint64_t, taken> taken_;
+  std::map<std::uint64_t, fleet::instant> delayed_until_;
   bool may_be_named_ = false;
 };
 

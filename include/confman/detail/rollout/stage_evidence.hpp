@@ -192,8 +192,9 @@ class stage_evidence {
     });
     const std::uint32_t ends = std::max(inherited_ends_, unassigned);
     const std::size_t before = gathered_.slots.size();
+    const bool picks_canaries = !next.rule.trial && next.rule.share < whole_fleet;
     for (const fleet::process_id id : next.rule.named)
-      if (chosen.contains(id) && !holders.contains(id) && !stored_.current.rule.names(id) && !next.rule.trial)
+      if (picks_canaries && chosen.contains(id) && !holders.contains(id) && !stored_.current.rule.names(id))
         gathered_.slots.push_back({.holder = id, .ends = ends});
     if (gathered_.slots.size() == before) gathered_.unassigned_ends = ends;
     if (gathered_.slots.empty()) gathered_.is_retry = false;

@@ -14,6 +14,7 @@ namespace confman::detail::rollout {
 struct canary::offer {
   candidate values{};
   bool included = false;  // The stage's cohort has the process.
+  bool named = false;     // Its rule has the process's id.
   bool declared = false;  // A setting of the process reads one of the keys.
   bool usable = false;    // That setting would take the candidate.
   bool outdated = false;  // A key has left its base revision.
@@ -44,6 +45,7 @@ CONFMAN_DECL std::map<std::uint64_t, canary::offer> canary::offers_in(const map_
     if (first) {
       offered.values = {stored->rollout, found.modify_revision(), stored->rule.trial, {}};
       offered.included = is_in_cohort(*stored, found.modify_revision(), facts);
+      offered.named = stored->rule.names(facts.id);
       offered.leader = stored->rule.leader;
       offered.bake = std::chrono::milliseconds(std::min(stored->bake_ms, 2 * max_bake_ms));
     }
@@ -105,8 +107,16 @@ CONFMAN_DECL std::vector<candidate> canary::update(const map_view& view, const p
                                                    fleet::instant now) {
   std::map<std::uint64_t, offer> offers = offers_in(view, facts);
   std::erase_if(taken_, [&offers](const auto& one) { return !offers.contains(one.first); });
+  const std::map<std::uint64_t, fleet::instant> delayed = std::exchange(delayed_until_, {});
   std::vector<candidate> wanted;
   for (auto& [id, offered] : offers) {
+    if (facts.member && !offered.named && !taken_.contains(id)) {
+      const fleet::instant until = delayed.contains(id) ? delayed.at(id) : now + unnamed_member_delay;
+      if (now < until) {
+        delayed_until_[id] = until;
+        continue;
+      }
+    }
     if (!taken_.contains(id) && taken_.size() >= 2 * max_running) continue;
     taken& mine = taken_[id];
     if (mine.report.stage_revision != offered.values.stage_revision) begin_stage(mine, offered, facts, now);

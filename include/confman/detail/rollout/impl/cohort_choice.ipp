@@ -70,7 +70,7 @@ class cohort_chooser {
     take_holders(false);
     for (prospect& p : pool_)
       if (!p.taken && rule.matches(shown_.id, p.row->id, p.row->labels) && admits(*p.row, false))
-        take(p, p.row->member != 0 && rule.share < whole_fleet);
+        take(p, p.row->member != 0);
     for (prospect& p : pool_)
       if (every_catalog_ && !groups_.contains(p.row->catalog) && admits(*p.row, false)) take(p, true);
     for (prospect& p : pool_)
