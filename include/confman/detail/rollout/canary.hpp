@@ -54,8 +54,8 @@ struct candidate {
 };
 
 // Call update() after each change of a setting's key or of a `candidate` key, after each health call or
-// change of leadership, and at least once a second while active() or waits(). Put reports() into the row after every
-// call of a non-const function. Threads: it is not thread-safe.
+// change of leadership, and at least once a second while active() or waits(). Put reports() into the row
+// after every call of a non-const function. Threads: it is not thread-safe.
 class canary {
  public:
   // Returns all candidates that the process must check or use now, in order of their rollouts. The process

@@ -1,6 +1,7 @@
 // The `rollout` keys hold running rollouts, their changes and their outcomes: docs/format/rollouts.md.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -57,6 +58,12 @@ struct cohort {
   cohort_rule rule{};
   std::vector<cohort_group> groups{};    // It is empty before the first stage.
   std::vector<cohort_member> members{};  // These processes of the groups are members.
+
+  [[nodiscard]] bool lists(fleet::process_id id) const noexcept {
+    return std::any_of(groups.begin(), groups.end(), [id](const cohort_group& group) {
+      return std::binary_search(group.processes.begin(), group.processes.end(), id);
+    });
+  }
 
   template <class Archive>
   void serialize(Archive& archive) {

@@ -56,12 +56,6 @@ class stage_evidence {
     return is_among(gathered_.tested_jobs, hash);
   }
 
-  [[nodiscard]] bool is_listed(fleet::process_id id) const {
-    return std::any_of(stored_.current.groups.begin(), stored_.current.groups.end(), [id](const auto& group) {
-      return std::binary_search(group.processes.begin(), group.processes.end(), id);
-    });
-  }
-
   void take_end(const fleet::process_row& row) {
     std::vector<slot>& slots = gathered_.slots;
     const auto held =
@@ -87,7 +81,7 @@ class stage_evidence {
       if (!jobs_.can_test(row)) return void(gathered_.untested_job = row.name);
     }
     if (gathered_.is_retry && !is_held && !awaits_successor) {
-      if (is_listed(row.id) && gathered_.excused.size() < most_remembered)
+      if (stored_.current.lists(row.id) && gathered_.excused.size() < most_remembered)
         gathered_.excused.push_back(row.name);
       return;
     }
@@ -221,7 +215,7 @@ class stage_evidence {
   [[nodiscard]] bool is_ungrouped_user(const fleet::known_process& p) const {
     const fleet::process_row& row = *p.row;
     const cohort& current = stored_.current;
-    if (p.state == fleet::presence::left || is_listed(row.id)) return false;
+    if (p.state == fleet::presence::left || stored_.current.lists(row.id)) return false;
     if (is_among(gathered_.suspects, row.id)) return true;
     for (const cohort_group& group : current.groups)
       if (group.catalog == row.catalog && may_have_left(p)) return false;

@@ -149,7 +149,8 @@ CONFMAN_DECL void process_reporter::plan_next_step(const situation& at) {
   next_time_ = catalog_due_ && row_.sequence != 0 ? *catalog_due_ : fleet::instant::max();
   const auto within = [&](fleet::duration time) { next_time_ = std::min(next_time_, at.now + time); };
   // Nothing announces a change of the age or the leader, or that a call has become overdue.
-  if (options_.health || canary_.active() || canary_.waits() || row_.first_revision == 0) within(health_interval);
+  if (options_.health || canary_.active() || canary_.waits() || row_.first_revision == 0)
+    within(health_interval);
   if (row_.first_revision == 0 && at.now - started_ < std::chrono::seconds(5)) within(soon);
   if (awaits_confirmation(at, row_, canary_) && system_hash(map_.snapshot(), key_tag::candidate) != 0)
     within(soon);

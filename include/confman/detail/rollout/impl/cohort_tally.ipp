@@ -35,7 +35,7 @@ class cohort_counter {
       if (!uses_candidate(p)) return true;
       if (p.state == fleet::presence::lost || is_harmed(p))
         failed_.push_back(&p);
-      else if (p.state == fleet::presence::left && !is_listed(p.row->id))
+      else if (p.state == fleet::presence::left && !one_.stored.current.lists(p.row->id))
         made_.ended.push_back(p.row.get());
       else if (p.state != fleet::presence::left && p.row->member != 0)
         using_members_.push_back(&p);
@@ -96,13 +96,6 @@ class cohort_counter {
            fleet::departure_of(*p.row).how != fleet::ending::exit;
   }
 
-  [[nodiscard]] bool is_listed(fleet::process_id id) const noexcept {
-    const std::vector<cohort_group>& groups = one_.stored.current.groups;
-    return std::any_of(groups.begin(), groups.end(), [id](const cohort_group& group) {
-      return std::binary_search(group.processes.begin(), group.processes.end(), id);
-    });
-  }
-
   [[nodiscard]] bool holds_servers_slot(fleet::process_id id) const noexcept {
     const std::vector<slot>& slots = one_.stored.gathered.slots;
     return std::any_of(slots.begin(), slots.end(),
@@ -112,7 +105,7 @@ class cohort_counter {
   // Such a process's failure counts in the group of its catalog, or else in the first.
   void count_unlisted(const fleet::known_process& p, std::uint64_t member) {
     const std::vector<cohort_group>& groups = one_.stored.current.groups;
-    if (groups.empty() || is_listed(p.row->id)) return;
+    if (groups.empty() || one_.stored.current.lists(p.row->id)) return;
     std::size_t own = 0;
     for (std::size_t i = 0; i < groups.size(); ++i)
       if (groups[i].catalog == p.row->catalog) own = i;
