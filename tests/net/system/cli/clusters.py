@@ -68,8 +68,10 @@ class CliCluster(harness.HostCluster):
 
 
 def read_until(stream, text):
+    said = ""
     while text not in (line := next_line(stream)):
-        require(line, "the command has ended without", repr(text))
+        require(line, "the command has ended without", repr(text), "after", said)
+        said += line
 
 
 def ends(process, code, *parts):
