@@ -204,7 +204,8 @@ struct metrics {
   std::uint64_t member_connections = 0;
   std::uint64_t client_connections = 0;
   std::vector<refused_connections> connections_refused;  // Every reason is listed, even with a count of 0.
-  // These Unix times say when this member's certificate and the earliest CA expire. Both are 0 without TLS.
+  // These Unix times say when this member's certificate and the earliest CA expire. Both are 0 without TLS,
+  // and with a secret.
   std::chrono::seconds certificate_expiry{0};
   std::chrono::seconds authority_expiry{0};
 
@@ -251,6 +252,10 @@ struct metrics {
   // --- a confman::node on a listed machine ---
   // This is the state of node::membership(). Only the node's own map has it, and a client's copy does not.
   std::optional<member_state> membership;
+
+  // --- the certificates of certificate_expiry and authority_expiry ---
+  std::chrono::seconds certificate_issued{0};  // The certificate became valid at this Unix time, or it is 0.
+  std::chrono::seconds authority_issued{0};    // The CA became valid at this Unix time, or it is 0.
 
   // --- shortcuts ---
 

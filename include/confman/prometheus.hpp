@@ -42,6 +42,14 @@ struct metric_family {
 // Returns the metrics as data. The result always has the same families in the same order.
 [[nodiscard]] CONFMAN_DECL std::vector<metric_family> metric_families(const metrics& m);
 
+namespace detail {
+
+// Works like to_prometheus(), for families that may hold the series of several members.
+[[nodiscard]] CONFMAN_DECL std::string families_text(const std::vector<metric_family>& families,
+                                                     const metric_labels& labels = {});
+
+}  // namespace detail
+
 }  // namespace confman
 
 #if !defined(CONFMAN_COMPILED)

@@ -39,14 +39,21 @@ struct tls_options {
   // A daily warning begins this long before the certificate or its CA expires, or in the last quarter of its
   // validity period if that is shorter.
   std::chrono::seconds warn_before = std::chrono::hours(14 * 24);
+
+  // One of these two replaces the three files. The text has secrets of `confman secret`, separated by commas
+  // or white space. The first one identifies this process, and all are trusted. A holder of a secret may be
+  // any member, and has every permission as a client. Only the file is monitored for changes.
+  std::string secret{};
+  std::string secret_file{};
 };
 
-// Reads and verifies the three files, and returns the value for `options.tls`. The certificate determines
-// whether it serves a member or a client; several clients may share it. Its reload() reads the files again.
+// Reads and verifies the three files or the secret, and returns the value for `options.tls`. The certificate
+// determines whether it serves a member or a client; several clients may share it. Its reload() reads the
+// files again.
 // Threads: any thread may call it; it blocks on disk I/O. Errors: bad_certificate (a file is unreadable,
 // encrypted or not PEM; the key does not match; the certificate is not valid now, is not from a trusted CA,
-// or names no member or client); bad_option (a path is empty, a duration is negative, or check_interval
-// exceeds a day).
+// or names no member or client; a secret is mistyped or a passphrase); bad_option (a path is empty, a secret
+// is combined with other credentials, a duration is negative, or check_interval exceeds a day).
 // If your program has used OpenSSL before the first call, exit() shuts OpenSSL down before it destroys older
 // static objects. Connections fail from then on, so such an object's map cannot transfer its leadership. A
 // shared library that calls this function is never unloaded.
@@ -54,5 +61,18 @@ struct tls_options {
 
 // Parses "accept", "dial" or "only" from a flag or a configuration file. Errors: bad_option.
 [[nodiscard]] CONFMAN_IN_TLS_LIBRARY result<tls_stage> parse_tls_stage(std::string_view text);
+
+namespace detail::tls {
+
+// The command line uses these two functions. Errors: those of load_tls().
+
+// Returns a new random secret.
+[[nodiscard]] result<std::string> make_secret();
+// Returns PEM text with a client's new certificate, its key, and the CAs of all secrets in `from`. `who` has
+// the role and the name. With `relays`, the certificate may also serve other readers.
+[[nodiscard]] result<std::string> issue_certificate(const tls_options& from, const tls_identity& who,
+                                                    std::chrono::seconds lifetime, bool relays);
+
+}  // namespace detail::tls
 
 }  // namespace confman

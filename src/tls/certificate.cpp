@@ -10,6 +10,7 @@
 
 #include "confman/detail/base/text.hpp"
 #include "confman/detail/platform/utc.hpp"
+#include "secret.hpp"
 
 namespace confman::detail::tls {
 namespace {
@@ -18,7 +19,7 @@ constexpr std::string_view scheme = "confman://";
 constexpr std::size_t max_part_bytes = 128;
 constexpr const char* wanted_names =
     "URI:confman://CLUSTER/member/ID or URI:confman://CLUSTER/client/ROLE[/NAME] as its subject alternative "
-    "name";
+    "name. A member's host name may replace its ID";
 
 // The comparison ignores case.
 bool has_scheme(std::string_view uri) {
@@ -47,8 +48,15 @@ std::optional<std::string> decode_part(std::string_view text) {
   return part;
 }
 
-// `path`: what follows the scheme.
-std::optional<tls_identity> parse_name(std::string_view path) {
+// A mistyped id, such as "0" or "1x", must not become a host.
+bool is_host_name(const std::string& text) {
+  return text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") == std::string::npos &&
+         ((text[0] >= 'a' && text[0] <= 'z') || (std::ranges::count(text, '.') > 1 && text[0] != '.'));
+}
+
+// `path`: what follows the scheme. Only the CA of a secret may name a holder of that secret.
+std::optional<tls_identity> parse_name(std::string_view path, bool of_secret) {
+  if (of_secret && path == "*/secret") return tls_identity{.cluster = "*", .holds_secret = true};
   std::vector<std::string> parts;
   for (std::size_t begin = 0; begin <= path.size();) {
     const std::size_t end = std::min(path.find('/', begin), path.size());
@@ -67,11 +75,12 @@ std::optional<tls_identity> parse_name(std::string_view path) {
   }
   std::uint64_t id = 0;
   const char* const last = parts[2].data() + parts[2].size();
-  if (parts[1] != "member" || parts.size() != 3 || std::from_chars(parts[2].data(), last, id).ptr != last ||
-      id == 0)
-    return std::nullopt;
-  who.member = node_id(id);
-  return who;
+  if (parts[1] != "member" || parts.size() != 3) return std::nullopt;
+  if (is_host_name(lower_case(parts[2])))
+    who.host = lower_case(parts[2]);
+  else if (std::from_chars(parts[2].data(), last, id).ptr == last)
+    who.member = node_id(id);
+  return who.may_be_member() ? std::optional(who) : std::nullopt;
 }
 
 result<tls_identity> name_in(X509* certificate) {
@@ -94,7 +103,9 @@ result<tls_identity> name_in(X509* certificate) {
     return failure(errc::bad_certificate,
                    "has several names, " + shown(ours[0]) + " and " + shown(ours[1]) +
                        ": only one confman name is allowed, so issue a certificate for each name");
-  if (std::optional<tls_identity> who = parse_name(ours[0].substr(scheme.size()))) return *std::move(who);
+  if (std::optional<tls_identity> who = parse_name(ours[0].substr(scheme.size()),
+                                                   is_authority_of_secret(X509_get_issuer_name(certificate))))
+    return *std::move(who);
   return failure(errc::bad_certificate,
                  "has the invalid name " + shown(ours[0]) + ": issue a certificate with " + wanted_names +
                      ". ID must be 1 or more, and CLUSTER, ROLE and NAME must each have 1 to 128 bytes");
@@ -134,6 +145,9 @@ std::string why_not(X509_STORE_CTX* check) {
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
+      if (is_authority_of_secret(X509_get_issuer_name(at)))
+        return "comes from a secret that is not trusted here (" + text_of(X509_get_issuer_name(at)) +
+               "): one side has a wrong or retired secret, so give both the cluster's current one";
       return "was issued by the CA " + text_of(X509_get_issuer_name(at)) +
              ", which is not trusted here: use a certificate from the cluster's CA, or add the issuing CA to "
              "the CA file";
@@ -171,7 +185,8 @@ result<verified> verify(X509_STORE_CTX* check) {
   X509* const certificate = X509_STORE_CTX_get0_cert(check);
   const result<tls_identity> who = name_in(certificate);
   if (!valid)
-    return failure(errc::bad_certificate, (who ? "for " + to_string(*who) + " " : "") + why_not(check));
+    return failure(errc::bad_certificate,
+                   (who && !who->holds_secret ? "for " + to_string(*who) + " " : "") + why_not(check));
   if (!who) {
     X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REJECTED);
     return who.error();

@@ -57,6 +57,10 @@ failure meaning_of(int reason, const std::string& error_text, const tls_identity
   switch (reason) {
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
     case SSL_R_TLSV1_ALERT_DECRYPT_ERROR:
+      if (self.cluster == "*")
+        return {errc::bad_certificate,
+                "the peer does not trust the secret that this side's certificate comes from: one side has a "
+                "wrong or retired secret, so give both the cluster's current one"};
       return {errc::bad_certificate, refuses +
                                          ", whose CA it doesn't trust: use a certificate from the cluster's "
                                          "CA, or add the issuing CA to the peer's CA file"};
@@ -183,9 +187,9 @@ class channel final : public secure_channel {
     if (found->who.cluster != cluster)
       broken_ = {errc::bad_certificate, is_of + ", but this side's certificate is for cluster '" + cluster +
                                             "': correct the address or the certificate"};
-    else if (side_ == security::side::dials && !found->who.member)
+    else if (side_ == security::side::dials && !found->who.may_be_member())
       broken_ = {errc::bad_certificate, is_of + ", not to a member: correct the address or the certificate"};
-    else if (side_ == security::side::dials_source && !found->who.member &&
+    else if (side_ == security::side::dials_source && !found->who.may_be_member() &&
              !grants_server_auth(X509_STORE_CTX_get0_cert(check)))
       broken_ = {errc::bad_certificate,
                  is_of +

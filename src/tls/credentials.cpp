@@ -12,7 +12,9 @@
 #include <vector>
 
 #include "channel.hpp"
+#include "confman/detail/base/secret_text.hpp"
 #include "confman/detail/platform/regular_file.hpp"
+#include "secret.hpp"
 
 namespace confman::detail::tls {
 namespace {
@@ -65,14 +67,21 @@ bool is_file_content(std::string_view text) {
 }
 
 failure read_file(const file_name& file, std::string& text) {
+  if (contains_secret(file.path))
+    return {errc::bad_certificate,
+            std::string("the path of the ") + file.kind +
+                " file is a secret itself: put the secret into CONFMAN_SECRET, or into "
+                "the file that CONFMAN_SECRET_FILE names"};
   const std::error_code error = read_regular_file(file.path, max_file_bytes, text);
+  const std::string wanted =
+      file.kind == std::string_view("secret") ? "a file with the secret" : "a PEM file";
   if (error && is_file_content(file.path))
     return {errc::bad_certificate, std::string("the path of the ") + file.kind +
                                        " file seems to be a key or certificate itself: save that in a PEM "
                                        "file, and give the file's path"};
   if (error == std::errc::is_a_directory)
-    return file.fault("is a directory, a pipe or a device: specify a PEM file");
-  if (error == std::errc::file_too_large) return file.fault("is larger than 1 MiB: specify a PEM file");
+    return file.fault("is a directory, a pipe or a device: specify " + wanted);
+  if (error == std::errc::file_too_large) return file.fault("is larger than 1 MiB: specify " + wanted);
   if (error)
     return file.fault("can't be read: " + reason_of(error) +
                       (error == std::errc::permission_denied
@@ -220,7 +229,7 @@ result<verified> verify_own(SSL_CTX* context) {
   SSL_CTX_get0_chain_certs(context, &chain);
   X509* const own = SSL_CTX_get0_certificate(context);
   result<verified> found = verify(context, own, chain, security::side::dials);
-  if (found && found->who.member) return verify(context, own, chain, security::side::accepts);
+  if (found && found->who.may_be_member()) return verify(context, own, chain, security::side::accepts);
   return found;
 }
 
@@ -230,7 +239,7 @@ std::string file_contents::digest() const {
   const openssl_use use;
   if (!use) return {};
   std::string all;
-  for (const std::string* text : {&certificate, &key, &authority}) {
+  for (const std::string* text : {&certificate, &key, &authority, &secrets}) {
     std::array<unsigned char, EVP_MAX_MD_SIZE> one{};
     unsigned size = 0;
     // The files then count as changed, and make_credentials() reports what OpenSSL lacks.
@@ -240,18 +249,31 @@ std::string file_contents::digest() const {
   return all;
 }
 
+std::string secret_source(const tls_options& options) {
+  return options.secret_file.empty() ? "CONFMAN_SECRET (tls_options.secret)"
+                                     : "the secret file '" + options.secret_file + "'";
+}
+
 result<file_contents> read_files(const tls_options& paths) {
   file_contents files;
+  files.secrets = paths.secret;
+  if (!paths.secret_file.empty())
+    if (failure f = read_file({"secret", paths.secret_file}, files.secrets)) return f;
+  if (!files.secrets.empty()) return {std::move(files)};
   if (failure f = read_file({"certificate", paths.certificate}, files.certificate)) return f;
   if (failure f = read_file({"key", paths.key}, files.key)) return f;
   if (failure f = read_file({"authority", paths.authority}, files.authority)) return f;
   return {std::move(files)};
 }
 
-result<std::shared_ptr<const credentials>> make_credentials(const file_contents& files,
+result<std::shared_ptr<const credentials>> make_credentials(const file_contents& given,
                                                             const tls_options& paths) {
   const openssl_use use;
   if (!use) return openssl_use::refusal(errc::bad_option);
+  const result<file_contents> derived =
+      given.secrets.empty() ? file_contents() : derive_files(given.secrets, secret_source(paths));
+  if (!derived) return derived.error();
+  const file_contents& files = given.secrets.empty() ? given : *derived;
   const file_name certificate_file{"certificate", paths.certificate}, key_file{"key", paths.key};
   // First: where OpenSSL lacks its algorithms, good files would seem damaged.
   result<owned<SSL_CTX>> empty = make_context();
@@ -291,7 +313,7 @@ result<std::shared_ptr<const credentials>> make_credentials(const file_contents&
                                   ". Also check that the certificates in this file total at most 32 KiB, and "
                                   "that openssl.cnf allows TLS 1.3 and this kind of key");
   return std::make_shared<const credentials>(
-      credentials{std::move(context), *found, files.authority, files.digest()});
+      credentials{std::move(context), *found, files.authority, given.digest()});
 }
 
 }  // namespace confman::detail::tls

@@ -18,13 +18,20 @@ namespace confman::detail::tls {
 struct file_contents {
   file_contents() = default;
   file_contents(file_contents&&) = default;
-  ~file_contents() { OPENSSL_cleanse(key.data(), key.size()); }
+  ~file_contents() {
+    OPENSSL_cleanse(key.data(), key.size());
+    OPENSSL_cleanse(secrets.data(), secrets.size());
+  }
 
   // Differs if any of the files does.
   [[nodiscard]] std::string digest() const;
 
   std::string certificate, key, authority;
+  std::string secrets;  // If it is set, the others are empty.
 };
+
+// Returns how messages call the secret of these options.
+[[nodiscard]] std::string secret_source(const tls_options& options);
 
 // Errors: bad_certificate.
 [[nodiscard]] result<file_contents> read_files(const tls_options& paths);
@@ -38,7 +45,7 @@ struct credentials {
 };
 
 // `paths`: for messages. Errors: bad_certificate; bad_option (OpenSSL is set up without its algorithms).
-[[nodiscard]] result<std::shared_ptr<const credentials>> make_credentials(const file_contents& files,
+[[nodiscard]] result<std::shared_ptr<const credentials>> make_credentials(const file_contents& given,
                                                                           const tls_options& paths);
 
 // The credentials of this moment. Channels share it, to notice that the authorities have changed. Any thread.

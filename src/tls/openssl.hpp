@@ -43,10 +43,12 @@ struct openssl_free {
  private:
   static void destroy(BIO* p) noexcept { BIO_free(p); }
   static void destroy(EVP_PKEY* p) noexcept { EVP_PKEY_free(p); }
+  static void destroy(EVP_PKEY_CTX* p) noexcept { EVP_PKEY_CTX_free(p); }
   static void destroy(GENERAL_NAMES* p) noexcept { GENERAL_NAMES_free(p); }
   static void destroy(SSL* p) noexcept { SSL_free(p); }
   static void destroy(SSL_CTX* p) noexcept { SSL_CTX_free(p); }
   static void destroy(X509* p) noexcept { X509_free(p); }
+  static void destroy(X509_EXTENSION* p) noexcept { X509_EXTENSION_free(p); }
   static void destroy(X509_STORE_CTX* p) noexcept { X509_STORE_CTX_free(p); }
 };
 template <class T>

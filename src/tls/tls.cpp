@@ -127,13 +127,11 @@ class file_security final : public security {
   [[nodiscard]] tls_identity self() const override { return current_->get()->own.who; }
   [[nodiscard]] tls_stage stage() const noexcept override { return options_.stage; }
   [[nodiscard]] expiry_times expiry() const override {
-    const auto now = current_->get();
-    return {now->own.own.until, now->own.authority.until};
+    const verified now = with_dates();
+    return {now.own.until, now.authority.until};
   }
-  [[nodiscard]] std::int64_t valid_from() const override { return current_->get()->own.own.from; }
-  [[nodiscard]] std::int64_t authority_valid_from() const override {
-    return current_->get()->own.authority.from;
-  }
+  [[nodiscard]] std::int64_t valid_from() const override { return with_dates().own.from; }
+  [[nodiscard]] std::int64_t authority_valid_from() const override { return with_dates().authority.from; }
   [[nodiscard]] std::uint64_t authority_id() const override { return current_->get()->own.root; }
 
   failure reload() override {
@@ -161,9 +159,15 @@ class file_security final : public security {
   }
 
  private:
+  // A secret does not expire, so its dates are 0.
+  [[nodiscard]] verified with_dates() const {
+    const auto now = current_->get();
+    return now->own.who.holds_secret ? verified() : now->own;
+  }
+
   // From the first use on, and not from loading: a server may fork in between.
   void watch_files() {
-    if (options_.check_interval.count() == 0) return;
+    if (options_.check_interval.count() == 0 || !options_.secret.empty()) return;
     const std::lock_guard lock(starting_);
     leave_lost_thread();
     if (watcher_) return;
@@ -205,8 +209,7 @@ class file_security final : public security {
     if (!next) return next.error();
     const verified& now = (*next)->own;
     // A client or reader needs a certificate for the new name to follow a restored cluster.
-    if (now.who.member != before->own.who.member ||
-        (now.who.member && now.who.cluster != before->own.who.cluster))
+    if ((now.who.may_be_member() || before->own.who.may_be_member()) && now.who != before->own.who)
       return {errc::bad_certificate, "'" + options_.certificate + "' is the certificate of " +
                                          to_string(now.who) + ", but this process is " +
                                          to_string(before->own.who) +
@@ -216,8 +219,10 @@ class file_security final : public security {
     tell({severity::info,
           event_kind::security,
           {},
-          "new connections use the reloaded files '" + options_.certificate + "' and '" + options_.authority +
-              "': the certificate is valid until " + date_text(now.own.until)});
+          now.who.holds_secret
+              ? "new connections use the reloaded secret file '" + options_.secret_file + "'"
+              : "new connections use the reloaded files '" + options_.certificate + "' and '" +
+                    options_.authority + "': the certificate is valid until " + date_text(now.own.until)});
     return {};
   }
 
@@ -276,9 +281,17 @@ class file_security final : public security {
 }  // namespace detail::tls
 
 result<std::shared_ptr<security>> load_tls(tls_options options) {
+  const bool has_secret = !options.secret.empty() || !options.secret_file.empty();
+  if (has_secret && (options.secret.empty() == options.secret_file.empty() ||
+                     !(options.certificate + options.key + options.authority).empty()))
+    return failure(
+        errc::bad_option,
+        "TLS takes a secret, a secret's file, or the files of a certificate: specify only one of them");
+  if (!options.secret_file.empty()) options.secret_file = detail::absolute_path(options.secret_file);
   for (const auto& [name, path] :
        {std::pair("certificate", &options.certificate), std::pair("key", &options.key),
         std::pair("authority", &options.authority)}) {
+    if (has_secret) break;
     if (path->empty())
       return failure(errc::bad_option,
                      std::string("TLS needs a certificate, its key and the CA certificate, but no ") + name +

@@ -15,20 +15,31 @@
 
 namespace confman {
 
-// A certificate names its owner as confman://CLUSTER/member/ID or confman://CLUSTER/client/ROLE[/NAME]. Each
-// string has at most 128 bytes and no control characters.
+// A certificate names its owner as confman://CLUSTER/member/ID, confman://CLUSTER/member/HOST or
+// confman://CLUSTER/client/ROLE[/NAME]. Each string has at most 128 bytes and no control characters.
 struct tls_identity {
-  std::string cluster{};
-  node_id member{};    // A member has this id; a client has 0.
-  std::string role{};  // A client has this role.
-  std::string name{};  // Audit metadata records a client under this name, which may be empty.
+  std::string cluster{};      // It is "*" if a secret has issued the certificate, which suits any name.
+  node_id member{};           // A member has this id, unless one of the last two fields is set.
+  std::string role{};         // A client has this role.
+  std::string name{};         // Audit metadata records a client under this name, which may be empty.
+  std::string host{};         // The certificate serves the member at this host, whatever its id is.
+  bool holds_secret = false;  // The owner has the cluster's secret, and so may be any member or client.
+
+  // Returns whether the owner may run a member.
+  [[nodiscard]] bool may_be_member() const noexcept { return member || !host.empty() || holds_secret; }
+  // Returns whether the certificate serves the cluster with this name. An empty name matches every cluster.
+  [[nodiscard]] bool suits(std::string_view cluster_name) const noexcept {
+    return cluster == "*" || cluster_name.empty() || cluster == cluster_name;
+  }
 
   friend bool operator==(const tls_identity&, const tls_identity&) = default;
 };
 
 // Formats an identity as "node 2 of cluster 'shop'" or "client 'ann' with role 'admin' of cluster 'shop'".
 [[nodiscard]] inline std::string to_string(const tls_identity& who) {
-  const std::string of = " of cluster '" + who.cluster + "'";
+  if (who.holds_secret) return "a holder of the secret";
+  const std::string of = who.cluster == "*" ? "" : " of cluster '" + who.cluster + "'";
+  if (!who.host.empty()) return detail::one_line("the member at '" + who.host + "'" + of);
   if (who.member) return detail::one_line("node " + std::to_string(who.member.value()) + of);
   return detail::one_line((who.name.empty() ? "a client" : "client '" + who.name + "'") + " with role '" +
                           who.role + "'" + of);
@@ -91,7 +102,7 @@ class security {
     // A reader dials. The peer may also be a relay: a client whose certificate allows it to serve.
     dials_source,
   };
-  // The expiry times are in seconds since 1970.
+  // The expiry times are in seconds since 1970. They are 0 with a secret, which does not expire.
   struct expiry_times {
     std::int64_t certificate = 0;
     std::int64_t authority = 0;  // The first CA in the certificate's chain to expire does so at this time.
@@ -99,7 +110,8 @@ class security {
 
   virtual ~security() = default;
 
-  // Creates a channel with the current certificate. It may outlive this object. Throws std::bad_alloc.
+  // Creates a channel with the current certificate. It may outlive this object. A reader or client dials in
+  // plain text if the result is null. Throws std::bad_alloc.
   [[nodiscard]] virtual std::unique_ptr<secure_channel> make_channel(side which) = 0;
 
   // Returns the identity in this side's certificate. A member's identity never changes. A client's cluster

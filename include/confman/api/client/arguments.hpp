@@ -103,6 +103,7 @@ struct member_status {
   // The cluster has removed the members at these addresses, because CONFMAN_MEMBERS no longer had them. Only
   // the member of a confman::node reports them.
   std::vector<std::string> dropped{};
+  cluster_id id_of_cluster{};  // It tells clusters of one name apart. It is 0 if the member does not say.
 };
 
 // A lease_info describes an ephemeral key: an announcement, or a place in a lock's queue.

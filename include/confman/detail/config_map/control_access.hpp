@@ -10,6 +10,7 @@
 
 #include "confman/config.hpp"
 #include "confman/detail/control/answer_to.hpp"
+#include "confman/detail/control/rights.hpp"
 #include "confman/transaction.hpp"
 
 namespace confman {
@@ -25,15 +26,15 @@ struct process_host;
 struct control_access {
   using handler = std::function<void(result<control::answer>)>;
 
-  // Sends a request of control/messages.hpp with all permissions. Unless `actor` is empty, it replaces the
-  // actor that the request names. `done` is posted to the map's executor once. Errors: those of the request;
-  // stopped, process_forked. Precondition: the map is a member.
-  CONFMAN_DECL static void ask_any(any_config_map& map, control::request asked, std::string actor,
+  // Sends a request of control/messages.hpp with the permissions of `who`. `done` is posted to the map's
+  // executor once. Errors: those of the request; stopped, process_forked. Precondition: the map is a member.
+  CONFMAN_DECL static void ask_any(any_config_map& map, control::request asked, control::rights who,
                                    handler done);
-  // Works like ask_any(), but calls done(result<Request::answer>). `done` must be copyable.
+  // Works like ask_any() with all permissions, but calls done(result<Request::answer>). `done` must be
+  // copyable. Unless `actor` is empty, it replaces the actor that the request names.
   template <class Request, class Done>
   static void ask(any_config_map& map, Request asked, std::string actor, Done done) {
-    ask_any(map, control::request(std::move(asked)), std::move(actor),
+    ask_any(map, control::request(std::move(asked)), {.actor = std::move(actor)},
             [then = std::move(done)](result<control::answer> got) mutable {
               then(control::answer_to<Request>(std::move(got)));
             });

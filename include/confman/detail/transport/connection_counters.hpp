@@ -61,6 +61,7 @@ struct connection_counters {
   // In seconds since 1970; 0 without TLS.
   std::atomic<std::int64_t> certificate_expiry{0};
   std::atomic<std::int64_t> authority_expiry{0};
+  std::atomic<std::int64_t> certificate_issued{0}, authority_issued{0};
   std::atomic<bool> plain_beyond_loopback{false};  // other machines may connect without TLS
 
   void count_refusal(std::error_code why) noexcept {

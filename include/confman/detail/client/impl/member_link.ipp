@@ -6,6 +6,7 @@
 #include "confman/detail/async/latch.hpp"
 #include "confman/detail/client/member_link.hpp"
 #include "confman/detail/client/retry_rules.hpp"
+#include "confman/detail/transport/certified_member.hpp"
 #include "confman/transport/address.hpp"
 
 namespace confman::detail {
@@ -109,7 +110,9 @@ CONFMAN_DECL void member_link::on_frame(const frame& f) {
           {errc::protocol_mismatch, "it speaks version " + std::to_string(greeting->version) +
                                         " of the client protocol, which this client doesn't support: upgrade "
                                         "the member or the client, whichever is older"});
-    if (const tls_identity* const proven = stream_->peer(); proven && proven->member != greeting->member)
+    if (const tls_identity* const proven = stream_->peer();
+        proven &&
+        (greeting->member ? !serves_member(*proven, greeting->member, {}) : proven->member != node_id()))
       return broken({errc::bad_certificate, "it is node " + std::to_string(greeting->member.value()) +
                                                 ", but presents the certificate of " + to_string(*proven) +
                                                 ": give each member its own certificate"});

@@ -241,6 +241,7 @@ class status_call final : public client_call {
     const std::string address = link->member.address;
     const bool partitioned = link->welcome().partitioned;
     const std::uint32_t partitions = link->partitions;
+    const cluster_id of_member = link->welcome().id;
     core.finish(*this);
     if (answer.error) return reply_(std::move(answer.error));
     auto& said = std::get<protocol::status_answer>(answer.body);
@@ -249,10 +250,12 @@ class status_call final : public client_call {
       if (!health) return reply_(health.error());
       said.metrics.cluster = static_cast<const cluster_summary&>(*health);
     }
+    said.metrics.certificate_issued = std::chrono::seconds(said.certificate_issued);
+    said.metrics.authority_issued = std::chrono::seconds(said.authority_issued);
     // NOLINTNEXTLINE(cppcoreguidelines-slicing): a caller that asks for member_status gets only that part
     reply_({}, full_status{{std::move(said.node), address, std::move(said.cluster), std::move(said.build),
                             said.ready, said.state_hash, said.hash_revision, said.keys, said.oldest_revision,
-                            std::move(said.metrics), std::move(said.dropped)},
+                            std::move(said.metrics), std::move(said.dropped), of_member},
                            said.plain_beyond_loopback,
                            said.timeline,
                            said.client_leases,

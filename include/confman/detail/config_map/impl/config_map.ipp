@@ -221,6 +221,8 @@ inline void add_connections(const connection_counters& counters, metrics& m) {
   for (std::size_t i = 0; i < refusal_reason_names.size(); ++i)
     m.connections_refused.push_back({std::string(refusal_reason_names[i]), counters.refused[i]});
   m.certificate_expiry = std::chrono::seconds(counters.certificate_expiry.load());
+  m.certificate_issued = std::chrono::seconds(counters.certificate_issued.load());
+  m.authority_issued = std::chrono::seconds(counters.authority_issued.load());
   m.authority_expiry = std::chrono::seconds(counters.authority_expiry.load());
   for (const connection_counters::peer_figures& link : counters.peers())
     for (peer_metrics& peer : m.peers) {

@@ -123,13 +123,13 @@ class client_service final : public member_service,
         [this] { return status().role == role::leader; }};
   }
 
-  void ask(control::request asked, std::string actor, control_access::handler done) {
+  void ask(control::request asked, control::rights caller, control_access::handler done) {
     const auto reply = std::make_shared<pending_reply>(map_.node_that_calls()->executor(), std::move(done));
     if (map_.node_->forked()) return (*reply)(failure(errc::process_forked));
     // The server must not touch a data directory that the member has not locked.
     if (!status().running) return;
-    post_control([reply, what = std::move(asked), who = std::move(actor)](service::control_host& host) {
-      host.handle(what, {.actor = who}, [reply](result<control::answer> got) { (*reply)(std::move(got)); });
+    post_control([reply, what = std::move(asked), who = std::move(caller)](service::control_host& host) {
+      host.handle(what, who, [reply](result<control::answer> got) { (*reply)(std::move(got)); });
     });
   }
 
@@ -517,10 +517,10 @@ class client_service final : public member_service,
   std::optional<service::server> server_;  // used only by the service's thread while that runs
 };
 
-CONFMAN_DECL void control_access::ask_any(any_config_map& map, control::request asked, std::string actor,
+CONFMAN_DECL void control_access::ask_any(any_config_map& map, control::request asked, control::rights who,
                                           handler done) {
   CONFMAN_ASSERT(map.clients_, "only a member has a control");
-  static_cast<client_service&>(*map.clients_).ask(std::move(asked), std::move(actor), std::move(done));
+  static_cast<client_service&>(*map.clients_).ask(std::move(asked), std::move(who), std::move(done));
 }
 
 CONFMAN_DECL failure control_access::check(const any_config_map& map, const transaction& t,

@@ -185,6 +185,9 @@ inline void add_connection_families(family_list& f, const metrics& m) {
   f.gauge("confman_certificate_expiry_timestamp_seconds", "Unix time at which a certificate expires.")
       .add_if(m.certificate_expiry.count() != 0, m.certificate_expiry, {{"use", "member"}})
       .add_if(m.authority_expiry.count() != 0, m.authority_expiry, {{"use", "authority"}});
+  f.gauge("confman_certificate_issue_timestamp_seconds", "Unix time at which a certificate became valid.")
+      .add_if(m.certificate_issued.count() != 0, m.certificate_issued, {{"use", "member"}})
+      .add_if(m.authority_issued.count() != 0, m.authority_issued, {{"use", "authority"}});
 }
 
 inline void add_fleet_families(family_list& f, const metrics& m) {
@@ -376,12 +379,11 @@ inline void append_histogram(std::string& text, std::string_view name, const std
   return type == metric_family::kind::gauge ? "gauge" : "histogram";
 }
 
-}  // namespace detail
-
-CONFMAN_DECL std::string to_prometheus(const metrics& m, const metric_labels& labels) {
+CONFMAN_DECL std::string families_text(const std::vector<metric_family>& families,
+                                       const metric_labels& labels) {
   const std::string constant = detail::constant_labels(labels);
   std::string text;
-  for (const metric_family& family : metric_families(m)) {
+  for (const metric_family& family : families) {
     if (family.series.empty()) continue;
     fmt::format_to(std::back_inserter(text), "# HELP {0} {1}\n# TYPE {0} {2}\n", family.name, family.help,
                    detail::type_name(family.type));
@@ -395,6 +397,12 @@ CONFMAN_DECL std::string to_prometheus(const metrics& m, const metric_labels& la
     }
   }
   return text;
+}
+
+}  // namespace detail
+
+CONFMAN_DECL std::string to_prometheus(const metrics& m, const metric_labels& labels) {
+  return detail::families_text(metric_families(m), labels);
 }
 
 }  // namespace confman

@@ -175,9 +175,15 @@ CONFMAN_DECL result<caller> identify(const client_access& access, const tls_iden
   // Never destroyed: a member may still serve while the process ends.
   static const client_role* const everything = new client_role(client_role::everything());
   if (certificate == nullptr) return caller{{}, {}, access.plain ? &*access.plain : everything};
-  if (certificate->member && admits_members)
-    return caller{"member", "member/" + std::to_string(certificate->member.value()), everything};
-  if (certificate->member)
+  // Whoever has the secret can issue any name, so the actor is the caller's claim. The empty role lets
+  // sessions and leases outlast the move from plain text.
+  if (certificate->holds_secret) return caller{{}, {}, everything};
+  if (certificate->may_be_member() && admits_members) {
+    const node_id id = certificate->member;
+    return caller{"member", "member/" + (id ? std::to_string(id.value()) : certificate->host.substr(0, 48)),
+                  everything};
+  }
+  if (certificate->may_be_member())
     return failure(
         errc::not_allowed,
         "the certificate belongs to " + to_string(*certificate) +

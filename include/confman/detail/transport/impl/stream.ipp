@@ -99,9 +99,12 @@ CONFMAN_DECL void stream::detect_kind(std::shared_ptr<security> tls, open_handle
   if (error) return done(explain(error));
   if (!begins_tls(received_)) {
     if (!tls || tls->stage() != tls_stage::only) return done({});
-    return done({errc::tls_mismatch,
-                 "the connecting side speaks plain text, but the member accepts only TLS: give the "
-                 "connecting side a certificate from the cluster's CA"});
+    return done(
+        {errc::tls_mismatch,
+         std::string("the connecting side speaks plain text, but the member accepts only TLS: give the "
+                     "connecting side ") +
+             (tls->self().holds_secret ? "the cluster's secret (CONFMAN_SECRET or CONFMAN_SECRET_FILE)"
+                                       : "a certificate from the cluster's CA")});
   }
   if (!tls)
     return done({errc::tls_mismatch,

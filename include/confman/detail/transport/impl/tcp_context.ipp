@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "confman/detail/platform/remedies.hpp"
+#include "confman/detail/transport/certified_member.hpp"
 #include "confman/detail/transport/cluster_kind.hpp"
 #include "confman/detail/transport/name_lookup.hpp"
 #include "confman/detail/transport/tcp_context.hpp"
@@ -153,7 +154,9 @@ CONFMAN_DECL std::string port_is_taken() {
 CONFMAN_DECL failure check_certified(const tls_identity* certified, const hello& theirs,
                                      const std::string& where) {
   // A hello of a version that this build can't read names nobody, and is refused for that.
-  if (!certified || (certified->member && (certified->member == theirs.from || !theirs.from))) return {};
+  if (!certified ||
+      (theirs.from ? serves_member(*certified, theirs.from, theirs.address) : certified->may_be_member()))
+    return {};
   return {errc::bad_certificate, "a process at " + where + " claims to be node " +
                                      std::to_string(theirs.from.value()) + ", but has the certificate of " +
                                      to_string(*certified) + ": give each member its own certificate"};

@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "confman/detail/transport/certified_member.hpp"
 #include "confman/detail/transport/name_lookup.hpp"
 #include "confman/detail/transport/tcp_engine.hpp"
 #include "confman/wire/message_codec.hpp"
@@ -61,7 +62,7 @@ CONFMAN_DECL failure tcp_engine::check_own_certificate() const {
   tls_identity wanted;
   wanted.member = options.self;
   wanted.cluster = options.cluster_name.empty() ? named.cluster : options.cluster_name;
-  if (named == wanted) return {};
+  if (named.suits(options.cluster_name) && serves_member(named, options.self, options.advertise)) return {};
   return {
       errc::bad_certificate,
       worded("[[options.tls]] has the certificate of ") + to_string(named) +
@@ -77,6 +78,8 @@ CONFMAN_DECL void tcp_engine::observe_certificate() {
     const security::expiry_times ends = tls->expiry();
     counters->certificate_expiry = ends.certificate;
     counters->authority_expiry = ends.authority;
+    counters->certificate_issued = tls->valid_from();
+    counters->authority_issued = tls->authority_valid_from();
   };
   const auto pass_on = [executor = context_->executor, weak = std::weak_ptr(context_)](const event& news) {
     asio::post(executor, [weak, news] {

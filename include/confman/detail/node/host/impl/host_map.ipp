@@ -5,13 +5,14 @@
 
 #include "confman/detail/node/host/host_map.hpp"
 #include "confman/detail/node/host/host_node.hpp"
+#include "confman/detail/transport/security_view.hpp"
 
 namespace confman::detail {
 
-// A member serves every client by default, but a host only those for which its options have a role.
+// A member serves every client by default, but a host only those that have a role or the secret.
 [[nodiscard]] inline options with_explicit_access(options o) {
   client_access& clients = o.clients;
-  if (clients.roles.empty() && !clients.plain) clients.enabled = false;
+  if (clients.roles.empty() && !clients.plain && !holds_secret(o.tls)) clients.enabled = false;
   // Without TLS, validate() refuses roles that have no `plain`.
   if (o.tls && !clients.plain) clients.plain.emplace();
   return o;

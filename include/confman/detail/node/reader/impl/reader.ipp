@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "confman/detail/async/longest_wait.hpp"
+#include "confman/detail/fleet/open_port.hpp"
 #include "confman/detail/node/blocking_operation.hpp"
 #include "confman/detail/node/reader/reader_node.hpp"
+#include "confman/detail/transport/security_view.hpp"
 #include "confman/reader.hpp"
 #include "confman/transport/address.hpp"
 #include "confman/transport/host_addresses.hpp"
@@ -84,7 +86,8 @@ namespace detail {
                 worded(", which is also the only entry in [[reader_options.addresses]], so this relay could "
                        "only connect to itself. Instead, list the members' addresses in "
                        "[[reader_options.addresses]], and use a different address for the relay")};
-  if (!o.clients.enabled || (o.tls && o.tls->stage() == tls_stage::only && o.clients.roles.empty()))
+  const bool needs_roles = o.tls && o.tls->stage() == tls_stage::only && !holds_secret(o.tls);
+  if (!o.clients.enabled || (needs_roles && o.clients.roles.empty()))
     return {errc::bad_option,
             std::string("this relay can't serve readers, because reader_options.clients ") +
                 (o.clients.enabled ? "has no roles" : "is not enabled") +
@@ -149,6 +152,11 @@ CONFMAN_DECL void reader::make_node(executor_type executor, reader_options&& o, 
   if (invalid) o = {};  // The node is built from defaults, and its start fails.
   // The process may change its working directory before the start, as daemon() does.
   if (!o.directory.empty()) o.directory = detail::from_here(o.directory);
+  if (const result<host_port> port = parse_address(o.listen);
+      port && !(o.tls && o.tls->stage() == tls_stage::only))
+    if (const auto ip = detail::numeric_address(port->host);
+        ip ? !ip->is_loopback() : port->host != "localhost")
+      detail::fleet::report_open_port(o.process, "relay " + o.listen);
   const auto node = std::make_shared<detail::reader_node>(std::move(executor), own_callbacks, o,
                                                           given_options(), std::move(invalid));
   own_node_ = node.get();

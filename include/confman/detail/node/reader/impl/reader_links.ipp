@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "confman/detail/node/reader/reader_links.hpp"
+#include "confman/detail/transport/security_view.hpp"
 #include "confman/transport/address.hpp"
 
 namespace confman::detail {
@@ -18,23 +19,13 @@ inline constexpr std::size_t max_gossip_unanswered = 8;
 inline constexpr std::chrono::seconds gossip_link_lasts{2};
 
 // Wraps the reader's certificate so that an outgoing connection also accepts a relay as its peer.
-class security_of_reader final : public security {
+class security_of_reader final : public security_view {
  public:
-  explicit security_of_reader(std::shared_ptr<security> own) noexcept : own_(std::move(own)) {}
+  using security_view::security_view;
 
   std::unique_ptr<secure_channel> make_channel(side which) override {
-    return own_->make_channel(which == side::dials ? side::dials_source : which);
+    return security_view::make_channel(which == side::dials ? side::dials_source : which);
   }
-  tls_identity self() const override { return own_->self(); }
-  tls_stage stage() const noexcept override { return own_->stage(); }
-  expiry_times expiry() const override { return own_->expiry(); }
-  failure reload() override { return own_->reload(); }
-  std::shared_ptr<void> observe(std::function<void(const event&)> observer) override {
-    return own_->observe(std::move(observer));
-  }
-
- private:
-  const std::shared_ptr<security> own_;
 };
 
 CONFMAN_DECL reader_links::reader_links(event_loop& on, const reader_options& o, receiver& to)
@@ -112,7 +103,7 @@ CONFMAN_DECL void reader_links::send_gossip(const gossip::envelope& what, const 
 // every certificate, so a reader that knows the roles checks the role too. If no listed role is a relay, the
 // list only describes this relay's own readers, and an unlisted role is accepted.
 CONFMAN_DECL failure reader_links::check_role(const tls_identity* source) const {
-  if (!source || source->member) return {};
+  if (!source || source->may_be_member()) return {};
   const auto is_relay = [](const auto& role) { return role.second.relay; };
   const auto listed = roles_.find(source->role);
   if (listed != roles_.end() ? is_relay(*listed) : std::none_of(roles_.begin(), roles_.end(), is_relay))
