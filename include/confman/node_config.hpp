@@ -81,6 +81,8 @@ struct node_config {
   // takes ids and the cluster's name from its directory or its cluster, so `kind` and `member` are only
   // provisional. It uses them as they are if you change the kind, id, members, name or listen address.
   std::shared_ptr<const detail::startup::open_choices> open{};
+  // A strict node refuses to listen beyond loopback without TLS, unless this or clients.plain is set.
+  bool allow_open_port = false;
 };
 
 // Reads and validates the options, decides whether this process is a member or a reader, and loads its

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -125,6 +126,15 @@ struct partitioned_recovery_report : recovery_report {
 [[nodiscard]] CONFMAN_DECL result<partitioned_recovery_report> recover_lost_majority(
     const std::vector<std::string>& survivors, const options& o, const partitioning& shape,
     lost_writes confirmation, const restore_options& how = {});
+
+namespace detail {
+
+// Works like the overload above. Without a shape, the new cluster gets the old one's.
+[[nodiscard]] CONFMAN_DECL result<partitioned_recovery_report> recover_hosts(
+    const std::vector<std::string>& survivors, const options& o, const std::optional<partitioning>& shape,
+    lost_writes confirmation, const restore_options& how);
+
+}  // namespace detail
 
 }  // namespace confman
 

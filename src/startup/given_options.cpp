@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "config_file.hpp"
+#include "confman/detail/base/secret_text.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/settings/value_names.hpp"
 #include "confman/detail/settings/value_spellings.hpp"
@@ -73,6 +74,12 @@ std::optional<std::uint64_t> whole_number(std::string_view text) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
   if (text.empty() || error != std::errc() || end != text.data() + text.size()) return std::nullopt;
   return value;
+}
+
+[[noreturn]] void refuse_secret_in(const std::string& place) {
+  refuse(place +
+         " must not hold the secret, because others could read it there: put it into CONFMAN_SECRET, "
+         "or into the file that CONFMAN_SECRET_FILE names");
 }
 
 // A daemon changes its working directory between take_flags() and the start of its node.
@@ -191,6 +198,8 @@ void given_options::add(given_option one) {
   // Later messages quote the value.
   if (one.value.find("PRIVATE KEY-----") != std::string::npos)
     refuse(one.source + " contains a private key: save the key in a file, and give that file's path");
+  const bool is_private = one.layer == option_layer::environment || one.layer == option_layer::defaults;
+  if (one.name == "secret" ? !is_private : contains_secret(one.value)) refuse_secret_in(one.source);
   if (const given_option* const before = find(one.name); before && before->layer > one.layer) return;
   std::erase_if(options_, [&one](const given_option& other) {
     return other.name == one.name && other.layer < one.layer;
@@ -210,6 +219,7 @@ void given_options::add_unrepeatable(const given_option& one) {
 void given_options::add_flags(const std::vector<std::string>& words) {
   const bool is_host = program_ == program_kind::host;
   const std::string prefix(is_host ? host_prefix : "--");
+  if (std::ranges::any_of(words, contains_secret)) refuse_secret_in("the command line");
   for (std::size_t i = 0; i < words.size(); ++i) {
     const std::size_t equals = words[i].find('=');
     const std::string flag = words[i].substr(0, equals);
@@ -297,7 +307,7 @@ void given_options::add_if_it_protects(const given_option& one) {
   const known_option& known = *find_known(one.name);
   if (one.value.empty() || (own && own->value == one.value)) return;
   // A stage would weaken the TLS that the configuration already has.
-  const given_option* const certificate = find("tls-certificate");
+  const given_option* const certificate = find(find("secret-file") ? "secret-file" : "tls-certificate");
   const bool weakens = one.name == "tls-stage" && one.value != "only" && certificate &&
                        certificate->layer != option_layer::environment;
   if (known.protects() && !means_off(one.value) && !weakens) {
@@ -338,7 +348,7 @@ void given_options::report_unknown(const given_option& variable) {
   const std::string subject = "the variable " + detail::quoted(variable.source);
   const std::string hint = meant.empty() ? "confman's docs/reference/options.md lists the names"
                                          : "did you mean " + variable_of(meant) + "?";
-  const bool has_tls = find("tls-certificate") || find("cert");
+  const bool has_tls = find("tls-certificate") || find("cert") || find("secret") || find("secret-file");
   if (asked == protection::tls && !has_tls)
     refuse(subject +
            " seems to ask for TLS, but is not an option: set CONFMAN_TLS_CERTIFICATE, "

@@ -11,6 +11,7 @@
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/node/control_bridge.hpp"
 #include "confman/detail/startup/resumed_read.hpp"
+#include "confman/detail/transport/security_view.hpp"
 #include "confman/transport/security.hpp"
 
 namespace confman::detail::startup {
@@ -18,20 +19,17 @@ namespace confman::detail::startup {
 namespace {
 
 // A machine may have only its member's certificate, which the other members accept from a client too.
-class member_as_client final : public security {
+class member_as_client final : public security_view {
  public:
-  explicit member_as_client(std::shared_ptr<security> own) noexcept : own_(std::move(own)) {}
+  using security_view::security_view;
 
-  std::unique_ptr<secure_channel> make_channel(side which) override { return own_->make_channel(which); }
-  tls_identity self() const override { return {own_->self().cluster, {}, "member", {}}; }
-  tls_stage stage() const noexcept override { return tls_stage::only; }
-  expiry_times expiry() const override { return own_->expiry(); }
-  failure reload() override { return own_->reload(); }
+  [[nodiscard]] tls_identity self() const override {
+    const tls_identity own = security_view::self();
+    return own.member ? tls_identity{own.cluster, {}, "member"} : own;
+  }
+  [[nodiscard]] tls_stage stage() const noexcept override { return tls_stage::only; }
   // The member reports the events of its certificate.
   std::shared_ptr<void> observe(std::function<void(const event&)>) override { return nullptr; }
-
- private:
-  const std::shared_ptr<security> own_;
 };
 
 // In the first stage of a move to TLS, some members accept only plain text.
@@ -143,7 +141,8 @@ class linked_node::with_resumed_reads final : public node_request, private reque
 };
 
 bool has_client_rights(const options& of_member) {
-  return dials_with_tls(of_member) ? of_member.auto_join : !of_member.clients.plain;
+  return dials_with_tls(of_member) ? of_member.auto_join || holds_secret(of_member.tls)
+                                   : !of_member.clients.plain;
 }
 
 linked_map::linked_map(const options& of_member, std::shared_ptr<readers::state_store> store)

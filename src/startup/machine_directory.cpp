@@ -307,6 +307,18 @@ bool machine_directory::holder_is_ready() {
   return native && std::filesystem::file_size(*native, unknown) == 1 && !check_access();
 }
 
+failure machine_directory::forget_cluster(const std::string& kept) {
+  const std::string state = in(own_, readers::state_file_name);
+  if (is_present(state))
+    if (failure refused =
+            files_->rename(state, kept.empty() ? state + ".previous" : in(kept, readers::state_file_name)))
+      return refused;
+  for (const char* const name : {members_name, move_mark, starts_name})
+    if (is_present(own_ + name))
+      if (failure refused = files_->remove(own_ + name)) return refused;
+  return files_->sync_directory(own_);
+}
+
 void machine_directory::unlock() {
   const std::lock_guard lock(mutex_);
   lock_.reset();

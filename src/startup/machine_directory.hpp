@@ -48,6 +48,9 @@ class machine_directory final : public readers::state_store {
   // It does nothing unless this process has the lock, and returns whether it has.
   bool store(const start_record& starts);
 
+  // Removes what describes the previous cluster. A saved state moves to the directory `kept`, if that is set.
+  [[nodiscard]] failure forget_cluster(const std::string& kept);
+
   void unlock();
   // Stores directory_facts::members. Precondition: This process has the lock.
   void store_members(const member_list& members);

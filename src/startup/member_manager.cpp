@@ -13,6 +13,7 @@
 #include "confman/detail/map/system_state.hpp"
 #include "confman/detail/node/boot_clock.hpp"
 #include "confman/detail/node/control_bridge.hpp"
+#include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/platform/detach_thread.hpp"
 #include "confman/detail/platform/this_thread.hpp"
 #include "confman/detail/transport/quiet_thread.hpp"
@@ -40,7 +41,9 @@ failure with_own_remedy(failure why) {
 
 result<probe_answer> as_probe(std::error_code code, const member_status& answer) {
   if (code) return failure(code, {});
-  return probe_answer{answer.node, answer.cluster, answer.dropped};
+  const bool has_own_id = !answer.cluster.empty() && answer.id_of_cluster != cluster_of_name(answer.cluster);
+  return probe_answer{answer.node, answer.cluster, answer.dropped,
+                      has_own_id ? answer.id_of_cluster : cluster_id()};
 }
 
 std::string explain(const membership_status& now) {

@@ -5,6 +5,8 @@
 
 #include <cctype>
 #include "confman/detail/settings/value_spellings.hpp"
+#include "confman/detail/transport/certified_member.hpp"
+#include "confman/detail/transport/security_view.hpp"
 #include "confman/transport/address.hpp"
 #include "confman/transport/host_addresses.hpp"
 #include "confman/transport/security.hpp"
@@ -43,11 +45,8 @@ std::string canonical_host(std::string host) {
   return lower_case(host);
 }
 
-// "billing-0" and "billing-0.billing" are names of one machine, but "billing-0.eu" and "billing-0.us" are
-// not.
 bool is_same_name(const std::string& one, const std::string& other) {
-  if (numeric_address(one) || numeric_address(other)) return one == other;
-  return one == other || one.starts_with(other + '.') || other.starts_with(one + '.');
+  return numeric_address(one) || numeric_address(other) ? one == other : is_same_host_name(one, other);
 }
 
 bool is_loopback_host(const std::string& host) {
@@ -102,6 +101,9 @@ void read_bootstrap(const given_options& given, options& o) {
 }
 
 // --- security
+
+[[maybe_unused]] constexpr const char* without_tls =
+    ": this confman was built without TLS; build it with -DCONFMAN_TLS=ON";
 
 // Splits a list at its commas and line ends.
 std::vector<std::string> items_of_lines(given_option list) {
@@ -178,6 +180,27 @@ std::string path_for(const given_options& given, const given_option& path, std::
   }
   return own;
 }
+
+// At the first stage of a move to TLS, some members and relays accept only plain text. A relay must already
+// accept TLS, because its readers may reach the next stage before it.
+class plain_dialer final : public security_view {
+ public:
+  using security_view::security_view;
+
+  std::unique_ptr<secure_channel> make_channel(side which) override {
+    return which == side::accepts ? security_view::make_channel(which) : nullptr;
+  }
+};
+
+std::shared_ptr<security> load_at_stage(const given_options& given, std::uint64_t id, tls_options from) {
+  if (const given_option* const stage = given.find("tls-stage")) {
+    const result<tls_stage> parsed = parse_tls_stage(stage->value);
+    if (!parsed) refuse(stage->source + ": " + parsed.error().what);
+    from.stage = *parsed;
+  }
+  const std::shared_ptr<security> loaded = *load_tls(std::move(from));
+  return id == 0 && loaded->stage() == tls_stage::accept ? std::make_shared<plain_dialer>(loaded) : loaded;
+}
 #endif
 
 void read_security(const given_options& given, options& o) {
@@ -186,12 +209,14 @@ void read_security(const given_options& given, options& o) {
   if (!o.tls) return refuse_roles(given);
   // The start would find this too, but a check of the configuration does not get there.
   const tls_identity named = o.tls->self();
-  if (named.member.value() != o.self || (!o.cluster.empty() && named.cluster != o.cluster))
-    throw failure_exception({errc::bad_certificate,
-                             given.find(given.find("tls-certificate") ? "tls-certificate" : "cert")->source +
-                                 " belongs to " + to_string(named) +
-                                 ": give this member its own certificate, or correct " + given.spelled("id") +
-                                 " or " + given.spelled("cluster")});
+  const auto own = o.members.find(o.self);
+  if (!named.suits(o.cluster) ||
+      !serves_member(named, node_id(o.self), own == o.members.end() ? "" : own->second))
+    throw failure_exception(
+        {errc::bad_certificate,
+         given.find(given.find("tls-certificate") ? "tls-certificate" : "cert")->source + " belongs to " +
+             to_string(named) + ": give this member its own certificate, or correct " +
+             given.spelled(named.host.empty() ? "id" : "members") + " or " + given.spelled("cluster")});
 }
 
 }  // namespace
@@ -308,9 +333,35 @@ void refuse_roles(const given_options& given) {
            " to restrict clients that have no certificate");
 }
 
+const given_option* find_secret(const given_options& given) {
+  const given_option *secret = given.find("secret"), *const file = given.find("secret-file");
+  for (const given_option* const other : {file, given.find("tls-certificate"), given.find("cert")}) {
+    if (secret && other && secret->layer == other->layer)
+      refuse(secret->source + " and " + other->source +
+             " both give this process's credentials: remove one of them");
+    if (other && (secret ? other->layer > secret->layer : other == file))
+      secret = other == file ? file : nullptr;
+  }
+  return secret;
+}
+
+bool is_loopback_address(const std::string& address) {
+  const result<host_port> parsed = parse_address(address);
+  return parsed && is_loopback_host(canonical_host(parsed->host));
+}
+
 // The options tls-* name a member's certificate, and cert and key name a client's. A shared configuration may
 // have both. A process that finds only the other kind uses that, so that it never falls back to plain text.
 std::shared_ptr<security> load_certificates(const given_options& given, [[maybe_unused]] std::uint64_t id) {
+  if (const given_option* const secret = find_secret(given)) {
+#if defined(CONFMAN_NODE_HAS_TLS)
+    tls_options from;
+    (secret->name == "secret" ? from.secret : from.secret_file) = secret->value;
+    return load_at_stage(given, id, std::move(from));
+#else
+    refuse(secret->source + without_tls);
+#endif
+  }
   const bool for_member = given.find("tls-certificate") || given.find("tls-key");
   const bool for_client = given.find("cert") || given.find("key");
   const bool as_client = for_client && (id == 0 || !for_member);
@@ -328,15 +379,10 @@ std::shared_ptr<security> load_certificates(const given_options& given, [[maybe_
            ": add the missing ones, or remove every TLS option to use plain text");
   }
 #if defined(CONFMAN_NODE_HAS_TLS)
-  tls_options files{path_for(given, *certificate, id), path_for(given, *key, id), authority->value};
-  if (const given_option* const stage = id == 0 ? nullptr : given.find("tls-stage")) {
-    const result<tls_stage> parsed = parse_tls_stage(stage->value);
-    if (!parsed) refuse(stage->source + ": " + parsed.error().what);
-    files.stage = *parsed;
-  }
-  return *load_tls(std::move(files));
+  return load_at_stage(given, id,
+                       {path_for(given, *certificate, id), path_for(given, *key, id), authority->value});
 #else
-  refuse(certificate->source + ": this confman was built without TLS; build it with -DCONFMAN_TLS=ON");
+  refuse(certificate->source + without_tls);
 #endif
 }
 

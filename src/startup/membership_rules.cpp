@@ -91,6 +91,7 @@ void membership_rules::try_start(instant now) {
   if (const std::vector<std::string> listed = sorted_addresses(options_.list.entries); !listed.empty()) {
     claim_ = std::make_shared<machine_claim>(owner_.draw_token() | 1, digest_of(listed), listed);
     claim_->is_moving = plan().is_moving;
+    claim_->joins = plan().joins;
     claim_->may_bootstrap = placement_.may_bootstrap(now);
   }
   member_.emplace();
@@ -247,7 +248,10 @@ void membership_rules::on_peer(std::uint64_t question, const result<probe_answer
   if (!answer || answer->applied.value() < needed || answer->change_under_way) return;
   // A copy has its original's id, so nothing that the cluster says about that id concerns this machine.
   if (directory_.is_copy && status_.state == member_state::damaged) return repair(*answer, true, now);
-  if (was_member() && is_dropped(*said) && !is_alone()) return repair(*answer, true, now);
+  // A directory from before a restore has not been removed, and repair() explains what it is.
+  const bool is_older =
+      said->id && directory_.timeline && reader_.timeline && directory_.timeline != reader_.timeline;
+  if (is_older || (was_member() && is_dropped(*said) && !is_alone())) return repair(*answer, true, now);
   if (!member_ && !directory_.has_data) placement_.assume(answer->members, owner_.place());
   if (answer->id == self()) return;
 
@@ -372,9 +376,9 @@ membership_rules::start_verdict membership_rules::verdict(instant now) const noe
         is_alone() ? options_.failure_timeout : std::max(options_.failure_timeout, options_.ready_timeout);
     return waited >= limit ? start_verdict::fail : start_verdict::wait;
   }
-  // A deployment may take the next machine down once this server runs, so a member with a leader catches up
-  // first.
-  const bool catches_up = joins && member_ && member_->status.leader;
+  // A deployment may take the next machine down once this server runs, so a member catches up first. On a
+  // new disk it also waits for an election: the lost disk may have been the leader's.
+  const bool catches_up = joins && member_ && (member_->status.leader || !directory_.has_joined);
   const duration limit =
       reader_.values == value_state::none || catches_up ? options_.ready_timeout : options_.stored_timeout;
   return waited >= limit ? start_verdict::proceed_late : start_verdict::wait;

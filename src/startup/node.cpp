@@ -81,6 +81,22 @@ void become_member(node_config& config, const open_choices& open) {
   config.open = std::make_shared<const open_choices>(open);
 }
 
+// Anyone who reaches such a port can read and change every key.
+failure check_port(const node_config& config) {
+  const auto check = [&config](const auto& o, const std::string& listen) -> failure {
+    if (!o.process.strict || o.tls || o.clients.plain || config.allow_open_port) return {};
+    if (listen.empty() || detail::startup::is_loopback_address(listen)) return {};
+    return {errc::bad_option,
+            "any machine could read and change all keys at " + listen +
+                ". Run `confman secret`, and give its output to all servers in CONFMAN_SECRET or "
+                "CONFMAN_SECRET_FILE. To accept the risk, set CONFMAN_ALLOW_OPEN_PORT=1"};
+  };
+  if (config.kind == node_kind::reader) return check(config.reader, config.reader.listen);
+  const options& member = config.member;
+  const auto own = member.members.find(member.self);
+  return check(member, member.listen.empty() && own != member.members.end() ? own->second : member.listen);
+}
+
 // Makes the choices that need a name server, unless the program has made them.
 node_config with_own_place(node_config config) {
   if (!config.open) return config;
@@ -119,6 +135,7 @@ class node::running {
         given_(std::move(given)),
         attached_(attached),
         fork_warning_(kind == node_kind::reader ? given_.reader.on_log : given_.member.on_log) {
+    detail::throw_if_failed(check_port(given_));
     detail::release_in_children();
     // The process may change its working directory before it calls after_fork().
     for (std::string* const directory : {&given_.member.directory, &given_.reader.directory})
@@ -275,11 +292,15 @@ class node::running {
     const auto looked_up = [this, config](const detail::startup::own_place& place) {
       const bool may_start = place.is_listed && !has_late_member_ && !own_reader().stops();
       if (may_start && !is_served_by_another(place, config.member.directory)) {
-        warn("the listed address " + place.address + " now leads to this machine, so its member starts");
         node_config late = config;
         open_choices open = *config.open;
         open.place = place;
         become_member(late, open);
+        const failure refused = check_port(late);
+        warn("the listed address " + place.address + " now leads to this machine, " +
+                 (refused ? "but its member does not start: " + refused.what : "so its member starts"),
+             refused.code);
+        if (refused) return std::chrono::seconds(600);
         late.ready_timeout = {};
         late_member_ = std::make_unique<running>(std::move(late), late_settings_, std::nullopt, true);
         has_late_member_ = true;

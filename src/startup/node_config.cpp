@@ -115,7 +115,8 @@ std::string development_listen(const given_options& given) {
 // Development has no TLS. It overrides a lower layer, and the variables of the command line in a shell.
 void refuse_tls_in_development(const given_options& given) {
   const given_option& dev = *given.find("dev");
-  for (const std::string_view name : {"tls-certificate", "tls-key", "tls-ca", "tls-stage", "role", "cert"}) {
+  for (const std::string_view name :
+       {"tls-certificate", "tls-key", "tls-ca", "tls-stage", "role", "cert", "secret", "secret-file"}) {
     const given_option* const one = given.find(name);
     if (one && one->layer >= dev.layer && (name != "cert" || one->layer != option_layer::environment))
       refuse(dev.source + " asks for a member without TLS, but " + one->source +
@@ -155,8 +156,20 @@ bool is_open_to_list(const given_options& given) {
          (kind.empty() || kind == "auto");
 }
 
-bool has_certificate(const given_options& given) {
-  return given.find("tls-certificate") || given.find("cert");
+// A certificate may give the member's id and the cluster's name, which the node then must not choose.
+struct certified_facts {
+  bool has_id = false, has_cluster = false;
+};
+
+certified_facts facts_of_certificate(const given_options& given) {
+  if (find_secret(given) || !(given.find("tls-certificate") || given.find("cert"))) return {};
+  try {
+    const tls_identity own = load_certificates(given, 0)->self();
+    const bool is_shared = given.find("tls-certificate") && given.find("cert");
+    return {is_shared || own.host.empty(), own.cluster != "*"};
+  } catch (const failure_exception&) {  // The paths have {id}, or a later call reports the error.
+    return {true, true};
+  }
 }
 
 open_choices read_choices(const given_options& given, const host_identity& host,
@@ -167,8 +180,9 @@ open_choices read_choices(const given_options& given, const host_identity& host,
   std::uint64_t id = 0;
   given.read("id", id);
   list.has_ids = id != 0 || given.text("members").find('=') != std::string::npos;
-  list.has_own_id = id != 0 || has_certificate(given);
-  list.has_cluster = given.find("cluster") || has_certificate(given);
+  const certified_facts certified = facts_of_certificate(given);
+  list.has_own_id = id != 0 || certified.has_id;
+  list.has_cluster = given.find("cluster") || certified.has_cluster;
   open.has_listen = id != 0 || !given.text("listen").empty();
 
   const auto own = list.entries.find(id != 0 ? id : own_entry(list.entries, given, host));
@@ -178,7 +192,7 @@ open_choices read_choices(const given_options& given, const host_identity& host,
     open.place = {stored.address, false};
   // A certificate names an id, so a machine that an alias alone identifies would lack its own.
   open.needs_alias =
-      !open.place.is_listed && given.text("host-name").empty() && (stored.node || !has_certificate(given));
+      !open.place.is_listed && given.text("host-name").empty() && (stored.node || !certified.has_id);
   return open;
 }
 
@@ -277,14 +291,16 @@ node_config read_node(const option_sources& from, const given_options& given, co
   // Ignoring these would bootstrap an empty cluster in place of the restored one.
   for (const char* const name : {"restore", "recover-from"})
     if (!given.text(name).empty())
-      refuse(given.find(name)->source +
-             " works only in confmand: restore the directory with it or with confman::restore(), then remove "
-             "this option");
+      refuse(
+          given.find(name)->source +
+          " works only in confmand: run `confman restore` or `confman recover` with this server's variables, "
+          "then remove this option");
   node_config config;
   if (given.find("settings-prefix")) config.settings_prefix = given.text("settings-prefix");
   given.read_duration("ready-timeout", {}, config.ready_timeout);
   if (given.find("stored-timeout"))
     given.read_duration("stored-timeout", {}, config.stored_timeout.emplace());
+  config.allow_open_port = given.is_on("allow-open-port");
   config.ready_on_defaults = given.is_on("ready-on-defaults");
   options common;
   common.cluster = given.find("cluster") ? given.text("cluster") : from.process.program;
@@ -310,7 +326,7 @@ node_config read_node(const option_sources& from, const given_options& given, co
     config.reader = read_reader(given, common);
     if (!given.find("members") || contacts_of(given) != given.find("members")) return config;
     open.list.entries = read_addresses(given, "members");
-    open.list.has_cluster = given.find("cluster") || has_certificate(given);
+    open.list.has_cluster = given.find("cluster") || facts_of_certificate(given).has_cluster;
     open.list.cluster = common.cluster;
     try {
       if (open.needs_alias) read_listed_member(given, stored, open, config.member = std::move(common));

@@ -164,6 +164,7 @@ member_plan placement::plan_for_new(const own_place& place) const {
   member_plan next{list_.has_own_id ? plan_.self : node_id(), list_.entries, list_.cluster, place.listen};
   member_list known = cluster_ ? addresses_of(cluster_->node.members) : member_list();
   const std::uint64_t own_position = id_at(list_.entries, place.address);
+  if (cluster_ && (!list_.has_cluster || cluster_->cluster == list_.cluster)) next.joins = cluster_->id;
   bool has_name = list_.has_cluster || cluster_;
   if (!list_.has_cluster && cluster_ && !cluster_->cluster.empty()) next.cluster = cluster_->cluster;
   for (const auto& [position, address] : list_.entries) {

@@ -21,6 +21,8 @@ bool is_own_directory(const std::string&) {
   return true;
 }
 
+void give_to_owner_of(const std::string&, const std::string&) {}
+
 #else
 
 // A missing path is no error here, because a member keeps its directory open across chroot().
@@ -33,6 +35,13 @@ std::string user_without_access(const std::string& directory) {
 bool is_own_directory(const std::string& path) {
   struct stat info {};
   return ::lstat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode) && info.st_uid == ::geteuid();
+}
+
+// After a failure the member says at its start that it cannot open the file.
+void give_to_owner_of(const std::string& directory, const std::string& file) {
+  struct stat info {};
+  if (::geteuid() == 0 && ::stat(directory.c_str(), &info) == 0)
+    static_cast<void>(!::lchown(file.c_str(), info.st_uid, info.st_gid));
 }
 
 #endif

@@ -11,4 +11,8 @@ namespace confman::detail::startup {
 // Returns whether `path` is a directory, and no link, that belongs to this user.
 [[nodiscard]] bool is_own_directory(const std::string& path);
 
+// Gives `file` to the owner of `directory` if this process is root, so that a service's user can open what
+// root has written there.
+void give_to_owner_of(const std::string& directory, const std::string& file);
+
 }  // namespace confman::detail::startup

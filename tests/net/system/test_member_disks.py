@@ -2,6 +2,8 @@
 
 import os
 import shutil
+import signal
+import time
 from pathlib import Path
 
 import pytest
@@ -18,6 +20,21 @@ def test_the_next_disk_is_replaced_as_soon_as_the_program_runs(cluster):
         c.wipe(i)
         c.start(i).members[i].wait_for("16 workers")
     c.wait_healthy()
+
+
+def test_a_server_on_a_new_disk_waits_for_a_slow_election(cluster):
+    c = cluster(ready_timeout="60s").start().wait_healthy()
+    c.put("/billing/workers", "16")
+    for member in c.members.values():
+        member.wait_for("16 workers")
+    leader, slow = c.leader(), c.followers()[0]
+    c.signal(signal.SIGSTOP, slow)
+    c.wipe(leader)
+    c.start(leader)
+    time.sleep(4)
+    require("16 workers" not in c.log_of(leader), "the server runs without its vote:", c.log_of(leader))
+    c.signal(signal.SIGCONT, slow)
+    c.members[leader].wait_for("16 workers")
 
 
 @pytest.mark.parametrize("by_the_advice", [False, True])

@@ -36,6 +36,9 @@ struct starts {
       struct {
         cluster_id cluster;
       } raft;
+      struct {
+        std::shared_ptr<confman::detail::machine_claim> claim;
+      } join;
     } group;
   };
   struct traits {

@@ -39,6 +39,9 @@ class machine_claim {
 
   // --- The node sets these.
 
+  // A new directory takes this id unless it is 0. A restored cluster's id does not follow from its name. It
+  // is set before the member starts.
+  cluster_id joins{};
   std::atomic<bool> may_bootstrap{true};
   // The directory may be a copy, whose stored addresses lead to the original's cluster.
   std::atomic<bool> is_moving{false};

@@ -20,6 +20,7 @@
 
 #include "confman/api/core/chain.hpp"
 #include "confman/api/core/ids.hpp"
+#include "confman/detail/core/machine_claim.hpp"
 #include "confman/detail/storage/log_directory.hpp"
 #include "confman/detail/storage/log_format.hpp"
 #include "confman/detail/storage/replace_file.hpp"
@@ -206,6 +207,9 @@ template <class StorageTraits, class Options, class Transport>
     const auto record = detail::read_cluster_record(*fs, options.directory);
     id = found.cluster;
     if (failure f = check_expected_cluster(expectation, id, options.directory, record)) return f;
+  } else if (const auto& claim = options.group.join.claim; claim && claim->joins) {
+    id = claim->joins;
+    expectation.began_unnamed = true;
   } else if (expectation.joins) {
     const auto said = detail::ask_cluster(transport, options.log.fresh_incarnation, cancelled);
     if (said && !*said) return said->error();

@@ -53,7 +53,12 @@ void refuse_roles(const given_options& given);
 // If o.members is set, it and o.self replace the list.
 void read_member(const given_options& given, const host_identity& host, options& o);
 
-// Loads the certificates of member `id`, or of a reader or client if `id` is 0. Returns null for plain text.
+// Returns the option `secret` or `secret-file`, or null if there is none or a certificate overrides it.
+[[nodiscard]] const given_option* find_secret(const given_options& given);
+// Returns whether "host:port" is reachable only on this machine. It uses no name server.
+[[nodiscard]] bool is_loopback_address(const std::string& address);
+// Loads the secret or the certificates of member `id`, or of a reader or client if `id` is 0. Returns null
+// for plain text.
 [[nodiscard]] std::shared_ptr<security> load_certificates(const given_options& given, std::uint64_t id);
 
 // Works like confman::read_node_config() on the machine `host`.

@@ -67,7 +67,8 @@ inline constexpr known_option known_options[] = {
      "each initial member and the address on which it listens for the others; the same on all members. With "
      "--join: this member, and members to contact. Without ids they are numbered from 1; the usual port is "
      "7401"},
-    {"http", of_confmand, "", "HOST:PORT", "where to serve HTTP. This port has no TLS and no roles"},
+    {"http", of_confmand, "", "HOST:PORT",
+     "where to serve HTTP, if at all. This port has no TLS, and authenticates nobody"},
     {"directory", is_path, "options.directory reader_options.directory", "PATH",
      "the data directory; it belongs permanently to this member of this cluster"},
     {"cluster", of_shell, "options.cluster reader_options.cluster client_options.cluster", "NAME",
@@ -133,6 +134,8 @@ inline constexpr known_option known_options[] = {
 
     {"read-only", of_confmand | is_switch | restricts | begins_group, "", "",
      "refuse every HTTP request that changes something"},
+    {"http-role", of_confmand | restricts, "", "NAME",
+     "give every HTTP request only the rights of this --role (all rights)"},
     {"http-names", of_confmand, "", "LIST", "additional host names that a browser may use for this server"},
     {"max-connections", of_confmand, "", "N",
      "limit on open HTTP connections; health checks and metrics get a few more (10000)", 1, 1'000'000},
@@ -145,7 +148,11 @@ inline constexpr known_option known_options[] = {
      "threads for lists, histories and large values; at most one per core, or two on a single core (4)", 1,
      512},
 
-    {"tls-certificate", is_path | is_secure | begins_group, "options.tls", "FILE",
+    {"secret", is_secure},  // It is no flag, because every account can read a process's arguments.
+    {"secret-file", is_path | is_secure | begins_group, "", "FILE",
+     "the output of `confman secret`, for TLS on the member port without certificate files. The variable "
+     "CONFMAN_SECRET can hold that text instead"},
+    {"tls-certificate", is_path | is_secure, "options.tls", "FILE",
      "this member's certificate, for TLS on the member port"},
     {"tls-key", is_path | is_secure, "", "FILE", "its private key; in both paths {id} is the member's id"},
     {"tls-ca", is_path | is_secure, "", "FILE", "the trusted CAs. SIGHUP reloads all three files"},
@@ -169,6 +176,7 @@ inline constexpr known_option known_options[] = {
     {"kind", of_host},
     {"dev", of_host | is_switch},
     {"strict", of_host | is_switch},
+    {"allow-open-port", of_host | is_switch},
     {"ready-timeout", of_host},
     {"stored-timeout", of_host},
     {"ready-on-defaults", of_host | is_switch},

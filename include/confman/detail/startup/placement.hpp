@@ -60,6 +60,7 @@ struct member_plan {
   std::string cluster{};
   std::string listen{};
   bool is_moving = false;  // See machine_claim::is_moving.
+  cluster_id joins{};      // See machine_claim::joins.
 
   friend bool operator==(const member_plan&, const member_plan&) = default;
 };
@@ -68,6 +69,7 @@ struct probe_answer {
   node_status node{};
   std::string cluster{};
   std::vector<std::string> dropped{};  // See member_status::dropped.
+  cluster_id id{};                     // It is 0 if the cluster's name determines it.
 };
 
 [[nodiscard]] member_list addresses_of(const configuration& members);

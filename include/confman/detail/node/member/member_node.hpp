@@ -168,7 +168,7 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
     // The caller of start() may ask for the status at once.
     base::publish_members(group_->core().members());
     update_status();
-    if (joins_automatically() && options_.cluster.began_unnamed && !options_.cluster.joins)
+    if (joins_automatically() && options_.cluster.began_unnamed && !options_.cluster.joins && !g.join.claim)
       report_failure(
           source::application,
           {errc::bad_option,

@@ -117,13 +117,15 @@ CONFMAN_DECL void reader_core::adopt_identity(const cluster_identity& theirs, bo
   cluster_.merge(theirs);
   if (cluster_.timeline != mirror_.map().timeline()) mirror_.map().set_timeline(cluster_.timeline);
   if (replaced.empty()) return;
-  owner_.report(
-      reader_event::followed, severity::warning,
-      {std::error_code(),
-       "this reader now follows cluster " + cluster_in_words(cluster_) +
-           ", which was restored as the successor of " + detail::quoted(replaced) +
-           "; writes that came after the backup are lost" +
-           (options_.cluster.empty() ? "" : worded(". Change [[reader_options.cluster]] to the new name"))});
+  const bool is_renamed = replaced != cluster_.name;
+  owner_.report(reader_event::followed, severity::warning,
+                {std::error_code(),
+                 "this reader now follows cluster " + cluster_in_words(cluster_) + ", which was restored" +
+                     (is_renamed ? " as the successor of " + detail::quoted(replaced) : "") +
+                     "; writes that came after the backup are lost" +
+                     (options_.cluster.empty() || !is_renamed
+                          ? ""
+                          : worded(". Change [[reader_options.cluster]] to the new name"))});
 }
 
 // wrong_cluster and history_lost tell the operator to act, and stop the reader's writes. A referral that is

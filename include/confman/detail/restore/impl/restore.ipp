@@ -259,13 +259,14 @@ inline void describe(recovery_report& report, const std::string& survivor, const
   const std::uint64_t last = report.last.index.value();
   const std::uint64_t sure = std::min(report.known_committed.value(), last);
   report.what = fmt::format(
-      "recovery from a lost majority: '{}' (node {}, in term {}) holds {} keys, up to entry {}:{} "
+      "recovery from a lost majority: '{}' (node {}, in term {}) holds {} key{}, up to entry {}:{} "
       "(term:index). Entries up to {} are known to be committed{}. Any write that the other members "
       "committed after entry {} will be LOST, even if its client was told that it succeeded. Compare the "
       "directories of all surviving members and use the one whose last entry has the highest term; if "
       "those terms are equal, use the one with the highest log index. The other members of the old cluster "
       "must be stopped permanently: their data can't be merged later",
-      survivor, who.node.value(), state.term.value(), report.keys, report.last.term.value(), last, sure,
+      survivor, who.node.value(), state.term.value(), report.keys, report.keys == 1 ? "" : "s",
+      report.last.term.value(), last, sure,
       last > sure ? fmt::format("; the {} later entries may be uncommitted, but will be kept", last - sure)
                   : "",
       last);
@@ -395,13 +396,6 @@ inline failure confirm_loss(const std::string& what, const options& o, lost_writ
   if (o.on_event) o.on_event({errc::outcome_unknown, what});
   return {};
 }
-
-// Without a shape, the new cluster gets the old one's. See restore_hosts.ipp.
-CONFMAN_DECL result<partitioned_recovery_report> recover_hosts(const std::vector<std::string>& survivors,
-                                                               const options& o,
-                                                               const std::optional<partitioning>& shape,
-                                                               lost_writes confirmation,
-                                                               const restore_options& how);
 
 }  // namespace detail
 
