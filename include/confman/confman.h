@@ -300,6 +300,11 @@ CONFMAN_API int confman_wait_until_ready(confman_node* node, int64_t limit_ms);
 // Gets a bound on a reader's staleness: it has every write that is older. Ownership: Unchanged. Threads: Any.
 // Errors: UNSUPPORTED unless the node is a reader; UNREACHABLE if it has not heard from a source yet.
 CONFMAN_API int confman_reader_age(confman_node* node, int64_t* age_ms);
+// Gets the node's metrics in the Prometheus text format, with a final NUL. It never waits for the cluster.
+// Ownership: Free `*text` with confman_text_free(). Threads: Any. Errors: UNSUPPORTED for a client; STOPPED.
+CONFMAN_API int confman_metrics(confman_node* node, char** text);
+// Frees a text. Ownership: The text is invalid afterwards. Threads: Any. Errors: None.
+CONFMAN_API void confman_text_free(char* text);
 // Stops the node, and ends its callbacks and those of its watches and locks. Calls in progress on other
 // threads and all later calls fail. It returns when the port and the directory are free, except in a
 // callback, where another thread finishes the work. Ownership: The handle stays valid. Threads: Any. Errors:

@@ -5,6 +5,7 @@
 #include <functional>
 #include <vector>
 
+#include "confman/prometheus.hpp"
 #include "running_node.hpp"
 
 #if defined(_WIN32)
@@ -239,6 +240,23 @@ int confman_reader_age(confman_node* node, int64_t* age_ms) {
            "the reader has not heard from a source yet, so its age is unknown: check that the members run");
     *age_ms = age->count();
   });
+}
+
+int confman_metrics(confman_node* node, char** text) {
+  clear_output(text);
+  return attempt_on(__func__, node, [&](running_node& of) {
+    required(text, "text");
+    if (of.map() == nullptr)
+      fail(CONFMAN_ERR_UNSUPPORTED,
+           "a client has no metrics: run `confman metrics` for those of the members");
+    const std::string made = confman::to_prometheus(of.map()->metrics());
+    *text = new char[made.size() + 1]();
+    made.copy(*text, made.size());
+  });
+}
+
+void confman_text_free(char* text) {  // NOLINT(readability-non-const-parameter): the caller gives it up
+  delete[] text;
 }
 
 void confman_stop(confman_node* node) {

@@ -52,6 +52,17 @@ class change_list {
   confman_watch* watch_ = nullptr;
 };
 
+TEST_CASE("C API: a node has metrics, and a client has none") {
+  for_each_started([](subject& it, confman_node* node) {
+    char* text = nullptr;
+    if (it.kind == CONFMAN_KIND_CLIENT)
+      return fails_with(confman_metrics(node, &text), CONFMAN_ERR_UNSUPPORTED, "client");
+    succeeds(confman_metrics(node, &text));
+    CHECK(std::string_view(text).find("\nconfman_running 1\n") != std::string_view::npos);
+    confman_text_free(text);
+  });
+}
+
 TEST_CASE("C API: each kind of node reads, writes and compares bytes") {
   for_each_started([](subject& it, confman_node* node) {
     CHECK(confman_kind(node) == it.kind);
