@@ -12,8 +12,25 @@ class Problem extends Error {
   }
 }
 
+// `confman ui` prints a URL with a token. The token leaves the URL, so that users can share the link to a key.
+function takeToken() {
+  const given = new URLSearchParams(location.search).get('token');
+  try {
+    if (!given) return localStorage.getItem('token') ?? undefined;
+    localStorage.setItem('token', given);
+    window.history.replaceState(null, '', location.pathname + location.hash);
+  } catch {
+    // The browser allows no storage, so the token stays in the URL.
+  }
+  return given ?? undefined;
+}
+const token = takeToken();
+
+// An array repeats its parameter.
 function address(path, parameters = {}) {
-  const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== '');
+  const given = Object.entries(parameters)
+    .flatMap(([name, values]) => [values].flat().map(value => [name, value]))
+    .filter(([, value]) => value !== undefined && value !== '');
   const query = given.map(([name, value]) => `${name}=${percentEncoded(String(value))}`).join('&');
   return `v1/${path}${query && '?' + query}`;
 }
@@ -22,10 +39,11 @@ function address(path, parameters = {}) {
 const addressOfKey = (route, key, parameters) =>
   address(route + (/\/\.\.?(\/|$)/.test(key) ? percentEncoded(key) : pathOf(key)), parameters);
 
-async function ask(url, {seconds = 8, read = response => response.json(), ...options} = {}) {
+async function ask(url, {seconds = 8, read = response => response.json(), headers, ...options} = {}) {
   try {
     const response = await fetch(url, {
       cache: 'no-store',
+      headers: {...headers, ...(token && {Authorization: `Bearer ${token}`})},
       signal: AbortSignal.timeout(seconds * 1000),
       ...options,
     });
@@ -113,12 +131,12 @@ async function beginningOf(response) {
   return {bytes: bytes.slice(0, largestValue), cut, tag: response.headers.get('ETag')};
 }
 
-export const addressOfValue = (key, revision) => addressOfKey('kv', key, {revision});
+export const addressOfDownload = key => addressOfKey('kv', key, {token});
 
 // {bytes, cut, size} of a version that history() gave; null for an erase.
 export async function value(key, version) {
   if (version.erased) return null;
-  const get = revision => ask(addressOfValue(key, revision), {read: beginningOf});
+  const get = revision => ask(addressOfKey('kv', key, {revision}), {read: beginningOf});
   // The present value is there without a history, too.
   let got = version.newest ? await get().catch(() => null) : null;
   if (got?.tag !== `"${version.revision}"`) got = await get(version.readAt);
@@ -151,8 +169,9 @@ export function startRollout({key, value, revision}, parameters) {
   return ask(address('rollouts', parameters), {method: 'POST', body, seconds: 30});
 }
 
-export const abort = (id, actor) =>
-  ask(address(`rollouts/${id}/abort`, {actor: bytesOfText(actor)}), {method: 'POST', seconds: 30});
+// `action` is 'abort', 'promote' or 'continue'.
+export const actOnRollout = (id, action, actor) =>
+  ask(address(`rollouts/${id}/${action}`, {actor: bytesOfText(actor)}), {method: 'POST', seconds: 30});
 
 // `now` and `changed` are the server's times in milliseconds.
 export async function rollouts() {
@@ -167,30 +186,43 @@ export async function rollouts() {
 }
 
 // Returns the last page, with the items of all pages in `list`.
-async function allPages(route, list) {
+async function allPages(route, list, parameters) {
   const items = [];
   for (let after; ;) {
-    const page = await ask(address(route, {start_after: after}));
+    const page = await ask(address(route, {...parameters, start_after: after}));
     items.push(...page[list]);
     after = bytesIn(page, 'next_start_after');
     if (!after) return {...page, [list]: items};
   }
 }
 
+// Does the same for `keys`, in several requests if one URL would be too long.
+async function pagesAbout(route, list, keys) {
+  const batches = [[]];
+  for (const key of keys) {
+    if (address(route, {keys: batches.at(-1)}).length > 3000) batches.push([]);
+    batches.at(-1).push(key);
+  }
+  const pages = [];
+  for (const batch of batches) pages.push(await allPages(route, list, {keys: batch}));
+  return {...pages[0], [list]: pages.flatMap(page => page[list])};
+}
+
+// Returns all settings, without their values.
 export async function settings() {
-  const page = await allPages('settings', 'settings');
-  const settingIn = json => ({
-    ...json,
-    key: keyIn(json),
-    value: valueIn(json),
-    takesKeys: 'field_keys' in json,
-    fieldKeys: json.field_keys,
-  });
+  const page = await allPages('settings', 'settings', {keys_only: 1});
+  const settingIn = json => ({...json, key: keyIn(json), takesKeys: json.takes_keys});
   return {upgraded: page.upgraded, settings: page.settings.map(settingIn)};
 }
 
-export async function fleet() {
-  const page = await allPages('fleet', 'keys');
+export async function valuesOfSettings(keys) {
+  const page = await pagesAbout('settings', 'settings', keys);
+  const storedIn = json => ({revision: json.revision, value: valueIn(json), fieldKeys: json.field_keys});
+  return new Map(page.settings.map(json => [keyIn(json), storedIn(json)]));
+}
+
+export async function fleet(keys) {
+  const page = await pagesAbout('fleet', 'keys', keys);
   const usageIn = ({split, groups}) => ({
     split,
     groups: groups.map(group => ({...group, value: valueIn(group)})),
@@ -198,7 +230,7 @@ export async function fleet() {
   return {...page, keys: new Map(page.keys.map(usage => [keyIn(usage), usageIn(usage)]))};
 }
 
-export const watch = after => new EventSource(address('watch', {prefix: '/', keys_only: 1, after}));
+export const watch = after => new EventSource(address('watch', {prefix: '/', keys_only: 1, after, token}));
 
 export function changeOfEvent(event) {
   const json = JSON.parse(event.data);

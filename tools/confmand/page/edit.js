@@ -1,13 +1,14 @@
 // The dialog that changes a key. The server checks the value as it is typed. The request names the version
 // that the user has seen, so nobody overwrites another's change unawares.
 import * as api from './api.js';
+import {controlFor} from './control.js';
 import {byId, bytesOfText, decoded, element, isBinary, say, shown, shownKey} from './text.js';
 
 const checkAfterMs = 250,
   largestEdited = 64 << 10;
 const dialog = byId('edit'),
-  field = byId('edit-value'),
   yes = byId('edit-yes');
+let field = byId('edit-value');
 let question = null; // {key, seen, setting, checks, sending, done, finish}
 let timer = 0;
 
@@ -77,8 +78,9 @@ async function send(actor) {
     force: byId('edit-force').checked ? 1 : undefined,
   };
   if (staged()) {
-    const [stages, bake] = ['edit-stages', 'edit-bake'].map(id => bytesOfText(byId(id).value.trim()));
-    const {id} = await api.startRollout(wantedChange(), {...how, stages, bake});
+    for (const name of ['stages', 'bake', 'tolerate'])
+      how[name] = bytesOfText(byId(`edit-${name}`).value.trim());
+    const {id} = await api.startRollout(wantedChange(), how);
     return `Started rollout ${id}. The key changes when the last stage has passed.`;
   }
   const {revision, warnings = []} = await api.write(wantedChange(), how);
@@ -113,7 +115,7 @@ async function onSubmit(event) {
 
 byId('edit-form').addEventListener('submit', onSubmit);
 byId('edit-form').addEventListener('change', showChoices);
-for (const id of ['edit-value', 'edit-erase']) byId(id).addEventListener('input', onValue);
+byId('edit-erase').addEventListener('input', onValue);
 byId('edit-cancel').addEventListener('click', () => dialog.close());
 // A request that is under way can't be taken back, so the dialog stays for its answer.
 dialog.addEventListener('close', () => {
@@ -145,8 +147,14 @@ export function ask(subject) {
   byId('edit-text').replaceChildren(
     shown([setting?.declarations[0].description, note].filter(Boolean).join(' · ')),
   );
-  field.value = text;
-  field.rows = Math.min(12, text.split('\n').length + 1);
+  // Programs may declare a setting with different types, and then no single control suits it.
+  const types = new Set(setting?.declarations.map(one => one.type));
+  const isTyped = setting?.key === key && types.size === 1 && !secret;
+  field = controlFor(isTyped ? setting.declarations[0] : undefined, text);
+  byId('edit-value').replaceWith(field);
+  field.id = 'edit-value';
+  field.setAttribute('aria-describedby', 'edit-verdict');
+  field.addEventListener('input', onValue);
   field.classList.toggle('masked', secret);
   byId('edit-erase').checked = false;
   byId('edit-erase-part').hidden = !seen || seen.erased;
@@ -157,7 +165,7 @@ export function ask(subject) {
   showVerdict('good', []);
   showChoices();
   dialog.showModal();
-  field.select();
+  field.select?.();
   return new Promise(finish => {
     q.finish = finish;
   });

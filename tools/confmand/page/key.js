@@ -83,7 +83,7 @@ function showValue(v, version, value) {
     (binary ? 'Binary, in hex. ' : '') +
       (value.size > most ? `The first ${sizeInWords(most)} of ${sizeInWords(value.size)}.` : ''),
   );
-  byId('download').href = api.addressOfValue(v.key);
+  byId('download').href = api.addressOfDownload(v.key);
   byId('download').download = decoded(v.key).split('/').at(-1) || 'value';
 }
 
@@ -207,7 +207,7 @@ export function show(key) {
   byId('key-title').replaceChildren(key ? shownKey(key) : 'No key chosen');
   say(
     byId('key-facts'),
-    key ? 'Loading…' : 'Choose a key in the tree or in the list of changes to see its value and history.',
+    key ? 'Loading…' : 'Choose a setting or a key to see its value and history.',
   );
   for (const id of ['key-problem', 'key-done', 'history', 'diff']) byId(id).replaceChildren();
   for (const id of ['key-parts', 'value-part', 'change']) byId(id).hidden = true;

@@ -1,4 +1,4 @@
-// The running and recent rollouts, each with its progress and a button to abort it.
+// The running and recent rollouts, each with its progress and buttons to continue, promote or abort it.
 import * as api from './api.js';
 import {
   arrange,
@@ -19,7 +19,7 @@ const mostEnded = 5,
   mostChanges = 5;
 const states = {
   running: ['active', 'Running'],
-  paused: ['warn', 'Paused until confman rollout continue'],
+  paused: ['warn', 'Paused'],
   holding: ['warn', 'Waiting for processes'],
   promoted: ['good', 'Completed'],
   refused: ['bad', 'Refused in the trial'],
@@ -32,11 +32,13 @@ let cards = new Map(), // id -> <li>
   readOnly = false,
   asked = 0;
 
-async function abort(id, button) {
+async function act(id, action, button) {
   if (button.getAttribute('aria-disabled') === 'true') return;
+  const question = `Skip the remaining stages of rollout ${id}, and give its value to all processes now?`;
+  if (action === 'promote' && !confirm(question)) return;
   say(byId('rollouts-problem'), '');
   try {
-    await api.abort(id, byId('edit-actor').value.trim() || byId('actor').value.trim());
+    await api.actOnRollout(id, action, byId('edit-actor').value.trim() || byId('actor').value.trim());
   } catch (error) {
     say(byId('rollouts-problem'), error.message);
   }
@@ -45,8 +47,13 @@ async function abort(id, button) {
 
 function newCard(rollout) {
   const title = element('h3', {tabindex: -1}, `Rollout ${rollout.id}`);
-  const button = element('button', {type: 'button', 'aria-label': `Abort rollout ${rollout.id}`}, 'Abort');
-  button.addEventListener('click', () => abort(rollout.id, button));
+  const buttons = ['Continue', 'Promote', 'Abort'].map(word => {
+    const action = word.toLowerCase(),
+      label = `${word} rollout ${rollout.id}`;
+    const button = element('button', {type: 'button', class: action, 'aria-label': label}, word);
+    button.addEventListener('click', () => act(rollout.id, action, button));
+    return button;
+  });
   const changes = rollout.changes.slice(0, mostChanges).map(({key, value}) => {
     const link = element('a', {href: fragmentOf(key)}, shownKey(key));
     return element('p', {}, link, ...(value ? [' → ', shownShort(value)] : [' is erased']));
@@ -63,7 +70,7 @@ function newCard(rollout) {
   return element(
     'li',
     {},
-    element('div', {class: 'bar'}, title, button),
+    element('div', {class: 'bar'}, title, ...buttons),
     ...changes,
     element('p', {class: 'quiet'}, ...origin),
     element('p', {class: 'outcome', role: 'status'}),
@@ -105,9 +112,14 @@ function cardOf(rollout, now) {
   const elapsed = Math.max(0, now - rollout.changed);
   part('progress').value = stage ? Math.min(1, elapsed / Math.max(1, rollout.bake_ms)) : 0;
   say(part('.cohort'), cohortInWords(rollout, elapsed));
-  part('button').setAttribute('aria-disabled', readOnly);
-  if (ended && document.activeElement === part('button')) part('h3').focus();
-  for (const selector of ['button', '.stages', 'progress', '.cohort']) part(selector).hidden = ended;
+  for (const [action, applies] of Object.entries({continue: state === 'paused', promote: stage, abort: true})) {
+    const button = part(`.${action}`);
+    button.setAttribute('aria-disabled', readOnly);
+    if ((ended || !applies) && document.activeElement === button) part('h3').focus();
+    button.hidden = ended || !applies;
+  }
+  part('.stages').hidden = ended;
+  for (const selector of ['progress', '.cohort']) part(selector).hidden = ended || state === 'paused';
   return card;
 }
 

@@ -15,25 +15,39 @@ import {
   shownShort,
 } from './text.js';
 
-const mostRows = 200;
+const rowsPerPage = 50;
 const body = byId('settings-rows');
 
-let all = [],
+// There may be 10,000 settings, so the page reads values and processes only for those on the screen.
+let all = new Map(), // key -> setting
+  found = [], // These settings match the filter.
+  first = 0, // The table begins at this index of `found`.
+  values = new Map(), // key -> {revision, value, fieldKeys}
   fleet = {keys: new Map(), problems: []},
   chosen = '',
   stale = true,
-  askedAt = 0,
+  nextListing = 0,
+  asked = 0,
   rows = new Map(), // key -> <tr>
   settle;
 
-const covers = (setting, key) =>
-  key === setting.key || (setting.takesKeys && key.startsWith(setting.key + '/'));
+// Returns the key's own setting and the structs or maps above it, the nearest first.
+function covering(key) {
+  const settings = [];
+  for (let end = key.length; end > 0; end = key.lastIndexOf('/', end - 1)) {
+    const setting = all.get(key.slice(0, end));
+    if (setting && (end === key.length || setting.takesKeys)) settings.push(setting);
+  }
+  return settings;
+}
 
-// The key's own setting, or the nearest struct or map above it.
-export const settingOf = key => all.findLast(setting => covers(setting, key));
-export const isSecret = key => all.some(setting => setting.secret && covers(setting, key));
+export function settingOf(key) {
+  const [setting] = covering(key);
+  return setting && {...setting, ...values.get(setting.key)};
+}
+export const isSecret = key => covering(key).some(setting => setting.secret);
 export const keysContaining = text =>
-  all.map(setting => setting.key).filter(key => decoded(key).toLowerCase().includes(text.toLowerCase()));
+  [...all.keys()].filter(key => decoded(key).toLowerCase().includes(text.toLowerCase()));
 
 const quiet = (...children) => element('span', {class: 'quiet'}, ...children);
 const badge = text => element('span', {class: 'role'}, text);
@@ -47,6 +61,7 @@ function shownLimits({min, max}) {
 }
 
 function shownValue(setting) {
+  if (setting.revision === undefined) return [quiet('…')];
   if (setting.revision) return [setting.secret ? quiet('(secret)') : shownShort(setting.value)];
   if (setting.fieldKeys) return [quiet(`from ${counted(setting.fieldKeys, 'key')} below it`)];
   const initial = setting.declarations[0].default;
@@ -83,36 +98,42 @@ function rowOf(setting) {
   const link = () => element('a', {href: fragmentOf(setting.key), tabindex: -1}, shownKey(setting.key));
   const cells = () => [1, 2, 3, 4].map(() => element('td'));
   const row = rows.get(setting.key) ?? element('tr', {}, element('th', {scope: 'row'}, link()), ...cells());
-  const [first] = setting.declarations,
+  const [declared] = setting.declarations,
     usage = fleet.keys.get(setting.key);
   const [, description, type, value, summary] = row.children;
-  const limits = shownLimits(first);
+  const limits = shownLimits(declared);
   const marks = ['staged', 'secret'].flatMap(mark => (setting[mark] ? [' ', badge(mark)] : []));
-  redraw(description, first, () => [shown(first.description)]);
-  redraw(type, setting, () => [shown(first.type), ...(limits.length ? [', ', ...limits] : []), ...marks]);
+  redraw(description, declared, () => [shown(declared.description)]);
+  redraw(type, setting, () => [shown(declared.type), ...(limits.length ? [', ', ...limits] : []), ...marks]);
   redraw(value, setting, () => shownValue(setting));
-  redraw(summary, usage, () => shownSummary(usage));
-  row.classList.toggle('chosen', setting === settingOf(chosen));
+  redraw(summary, [usage, fleet.complete, values.has(setting.key)], () =>
+    values.has(setting.key) ? shownSummary(usage) : [],
+  );
+  row.classList.toggle('chosen', setting.key === covering(chosen)[0]?.key);
   return row;
 }
 
+function applyFilter() {
+  const words = byId('settings-filter').value.toLowerCase().split(/\s+/);
+  found = [...all.values()].filter(setting => words.every(word => setting.searched.includes(word)));
+  if (first >= found.length) first = 0;
+}
+
 function showTable() {
-  const wanted = byId('settings-filter').value.trim().toLowerCase();
-  const textOf = ({key, declarations}) => [
-    decoded(key),
-    ...declarations.flatMap(d => [d.description, ...d.programs]),
-  ];
-  const found = all.filter(setting => textOf(setting).some(text => text.toLowerCase().includes(wanted)));
-  rows = new Map(found.slice(0, mostRows).map(setting => [setting.key, rowOf(setting)]));
+  const page = found.slice(first, first + rowsPerPage);
+  rows = new Map(page.map(({key}) => [key, rowOf(settingOf(key))]));
   arrange(body, [...rows.values()]);
   settle();
-  byId('settings').hidden = !all.length;
+  byId('settings').hidden = !all.size;
   byId('settings-box').hidden = !found.length;
+  byId('settings-pages').hidden = found.length <= rowsPerPage;
+  const numbers = [first + 1, first + page.length, found.length].map(n => n.toLocaleString('en'));
+  say(byId('settings-range'), `${numbers[0]} to ${numbers[1]} of ${numbers[2]}`);
+  byId('settings-previous').setAttribute('aria-disabled', first === 0);
+  byId('settings-next').setAttribute('aria-disabled', first + page.length === found.length);
   const notes = [...fleet.problems];
   if (fleet.complete === false) notes.push('This member has not heard from all processes yet.');
   if (!found.length) notes.push('No setting contains that text.');
-  if (found.length > mostRows)
-    notes.push(`The first ${mostRows} of ${counted(found.length, 'setting')}: use the filter.`);
   say(byId('settings-note'), notes.join(' '));
   const {live = 0, unreported, ...others} = fleet.processes ?? {};
   const troubles = ['unhealthy', 'lost', 'unknown']
@@ -171,36 +192,75 @@ function showChosen() {
   redraw(byId('fleet-rows'), groups, () => groups.map(shownGroup));
 }
 
-export function show(key) {
-  chosen = key;
+// Reads the values and the processes of the rows and of the chosen setting.
+async function loadVisible() {
+  const ticket = ++asked,
+    keys = [...new Set([...rows.keys(), ...covering(chosen).map(setting => setting.key)])];
+  if (!keys.length) return;
+  const mustRead = stale || keys.some(key => !values.has(key));
+  stale = false;
+  const answers = await Promise.all([mustRead ? api.valuesOfSettings(keys) : values, api.fleet(keys)]);
+  if (ticket !== asked) return void (stale ||= mustRead);
+  [values, fleet] = answers;
   showTable();
   showChosen();
 }
 
-// A key was written or erased; without `key`, any may have been.
-export function changed(key) {
-  stale ||= !key || Boolean(settingOf(key));
+function showFailure(error) {
+  stale = true;
+  say(byId('settings-note'), `The settings may be out of date. ${error.message}`);
 }
 
-// No event announces a new catalog, so the list is also read every few seconds.
+export function show(key) {
+  chosen = key;
+  showTable();
+  showChosen();
+  loadVisible().catch(showFailure);
+}
+
+// A key was written or erased; without `key`, any may have been.
+export function changed(key) {
+  stale ||= !key || covering(key).length > 0;
+}
+
+// No event announces a new catalog, so the list is read every few seconds, and less often if it is long.
+async function list() {
+  const {settings, upgraded} = await api.settings();
+  for (const setting of settings) {
+    const texts = setting.declarations.flatMap(one => [one.description, ...one.programs]);
+    setting.searched = [decoded(setting.key), ...texts].join('\n').toLowerCase();
+  }
+  all = new Map(settings.map(setting => [setting.key, setting]));
+  nextListing = performance.now() + 2000 + 3 * all.size;
+  byId('upgrade').hidden = upgraded;
+  applyFilter();
+  showTable();
+  showChosen();
+}
+
 export async function refresh() {
   try {
-    if (stale || performance.now() - askedAt > 3000) {
-      [stale, askedAt] = [false, performance.now()];
-      const listed = await api.settings();
-      all = listed.settings;
-      byId('upgrade').hidden = listed.upgraded;
-    }
-    if (all.length) fleet = await api.fleet();
-    show(chosen);
+    if (performance.now() >= nextListing) await list();
+    await loadVisible();
   } catch (error) {
-    stale = true;
-    say(byId('settings-note'), `The settings may be out of date. ${error.message}`);
+    showFailure(error);
   }
+}
+
+function turnTo(index) {
+  if (index < 0 || (index > 0 && index >= found.length)) return;
+  first = index;
+  byId('settings-box').scrollTop = 0;
+  show(chosen);
 }
 
 export function start(onChoice) {
   settle = oneTabStop(body);
   body.addEventListener('click', event => event.target.closest('a') && onChoice());
-  byId('settings-filter').addEventListener('input', showTable);
+  byId('settings-filter').addEventListener('input', () => {
+    applyFilter();
+    turnTo(0);
+  });
+  byId('settings-previous').addEventListener('click', () => turnTo(first - rowsPerPage));
+  byId('settings-next').addEventListener('click', () => turnTo(first + rowsPerPage));
 }
