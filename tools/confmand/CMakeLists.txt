@@ -3,8 +3,8 @@
 if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
   message(FATAL_ERROR "confman: CONFMAN_DAEMON is ON, but confmand runs only on Linux: switch the option off")
 endif()
-include("${PROJECT_SOURCE_DIR}/cmake/confman-server-libraries.cmake")
-if(NOT TARGET confmand_libraries)
+include(http.cmake)
+if(NOT TARGET confman_http)
   list(JOIN CONFMAND_MISSING " " missing)
   if(CONFMAN_DAEMON)
     message(FATAL_ERROR "confman: CONFMAN_DAEMON is ON and some of confmand's dependencies were not found. "
@@ -14,25 +14,9 @@ if(NOT TARGET confmand_libraries)
   return()
 endif()
 
-file(GLOB page CONFIGURE_DEPENDS page/*.html page/*.css page/*.js)
-add_custom_command(OUTPUT page_files.cpp DEPENDS ${page} embed_page.cmake VERBATIM
-  COMMAND "${CMAKE_COMMAND}" "-DFILES=${page}" -DOUTPUT=page_files.cpp
-          -P "${CMAKE_CURRENT_SOURCE_DIR}/embed_page.cmake")
-
-# Most of the time of each of these would go into the headers of Asio and the map: they are compiled together.
-set(handlers http_admin.cpp http_api.cpp http_past.cpp http_read.cpp http_rollouts.cpp http_settings.cpp
-             http_write.cpp repeated_write.cpp write_checks.cpp)
-set(others ask_leader.cpp confmand.cpp http_server.cpp watch_stream.cpp)
-set(small change_list.cpp http_request.cpp json.cpp log.cpp percent.cpp precondition.cpp problem.cpp
-          settings.cpp surroundings.cpp wording.cpp)
-add_executable(confmand ${handlers} ${others} ${small} ../common/json_writer.cpp http_wire.cpp
-                        page_files.cpp)
-set_target_properties(confmand PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
-foreach(group handlers others small)
-  set_source_files_properties(${${group}} PROPERTIES UNITY_GROUP ${group})
-endforeach()
-target_include_directories(confmand PRIVATE .)
-target_link_libraries(confmand PRIVATE confman::confman confman::node confmand_libraries)
+add_executable(confmand confmand.cpp log.cpp member_store.cpp settings.cpp surroundings.cpp wording.cpp)
+set_target_properties(confmand PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+target_link_libraries(confmand PRIVATE confman_http confman::node)
 confman_node_read_toml()  # confmand always takes --config.
 confman_own_target(confmand)
 

@@ -45,12 +45,13 @@ int fail(const failure& error) {
 class service {
  public:
   service(const confmand::settings& settings, const confmand::logger& log)
-      : settings_(settings), log_(log), map_(io_, options()), api_(io_, map_, settings) {}
+      : settings_(settings), log_(log), map_(io_, options()), api_(io_, *store_, settings) {}
 
   // Returns the exit status.
   int run() {
-    if (const failure error = api_.server().listen(settings_.http_host, settings_.http_port))
-      return fail(error);
+    if (!settings_.http_host.empty())
+      if (const failure error = api_.server().listen(settings_.http_host, settings_.http_port))
+        return fail(error);
     if (const failure error = make_directory(settings_, log_)) return fail(error);
     map_.async_run([this](std::error_code) { ended(); });
     await_signal();
@@ -93,16 +94,21 @@ class service {
   // after the other would wait for each other.
   void serve() {
     if (stopping_) return;
+    if (!settings_.http_host.empty()) serve_http();
+    confmand::notify_service_manager("READY=1");
+  }
+
+  void serve_http() {
     api_.server().start();
     const std::string address = settings_.http_host + ":" + std::to_string(settings_.http_port);
     log_(severity::info, event_kind::life, "serving HTTP on " + address);
-    if (!api_.server().is_loopback())
+    if (settings_.http_role.empty() && (!api_.server().is_loopback() || settings_.map.tls))
       log_(severity::warning, event_kind::security,
            "the HTTP port " + address +
                " has no TLS and no roles: anyone who can reach it can read every key" +
                (settings_.read_only ? "" : ", and change keys and members (see --read-only)") +
-               ". Listen on 127.0.0.1, behind a proxy that authenticates clients");
-    confmand::notify_service_manager("READY=1");
+               (settings_.map.tls ? ". Limit it with --http-role, or leave out --http and use `confman ui`"
+                                  : ". Listen on 127.0.0.1, behind a proxy that authenticates clients"));
   }
 
   void await_signal() {
@@ -154,6 +160,7 @@ class service {
   asio::signal_set signals_{io_, SIGINT, SIGTERM, SIGHUP};
   asio::steady_timer grace_{io_};
   confman::config_map map_;
+  const std::unique_ptr<confmand::store> store_ = confmand::store_of_member(map_, settings_.map.cluster);
   confmand::http_api api_;
 };
 

@@ -103,7 +103,7 @@ std::string http_api::members_json(const confman::configuration& c) const {
 
 void http_api::members(const call& c) const {
   allow_parameters(c->req, {});
-  const confman::node_status s = map_.status();
+  const confman::node_status s = store_.status();
   json_writer json;
   json.number("leader", s.leader.value())
       .boolean("change_under_way", s.change_under_way)
@@ -114,14 +114,27 @@ void http_api::members(const call& c) const {
 void http_api::leader_in_json(json_writer& json, const confman::node_status& s) const {
   if (const auto http = settings_.http_peers.find(s.leader.value()); http != settings_.http_peers.end())
     json.string("leader_http", http->second);
-  if (s.leader != s.id) return;
-  if (const confman::metrics m = map_.metrics(); m.is_leader()) json.raw("followers", followers_json(m));
+  if (s.leader != s.id || !store_.member()) return;
+  if (const confman::metrics m = own_member().metrics(); m.is_leader())
+    json.raw("followers", followers_json(m));
+}
+
+void http_api::lag_through_client(const call& c) {
+  answer_by_worker(c, [this, c] {
+    const confman::result<confman::metrics> m = store_.metrics_of_leader();
+    json_writer json;
+    json.number("leader", store_.status().leader.value());
+    if (m && m->is_leader()) json.raw("followers", followers_json(*m));
+    if (!m) json.string("detail", "only the leader knows the replication lag: " + m.error().what);
+    set_json(c->res, json);
+  });
 }
 
 void http_api::status(const call& c) const {
   allow_parameters(c->req, {});
-  const confman::node_status s = map_.status();
-  const confman::map_snapshot now = map_.snapshot();
+  const confman::node_status s = store_.status();
+  const store_facts now = store_.facts();
+  const bool sees_hash = !role_ || confman::detail::service::sees_everything(*role_);
   json_writer json;
   json.number("id", s.id.value())
       .string("role", role_name(s.role))
@@ -136,24 +149,25 @@ void http_api::status(const call& c) const {
       .number("snapshot", s.snapshot.value())
       .boolean("change_under_way", s.change_under_way)
       .number("refused_by", s.refused_by.value())
-      .string("version", to_string(now.at()))
-      .number("keys", now.size())
-      .number("bytes", now.approximate_bytes())
+      .string("version", to_string(now.at))
+      .number("keys", now.keys)
+      .number("bytes", now.bytes)
       // As text: a number of 64 bits doesn't survive every JSON reader.
-      .string("state_hash", std::to_string(now.state_hash()))
+      .string("state_hash", std::to_string(sees_hash ? now.state_hash : 0))
       .number("watches", static_cast<std::uint64_t>(watches_.size()))
       .raw("members", members_json(s.members))
-      .string("cluster", settings_.map.cluster)
+      .string("cluster", now.cluster)
       .boolean("read_only", settings_.read_only)
-      .number("oldest_revision", map_.oldest_revision());
+      .number("oldest_revision", store_.oldest_revision());
   leader_in_json(json, s);
-  set_version(c->res, now.at());
+  set_version(c->res, now.at);
   send_json(c, json);
 }
 
 void http_api::lag(const call& c) {
   allow_parameters(c->req, {"local"});
-  const confman::node_status s = map_.status();
+  if (!store_.member()) return lag_through_client(c);
+  const confman::node_status s = store_.status();
   const auto answer_here = [this, c, s](std::string_view detail) {
     json_writer json;
     leader_in_json(json.number("leader", s.leader.value()), s);
@@ -180,7 +194,7 @@ void http_api::lag(const call& c) {
 
 void http_api::metrics(const call& c) const {
   allow_parameters(c->req, {});
-  std::string text = confman::to_prometheus(map_.metrics());
+  std::string text = confman::to_prometheus(own_member().metrics());
   add_metric(text, "confmand_http_connections", "Open HTTP connections.", server_.connections());
   add_metric(text, "confmand_http_max_connections", "How many HTTP connections may be open.",
              settings_.max_connections);
@@ -207,23 +221,23 @@ void http_api::readyz(const call& c) {
   // The first of the two answers; probes have less patience than --request-timeout-ms.
   const auto patience = std::make_shared<asio::steady_timer>(io_, std::chrono::seconds(1));
   patience->async_wait(guarded<std::error_code>(c, [this, patience](std::error_code) {
-    throw not_ready(map_.status().refused_by
+    throw not_ready(store_.status().refused_by
                         ? "the cluster refuses this data directory, because this member's id is registered "
                           "with a different one: this member's log output says what to do"
                         : "this member hasn't caught up with the leader yet");
   }));
-  map_.async_read_barrier(
+  store_.read_barrier(
       confman::linearizable, guarded<std::error_code>(c, [this, c, patience](std::error_code error) {
         patience->cancel();
         if (error) throw not_ready(problem_of(error).detail);
-        send_json(c, json_writer().boolean("ready", true).number("leader", map_.status().leader.value()));
+        send_json(c, json_writer().boolean("ready", true).number("leader", store_.status().leader.value()));
       }));
 }
 
 // --- what the leader does ---
 
 bool http_api::sent_to_leader(const call& c) const {
-  const confman::node_status s = map_.status();
+  const confman::node_status s = own_member().status();
   if (redirected(c, s)) return true;
   if (s.leader == s.id) return false;
   problem p = problem_of_status(421, "only the leader can do this, and the leader is node " +
@@ -250,7 +264,7 @@ void http_api::on_leader(const call& c, std::function<confman::failure()> change
 void http_api::change_members(const route& r, const call& c) {
   using action = confman::member_change::action;
   if (sent_to_leader(c)) return;  // A follower may not know a new member yet.
-  const confman::configuration now = map_.members();
+  const confman::configuration now = own_member().members();
   std::vector<confman::member_change> changes;
   if (r.what == resource::members) {
     changes = wanted_changes(c->req, now);
@@ -264,10 +278,11 @@ void http_api::change_members(const route& r, const call& c) {
     changes.push_back({what, {id, {}, {}, 1}});
   }
   const auto change = [this, changes, force = flag_parameter(c->req, "force")] {
-    return force ? map_.change_members(changes, confman::forced) : map_.change_members(changes);
+    return force ? own_member().change_members(changes, confman::forced)
+                 : own_member().change_members(changes);
   };
   on_leader(c, change, [this, c, text = text_of(changes)] {
-    send_json(c, json_writer().string("changed", text).raw("members", members_json(map_.members())));
+    send_json(c, json_writer().string("changed", text).raw("members", members_json(own_member().members())));
   });
 }
 
@@ -275,25 +290,26 @@ void http_api::transfer(const call& c) {
   if (sent_to_leader(c)) return;  // A follower may not know a new voter yet.
   allow_parameters(c->req, {"to"});
   const std::uint64_t to = number_parameter(c->req, "to").value_or(0);
-  if (to != 0 && !map_.members().is_voter(confman::node_id(to)))
+  if (to != 0 && !own_member().members().is_voter(confman::node_id(to)))
     throw problem_with_text(
         {errc::not_a_member,
          "node " + std::to_string(to) +
              " is not a voter, so it can't become the leader: choose a voter from GET /v1/members"});
   const auto hand_over = [this, to]() -> confman::failure {
     if (to == settings_.map.self) return {};
-    if (confman::failure error = map_.transfer_leadership(to)) return error;
+    if (confman::failure error = own_member().transfer_leadership(to)) return error;
     // This node has stepped down; its status names the new leader a moment later.
     const auto another_leads = [this] {
-      const confman::node_status now = map_.status();
+      const confman::node_status now = own_member().status();
       return now.leader && now.leader != now.id;
     };
     for (int i = 0; i < 100 && !another_leads(); ++i)
       std::this_thread::sleep_for(std::chrono::milliseconds(5));
     return {};
   };
-  on_leader(c, hand_over,
-            [this, c] { send_json(c, json_writer().number("leader", map_.status().leader.value())); });
+  on_leader(c, hand_over, [this, c] {
+    send_json(c, json_writer().number("leader", own_member().status().leader.value()));
+  });
 }
 
 // --- what each node does for itself ---
@@ -303,7 +319,7 @@ void http_api::snapshot(const call& c) {
   administrators_.require_room();
   require_condition(c->req, false);
   const auto take = [this, c] {
-    const confman::result<confman::version> at = map_.take_snapshot();
+    const confman::result<confman::version> at = own_member().take_snapshot();
     if (!at) throw problem_with_text(at.error());
     set_json(c->res, json_writer().string("version", to_string(*at)));
   };
@@ -329,7 +345,7 @@ void http_api::backup(const call& c) {
     c->res.status = 201;
     send_json(c, json_writer().string("name", name).string("version", to_string(at)));
   };
-  map_.async_backup(path, guarded<std::error_code, confman::version>(c, written));
+  own_member().async_backup(path, guarded<std::error_code, confman::version>(c, written));
 }
 
 }  // namespace confmand

@@ -92,19 +92,21 @@ void send_json(const call& c, json_writer& json) {
   c->send();
 }
 
-http_api::http_api(asio::io_context& io, confman::config_map& map, const settings& s)
+http_api::http_api(asio::io_context& io, store& in, const settings& s)
     : io_(io),
-      map_(map),
+      store_(in),
       settings_(s),
       answers_{answer_bytes_at_once},
-      repeated_(map),
-      checks_(map),
+      checks_(in),
       leader_(io),
-      watches_(io, map, checks_),
+      watches_(io, in),
       server_(io, {s.max_connections, s.map.max_value_bytes, s.idle_timeout, s.pause_timeout}, *this),
       workers_(io, std::min<std::size_t>(s.http_threads, std::max(2u, std::thread::hardware_concurrency())),
                max_waiting_for_workers),
-      administrators_(io, administrator_threads, max_waiting_for_administrators) {}
+      administrators_(io, administrator_threads, max_waiting_for_administrators) {
+  if (const confman::config_map* const map = in.member()) repeated_.emplace(*map);
+  if (!s.http_role.empty()) role_ = {s.http_role, {}, &s.map.clients.roles.at(s.http_role)};
+}
 
 void http_api::stop(std::function<void()> drained) {
   stopping_ = true;
@@ -117,14 +119,16 @@ bool http_api::is_probe(const request& req) const {
 }
 
 void http_api::complete(response& res) const {
-  if (!res.headers.contains(version_header)) set_version(res, map_.read().at());
-  if (const confman::timeline_id id = map_.timeline()) res.headers["X-Confman-Timeline"] = timeline_text(id);
+  if (!res.headers.contains(version_header)) set_version(res, store_.at());
+  if (const confman::timeline_id id = store_.timeline())
+    res.headers["X-Confman-Timeline"] = timeline_text(id);
   res.headers.emplace(policy_header, policy_of_data);
   res.headers.emplace("X-Content-Type-Options", "nosniff");
 }
 
 void http_api::handle(const call& c) {
   const request& req = c->req;
+  check_local_name(req);
   check_name(req, settings_.http_names);
   const route r = find_route(req.target);
   const page_file* const file = r.what == resource::none ? find_page_file(req.path()) : nullptr;
@@ -143,12 +147,17 @@ void http_api::handle(const call& c) {
     return c->send();
   }
   if (file) return send_page_file(c, *file);
+  check_token(req);
   if (!req.reads() && settings_.read_only)
     throw own_problem(
         403, "read_only", "This server is read-only",
         "this member was started with --read-only: use another member, or use the command line");
   if (!req.reads()) check_origin(req);
-  dispatch(r, c);
+  check_role(r, req);
+  store_.refresh(guarded<const confman::failure&>(c, [this, r, c](const confman::failure& unreached) {
+    if (unreached) throw problem_with_text(unreached);
+    dispatch(r, c);
+  }));
 }
 
 void http_api::dispatch(const route& r, const call& c) {
@@ -214,7 +223,7 @@ void http_api::dispatch(const route& r, const call& c) {
 
 void http_api::when_fresh(const call& c, const freshness& wanted, std::function<void()> next) {
   if (!wanted.linearizable && !wanted.at_least) return next();
-  map_.async_read_barrier(
+  store_.read_barrier(
       wanted.linearizable ? confman::linearizable : confman::at_least(*wanted.at_least),
       guarded<std::error_code>(c, [this, c, wanted, next = std::move(next)](std::error_code error) {
         check_read_barrier(c, wanted.linearizable, error);
@@ -233,7 +242,7 @@ void http_api::check_read_barrier(const call& c, bool linearizable, std::error_c
 }
 
 void http_api::require_ready() const {
-  if (!map_.ready())
+  if (!store_.ready())
     throw not_ready(
         "this member hasn't caught up with the cluster since it started: retry, or use another member");
 }

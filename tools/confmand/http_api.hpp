@@ -7,21 +7,20 @@
 #include <string>
 
 #include "ask_leader.hpp"
-#include "confman/config_map.hpp"
-#include "confman/detail/config_map/control_access.hpp"
+#include "confman/detail/service/access.hpp"
 #include "http_request.hpp"
 #include "http_server.hpp"
 #include "json.hpp"
 #include "precondition.hpp"
 #include "repeated_write.hpp"
 #include "settings.hpp"
+#include "store.hpp"
 #include "watch_stream.hpp"
 #include "workers.hpp"
 #include "write_checks.hpp"
 
 namespace confmand {
 
-namespace control = confman::detail::control;
 namespace rollout = confman::detail::rollout;
 
 inline constexpr char version_header[] = "X-Confman-Version";
@@ -36,7 +35,7 @@ void send_json(const call& c, json_writer& json);
 class http_api final : private http_handler {
  public:
   // All three must outlive this, and this the last handler of `io`.
-  http_api(asio::io_context& io, confman::config_map& map, const settings& s);
+  http_api(asio::io_context& io, store& in, const settings& s);
 
   [[nodiscard]] http_server& server() noexcept { return server_; }
   // Ends the watches and takes no more requests. Posts `drained` when those under way are answered.
@@ -59,7 +58,7 @@ class http_api final : private http_handler {
   void answer_by_worker(const call& c, std::function<void()> fill);
   // 307 to the leader. False if this node leads, or doesn't know the leader's HTTP address.
   [[nodiscard]] bool redirected(const call& c, const confman::node_status& s) const;
-  [[nodiscard]] bool leader_known() const { return static_cast<bool>(map_.status().leader); }
+  [[nodiscard]] bool leader_known() const { return static_cast<bool>(store_.status().leader); }
   // Throws on a node that hasn't caught up since it was started.
   void require_ready() const;
   // Makes a transaction on a worker, and validates it. Calls `next` if it passes, also in a dry run.
@@ -70,12 +69,22 @@ class http_api final : private http_handler {
   template <class Request, class Next>
   void ask(const call& c, Request asked, const Next& next) {
     using answer = confman::result<typename Request::answer>;
-    confman::detail::control_access::ask(map_, std::move(asked), {},
-                                         guarded<const answer&>(c, [next](const answer& got) {
-                                           if (!got) throw problem_of_control(got.error());
-                                           next(*got);
-                                         }));
+    ask_store(store_, std::move(asked), rights(), guarded<const answer&>(c, [next](const answer& got) {
+                if (!got) throw problem_of_control(got.error());
+                next(*got);
+              }));
   }
+
+  // --- http_access.cpp; the checks throw the problem that answers the request ---
+  void check_local_name(const request& req) const;
+  void check_token(const request& req) const;
+  void check_role(const route& r, const request& req) const;
+  void require(const confman::detail::protocol::request_body& needed) const;
+  [[nodiscard]] control::rights rights() const;
+  [[nodiscard]] std::string actor_of(const std::string& claimed) const;
+  [[nodiscard]] std::optional<note> note_of(const request& req) const;
+  // Throws if the store is a client.
+  [[nodiscard]] confman::config_map& own_member() const;
 
   // --- http_read.cpp ---
   void get_key(const route& r, const call& c);
@@ -130,14 +139,16 @@ class http_api final : private http_handler {
   void on_leader(const call& c, std::function<confman::failure()> change, std::function<void()> done);
   [[nodiscard]] std::string members_json(const confman::configuration& c) const;
   void leader_in_json(json_writer& json, const confman::node_status& s) const;
+  void lag_through_client(const call& c);
 
   asio::io_context& io_;
-  confman::config_map& map_;
+  store& store_;
   const settings& settings_;
-  budget answers_;  // JSON that slow clients haven't taken yet
+  std::optional<confman::detail::service::caller> role_;  // It limits every request.
+  budget answers_;                                        // JSON that slow clients haven't taken yet
   std::map<const confman::record*, std::weak_ptr<const confman::map_entry>>
-      lent_;  // values that are being sent
-  repeated_writes repeated_;
+      lent_;                                 // values that are being sent
+  std::optional<repeated_writes> repeated_;  // Only a member has sessions.
   write_checks checks_;
   leader_asker leader_;
   watch_streams watches_;

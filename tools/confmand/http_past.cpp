@@ -42,9 +42,9 @@ selection wanted_keys(const request& req, std::string (*read_prefix)(const reque
   return {*key, true};
 }
 
-std::vector<confman::difference> differences(const confman::config_map& map, const selection& which,
-                                             std::uint64_t from, std::uint64_t to) {
-  std::vector<confman::difference> all = required(map.diff(from, to, which.path));
+std::vector<confman::difference> differences(store& in, const selection& which, std::uint64_t from,
+                                             std::uint64_t to) {
+  std::vector<confman::difference> all = required(in.diff(from, to, which.path));
   if (which.one_key) std::erase_if(all, [&](const confman::difference& d) { return d.key() != which.path; });
   return all;
 }
@@ -70,12 +70,11 @@ struct way_back {
   note noted;
 };
 
-way_back wanted_way_back(const request& req) {
+way_back wanted_way_back(const request& req, const std::optional<note>& noted) {
   allow_parameters(req,
                    {"key", "prefix", "to", "seen", "actor", "comment", "force", "dry_run", "skip_trial"});
   if (!parameter(req, "key") && parameter(req, "prefix").value_or("").empty())
     throw bad_request("specify what to roll back: key=KEY, or prefix=DIRECTORY/ (prefix=/ for all keys)");
-  const std::optional<note> noted = wanted_note(req);
   if (!noted) throw bad_request("actor= is missing: the history must record who rolled back");
   const condition wanted = wanted_condition(req);
   way_back way{wanted_keys(req, directory_parameter), revision_parameter(req, "to"),
@@ -96,11 +95,10 @@ problem changed_meanwhile(std::string_view key) {
 }
 
 // Not by revert(), which takes a key that ends in '/' for a directory.
-confman::transaction revert_key(const confman::config_map& map, const way_back& way) {
+confman::transaction revert_key(store& in, const way_back& way) {
   const std::string& key = way.which.path;
-  const confman::map_entry was =
-      required(confman::detail::read_at(confman::detail::control_access::state(map), key, way.to)).entry;
-  const auto is = map.get(key);
+  const confman::map_entry was = in.get_at(key, way.to).entry.value_or(confman::map_entry());
+  const auto is = in.get(key).entry;
   const std::uint64_t revision = is ? is->modify_revision() : 0;
   if (!way.expected.allows(revision)) {
     problem p = changed_meanwhile(key);
@@ -114,12 +112,12 @@ confman::transaction revert_key(const confman::config_map& map, const way_back& 
 }
 
 // An expectation and a change for each key.
-confman::transaction plan(const confman::config_map& map, const way_back& way) {
+confman::transaction plan(store& in, const way_back& way) {
   confman::transaction t =
-      way.which.one_key ? revert_key(map, way) : required(map.revert(way.which.path, way.to));
+      way.which.one_key ? revert_key(in, way) : required(in.revert(way.which.path, way.to));
   // Afterwards, so that no change slips in between: the transaction expects the keys as they were above.
   if (way.seen)
-    for (const confman::difference& d : differences(map, way.which, *way.seen, map.snapshot().revision()))
+    for (const confman::difference& d : differences(in, way.which, *way.seen, in.at().index.value()))
       if ((d.after ? d.after : d.before).owner() == 0)  // keys that go with a process are never touched
         throw changed_meanwhile(d.key());
   t.note(way.noted.actor, way.noted.comment);
@@ -144,9 +142,9 @@ void http_api::history(const route& r, const call& c) {
     const bool keys_only = flag_parameter(c->req, "keys_only");
     const std::optional<std::uint64_t> before = number_parameter(c->req, "before");
     const std::optional<std::uint64_t> truncate = number_parameter(c->req, "truncate");
-    const confman::map_snapshot now = map_.snapshot();
-    const confman::version at = now.at();
-    std::vector<confman::change> all = required(map_.history(key));
+    const found_value now = store_.get(key);
+    const confman::version at = now.at;
+    std::vector<confman::change> all = required(store_.history(key));
     std::erase_if(all, [&](const confman::change& one) {
       return one.revision() > at.index.value() || (before && one.revision() >= *before);
     });
@@ -168,9 +166,11 @@ void http_api::history(const route& r, const call& c) {
       all.pop_back();
     }
     json_writer json;
-    json.bytes("key", key).string("version", to_string(at)).number("oldest_revision", map_.oldest_revision());
-    json.boolean("secret", confman::detail::is_declared_secret(now, key))
-        .boolean("exists", now.find(key) != nullptr)
+    json.bytes("key", key)
+        .string("version", to_string(at))
+        .number("oldest_revision", store_.oldest_revision());
+    json.boolean("secret", store_.is_declared_secret(key))
+        .boolean("exists", now.entry.has_value())
         .boolean("more", !all.empty());
     if (!all.empty()) json.number("next_before", last);
     set_version(c->res, at);
@@ -186,13 +186,14 @@ void http_api::diff(const call& c) {
     const bool keys_only = flag_parameter(c->req, "keys_only");
     const std::string start_after = parameter(c->req, "start_after").value_or("");
     const std::uint64_t from = revision_parameter(c->req, "from");
-    const std::uint64_t to = number_parameter(c->req, "to").value_or(map_.snapshot().revision());
-    const auto catalogs = checks_.catalogs();
+    const std::uint64_t to = number_parameter(c->req, "to").value_or(store_.at().index.value());
+    const auto catalogs = store_.catalogs();
     json_writer entries('[');
     std::uint64_t count = 0;
     bool more = false;
     std::string last;
-    for (const confman::difference& d : differences(map_, wanted_keys(c->req, prefix_parameter), from, to)) {
+    for (const confman::difference& d :
+         differences(store_, wanted_keys(c->req, prefix_parameter), from, to)) {
       if (d.key() <= start_after) continue;
       more = count == limit || entries.size() > page_bytes;
       if (more) break;
@@ -208,12 +209,12 @@ void http_api::diff(const call& c) {
 }
 
 void http_api::rollback(const call& c) {
-  const auto make = [this, way = wanted_way_back(c->req)] { return plan(map_, way); };
+  const auto make = [this, way = wanted_way_back(c->req, note_of(c->req))] { return plan(store_, way); };
   check_wishes wishes = wanted_checks(c->req);
   wishes.now = true;
   validate(c, wishes, make, [this, c, wishes](const shared_transaction& t, const catalog::verdict& found) {
     if (wishes.dry_run) return send_dry_run(c, found);
-    if (t->size() == 0) return send_rolled_back(c, 0, map_.read().at());
+    if (t->size() == 0) return send_rolled_back(c, 0, store_.at());
     const auto committed = [c, keys = t->size() / 2](std::error_code error,
                                                      const confman::commit_result& done) {
       if (error == errc::compare_failed) throw changed_meanwhile(done.failed_key);
@@ -221,8 +222,7 @@ void http_api::rollback(const call& c) {
       send_rolled_back(c, keys, done.at);
     };
     const auto commit = [this, c, t, wishes, committed] {
-      map_.async_commit(wishes.force ? marked_as_forced(*t) : *t,
-                        guarded<std::error_code, confman::commit_result>(c, committed));
+      store_.commit(*t, skipped_by(wishes), guarded<std::error_code, confman::commit_result>(c, committed));
     };
     workers_.run(c, commit, [] {});
   });

@@ -1,7 +1,6 @@
 // Reading keys: values, lists, the tree, watches.
 #include <utility>
 
-#include "confman/detail/map/system_state.hpp"
 #include "http_api.hpp"
 
 namespace confmand {
@@ -43,30 +42,6 @@ class key_page {
   std::string last_;
 };
 
-// Takes one search for each directory, however many keys are in it.
-void fill_level(key_page& page, const confman::map_snapshot& now, const std::string& prefix,
-                std::string after) {
-  for (bool found_directory = true; found_directory;) {
-    if (after.size() > prefix.size() && after.ends_with('/'))
-      after.resize(std::max(after.size(), confman::max_key_bytes), '\xff');  // behind all that is in it
-    found_directory = false;
-    now.for_each_prefix(prefix, std::string(after), [&](const confman::record& r) {
-      if (!page.has_room()) return false;
-      const std::size_t slash = r.key().find('/', prefix.size());
-      found_directory = slash != std::string_view::npos;
-      after = r.key().substr(0, found_directory ? slash + 1 : slash);
-      json_writer entry;
-      entry.bytes("key", after).boolean("directory", found_directory);
-      if (!found_directory)
-        origin_in_json(entry.number("revision", r.modify_revision())
-                           .number("value_bytes", static_cast<std::uint64_t>(r.value().size())),
-                       r);
-      page.add(after, entry);
-      return !found_directory;
-    });
-  }
-}
-
 }  // namespace
 
 // --- one key ---
@@ -81,22 +56,19 @@ void http_api::get_key(const route& r, const call& c) {
     if (revision) {
       workers_.require_room();
       const auto look_back = [this, c, key, entry, at = *revision] {
-        const auto then = confman::detail::read_at(confman::detail::control_access::state(map_), key, at);
-        if (!then) throw problem_with_text(then.error());
-        if (then->entry) *entry = then->entry;
-        set_version(c->res, then->at);
+        const found_value then = store_.get_at(key, at);
+        *entry = then.entry;
+        set_version(c->res, then.at);
       };
       return workers_.run(c, look_back, [this, c, key, entry] { send_value(c, key, *entry); });
     }
     // A node that has just started may not have what the cluster has, and its reader would fall back to a
     // default. An old value is another matter: local reads may lag behind.
-    if (!wanted.linearizable && !map_.ready() && !map_.get(key)) require_ready();
-    {
-      const confman::read_guard now = map_.read();
-      *entry = now.get(key);
-      set_version(c->res, now.at());
-    }
-    send_value(c, key, *entry);
+    const bool was_ready = store_.ready();
+    const found_value now = store_.get(key);
+    if (!wanted.linearizable && !was_ready && !now.entry) require_ready();
+    set_version(c->res, now.at);
+    send_value(c, key, now.entry);
   });
 }
 
@@ -121,9 +93,11 @@ piece http_api::lend(const confman::map_entry& entry) {
   if (const auto found = lent_.find(&*entry); found != lent_.end())
     return {entry.value(), found->second.lock()};
   std::size_t replaced = 0;
-  const confman::read_guard now = map_.read();
-  for (const auto& [record, owner] : lent_)
-    if (now.find(record->key()) != record) replaced += record->value().size();
+  confman::config_map* const map = store_.member();
+  for (const auto& [record, owner] : lent_) {
+    const auto current = map ? map->get(record->key()) : std::nullopt;
+    if (!current || &**current != record) replaced += record->value().size();
+  }
   if (replaced >= replaced_values_at_once * std::max(settings_.map.max_value_bytes, page_bytes))
     throw problem_with_text({confman::errc::busy,
                              "this large value can't be sent now, because slow clients are still downloading "
@@ -141,11 +115,12 @@ void http_api::list_keys(const call& c) {
   const auto fill = [this, c, prefix = prefix_parameter(c->req),
                      limit = limit_parameter(c->req, default_page),
                      keys_only = flag_parameter(c->req, "keys_only")] {
-    const confman::map_snapshot now = map_.snapshot();
     const std::string part = lower_case(parameter(c->req, "contains").value_or(""));
-    const auto catalogs = checks_.catalogs();
+    const auto catalogs = store_.catalogs();
     key_page page(limit);
-    now.for_each_prefix(prefix, parameter(c->req, "start_after").value_or(""), [&](const confman::record& r) {
+    const key_range range{prefix, parameter(c->req, "start_after").value_or(""), keys_only};
+    const confman::version at = store_.scan(range, [&](std::string_view, const confman::record* found, auto) {
+      const confman::record& r = *found;
       if (!part.empty() && lower_case(r.key()).find(part) == std::string::npos) return true;
       if (!page.has_room()) return false;
       json_writer entry;
@@ -159,7 +134,7 @@ void http_api::list_keys(const call& c) {
       page.add(r.key(), entry);
       return true;
     });
-    page.finish(c->res, now.at());
+    page.finish(c->res, at);
   };
   const freshness wanted = wanted_freshness(c->req);
   when_fresh(c, wanted, [this, c, fill, wanted] {
@@ -172,10 +147,19 @@ void http_api::list_tree(const call& c) {
   allow_parameters(c->req, {"prefix", "limit", "start_after", "consistency", "at_least"});
   const auto fill = [this, c, prefix = directory_parameter(c->req),
                      limit = limit_parameter(c->req, default_page)] {
-    const confman::map_snapshot now = map_.snapshot();
     key_page page(limit);
-    fill_level(page, now, prefix, parameter(c->req, "start_after").value_or(""));
-    page.finish(c->res, now.at());
+    const auto add = [&page](std::string_view key, const confman::record* found, std::uint64_t bytes) {
+      if (!page.has_room()) return false;
+      json_writer entry;
+      entry.bytes("key", key).boolean("directory", found == nullptr);
+      if (found)
+        origin_in_json(entry.number("revision", found->modify_revision()).number("value_bytes", bytes),
+                       *found);
+      page.add(key, entry);
+      return true;
+    };
+    page.finish(c->res,
+                store_.scan({prefix, parameter(c->req, "start_after").value_or(""), true, true}, add));
   };
   const freshness wanted = wanted_freshness(c->req);
   when_fresh(c, wanted, [this, c, fill, wanted] {
@@ -190,7 +174,7 @@ void http_api::watch(const call& c) {
   allow_parameters(c->req, {"prefix", "after", "timeline", "keys_only"});
   // A browser that reconnects says where it was, beside the `after` of its first request.
   const auto asked = number_parameter(c->req, "after"), seen = last_event_id(c->req);
-  const std::uint64_t now = map_.read().revision();
+  const std::uint64_t now = store_.at().index.value();
   const watch_streams::wish wanted{prefix_parameter(c->req), seen.value_or(asked.value_or(now)),
                                    flag_parameter(c->req, "keys_only"), seen.has_value(),
                                    timeline_parameter(c->req)};
@@ -202,13 +186,13 @@ void http_api::watch(const call& c) {
   }
   if (seen.value_or(0) <= now) return open_watch(c, wanted);
   // Either this member is behind, or the cluster has never had that revision, as after a restore.
-  map_.async_read_barrier(confman::linearizable,
-                          guarded<std::error_code>(c, [this, c, wanted](std::error_code unknown) {
-                            if (unknown || wanted.after <= map_.read().revision())
-                              return open_watch(c, wanted);
-                            c->res.status = 204;
-                            c->send();
-                          }));
+  store_.read_barrier(confman::linearizable,
+                      guarded<std::error_code>(c, [this, c, wanted](std::error_code unknown) {
+                        if (unknown || wanted.after <= store_.at().index.value())
+                          return open_watch(c, wanted);
+                        c->res.status = 204;
+                        c->send();
+                      }));
 }
 
 void http_api::open_watch(const call& c, const watch_streams::wish& wanted) {

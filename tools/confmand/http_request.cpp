@@ -89,7 +89,7 @@ route find_route(std::string_view target) {
 
 void allow_parameters(const request& req, std::initializer_list<std::string_view> names) {
   for (const auto& [name, value] : req.params) {
-    if (std::find(names.begin(), names.end(), name) != names.end()) continue;
+    if (name == "token" || std::find(names.begin(), names.end(), name) != names.end()) continue;
     std::string known;
     for (const std::string_view n : names) (known += known.empty() ? "" : ", ") += n;
     throw bad_request(

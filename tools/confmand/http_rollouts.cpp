@@ -81,6 +81,12 @@ void send_rollout(const call& c, const rollout::status& one) {
   send_json(c, rollout_in_json(json, one));
 }
 
+std::int64_t cluster_time(store& in) {
+  if (confman::config_map* const map = in.member()) return map->clock().now().micros();
+  using namespace std::chrono;
+  return duration_cast<microseconds>(system_clock::now().time_since_epoch()).count();
+}
+
 problem no_such_rollout(std::uint64_t id) {
   return problem_of_status(404, "there is no rollout " + std::to_string(id) +
                                     ": GET /v1/rollouts lists the running and recent ones");
@@ -100,7 +106,7 @@ void http_api::list_rollouts(const call& c) {
   allow_parameters(c->req, {});
   require_ready();
   ask(c, control::list_rollouts{}, [this, c](const control::rollout_list& found) {
-    answer_by_worker(c, [c, found, now = map_.clock().now().micros()] {
+    answer_by_worker(c, [c, found, now = cluster_time(store_)] {
       json_writer list('['), json;
       for (const rollout::status& one : found.rollouts)
         if (json_writer item; !one.planned.trial_only) list.raw({}, rollout_in_json(item, one).finish());
@@ -113,16 +119,19 @@ void http_api::list_rollouts(const call& c) {
 void http_api::start_rollout(const call& c) {
   const request& req = c->req;
   allow_parameters(req, {"actor", "comment", "stages", "bake", "tolerate", "force", "dry_run", "skip_trial"});
-  const std::optional<note> noted = wanted_note(req);
+  const std::optional<note> noted = note_of(req);
   if (!noted) throw bad_request("actor= is missing: the history must record who started the rollout");
   const rollout::plan planned = wanted_plan(req);
   check_wishes wishes = wanted_checks(req);
   wishes.now = true;
   wishes.skip_trial = wishes.skip_trial || !wishes.dry_run;  // A rollout begins with its own trial.
   require_condition(req, true);
-  const auto make = [c, by = *noted] {
+  const auto make = [this, c, by = *noted] {
     confman::transaction t = parse_change_list(c->req.body);
     t.note(by.actor, by.comment);
+    confman::detail::protocol::commit needed;
+    needed.items = t.encoded();
+    require(needed);
     return t;
   };
   const auto start = [this, c, planned, dry_run = wishes.dry_run](const shared_transaction& t,
@@ -134,9 +143,8 @@ void http_api::start_rollout(const call& c) {
       c->res.headers["Location"] = "/v1/rollouts/" + std::to_string(got->rollouts.at(0).id);
       send_rollout(c, got->rollouts.at(0));
     };
-    confman::detail::control_access::ask(
-        map_, control::start_rollout{.items = t->encoded(), .planned = planned, .dry_run = dry_run}, {},
-        guarded<const rollout_answer&>(c, started));
+    ask_store(store_, control::start_rollout{.items = t->encoded(), .planned = planned, .dry_run = dry_run},
+              rights(), guarded<const rollout_answer&>(c, started));
   };
   validate(c, wishes, make, start);
 }
@@ -146,7 +154,7 @@ void http_api::use_rollout(const route& r, const call& c) {
   reads ? allow_parameters(c->req, {}) : allow_parameters(c->req, {"actor"});
   if (r.id == 0) throw no_such_rollout(r.id);
   if (!reads) require_condition(c->req, false);
-  const std::string actor = parameter(c->req, "actor").value_or("");
+  const std::string actor = actor_of(parameter(c->req, "actor").value_or(""));
   if (const char* const wrong = actor.empty() ? nullptr : confman::detail::wrong_note(actor, ""))
     throw bad_request(wrong);
   require_ready();
@@ -178,8 +186,7 @@ void http_api::use_rollout(const route& r, const call& c) {
   };
   // Another member may have started the rollout a moment ago.
   when_fresh(c, {!reads, std::nullopt}, [this, c, found, id = r.id] {
-    confman::detail::control_access::ask(map_, control::list_rollouts{id}, {},
-                                         guarded<const rollout_answer&>(c, found));
+    ask_store(store_, control::list_rollouts{id}, rights(), guarded<const rollout_answer&>(c, found));
   });
 }
 

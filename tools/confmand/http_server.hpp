@@ -54,6 +54,7 @@ class http_server {
 
   // Takes the port, or says why not. From here on connections queue in the kernel.
   [[nodiscard]] confman::failure listen(const std::string& host, int port);
+  [[nodiscard]] int port() const { return acceptor_.local_endpoint().port(); }
   [[nodiscard]] bool is_loopback() const { return loopback_; }
   void start() { accept(); }
   // Takes no more requests; those under way are still answered. Posts `drained` when no connection is left.

@@ -3,7 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/map/system_state.hpp"
 #include "http_api.hpp"
 
 namespace confmand {
@@ -15,7 +14,15 @@ constexpr std::uint64_t most_counted_fields = 1000;
 
 json_writer& declaration_in_json(json_writer& json, const confman::detail::setting_declaration& one,
                                  bool secret) {
+  constexpr const char* kinds[] = {"boolean",     "integer", "real", "duration",  "size",
+                                   "enumeration", "string",  "list", "structure", "opaque"};
   json.string("type", type_name(one.type)).string("description", one.description);
+  json.string("kind", kinds[std::min(static_cast<std::size_t>(one.type.shape.kind), std::size(kinds) - 1)]);
+  if (!one.type.names.empty()) {
+    json_writer choices('[');
+    for (const confman::detail::enum_name& choice : one.type.names) choices.string({}, choice.name);
+    json.raw("choices", choices.finish());
+  }
   if (one.initial && !secret) json.string("default", *one.initial);
   if (one.min) json.string("min", *one.min);
   if (one.max) json.string("max", *one.max);
@@ -50,21 +57,34 @@ std::string declarations_json(const catalog::declared_key& declared, bool secret
   return list.finish();
 }
 
-std::string setting_json(const catalog::catalog_set& catalogs, std::string_view key,
-                         const catalog::declared_key& declared, const confman::map_snapshot& now) {
-  const bool secret = catalogs.is_secret(key) || confman::detail::is_declared_secret(now, key);
+// `stored` is null if the request wants no values.
+std::string setting_json(store& in, const catalog::catalog_set& catalogs,
+                         const catalog::catalog_set::key_index::value_type& setting,
+                         const std::optional<confman::map_entry>* stored) {
+  const auto& [key, declared] = setting;
+  const bool secret = catalogs.is_secret(key) || in.is_declared_secret(key);
   json_writer json;
   json.bytes("key", key).boolean("secret", secret).boolean("staged", declared.staged);
-  const confman::record* const stored = now.find(key);
-  json.number("revision", stored ? stored->modify_revision() : std::uint64_t{0});
-  if (stored && !secret) truncated_in_json(json, stored->value(), listed_value_bytes);
-  if (declared.takes_keys) {
+  json.boolean("takes_keys", declared.takes_keys);
+  if (stored) json.number("revision", *stored ? (*stored)->modify_revision() : std::uint64_t{0});
+  if (stored && *stored && !secret) truncated_in_json(json, (*stored)->value(), listed_value_bytes);
+  if (stored && declared.takes_keys) {
     std::uint64_t fields = 0;
-    now.for_each_prefix(std::string(key) + "/",
-                        [&](const confman::record&) { return ++fields < most_counted_fields; });
+    in.scan({std::string(key) + "/", "", true}, [&](auto...) { return ++fields < most_counted_fields; });
     json.number("field_keys", fields);
   }
   return json.raw("declarations", declarations_json(declared, secret)).finish();
+}
+
+// Returns the values of ?keys=, which may be repeated, in the order of the map.
+std::vector<std::string> listed_keys(const request& req) {
+  std::vector<std::string> keys;
+  for (auto [at, end] = req.params.equal_range("keys"); at != end; ++at) {
+    check_key(at->second);
+    keys.push_back(at->second);
+  }
+  std::sort(keys.begin(), keys.end());
+  return keys;
 }
 
 // `confman fleet` has the same names.
@@ -120,36 +140,44 @@ std::string optional_key(const request& req) {
 }  // namespace
 
 void http_api::list_settings(const call& c) {
-  allow_parameters(c->req, {"prefix", "limit", "start_after"});
+  allow_parameters(c->req, {"prefix", "keys", "limit", "start_after", "keys_only"});
   require_ready();
   answer_by_worker(c, [this, c] {
     const std::size_t limit = limit_parameter(c->req, default_settings);
     const std::string prefix = prefix_parameter(c->req),
                       after = parameter(c->req, "start_after").value_or("");
-    const auto catalogs = checks_.catalogs();
-    const confman::map_snapshot now = map_.snapshot();
-    const catalog::catalog_set::key_index& keys = catalogs->keys();
-    const auto matches = [&](auto at) { return at != keys.end() && at->first.starts_with(prefix); };
-    auto next = after < prefix ? keys.lower_bound(prefix) : keys.upper_bound(after);
+    const std::vector<std::string> named = listed_keys(c->req);
+    const auto catalogs = store_.catalogs();
+    const control::rights who = rights();
+    const confman::version at = store_.at();
+    const catalog::catalog_set::key_index& all = catalogs->keys();
+    std::vector<std::string_view> keys;  // One more than the limit shows that another page follows.
+    for (auto next = after < prefix ? all.lower_bound(prefix) : all.upper_bound(after);
+         next != all.end() && next->first.starts_with(prefix) && keys.size() <= limit; ++next)
+      if (who.may_read(next->first) &&
+          (named.empty() || std::binary_search(named.begin(), named.end(), next->first)))
+        keys.push_back(next->first);
+    const auto stored = store_.get_all(flag_parameter(c->req, "keys_only") ? decltype(keys)() : keys);
     json_writer list('['), json;
-    for (std::size_t count = 0; matches(next) && count < limit && list.size() <= page_bytes; ++count, ++next)
-      list.raw({}, setting_json(*catalogs, next->first, next->second, now));
-    json.string("version", to_string(now.at()))
-        .boolean("upgraded", confman::detail::written_format(now) >= confman::detail::system_keys_format)
-        .boolean("more", matches(next));
-    if (matches(next)) json.bytes("next_start_after", std::prev(next)->first);
-    set_version(c->res, now.at());
+    std::size_t count = 0;
+    for (; count < std::min(keys.size(), limit) && list.size() <= page_bytes; ++count)
+      list.raw({}, setting_json(store_, *catalogs, *all.find(keys[count]),
+                                stored.empty() ? nullptr : &stored[count]));
+    json.string("version", to_string(at))
+        .boolean("upgraded", store_.is_upgraded())
+        .boolean("more", count < keys.size());
+    if (count < keys.size()) json.bytes("next_start_after", keys[count - 1]);
+    set_version(c->res, at);
     set_json(c->res, json.raw("settings", list.finish()));
   });
 }
 
 void http_api::summarize_fleet(const call& c) {
-  allow_parameters(c->req, {"prefix", "key", "start_after"});
-  control::summarize_fleet asked{.start_after = parameter(c->req, "start_after").value_or("")};
-  if (std::string key = optional_key(c->req); key.empty())
-    asked.prefix = prefix_parameter(c->req);
-  else
-    asked.keys.push_back(std::move(key));
+  allow_parameters(c->req, {"prefix", "key", "keys", "start_after"});
+  control::summarize_fleet asked{.keys = listed_keys(c->req),
+                                 .start_after = parameter(c->req, "start_after").value_or("")};
+  if (std::string key = optional_key(c->req); !key.empty()) asked.keys.push_back(std::move(key));
+  if (asked.keys.empty()) asked.prefix = prefix_parameter(c->req);
   require_ready();
   ask(c, std::move(asked), [this, c](const control::fleet_summary& summary) {
     answer_by_worker(c, [c, summary] { set_fleet(c->res, summary); });

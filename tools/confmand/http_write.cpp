@@ -1,6 +1,7 @@
 // Writing keys, and the sessions that give a repeated write one effect.
 #include <utility>
 
+#include "confman/detail/config_map/control_access.hpp"
 #include "http_api.hpp"
 
 namespace confmand {
@@ -49,9 +50,9 @@ void http_api::write(const route& r, const call& c) {
   const request& req = c->req;
   allow_parameters(req, {"redirect", "actor", "comment", "force", "now", "dry_run", "skip_trial"});
   check_key(r.key);
-  if (flag_parameter(req, "redirect") && redirected(c, map_.status())) return;
+  if (flag_parameter(req, "redirect") && redirected(c, store_.status())) return;
   const job w = std::make_shared<write_job>(
-      write_job{c, r.key, wanted_condition(req), wanted_once(req), wanted_note(req), wanted_checks(req)});
+      write_job{c, r.key, wanted_condition(req), wanted_once(req), note_of(req), wanted_checks(req)});
   if (w->noted && w->token)
     throw bad_request(
         "actor= can't be combined with an Idempotency-Key: omit one of them. With actor=, use If-Match to "
@@ -60,9 +61,11 @@ void http_api::write(const route& r, const call& c) {
     throw bad_request(
         "this condition can't be combined with an Idempotency-Key, because a retry might compare against a "
         "different revision. Send If-Match with one revision, or send If-None-Match: *");
-  if (map_.ready() && !w->wishes.dry_run) {
+  if (!store_.member() && !w->token)  // The member that gets the check catches up by itself.
+    return w->wishes.force ? write_validated(w) : validate_write(w, store_.catalogs(), false);
+  if (own_member().ready() && !w->wishes.dry_run) {
     if (w->wishes.force) return write_validated(w);
-    if (auto all = checks_.catalogs(); !all->may_cover(w->key))
+    if (auto all = store_.catalogs(); !all->may_cover(w->key))
       return validate_write(w, std::move(all), false);
   }
   // A member that has just started may not have the catalogs yet, and one that lags would check a setting
@@ -70,9 +73,9 @@ void http_api::write(const route& r, const call& c) {
   const auto caught_up = [this, w](std::error_code error, bool decided) {
     check_read_barrier(w->c, true, error);
     if (w->wishes.force) return write_validated(w);
-    validate_write(w, checks_.catalogs(), decided && !w->wishes.dry_run);
+    validate_write(w, store_.catalogs(), decided && !w->wishes.dry_run);
   };
-  confman::detail::control_access::is_decided(map_, w->token.value_or(confman::once{}),
+  confman::detail::control_access::is_decided(own_member(), w->token.value_or(confman::once{}),
                                               guarded<std::error_code, bool>(c, caught_up));
 }
 
@@ -109,7 +112,7 @@ void http_api::write_validated(const job& w) {
     return w->follows_key() ? write_at_current(w) : attempt(w, w->wanted.only_revision());
   if (confman::transaction t; w->noted && t.note(w->noted->actor, w->noted->comment).erase(w->key).problem())
     throw problem_with_text(t.problem());
-  const auto entry = map_.get(w->key);
+  const auto entry = store_.get(w->key).entry;
   write_result now;
   now.previous_revision = entry ? entry->modify_revision() : 0;
   if (!w->wanted.allows(now.previous_revision)) return answer_write(w, errc::compare_failed, now);
@@ -119,13 +122,10 @@ void http_api::write_validated(const job& w) {
 // Goes on as if an attempt had failed and told the key's revision.
 void http_api::write_at_current(const job& w) {
   when_fresh(w->c, {true, std::nullopt}, [this, w] {
+    const found_value now = store_.get(w->key);
     write_result found;
-    {
-      const confman::read_guard now = map_.read();
-      const confman::record* const entry = now.find(w->key);
-      found.at = now.at();
-      found.previous_revision = entry ? entry->modify_revision() : 0;
-    }
+    found.at = now.at;
+    found.previous_revision = now.entry ? now.entry->modify_revision() : 0;
     attempted(w, errc::compare_failed, found);
   });
 }
@@ -140,30 +140,25 @@ void http_api::attempt(const job& w, std::optional<std::uint64_t> expected) {
 
 void http_api::submit(const job& w, std::optional<std::uint64_t> expected) {
   if (w->noted) return submit_noted(w, expected.value_or(0));
-  const confman::once token = w->token.value_or(confman::once{});
-  const std::string& value = w->c->req.body;
+  key_write what{w->key, std::nullopt, expected, w->token.value_or(confman::once{})};
+  if (w->puts()) what.value = w->c->req.body;
   auto done = after_write(w->c, [this, w](std::error_code error, const write_result& result) {
     w->c->may_have_written = true;
     attempted(w, error, result);
   });
-  if (w->puts() && expected)
-    return map_.async_compare_exchange(w->key, *expected, value, token, std::move(done));
-  if (w->puts()) return map_.async_put(w->key, value, token, std::move(done));
-  if (expected) return map_.async_compare_erase(w->key, *expected, token, std::move(done));
-  map_.async_erase(w->key, token, std::move(done));
+  store_.write(what, skipped_by(w->wishes), std::move(done));
 }
 
 void http_api::submit_noted(const job& w, std::uint64_t expected) {
   confman::transaction t;
   w->add_to(t.expect(w->key, expected));
-  if (w->wishes.force) t = marked_as_forced(t);
   const auto committed = [this, w, expected](std::error_code error, const confman::commit_result& done) {
     w->c->may_have_written = true;
     if (error == errc::compare_failed) return write_at_current(w);
     if (error) throw problem_with_text({error, done.what});
     answer_write(w, {}, {{}, done.at, done.revision, expected, expected != 0});
   };
-  map_.async_commit(t, guarded<std::error_code, confman::commit_result>(w->c, committed));
+  store_.commit(t, skipped_by(w->wishes), guarded<std::error_code, confman::commit_result>(w->c, committed));
 }
 
 void http_api::attempted(const job& w, std::error_code error, const write_result& result) {
@@ -176,17 +171,17 @@ void http_api::attempted(const job& w, std::error_code error, const write_result
   }
   if (!w->token || (error && !differs)) return answer_write(w, error, result);
   // If the wait fails, the check knows less; the write's outcome is certain anyway.
-  map_.async_read_barrier(confman::at_least(result.at),
-                          guarded<std::error_code>(w->c, [this, w, error, result](std::error_code) {
-                            check_repeated(w, error, result);
-                          }));
+  store_.read_barrier(confman::at_least(result.at),
+                      guarded<std::error_code>(w->c, [this, w, error, result](std::error_code) {
+                        check_repeated(w, error, result);
+                      }));
 }
 
 void http_api::check_repeated(const job& w, std::error_code error, const write_result& result) {
   const auto check = [this, w, error, result] {
     asked_write asked{w->key, std::nullopt, w->wanted.only_revision()};
     if (w->puts()) asked.value = w->c->req.body;
-    if (repeated_.answers_another(asked, !error, result))
+    if (repeated_ && repeated_->answers_another(asked, !error, result))
       throw own_problem(422, "idempotency_key_reused", "The Idempotency-Key belongs to another request",
                         "Idempotency-Key: " + w->c->req.header("Idempotency-Key") +
                             " was already used at revision " + std::to_string(result.at.index.value()) +
@@ -195,7 +190,7 @@ void http_api::check_repeated(const job& w, std::error_code error, const write_r
   };
   const auto answer = [w, error, result] { answer_write(w, error, result); };
   if (w->c->req.body.size() > quick_bytes ||
-      map_.read().revision() > result.at.index.value() + quick_revisions)
+      store_.at().index.value() > result.at.index.value() + quick_revisions)
     return workers_.run(w->c, check, answer);
   check();
   answer();
@@ -233,7 +228,7 @@ void http_api::open_session(const call& c) {
     set_version(c->res, opened.at);
     send_json(c, json_writer().number("session", opened.revision).number("ttl_ms", time_to_live));
   });
-  map_.async_open_session(std::chrono::milliseconds(time_to_live), std::move(done));
+  own_member().async_open_session(std::chrono::milliseconds(time_to_live), std::move(done));
 }
 
 void http_api::use_session(const route& r, const call& c) {
@@ -246,8 +241,8 @@ void http_api::use_session(const route& r, const call& c) {
     set_version(c->res, result.at);
     send_json(c, json_writer().number("session", id).boolean("open", keeps));
   });
-  if (keeps) return map_.async_keep_session(r.id, std::move(done));
-  map_.async_close_session(r.id, std::move(done));
+  if (keeps) return own_member().async_keep_session(r.id, std::move(done));
+  own_member().async_close_session(r.id, std::move(done));
 }
 
 }  // namespace confmand

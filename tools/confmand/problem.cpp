@@ -57,6 +57,8 @@ constexpr row rows[] = {
     {errc::log_diverged, 500, 0, "log_diverged", "The member's log differs from a peer's"},
     {errc::history_lost, 500, 0, "history_lost", "The member's log is missing committed entries"},
     {errc::directory_lost, 500, 0, "directory_lost", "The member's data directory is gone"},
+    {errc::not_allowed, 403, 0, "not_allowed", "The role does not allow this"},
+    {errc::unreachable, 503, 1, "unreachable", "No member can be reached"},
     {errc::bad_command, 500, 0, "bad_command", "The leader did not understand the command"},
 };
 

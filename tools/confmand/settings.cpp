@@ -6,6 +6,7 @@
 
 #include <sstream>
 #include <utility>
+#include "confman/detail/fleet/open_port.hpp"
 #include "confman/detail/startup/member_options.hpp"
 #include "http_message.hpp"
 
@@ -32,8 +33,22 @@ void read_http_address(const given_option& option, std::string_view text, std::s
 
 void read_http(const given_options& given, settings& s) {
   const given_option* const http = given.find("http");
-  if (!http) startup::refuse("--http is missing: specify the HOST:PORT for HTTP");
+  if (!http) {
+    for (const char* const name : {"http-role", "backup-dir"})
+      if (const given_option* const unused = given.find(name);
+          unused && unused->layer == startup::option_layer::flags)
+        startup::refuse(unused->source + " needs --http: specify the HOST:PORT for HTTP");
+    return;
+  }
   read_http_address(*http, http->value, s.http_host, s.http_port);
+  if (const given_option* const role = given.find("http-role")) {
+    if (!s.map.clients.roles.contains(role->value))
+      role->refuse(role->value, "a role: define it with --role");
+    s.http_role = role->value;
+  }
+  if (s.map.tls || !startup::is_loopback_address(http->value))
+    confman::detail::fleet::report_open_port(
+        s.map.process, "HTTP " + http->value + (s.http_role.empty() ? "" : " as " + s.http_role));
   const std::string& listen = s.map.listen.empty() ? s.map.members.at(s.map.self) : s.map.listen;
   if (listen == s.http_host + ":" + std::to_string(s.http_port))
     startup::refuse("--http " + listen +
@@ -93,8 +108,8 @@ void read_restore(const given_options& given, settings& s) {
     startup::refuse("--replaces equals --cluster: name the old cluster, and give the new one another name");
 }
 
-constexpr const char* usage_text = R"(usage: confmand --id N --members 1=HOST:PORT,... --http HOST:PORT
-                --directory PATH [...]
+constexpr const char* usage_text = R"(usage: confmand --id N --members 1=HOST:PORT,... --directory PATH
+                [--http HOST:PORT] [...]
        confmand --config FILE [...]
 
 Defaults are in parentheses. Each flag is also a variable, such as CONFMAN_ID,
@@ -138,7 +153,7 @@ std::string usage() {
   constexpr std::size_t indent = 25, width = 80;
   std::string text = usage_text;
   for (const startup::known_option& option : startup::known_options) {
-    if (!option.serves(startup::program_kind::confmand)) continue;
+    if (!option.serves(startup::program_kind::confmand) || option.help.empty()) continue;
     if (option.has(startup::begins_group)) text += '\n';
     std::string line =
         "  --" + std::string(option.name) + (option.value.empty() ? "" : " ") + std::string(option.value);

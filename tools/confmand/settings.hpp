@@ -19,8 +19,10 @@ struct settings {
 
   confman::options map;
 
-  std::string http_host;
+  std::string http_host;  // Without it, there is no HTTP port.
   int http_port = 0;
+  std::string http_role;  // If this is set, requests have only the permissions of that role of `map`.
+  std::string token;      // If this is set, requests need it, and must come from this machine.
   std::map<std::uint64_t, std::string> http_peers;  // where ?redirect=1 sends to
   std::vector<std::string> http_names;              // by which a browser may call this server; in lower case
   std::size_t http_threads = 4;                     // for answers that take long to make

@@ -1,11 +1,11 @@
 #include "watch_stream.hpp"
 
+#include <asio/bind_executor.hpp>
 #include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
 
 #include "http_request.hpp"
 #include "json.hpp"
-#include "write_checks.hpp"
 
 namespace confmand {
 
@@ -48,7 +48,7 @@ std::string id_line(std::uint64_t revision) {
 // --- quiet prefixes ---
 
 void quiet_prefixes::add(const std::string& prefix) {
-  if (by_length_.empty()) watch_all(map_.read().revision());
+  if (by_length_.empty() && map_) watch_all(map_->read().revision());
   ++by_length_[prefix.size()][prefix].streams;
 }
 
@@ -65,7 +65,7 @@ std::uint64_t quiet_prefixes::advance(const std::string& prefix, std::uint64_t t
 }
 
 void quiet_prefixes::watch_all(std::uint64_t after) {
-  all_.emplace(map_.watch("/", after, [this](const confman::change_batch& batch) { notice(batch); }));
+  all_.emplace(map_->watch("/", after, [this](const confman::change_batch& batch) { notice(batch); }));
 }
 
 void quiet_prefixes::notice(const confman::change_batch& batch) {
@@ -77,7 +77,7 @@ void quiet_prefixes::notice(const confman::change_batch& batch) {
   if (batch.error.code == errc::watch_lagged) return watch_all(batch.through);
   if (batch.error.code != errc::compacted) return;
   // Changes are missing, and any prefix may have had one.
-  const std::uint64_t now = map_.read().revision();
+  const std::uint64_t now = map_->read().revision();
   for (auto& [length, prefixes] : by_length_)
     for (auto& [prefix, state] : prefixes) state.changed_at = now;
   watch_all(now);
@@ -95,12 +95,12 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
   void begin() {
     all_.quiet_.add(wish_.prefix);
     if (const confman::failure refusal = check_timeline()) return end(refusal);
-    if (const std::uint64_t now = all_.map_.read().revision(); wish_.after > now)
+    if (const std::uint64_t now = all_.store_.at().index.value(); wish_.after > now)
       return end(
           {errc::revision_in_future, "the watch can't start after revision " + std::to_string(wish_.after) +
                                          ", because this member is only at revision " + std::to_string(now) +
                                          ": wait until it has caught up, or use another member"});
-    reader_.emplace(all_.map_.watch(
+    reader_.emplace(all_.store_.watch(
         confman::watch_options{.prefixes = {wish_.prefix}, .after = wish_.after, .every_change = true}));
     ask();
     // If the map refuses the watch, it has posted that by now: so the status can still be 204.
@@ -121,8 +121,8 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
  private:
   // watch_options::timeline would make the watch wait for a majority, while heartbeats advance the id.
   [[nodiscard]] confman::failure check_timeline() const {
-    const bool ready = all_.map_.ready();  // A member learns its timeline before it becomes ready.
-    if (!wish_.timeline || wish_.timeline == all_.map_.timeline()) return {};
+    const bool ready = all_.store_.ready();  // A member learns its timeline before it becomes ready.
+    if (!wish_.timeline || wish_.timeline == all_.store_.timeline()) return {};
     if (!ready)
       return {errc::revision_in_future,
               "the watch can't start, because this member hasn't caught up since it started, and can't "
@@ -164,7 +164,7 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
   void ask() {
     batch_ = {};
     next_ = 0;
-    reader_->next([self = shared_from_this()](std::error_code error, confman::watch_batch batch) {
+    const auto take = [self = shared_from_this()](std::error_code error, confman::watch_batch batch) {
       if (self->over_) return;
       if (error == errc::watch_lagged) self->through_ = std::max(self->through_, batch.through);
       if (error) return self->end({error, batch.error.what});
@@ -172,7 +172,8 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
       self->had_batch_ = true;
       self->batch_ = std::move(static_cast<confman::change_batch&>(batch));
       self->write_some();
-    });
+    };
+    reader_->next(asio::bind_executor(all_.io_, take));
   }
 
   void write_some() {
@@ -184,7 +185,7 @@ class watch_streams::stream : public std::enable_shared_from_this<stream> {
     }
     std::string text;
     piece large;
-    const auto catalogs = all_.checks_.catalogs();
+    const auto catalogs = all_.store_.catalogs();
     while (next_ < changes.size() && text.size() < text_at_once && !large.owner) {
       const confman::change c = std::move(changes[next_++]);
       // The changes of a transaction share a revision, and come in one batch. A client that is cut off among

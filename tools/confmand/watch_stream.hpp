@@ -10,8 +10,8 @@
 #include <unordered_set>
 #include <utility>
 
-#include "confman/config_map.hpp"
 #include "exchange.hpp"
+#include "store.hpp"
 
 namespace confmand {
 
@@ -19,7 +19,8 @@ namespace confmand {
 // would drop out of the history while other keys are written, and a reconnect would fail for no reason.
 class quiet_prefixes {
  public:
-  explicit quiet_prefixes(const confman::config_map& map) : map_(map) {}
+  // Without a map, no watch advances.
+  explicit quiet_prefixes(const confman::config_map* map) : map_(map) {}
 
   void add(const std::string& prefix);
   void remove(const std::string& prefix);
@@ -35,13 +36,11 @@ class quiet_prefixes {
   void watch_all(std::uint64_t after);
   void notice(const confman::change_batch& batch);
 
-  const confman::config_map& map_;
+  const confman::config_map* const map_;
   std::map<std::size_t, std::map<std::string, watched, std::less<>>> by_length_;
   std::uint64_t through_ = 0;
   std::optional<confman::watch_handle> all_;  // while there are prefixes
 };
-
-class write_checks;
 
 // All streams of the server. Belongs to the io_context's thread.
 class watch_streams {
@@ -54,8 +53,7 @@ class watch_streams {
     confman::timeline_id timeline{};  // `after` belongs to it; 0 skips the check
   };
 
-  watch_streams(asio::io_context& io, const confman::config_map& map, write_checks& checks)
-      : io_(io), map_(map), checks_(checks), quiet_(map) {}
+  watch_streams(asio::io_context& io, store& in) : io_(io), store_(in), quiet_(in.member()) {}
 
   void open(const call& c, wish wanted);
   // Ends each with an error event that says the node is shutting down.
@@ -69,8 +67,7 @@ class watch_streams {
   [[nodiscard]] piece shared_event(const confman::change& c);
 
   asio::io_context& io_;
-  const confman::config_map& map_;
-  write_checks& checks_;
+  store& store_;
   quiet_prefixes quiet_;
   std::map<std::pair<std::uint64_t, std::string>, std::weak_ptr<const std::string>> large_events_;
   std::unordered_set<std::shared_ptr<stream>> open_;

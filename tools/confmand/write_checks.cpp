@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "confman/detail/config_map/control_access.hpp"
 #include "http_api.hpp"
 
 namespace confmand {
@@ -63,23 +62,20 @@ problem trial_unanswered(const std::string& why) {
 
 }  // namespace
 
-std::shared_ptr<const catalog::catalog_set> write_checks::catalogs() {
-  const std::lock_guard lock(mutex_);
-  return store_.refresh(map_.read());
-}
-
 catalog::verdict write_checks::check(const catalog::catalog_set& all, const catalog::change& one,
                                      const check_wishes& wishes) {
   catalog::check_options options = options_for(wishes);
-  options.warnings = true;  // The response to a real write has them too.
-  return accepted(catalog::check_changes(all, {&one, 1}, map_.read(), options));
+  options.warnings = true;                                     // The response to a real write has them too.
+  if (const confman::config_map* const map = store_.member())  // This avoids a copy of a large value.
+    return accepted(catalog::check_changes(all, {&one, 1}, map->read(), options));
+  confman::transaction t;
+  return accepted(store_.check(one.value ? t.put(one.key, *one.value) : t.erase(one.key), options));
 }
 
 catalog::verdict write_checks::check(const confman::transaction& t, const check_wishes& wishes) {
   if (const confman::failure wrong = t.problem()) throw problem_with_text(wrong);
   if (wishes.force) return {};
-  const auto all = catalogs();
-  return accepted(catalog::check_transaction(*all, t.encoded(), map_.snapshot(), options_for(wishes)));
+  return accepted(store_.check(t, options_for(wishes)));
 }
 
 void write_checks::trial(const call& c, const confman::transaction& t, catalog::verdict found,
@@ -101,15 +97,12 @@ void write_checks::trial(const call& c, const confman::transaction& t, catalog::
       all.warnings.push_back({catalog::finding_kind::bad_value, one.key, one.message});
     then(accepted(std::move(all)));
   };
-  confman::detail::control_access::ask(map_, control::try_change{t.encoded()}, {},
-                                       guarded<const answer&>(c, finish));
+  ask_store(store_, control::try_change{t.encoded()}, {}, guarded<const answer&>(c, finish));
 }
 
-confman::transaction marked_as_forced(const confman::transaction& t) {
-  if (const confman::failure wrong = t.problem()) throw problem_with_text(wrong);
-  auto marked = confman::detail::control_access::forced(t);
-  if (!marked) throw problem_with_text(marked.error());
-  return *std::move(marked);
+control::skipped_checks skipped_by(const check_wishes& wishes) {
+  using control::skipped_checks;
+  return wishes.force ? skipped_checks::all : wishes.now ? skipped_checks::staging : skipped_checks::none;
 }
 
 void send_dry_run(const call& c, const catalog::verdict& found) {

@@ -3,30 +3,23 @@
 
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "confman/config_map.hpp"
-#include "confman/detail/catalog/checks.hpp"
-#include "confman/detail/catalog/store.hpp"
 #include "exchange.hpp"
 #include "http_request.hpp"
 #include "json.hpp"
+#include "store.hpp"
 
 namespace confmand {
 
-// confmand is released with the library, so it may use these internals. Other hosts call config_map::check().
-namespace catalog = confman::detail::catalog;
-
 class write_checks {
  public:
-  // Both must outlive this object, which must outlive the last handler of `io`.
-  explicit write_checks(confman::config_map& map) : map_(map) {}
+  // `in` must outlive this object, which must outlive the last handler of the io_context.
+  explicit write_checks(store& in) : store_(in) {}
 
-  // Any thread may call these three. The checks throw the problem `bad_value` if the write is refused.
-  [[nodiscard]] std::shared_ptr<const catalog::catalog_set> catalogs();
+  // Any thread may call these two. They throw the problem `bad_value` if the write is refused.
   // This overload ignores `wishes.force`, because a forced write loads no catalogs.
   [[nodiscard]] catalog::verdict check(const catalog::catalog_set& all, const catalog::change& one,
                                        const check_wishes& wishes);
@@ -38,13 +31,10 @@ class write_checks {
   void trial(const call& c, const confman::transaction& t, catalog::verdict found, continuation next);
 
  private:
-  confman::config_map& map_;
-  std::mutex mutex_;
-  catalog::store store_;
+  store& store_;
 };
 
-// Returns `t` with a note which records that it skipped the checks.
-[[nodiscard]] confman::transaction marked_as_forced(const confman::transaction& t);
+[[nodiscard]] control::skipped_checks skipped_by(const check_wishes& wishes);
 
 // Answers a dry run that has passed.
 void send_dry_run(const call& c, const catalog::verdict& found);
