@@ -69,14 +69,14 @@ install_library_packages() {
     libasio-dev=asio/version.hpp libfmt-dev=fmt/core.h libcereal-dev=cereal/cereal.hpp \
     rapidjson-dev=rapidjson/document.h,cereal/external/rapidjson/document.h \
     libtomlplusplus-dev=toml++/toml.h libyaml-dev=/usr/include/yaml.h,/usr/local/include/yaml.h \
-    doctest-dev=doctest/doctest.h libssl-dev=openssl/ssl.h openssl=openssl libcli11-dev=CLI/App.hpp "$@"
+    doctest-dev=doctest/doctest.h libssl-dev=openssl/ssl.h openssl=openssl libcli11-dev=CLI/App.hpp \
+    libboost-dev=boost/beast/version.hpp liburiparser-dev=uriparser/Uri.h "$@"
 }
 
 # The other tests, confmand and the examples need these too.
 install_build_packages() {
   install_library_packages nlohmann-json3-dev=nlohmann/json.hpp \
     libsqlite3-dev=/usr/include/sqlite3.h,/usr/local/include/sqlite3.h \
-    libboost-dev=boost/beast/version.hpp liburiparser-dev=uriparser/Uri.h \
     libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h "$@"
 }
 

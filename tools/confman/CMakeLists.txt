@@ -20,7 +20,7 @@ add_library(confman_cli_parts STATIC
   arguments.cpp completion.cpp exit_code.cpp invocation.cpp usage.cpp
   changes/fleet_health.cpp changes/fleet_views.cpp changes/rollout_views.cpp changes/secrets.cpp
   changes/settings_views.cpp
-  cluster/health.cpp cluster/member_views.cpp
+  cluster/health.cpp cluster/member_views.cpp cluster/open_ports.cpp
   files/dump.cpp files/layout_records.cpp files/layouts.cpp files/sync_schedule.cpp
   hosts/host_health.cpp hosts/host_views.cpp hosts/spaces.cpp
   keys/entries.cpp keys/key_views.cpp keys/plan.cpp keys/txn_text.cpp
@@ -40,8 +40,9 @@ add_executable(confman_cli
   main.cpp
   changes/catalogs.cpp changes/change_commands.cpp changes/gate.cpp changes/rollouts.cpp
   changes/settings_commands.cpp
-  cluster/backup_command.cpp cluster/backup_file.cpp cluster/cluster.cpp cluster/member_commands.cpp
-  cluster/surveys.cpp
+  cluster/backup_command.cpp cluster/backup_file.cpp cluster/cluster.cpp cluster/connection.cpp
+  cluster/member_commands.cpp cluster/metrics_command.cpp cluster/restore_commands.cpp
+  cluster/secret_commands.cpp cluster/surveys.cpp
   files/file_commands.cpp files/layout_store.cpp files/saved_state.cpp files/sync_command.cpp
   files/synced_file.cpp
   hosts/host_commands.cpp hosts/space_hints.cpp
@@ -59,13 +60,27 @@ else()
                                      system/system_posix.cpp)
 endif()
 set_target_properties(confman_cli PROPERTIES OUTPUT_NAME confman)
-target_link_libraries(confman_cli PRIVATE confman_cli_parts)
+target_link_libraries(confman_cli PRIVATE confman_cli_parts confman::node)
+if(LINUX)
+  include(../confmand/http.cmake)
+endif()
+if(TARGET confman_http)
+  # The routes' names would clash with those of the commands in one batch.
+  add_library(confman_cli_web OBJECT web/client_store.cpp web/servers.cpp)
+  target_link_libraries(confman_cli_web PUBLIC confman_cli_parts confman_http)
+  target_link_libraries(confman_cli PRIVATE confman_cli_web)
+  set(web_target confman_cli_web)
+else()
+  message(STATUS "confman: `confman ui` and `confman metrics --http` are not built. They need Linux, "
+                 "Boost.Beast and uriparser (Debian: libboost-dev liburiparser-dev).")
+  target_sources(confman_cli PRIVATE web/no_servers.cpp)
+endif()
 if(TARGET confman::tls)
   target_link_libraries(confman_cli PRIVATE confman::tls)
   target_compile_definitions(confman_cli PRIVATE CONFMAN_CLI_TLS)
 endif()
 
-foreach(target confman_cli_parts confman_cli)
+foreach(target confman_cli_parts confman_cli ${web_target})
   confman_own_target(${target})
   target_compile_options(${target} PRIVATE ${confman_quick_build})
   # Most of the time of each file would go into the headers that all read.

@@ -25,10 +25,6 @@ std::string see_help(const command_usage& command) {
 }
 
 [[noreturn]] void refuse_command(const command_usage& parent, const std::string& typed) {
-  if (typed == "restore")
-    wrong_usage(
-        "the command line can't restore a backup. To start a member from a backup, call confman::restore() "
-        "in your program, or run `confmand --restore`");
   if (parent.name == "hosts" && typed == "add")
     wrong_usage("no command adds a host: start it with a new id and the option `join`, and it adds itself");
   const std::string_view meant = meant_command(parent.name, typed);
@@ -51,6 +47,7 @@ std::string see_help(const command_usage& command) {
   if (command.name == "put") advice = "If this is the value, put `--` before it. " + advice;
   if (command.name == "lock" || command.name == "announce" || command.name == "sync")
     advice = "Put `--` before the command that you want to run. " + advice;
+  if (bare == "secret") meant = "secret-file";
   if (!meant.empty()) advice = fmt::format("Did you mean --{}?", meant);
   wrong_usage(fmt::format("{} has no flag {}. {}", command.name.empty() ? "confman" : command.name,
                           excerpt(flag), advice));

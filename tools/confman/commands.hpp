@@ -34,6 +34,17 @@ void run_upgrade(const invocation& asked);
 void run_rollout(const invocation& asked);  // and the commands below it
 // backup_command.cpp
 void run_backup(const invocation& asked);
+// restore_commands.cpp
+void run_restore(const invocation& asked);
+void run_recover(const invocation& asked);
+// secret_commands.cpp
+void run_secret(const invocation& asked);
+void run_certificate(const invocation& asked);
+// metrics_command.cpp
+void run_metrics(const invocation& asked);
+// web/servers.cpp, or web/no_servers.cpp if its libraries are missing
+void run_ui(const invocation& asked);
+void serve_metrics(const invocation& asked, const std::function<std::string()>& scrape);
 // lock_command.cpp; returns the exit status of the user's command
 [[nodiscard]] int run_lock(const invocation& asked);
 // lease_commands.cpp; run_announce() returns the exit status of the user's command, or 0

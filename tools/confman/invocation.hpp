@@ -19,6 +19,11 @@ struct invocation {
   std::vector<std::string> arguments;
   std::optional<std::size_t> dashes;  // how many of them stand before "--", if that is there
   std::map<std::string, std::string, std::less<>> flags;  // by name, with those from the environment
+  // use_environment() sets these four.
+  std::string secret;             // It replaces --secret-file.
+  bool dials_plain = false;       // The cluster is at the first stage of its move to TLS.
+  std::string chosen_members;     // This line says where --address has come from.
+  std::string unused_members;     // These addresses of the server's were not certain to be meant.
   bool waits_for_cluster = true;  // If no member answers, a request is retried until --timeout.
 
   [[nodiscard]] bool has(std::string_view flag) const { return flags.contains(flag); }

@@ -7,6 +7,7 @@
 
 #include "changes/catalogs.hpp"
 #include "cluster/cluster.hpp"
+#include "cluster/connection.hpp"
 #include "commands.hpp"
 #include "completion.hpp"
 #include "confman/detail/async/caught.hpp"
@@ -27,7 +28,10 @@ constexpr std::string_view tls_support = "without TLS";
 #endif
 
 invocation parse(const std::vector<std::string>& words) {
-  return parse_arguments(words, environment_variable);
+  invocation asked = parse_arguments(words, environment_variable);
+  if (asked.command && !asked.has("help") && !asked.is("secret") && !asked.is("completion"))
+    use_environment(asked);
+  return asked;
 }
 
 void run_completion(const invocation& asked) {
@@ -45,6 +49,7 @@ void offer_completions(const std::vector<std::string>& words) {
     flags.insert(flags.end(), {"ls", "--stale"});
     invocation quick = parse(flags);
     quick.waits_for_cluster = false;
+    quick.chosen_members.clear();
     return quick;
   };
   completion_sources sources;
@@ -87,15 +92,22 @@ void offer_completions(const std::vector<std::string>& words) {
 
 int run(const invocation& asked) {
   constexpr std::pair<std::string_view, void (*)(const invocation&)> commands[] = {
-      {"get", run_get},         {"put", run_put},         {"erase", run_erase},
-      {"ls", run_ls},           {"tree", run_tree},       {"watch", run_watch},
-      {"history", run_history}, {"diff", run_diff},       {"rollback", run_rollback},
-      {"import", run_import},   {"export", run_export},   {"txn", run_txn},
-      {"status", run_status},   {"members", run_members}, {"leader", run_leader},
-      {"backup", run_backup},   {"check", run_check},     {"completion", run_completion},
-      {"leases", run_leases},   {"unlock", run_unlock},   {"settings", run_settings},
-      {"fleet", run_fleet},     {"rollout", run_rollout}, {"upgrade", run_upgrade},
-      {"hosts", run_hosts},     {"sync", run_sync}};
+      {"get", run_get},           {"put", run_put},
+      {"erase", run_erase},       {"ls", run_ls},
+      {"tree", run_tree},         {"watch", run_watch},
+      {"history", run_history},   {"diff", run_diff},
+      {"rollback", run_rollback}, {"import", run_import},
+      {"export", run_export},     {"txn", run_txn},
+      {"status", run_status},     {"members", run_members},
+      {"leader", run_leader},     {"backup", run_backup},
+      {"check", run_check},       {"completion", run_completion},
+      {"leases", run_leases},     {"unlock", run_unlock},
+      {"settings", run_settings}, {"fleet", run_fleet},
+      {"rollout", run_rollout},   {"upgrade", run_upgrade},
+      {"hosts", run_hosts},       {"sync", run_sync},
+      {"restore", run_restore},   {"recover", run_recover},
+      {"secret", run_secret},     {"certificate", run_certificate},
+      {"metrics", run_metrics},   {"ui", run_ui}};
   if (asked.has("version"))
     return print(fmt::format("confman {}, {}\n", CONFMAN_VERSION_STRING, tls_support)), 0;
   if (asked.has("help")) return print(help_text(asked.command)), 0;
@@ -109,6 +121,11 @@ int run(const invocation& asked) {
 
 // What a user of the command line can do about an error of the library.
 std::string advice(std::error_code cause, const invocation& asked) {
+  if (cause == errc::unreachable && !asked.unused_members.empty())
+    return fmt::format(
+        "{} is the default address. The server's options list other members, but a script may mean another "
+        "cluster than those. To use them, set CONFMAN_ADDRESS={}",
+        default_address, shell_word(asked.unused_members));
   if (cause == errc::unreachable && !asked.has("address"))
     return fmt::format(
         "{} is the default address, used because none was given: specify your members' addresses with "
@@ -117,10 +134,16 @@ std::string advice(std::error_code cause, const invocation& asked) {
   if (cause == errc::bad_frame)
     return "Is that an HTTP port? confman needs the port on which the members talk to each other, such as "
            "7401";
+  if (cause == errc::tls_mismatch && has_secret(asked))
+    return asked.dials_plain
+               ? "The cluster has left the first stage of its move to TLS: unset CONFMAN_TLS_STAGE"
+               : "For a cluster that uses plain text, unset CONFMAN_SECRET and CONFMAN_SECRET_FILE";
   if (cause == errc::tls_mismatch)
-    return asked.has("cert") ? "For a cluster that uses plain text, leave out --ca, --cert and --key, and "
-                               "unset their environment variables"
-                             : "Give --ca, --cert and --key, or set CONFMAN_CA, CONFMAN_CERT and CONFMAN_KEY";
+    return asked.has("cert")
+               ? "For a cluster that uses plain text, leave out --ca, --cert and --key, and "
+                 "unset their environment variables"
+               : "Give --ca, --cert and --key, or set CONFMAN_CA, CONFMAN_CERT and CONFMAN_KEY. If the "
+                 "cluster has a secret, set CONFMAN_SECRET or CONFMAN_SECRET_FILE instead";
   if (cause == errc::no_leader || cause == errc::timed_out) {
     const bool may_be_stale = asked.command && asked.command->flags.find("stale") != std::string_view::npos;
     return fmt::format("run `confman status` to find the cause{}",

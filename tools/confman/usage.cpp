@@ -13,16 +13,21 @@
 namespace confman::cli {
 namespace {
 
-constexpr std::string_view common_flags = "address cluster space timeout ca cert key json help";
+constexpr std::string_view common_flags =
+    "address config cluster space timeout secret-file ca cert key json help";
 
 // clang-format off
 constexpr flag_usage flags[] = {
-    {"address", 'a', "HOST:PORT,...", "CONFMAN_ADDRESS", "members to connect to; default 127.0.0.1:7401"},
+    {"address", 'a', "HOST:PORT,...", "CONFMAN_ADDRESS",
+     "members to connect to; default: those of the server's CONFMAN_MEMBERS, or 127.0.0.1:7401"},
+    {"config", 0, "FILE", "", "take the members and credentials from the server's TOML file"},
     {"cluster", 0, "NAME", "CONFMAN_CLUSTER", "connect only to a cluster with this name"},
     {"space", 0, "NAME", "CONFMAN_SPACE",
      "keys of a partitioned cluster: partitioned (the default) or config"},
     {"timeout", 0, "TIME", "CONFMAN_TIMEOUT",
      "time limit for each request, such as 500ms or 1m; default 10s"},
+    {"secret-file", 0, "FILE", "CONFMAN_SECRET_FILE",
+     "TLS: the cluster's secret, which CONFMAN_SECRET can hold instead"},
     {"ca", 0, "FILE", "CONFMAN_CA", "TLS: the certificate of the cluster's CA"},
     {"cert", 0, "FILE", "CONFMAN_CERT", "TLS: your certificate"},
     {"key", 0, "FILE", "CONFMAN_KEY", "TLS: your certificate's private key"},
@@ -86,6 +91,17 @@ constexpr flag_usage flags[] = {
     {"program", 0, "NAME", "", "use only the catalogs of this program"},
     {"all", 0, "", "", "list each process"},
     {"watch", 0, "", "", "follow the rollout until it ends or pauses; exit code 1 if it fails"},
+    {"valid", 0, "TIME", "", "how long the certificate is valid, at most 366d; default 30d"},
+    {"relay", 0, "", "", "let the certificate also serve other readers"},
+    {"members", 0, "LIST", "", "the members of the new cluster; default CONFMAN_MEMBERS"},
+    {"directory", 0, "PATH", "", "this machine's data directory; default CONFMAN_DIRECTORY"},
+    {"id", 0, "NUMBER", "", "this machine's id, or its position in a list without ids"},
+    {"copy", 0, "", "", "make a separate cluster, which the old one's readers do not follow"},
+    {"new-cluster", 0, "NAME", "", "give the cluster a new name, as a partitioned one needs"},
+    {"revisions-above", 0, "REVISION", "", "begin above this revision too, such as that of a later restore"},
+    {"partitions", 0, "NUMBER", "", "partitions of the new cluster; default: as before"},
+    {"replicas", 0, "NUMBER", "", "replicas of each partition; default: as before"},
+    {"http", 0, "HOST:PORT", "", "serve HTTP at this address"},
 };
 
 constexpr flag_usage write_flags[] = {
@@ -290,9 +306,27 @@ const std::vector<command_usage> commands = {
      "The file is verified, and only you can read it. A new cluster can be restored\n"
      "from it. Without --stale it contains every write committed before the command\nstarted.",
      "backup billing-$(date +%F).backup"},
+    {"restore", "FILE",
+     "members directory id copy new-cluster partitions replicas revisions-above yes dry-run",
+     "rebuild a cluster from a backup",
+     "Stop the servers of all listed machines, and run this with their variables on\n"
+     "the machine whose address sorts first. It shows its plan, and asks. Then start\n"
+     "the servers: the other machines join, and the readers follow. On those machines\n"
+     "the command only sets old data aside. With --new-cluster, every listed machine\n"
+     "restores the file into an empty directory.",
+     "restore billing.backup\nrestore billing.backup --copy --members staging-0 --directory data\n"
+     "restore carts.backup --cluster carts --new-cluster carts-2"},
+    {"recover", "[PATH...]",
+     "members directory id copy new-cluster partitions replicas revisions-above yes dry-run",
+     "rebuild a cluster from a surviving member",
+     "Use it when most members have lost their data for good. Stop all listed servers,\n"
+     "and run it with their variables on one survivor. It shows what may be lost, and\n"
+     "asks. PATH is the survivor's data directory, by default this machine's, and its\n"
+     "files are kept. A partitioned cluster takes the directories of all survivors.",
+     "recover --dry-run\nrecover\nrecover old-1 old-4 --new-cluster carts-2 --directory data"},
     {"check", "[FILE]", "skip wait rotation", "check the cluster or a backup; exit code 1 on a problem",
      "The checks: leader, answers, spare, members, lag, states, disk, bounds,\n"
-     "certificates, versions, leases, values, splits, strays, rollouts, limits,\nprocesses. "
+     "certificates, ports, versions, leases, values, splits, strays, rollouts, limits,\nprocesses. "
      "A partitioned cluster also has: hosts, partitions, replicas, moves.\n"
      "With --wait it repeats the checks until they all pass. Run that between the\n"
      "restarts of a rolling restart. Add --rotation before you remove an old CA.",
@@ -301,6 +335,22 @@ const std::vector<command_usage> commands = {
      "Raises the format of the cluster's data, after confirmation. All members must\n"
      "run confman 0.3 or later, and cannot be downgraded to 0.2.0 afterwards.",
      "upgrade\nupgrade --yes"},
+    {"metrics", "", "http", "print the members' metrics, or serve them",
+     "The format is that of Prometheus. With --http it answers GET /metrics until it\n"
+     "gets a signal. That port authenticates nobody, and shows no key or value.",
+     "metrics\nmetrics --http 127.0.0.1:9401"},
+    {"ui", "", "http", "serve the web page on this machine",
+     "Prints a URL with a token, and serves it until it gets a signal. The page has\n"
+     "your permissions. The address must be a loopback one; default: a free port.",
+     "ui\nui --http 127.0.0.1:8400"},
+    {"secret", "", "", "generate a secret that secures a cluster",
+     "Give it to all servers and operators in CONFMAN_SECRET, or in the file that\n"
+     "CONFMAN_SECRET_FILE names. Whoever has it has every permission.",
+     "secret > billing.secret"},
+    {"certificate", "ROLE FILE", "valid relay", "issue a certificate with a role from the secret",
+     "ROLE may be ROLE/NAME. FILE gets the certificate, its key and the CAs, so name\n"
+     "it in both CONFMAN_CERT and CONFMAN_CA. The members need the role in CONFMAN_ROLE.",
+     "certificate billing/web-7 web-7.pem --valid 90d"},
     {"completion", "SHELL", "", "print a completion script for bash, zsh or fish", "",
      "completion bash > ~/.local/share/bash-completion/completions/confman\n"
      "completion zsh > \"${fpath[1]}/_confman\"\ncompletion fish > ~/.config/fish/completions/confman.fish"},

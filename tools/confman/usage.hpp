@@ -52,7 +52,8 @@ inline constexpr std::string_view default_address = "127.0.0.1:7401";
 inline constexpr std::string_view format_names =
     "dump json yaml toml env properties ini gflags directory etcd consul";
 inline constexpr std::string_view check_names =
-    "leader answers spare members lag states disk bounds certificates versions leases values splits strays "
+    "leader answers spare members lag states disk bounds certificates ports versions leases values splits "
+    "strays "
     "rollouts limits processes";
 inline constexpr std::string_view host_check_names = "hosts partitions replicas moves";
 

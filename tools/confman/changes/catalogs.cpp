@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "confman/detail/fleet/open_port.hpp"
 #include "exit_code.hpp"
 
 namespace confman::cli {
@@ -176,20 +177,26 @@ std::shared_ptr<const fleet_report> report_on_fleet(cluster& in, std::chrono::mi
   return std::make_shared<const fleet_report>(std::move(report));
 }
 
-std::vector<machine_problem> machine_problems(cluster& in, const survey& all) {
-  std::vector<machine_problem> found;
-  if (!is_upgraded(all) || all.is_partitioned()) return found;
-  for (control::list_processes asked;;) {
-    const result<control::process_page> page =
-        in.ask(asked, /*needs_leader=*/static_cast<bool>(all.leader_id()));
-    if (!page) return found;
-    for (const control::listed_process& one : page->processes) {
-      const auto report = detail::fleet::member_report_of(one.status.row);
-      if (report && report->has_problem && one.status.state == detail::fleet::presence::live)
-        found.push_back({node_id(report->id), one.status.row.name, report->problem});
-    }
-    if (!page->truncated || page->processes.empty()) return found;
+std::vector<control::listed_process> listed_processes(cluster& in, const survey& all) {
+  std::vector<control::listed_process> found;
+  for (control::list_processes asked; is_upgraded(all);) {
+    result<control::process_page> page = in.ask(asked, /*needs_leader=*/static_cast<bool>(all.leader_id()));
+    if (!page || page->processes.empty()) break;
     asked.start_after = page->processes.back().status.row.id;
+    std::ranges::move(page->processes, std::back_inserter(found));
+    if (!page->truncated) break;
+  }
+  return found;
+}
+
+void add_process_reports(cluster& in, survey& all) {
+  for (const control::listed_process& one : listed_processes(in, all)) {
+    const detail::fleet::process_row& row = one.status.row;
+    if (one.status.state != detail::fleet::presence::live) continue;
+    if (const auto report = detail::fleet::member_report_of(row); report && report->has_problem)
+      all.machines.push_back({node_id(report->id), row.name, report->problem});
+    for (const detail::fleet::label& label : row.labels)
+      if (label.name == detail::fleet::open_port_label) all.open_ports.emplace_back(row.name, label.value);
   }
 }
 

@@ -59,7 +59,9 @@ template <class Ask>
 [[nodiscard]] std::shared_ptr<const fleet_report> report_on_fleet(cluster& in,
                                                                   std::chrono::milliseconds wait);
 
-// Returns what the processes report about their members, or nothing if the cluster cannot tell.
-[[nodiscard]] std::vector<machine_problem> machine_problems(cluster& in, const survey& all);
+// Returns the processes that the members know, or as many as can be listed now.
+[[nodiscard]] std::vector<control::listed_process> listed_processes(cluster& in, const survey& all);
+// Sets survey::machines and survey::open_ports.
+void add_process_reports(cluster& in, survey& all);
 
 }  // namespace confman::cli

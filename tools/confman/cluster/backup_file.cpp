@@ -2,7 +2,12 @@
 
 #include <fmt/format.h>
 
+#include <set>
+
+#include "confman/detail/catalog/store.hpp"
+#include "confman/detail/map/map_state.hpp"
 #include "confman/detail/map/state_loader.hpp"
+#include "confman/detail/node/expected_cluster.hpp"
 #include "confman/detail/partition/backup/backup_file.hpp"
 #include "confman/detail/platform/regular_file.hpp"
 #include "confman/detail/storage/snapshot_reader.hpp"
@@ -32,7 +37,21 @@ result<backup_contents> read_partitioned(const backup_input& input,
                          found->partitioned_keys,
                          found->manifest.partitions(),
                          found->config_keys,
-                         found->manifest.time.micros()};
+                         found->manifest.time.micros(),
+                         found->manifest.replicas};
+}
+
+// A node names its cluster after its program. After a restore, the id no longer shows which one that was.
+std::string probable_cluster(loaded_map state, cluster_id id) {
+  map_state map;
+  map.adopt(std::move(state));
+  const auto catalogs = detail::catalog::store().refresh(map.read());
+  std::set<std::string> programs;
+  for (const detail::catalog::entry& one : catalogs->entries()) {
+    if (cluster_of_name(one.content->program) == id) return one.content->program;
+    if (one.content->program != "confmand") programs.insert(one.content->program);
+  }
+  return programs.size() == 1 ? *programs.begin() : "";
 }
 
 }  // namespace
@@ -60,9 +79,11 @@ result<backup_contents> read_backup(const std::string& path,
     if (!*more) break;
     if (failure bad = loader.append(block)) return bad;
   }
-  const result<loaded_map> state = loader.finish();
+  result<loaded_map> state = loader.finish();
   if (!state) return state.error();
-  return backup_contents{reader->meta(), reader->size(), state->size()};
+  backup_contents found{reader->meta(), reader->size(), state->size()};
+  found.probable_cluster = probable_cluster(*std::move(state), reader->header().cluster);
+  return found;
 }
 
 }  // namespace confman::cli

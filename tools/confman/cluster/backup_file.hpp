@@ -18,6 +18,9 @@ struct backup_contents {
   std::uint32_t partitions = 0;
   std::uint64_t config_keys = 0;
   std::int64_t time = 0;  // microseconds since 1970
+  std::uint32_t replicas = 0;
+  // The backup of a config_map has only the id of its cluster. That may come from the name of a program.
+  std::string probable_cluster{};
 };
 
 // Checks every block, and builds a config_map's state, which takes as much memory as in a member. Calls

@@ -7,6 +7,7 @@
 #include <future>
 #include <mutex>
 
+#include "cluster/connection.hpp"
 #include "cluster/surveys.hpp"
 #include "confman/client.hpp"
 #include "confman/detail/client/command_line.hpp"
@@ -20,55 +21,11 @@
 #include "system/terminal.hpp"
 #include "text/text.hpp"
 #include "text/views.hpp"
-#if defined(CONFMAN_CLI_TLS)
-#include "confman/tls.hpp"
-#endif
 
 namespace confman::cli {
 namespace {
 
 using namespace std::chrono_literals;
-
-std::shared_ptr<security> security_of(const invocation& asked) {
-  if (!asked.has("ca") && !asked.has("cert") && !asked.has("key")) return nullptr;
-#if defined(CONFMAN_CLI_TLS)
-  if (!asked.has("ca") || !asked.has("cert"))
-    wrong_usage(
-        "TLS needs --ca and --cert. It also needs --key, unless the key is in the certificate's file");
-  return value_of(load_tls({.certificate = asked.text("cert"),
-                            .key = asked.text(asked.has("key") ? "key" : "cert"),
-                            .authority = asked.text("ca")}));
-#else
-  wrong_usage(
-      "this confman was built without TLS, so it can't use --ca, --cert and --key or the corresponding "
-      "environment variables: build confman with -DCONFMAN_TLS=ON");
-#endif
-}
-
-client_options options_of(const invocation& asked, const std::function<void()>& on_unserved) {
-  client_options o;
-  o.addresses = asked.addresses();
-  o.wait_for_cluster = asked.waits_for_cluster;
-  o.cluster = asked.text("cluster");
-  o.config_space = !asked.command || !works_on_partitions(*asked.command) || asked.text("space") == "config";
-  o.tls = security_of(asked);
-  o.request_timeout = asked.time("timeout").value_or(o.request_timeout);
-  if (o.request_timeout < 10ms || o.request_timeout > 1h)
-    wrong_usage("--timeout must be between 10ms and 1h");
-  o.connect_timeout = std::min(o.connect_timeout, o.request_timeout);
-  o.session_time_to_live = std::max(o.session_time_to_live, 2 * o.request_timeout);
-  // Without these lines a watch looks the same during an outage as while nothing changes.
-  if (asked.is("watch"))
-    o.on_log = [](const event& e) {
-      if (e.kind == event_kind::lag) tell("confman: " + e.what);
-    };
-  if (on_unserved)
-    o.on_log = [on_unserved](const event& e) {
-      if (e.kind == event_kind::lag) on_unserved();
-    };
-  require_success(validate(o));
-  return o;
-}
 
 template <class WatchOptions>
 bool hides_records(const WatchOptions& what) {

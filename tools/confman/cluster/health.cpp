@@ -9,6 +9,7 @@
 #include <tuple>
 
 #include "changes/fleet_health.hpp"
+#include "cluster/open_ports.hpp"
 #include "hosts/host_health.hpp"
 #include "text/amounts.hpp"
 #include "text/text.hpp"
@@ -130,6 +131,7 @@ class examination {
     check("disk", &examination::disk);
     check("bounds", &examination::bounds);
     check("certificates", &examination::certificates);
+    std::ranges::move(examine_ports(all_), std::back_inserter(found_));
     check("versions", &examination::versions);
     check("leases", &examination::leases);
     std::ranges::move(examine_fleet(all_), std::back_inserter(found_));
@@ -429,7 +431,9 @@ class examination {
       look(r->authority_issued, r->figures.authority_expiry,
            fmt::format("a CA that {} trusts", node(r->node.id)));
     }
-    if (first == std::chrono::seconds::max()) return skip("the members don't use TLS");
+    if (first == std::chrono::seconds::max())
+      return all_.best().authority_id != 0 ? "the members use a secret, which does not expire"
+                                           : skip("the members don't use TLS");
     return of_those_asked("the earliest certificate expiry is in " + time_in_words(first));
   }
 
@@ -577,19 +581,11 @@ std::vector<finding> examine(const survey& all) {
 }
 
 std::vector<std::string> warnings(const survey& all) {
-  std::vector<std::string> exposed;
-  for (const node_id id : all.members().ids())
-    if (const member_report* r = all.answer_of(id); r && r->plain_beyond_loopback.value_or(false))
-      exposed.push_back(node(id));
   std::vector<std::string> found;
   if (const std::string reach = reach_in_words(all); !reach.empty() && !all.is_partitioned())
     found.push_back(fmt::format("{}; the table shows what {} knows", reach, node(all.best().node.id)));
   if (std::string quotas = different_quotas(all); !quotas.empty()) found.push_back(std::move(quotas));
-  if (exposed.empty()) return found;
-  found.push_back(
-      fmt::format("{} {} clients without TLS on a non-loopback address: values travel unencrypted, and "
-                  "clients are not authenticated. Set up TLS, or listen at 127.0.0.1",
-                  listed(exposed), exposed.size() == 1 ? "serves" : "serve"));
+  if (std::string exposed = open_member_ports(all); !exposed.empty()) found.push_back(std::move(exposed));
   return found;
 }
 

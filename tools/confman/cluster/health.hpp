@@ -60,7 +60,9 @@ struct survey {
   // The caller sets this to the authority_id that everything must use by now, to check a CA rotation.
   std::optional<std::uint64_t> rotated_to{};
   std::shared_ptr<const fleet_report> fleet{};  // It is null unless the caller has asked for it.
-  std::vector<machine_problem> machines{};      // The caller sets it.
+  // The caller sets these two. An open port has the name of its process, and a description.
+  std::vector<machine_problem> machines{};
+  std::vector<std::pair<std::string, std::string>> open_ports{};
 
   // Null unless a member says of itself that it leads, in the highest term that a leader claims.
   [[nodiscard]] const member_report* leader() const;

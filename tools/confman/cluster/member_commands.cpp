@@ -214,7 +214,7 @@ std::optional<node_status> hand_over(cluster& in, const node_status& before, nod
 void run_status(const invocation& asked) {
   cluster in(asked);
   survey all = in.ask_all();
-  all.machines = machine_problems(in, all);
+  add_process_reports(in, all);
   print(status_view(all, asked.has("json")));
   if (upgrade_is_due(all) && !asked.has("json"))
     tell("an upgrade is due: run `confman upgrade` to enable catalogs, rollouts and durable history");
@@ -243,7 +243,7 @@ void run_check(const invocation& asked) {
       all = in.ask_all();
       if (asked.has("rotation")) all.rotated_to = in.authority_id();
       if (is_upgraded(all) && all.leader_id()) all.fleet = report_on_fleet(in, fleet_wait);
-      all.machines = machine_problems(in, all);
+      add_process_reports(in, all);
     } catch (const command_error& error) {
       if (last || error.code() != exit_code::not_done) throw;
       holders = {};
