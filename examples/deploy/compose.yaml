@@ -6,6 +6,8 @@ x-billing: &billing
   environment:
     CONFMAN_MEMBERS: billing-0,billing-1,billing-2
     CONFMAN_DIRECTORY: /data/confman
+    CONFMAN_SECRET_FILE: /run/secrets/confman
+  secrets: [confman]
   healthcheck:  # Your server answers with node.ready().
     test: [CMD, curl, --fail, --silent, "http://127.0.0.1:8080/ready"]
     interval: 2s
@@ -18,3 +20,4 @@ services:
   worker: {<<: *billing, volumes: [/data], deploy: {replicas: 2}}
 
 volumes: {billing-0: {}, billing-1: {}, billing-2: {}}
+secrets: {confman: {file: billing.secret}}  # Create it with `confman secret`.

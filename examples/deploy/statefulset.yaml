@@ -32,6 +32,7 @@ spec:
           env:
             - {name: CONFMAN_MEMBERS, value: "billing-0.billing,billing-1.billing,billing-2.billing"}
             - {name: CONFMAN_DIRECTORY, value: /data/confman}
+            - {name: CONFMAN_SECRET_FILE, value: /run/confman/secret}
             - {name: CONFMAN_LISTEN, value: "0.0.0.0:7401"}  # Readers ignore it.
           ports: [{name: confman, containerPort: 7401}, {name: http, containerPort: 8080}]
           # Your server answers /ready with node.ready(). It answers /alive without asking the node, because a
@@ -39,7 +40,9 @@ spec:
           startupProbe: {httpGet: {path: /alive, port: http}, periodSeconds: 2, failureThreshold: 60}
           livenessProbe: {httpGet: {path: /alive, port: http}, periodSeconds: 10}
           readinessProbe: {httpGet: {path: /ready, port: http}, periodSeconds: 2}
-          volumeMounts: [{name: data, mountPath: /data}]
+          volumeMounts: [{name: data, mountPath: /data}, {name: secret, mountPath: /run/confman}]
+      # confman secret | kubectl create secret generic billing --from-file=secret=/dev/stdin
+      volumes: [{name: secret, secret: {secretName: billing}}]
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 2Gi}}}

@@ -9,6 +9,7 @@ groups:
         expr: |
           confman_running == 0
             or (confman_has_leader == 0 unless (confman_cut_off == 0 and on (job) confman_is_leader == 1))
+            or (confman_member_up == 0 unless on (job) confman_member_up == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -21,6 +22,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} should vote and does not: its log says why"
+
+      # `confman metrics` supplies the series of this rule and the next. Scrape it with honor_labels.
+      - alert: ConfmanMemberDown
+        expr: confman_member_up == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer: confman check says more"
+
+      - alert: ConfmanProcessesCutOff
+        expr: max by (job) (confman_cut_off_processes) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} processes of {{ $labels.job }} are lost: confman fleet names them"
 
       - alert: ConfmanReaderStale
         expr: confman_reader_is_current == 0 or confman_reader_age_seconds > 60
@@ -85,8 +101,12 @@ groups:
         annotations:
           summary: "{{ $labels.job }} will refuse puts soon: erase keys, or raise max_state_bytes"
 
+      # A short-lived certificate is usually renewed when a third of its lifetime remains.
       - alert: ConfmanCertificateEnds
-        expr: confman_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
+        expr: |
+          confman_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
+            unless confman_certificate_expiry_timestamp_seconds - time() > (
+              confman_certificate_expiry_timestamp_seconds - confman_certificate_issue_timestamp_seconds) / 4
         labels: {severity: warning}
         annotations:
           summary: "the {{ $labels.use }} certificate of {{ $labels.instance }} ends within 14 days"

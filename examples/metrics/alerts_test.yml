@@ -131,6 +131,48 @@ tests:
           - exp_labels: {severity: warning, instance: bad, use: member}
             exp_annotations: {summary: the member certificate of bad ends within 14 days}
 
+  # The certificates last an hour. That of `good` is renewed after 40 minutes.
+  - interval: 10m
+    input_series:
+      - {series: 'confman_certificate_issue_timestamp_seconds{instance="bad",use="member"}', values: 0x6}
+      - {series: 'confman_certificate_expiry_timestamp_seconds{instance="bad",use="member"}', values: 3600x6}
+      - {series: 'confman_certificate_issue_timestamp_seconds{instance="good"}', values: 0x4 2400x1}
+      - {series: 'confman_certificate_expiry_timestamp_seconds{instance="good"}', values: 3600x4 6000x1}
+    alert_rule_test:
+      - {eval_time: 41m, alertname: ConfmanCertificateEnds}
+      - eval_time: 51m
+        alertname: ConfmanCertificateEnds
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, use: member}
+            exp_annotations: {summary: the member certificate of bad ends within 14 days}
+
+  # These series come from `confman metrics`, which reaches no member of `worse` in the second minute.
+  - interval: 1m
+    input_series:
+      - {series: 'confman_member_up{job="bad",instance="a"}', values: 0x6}
+      - {series: 'confman_member_up{job="bad",instance="b"}', values: 1x6}
+      - {series: 'confman_member_up{job="good",instance="a"}', values: 1 1 1 0 1x3}
+      - {series: 'confman_member_up{job="worse",instance="a"}', values: 0 0 1x4}
+      - {series: 'confman_cut_off_processes{job="bad"}', values: 2x6}
+      - {series: 'confman_cut_off_processes{job="good"}', values: 1 1 0x4}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: ConfmanUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: worse, instance: a}
+            exp_annotations: {summary: "a has ended or knows no leader: its log says why"}
+      - {eval_time: 4m, alertname: ConfmanMemberDown}
+      - eval_time: 5m
+        alertname: ConfmanMemberDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad, instance: a}
+            exp_annotations: {summary: "a does not answer: confman check says more"}
+      - eval_time: 5m
+        alertname: ConfmanProcessesCutOff
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations: {summary: "2 processes of bad are lost: confman fleet names them"}
+
   - interval: 1m
     input_series:
       - {series: 'confman_refusing_processes{job="bad"}', values: 2x30}
