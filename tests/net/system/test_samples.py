@@ -10,9 +10,10 @@ VALUES = "16 workers, values, ready, "
 
 
 def variables_of(sample, pattern):
-    """Returns the sample's variables as options. Each machine has a directory of its own instead."""
+    """Returns the sample's variables as options. Each machine has its own directory instead."""
     found = dict(re.findall(pattern, (ROOT / "examples/deploy" / sample).read_text()))
     assert found.pop("DIRECTORY")
+    assert found.pop("SECRET_FILE")  # The harness gives the secret in a variable.
     return {name.lower(): value for name, value in found.items()}
 
 

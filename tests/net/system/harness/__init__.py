@@ -1,7 +1,7 @@
 """The harness for tests of real processes. ../conftest.py offers its classes as fixtures."""
 
 from .checks import PATIENCE, Unavailable, Wrong, equal, eventually, in_parallel, require, until
-from .cluster import Cluster, HostCluster
+from .cluster import Cluster, HostCluster, secret_of
 from .daemons import DaemonCluster, request
 from .paths import ROOT, built, place
 from .ports import free_address, free_port
@@ -33,6 +33,7 @@ __all__ = [
     "request",
     "require",
     "run",
+    "secret_of",
     "unshared",
     "until",
 ]

@@ -1,5 +1,6 @@
 """A cluster of real processes. Calling it runs the command line against its members."""
 
+import hashlib
 import os
 import shutil
 import signal
@@ -12,12 +13,20 @@ from .ports import free_address
 from .process import ENVIRONMENT, Processes, run
 
 
+def secret_of(seed):
+    """Returns a secret in the format of `confman secret`."""
+    key = hashlib.sha256(seed.encode()).digest()
+    return f"confman1_{key.hex()}{hashlib.sha256(key).hexdigest()[:8]}"
+
+
 class Cluster(Processes):
     """The members run the README's program. An option such as election_ms=500 becomes a CONFMAN_ variable.
 
     Member i runs on the i-th machine, counted from 1, or on loopback if there are no machines. A subclass
-    runs another program by overriding command().
+    runs another program by overriding command(). On machines, all clusters of strict programs share a secret.
     """
+
+    is_strict = True
 
     def __init__(self, build, directory, nodes=(1, 2, 3), machines=(), **options):
         super().__init__(directory)
@@ -37,6 +46,13 @@ class Cluster(Processes):
             "LC_ALL": "C.UTF-8",
             "PATH": os.path.dirname(self.program) + ":" + os.environ["PATH"],
         }
+        if machines and self.is_strict and "allow_open_port" not in options:
+            self.use_secret(secret_of("machines"))
+
+    def use_secret(self, secret):
+        """Processes that start from now on have this secret, and so does the command line."""
+        self.options["secret"] = self.environment["CONFMAN_SECRET"] = secret
+        return self
 
     def another(self, name, nodes, **options):
         return type(self)(self.build, self.path(name), nodes, **options)
@@ -58,7 +74,7 @@ class Cluster(Processes):
     def command(self, i, **options):
         listed = [machine.name for machine in self.machines.values()] or self.addresses.values()
         given = {"members": ",".join(listed), "directory": self.data(i), **options}
-        variables = (f"CONFMAN_{name.upper()}={value}" for name, value in given.items())
+        variables = (f"CONFMAN_{name.upper()}={value}" for name, value in given.items() if value is not None)
         return [
             "env",
             *variables,
@@ -172,6 +188,8 @@ class Cluster(Processes):
 
 class HostCluster(Cluster):
     """The members run cli/host.cpp, which has many settings and can host partitions."""
+
+    is_strict = False
 
     def words(self, given):
         return [built(self.build, "confman_cli_host"), *(f"{name}={value}" for name, value in given.items())]

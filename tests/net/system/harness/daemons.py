@@ -24,6 +24,8 @@ def request(address, method, target, body=None, timeout=20):
 class DaemonCluster(Cluster):
     """An option such as election_ms=500 becomes a flag. The option `members` takes ids."""
 
+    is_strict = False
+
     def __init__(self, *arguments, **options):
         super().__init__(*arguments, **options)
         self.confmand = built(self.build, "confmand")

@@ -528,7 +528,7 @@ def test_a_rollout_shows_its_progress_and_can_be_aborted(c, b):
         b.sees("#fleet-rows td", "Uses the value of a rollout")
         b.until(lambda: b.look("return document.querySelector('progress').value"), bool, "time should pass")
         looks_right(b, "rollout")
-        b.tab_to(newest + "button", backwards=True)
+        b.tab_to(newest + ".abort", backwards=True)
         b.press(Keys.ENTER)
         b.sees(newest + ".outcome", "Aborted")
         require(b.focus_is(newest + "h3"), "the focus has left with the button")
