@@ -16,7 +16,8 @@ set(handlers http_access http_admin http_api http_past http_read http_rollouts h
              repeated_write write_checks)
 set(others ask_leader http_server watch_stream)
 set(small change_list http_request json percent precondition problem)
-add_library(confman_http STATIC "${folder}/../common/json_writer.cpp" "${folder}/http_wire.cpp" page_files.cpp)
+add_library(confman_http STATIC "${folder}/../common/json_writer.cpp" "${folder}/http_wire.cpp"
+            page_files.cpp)
 set_target_properties(confman_http PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
 foreach(group handlers others small)
   list(TRANSFORM ${group} REPLACE ".+" "${folder}/\\0.cpp")

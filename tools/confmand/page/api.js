@@ -12,7 +12,7 @@ class Problem extends Error {
   }
 }
 
-// `confman ui` prints a URL with a token. The token leaves the URL, so that users can share the link to a key.
+// `confman ui` prints a URL with a token. The token leaves the URL, so that users can share links.
 function takeToken() {
   const given = new URLSearchParams(location.search).get('token');
   try {

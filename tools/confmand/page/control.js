@@ -19,7 +19,8 @@ function amountField(kind) {
   const field = element('input', {type: 'text', list: 'edit-units'});
   field.addEventListener('input', () => {
     const offered = isNumber(field.value) ? units[kind] : [];
-    byId('edit-units').replaceChildren(...offered.map(unit => element('option', {value: field.value + unit})));
+    const options = offered.map(unit => element('option', {value: field.value + unit}));
+    byId('edit-units').replaceChildren(...options);
   });
   return field;
 }

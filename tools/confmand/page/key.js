@@ -60,7 +60,7 @@ async function valueOf(v, version) {
 
 function showValue(v, version, value) {
   const facts = !version
-    ? 'There is no such key, either now or in the history of this member.'
+    ? 'No value is stored: there is no such key, either now or in the history.'
     : version.erased
       ? `Erased at revision ${version.revision}${version.orEarlier ? ' or earlier' : ''}`
       : `Revision ${version.revision} · ${value.hidden ? 'secret' : sizeInWords(version.size)}`;

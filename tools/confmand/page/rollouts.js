@@ -93,7 +93,8 @@ function cohortInWords({cohort, stage, bake_ms: bake}, elapsed) {
 function cardOf(rollout, now) {
   const card = cards.get(rollout.id) ?? newCard(rollout);
   const part = selector => card.querySelector(selector);
-  const {state, stage, stages, reason, ended} = rollout;
+  const {state, stage, stages, ended} = rollout;
+  const reason = state === 'paused' ? '' : rollout.reason; // It would name the command line.
   const [tone, words] = states[state] ?? ['unknown', state];
   const where = stage && state !== 'promoted' ? ` in stage ${stage} of ${stages.length - 1}` : '';
   redraw(part('.outcome'), [state, stage, reason], () => [
@@ -112,7 +113,8 @@ function cardOf(rollout, now) {
   const elapsed = Math.max(0, now - rollout.changed);
   part('progress').value = stage ? Math.min(1, elapsed / Math.max(1, rollout.bake_ms)) : 0;
   say(part('.cohort'), cohortInWords(rollout, elapsed));
-  for (const [action, applies] of Object.entries({continue: state === 'paused', promote: stage, abort: true})) {
+  const actions = {continue: state === 'paused', promote: stage, abort: true};
+  for (const [action, applies] of Object.entries(actions)) {
     const button = part(`.${action}`);
     button.setAttribute('aria-disabled', readOnly);
     if ((ended || !applies) && document.activeElement === button) part('h3').focus();

@@ -93,7 +93,8 @@ def test_ten_thousand_settings_have_pages_and_controls(shops, b):
 
 def test_a_rollout_is_continued_and_promoted(shops, b):
     card = "#rollout-list > li:first-child "
-    shops.put("/shop/timeout", "400ms", "-m", "The bank is slow")
+    for key, value in {"timeout": "400ms", "pool": "12", "flags/gift-cards": "true"}.items():
+        shops.put("/shop/" + key, value, "-m", "Launch")
     open_page(b, shops)
     choose(b, "/shop/pool")
     edit(b, "16")

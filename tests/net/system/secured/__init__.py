@@ -1,0 +1,1 @@
+"""These tests need only what the README installs, except for one of confmand."""

@@ -24,7 +24,8 @@ def test_a_certificate_names_a_host(machine, cluster):
     c = cluster(*(machine(f"billing-{i}") for i in range(3)), kind=ServerCluster, allow_open_port=0)
     c.options |= {"cluster": "shop", "role": "admin=read:/,write:/,administer"}
     c.make_certificates("certs", "admin")
-    c.environment |= dict(zip(("CONFMAN_CA", "CONFMAN_CERT", "CONFMAN_KEY"), c.credentials("admin")[1::2]))
+    _, ca, _, certificate, _, key = c.credentials("admin")
+    c.environment |= {"CONFMAN_CA": ca, "CONFMAN_CERT": certificate, "CONFMAN_KEY": key}
     files = {i: certify(c, each.name, f"member/{each.name}") for i, each in c.machines.items()}
     for i in c.nodes:
         c.start(i, **files[i])

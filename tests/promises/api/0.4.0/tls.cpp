@@ -6,7 +6,8 @@
 
 int main() try {
   job::within(240);
-  const std::string secret = "confman1_148de9c5a7a44d19e56cd9ae1a554bf67847afb0c58f6e12fa29ac7ddfca9940990fdc3d";
+  const std::string secret =
+      "confman1_148de9c5a7a44d19e56cd9ae1a554bf67847afb0c58f6e12fa29ac7ddfca9940990fdc3d";
   const job::scratch files;
   confman::options o;
   o.self = 1;
