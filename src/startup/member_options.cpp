@@ -193,7 +193,9 @@ class plain_dialer final : public security_view {
 };
 
 std::shared_ptr<security> load_at_stage(const given_options& given, std::uint64_t id, tls_options from) {
-  if (const given_option* const stage = given.find("tls-stage")) {
+  // The stage is that of the members, so it concerns a reader only if that shares their options.
+  const bool has_stage = id != 0 || from.certificate.empty() || given.find("tls-certificate");
+  if (const given_option* const stage = has_stage ? given.find("tls-stage") : nullptr) {
     const result<tls_stage> parsed = parse_tls_stage(stage->value);
     if (!parsed) refuse(stage->source + ": " + parsed.error().what);
     from.stage = *parsed;

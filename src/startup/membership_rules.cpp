@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "confman/detail/base/error_text.hpp"
+#include "confman/detail/map/revision_skip.hpp"
 
 namespace confman::detail::startup {
 
@@ -271,6 +272,12 @@ void membership_rules::on_peer(std::uint64_t question, const result<probe_answer
   } else if (listed && directory_.has_joined && member_->status.last && listed->incarnation &&
              directory_.incarnation && listed->incarnation != directory_.incarnation) {
     const bool is_ahead = member_->status.applied > answer->applied || !owner_.member_precedes_reader();
+    if (member_->status.applied.value() >= answer->applied.value() + least_restore_skip)
+      return on_failure(
+          {errc::history_lost, "the data directory " + detail::quoted(options_.directory, 1024) +
+                                   " was restored, but the other members still run the old cluster. Stop all "
+                                   "servers, and run `confman restore` on the other listed machines too"},
+          false, now);
     on_failure({is_ahead ? errc::history_lost : errc::log_damaged,
                 "the cluster has replaced the data directory " + detail::quoted(options_.directory, 1024) +
                     (is_ahead ? ", but lacks some of its writes. Keep the directory, and find out whether "

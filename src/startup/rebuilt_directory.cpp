@@ -32,6 +32,7 @@ std::string unused_cluster_name() {
 rebuilt_directory::rebuilt_directory(const std::string& path)
     : path_(without_slashes(from_here(path))),
       own_(path_ + '/' + log_format::membership_name),
+      is_unused_(!name_is_taken(path_)),
       machine_(std::make_unique<machine_directory>(path_, true, "/", 0, std::nullopt)) {
   failure refused = machine_->lock();
   if (refused.code == errc::directory_in_use)
@@ -42,7 +43,7 @@ rebuilt_directory::rebuilt_directory(const std::string& path)
 }
 
 rebuilt_directory::~rebuilt_directory() {
-  remove_tree(draft());
+  remove_tree(is_unused_ ? path_ : draft());
 }
 
 // A later repair replaces the place of set_aside(), so the files get one of their own.
@@ -93,6 +94,7 @@ std::string rebuilt_directory::install(const options& made, const std::string& c
   std::partition(names.begin(), names.end(),
                  [](const std::string& name) { return name != log_format::identity_name; });
   std::string kept = set_aside();
+  is_unused_ = false;
   for (const std::string& name : names) {
     give_to_owner_of(path_, draft() + '/' + name);
     throw_if_failed(files.rename(draft() + '/' + name, path_ + '/' + name));

@@ -11,6 +11,7 @@
 #include "commands.hpp"
 #include "completion.hpp"
 #include "confman/detail/async/caught.hpp"
+#include "confman/detail/base/secret_text.hpp"
 #include "exit_code.hpp"
 #include "system/child.hpp"
 #include "system/system.hpp"
@@ -28,6 +29,13 @@ constexpr std::string_view tls_support = "without TLS";
 #endif
 
 invocation parse(const std::vector<std::string>& words) {
+  // Messages repeat arguments. Only the value of a key may be a secret, such as that of another cluster.
+  const bool puts = std::ranges::count(words, "put") != 0;
+  for (std::size_t i = 0; i < words.size(); ++i)
+    if (detail::contains_secret(words[i]) && !(puts && i > 0 && words[i - 1].starts_with('/')))
+      wrong_usage(
+          "an argument contains a secret: put that into CONFMAN_SECRET, or into the file that "
+          "CONFMAN_SECRET_FILE names");
   invocation asked = parse_arguments(words, environment_variable);
   if (asked.command && !asked.has("help") && !asked.is("secret") && !asked.is("completion"))
     use_environment(asked);

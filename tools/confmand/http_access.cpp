@@ -66,6 +66,11 @@ void http_api::check_role(const route& r, const request& req) const {
   if (!role_) return;
   if (flag_parameter(req, "force") && !role_->rights->administer)
     throw problem_with_text(control::denial(role_->role, "skip the checks", "administer"));
+  // A session's id alone would let a caller use up the sequence numbers of any other client.
+  const bool uses_session =
+      req.has_header("Idempotency-Key") || r.what == resource::sessions || r.what == resource::session;
+  if (uses_session && !role_->rights->administer)
+    throw problem_with_text(control::denial(role_->role, "use sessions over HTTP", "administer"));
   switch (r.what) {
     case resource::key:
       if (req.reads() || !wanted_condition(req).empty()) require(reading(r.key, false));
@@ -83,9 +88,6 @@ void http_api::check_role(const route& r, const request& req) const {
       require(reading(path, !key));
       return r.what == resource::diff ? void() : require(changing(path, !key));
     }
-    case resource::sessions:
-    case resource::session:
-      return require(protocol::open_session());
     case resource::members:
     case resource::member:
     case resource::promote:
@@ -97,6 +99,8 @@ void http_api::check_role(const route& r, const request& req) const {
       return require(protocol::take_snapshot());
     case resource::backup:
       return require(protocol::backup());
+    case resource::sessions:
+    case resource::session:
     case resource::settings:
     case resource::fleet:
     case resource::rollouts:

@@ -3,8 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <asio/io_context.hpp>
-#include <asio/ip/tcp.hpp>
 #include <utility>
 
 #include "confman/detail/base/secret_text.hpp"
@@ -47,29 +45,12 @@ void settle_credentials(invocation& asked) {
   asked.dials_plain = variable_text("CONFMAN_TLS_STAGE") == "accept";
 }
 
-bool is_default_address_in_use() {
-  asio::io_context io;
-  asio::ip::tcp::socket probe(io);
-  std::error_code refused;
-  probe.connect({asio::ip::address_v4::loopback(), startup::default_port}, refused);
-  return refused != asio::error::connection_refused;
-}
-
-// A script for an earlier release relies on the default address, and has neither a secret nor --config. It
-// can mean only the listed cluster if that has its member here, and no other process answers in its place.
-bool means_listed_cluster(const startup::given_options& given, const std::vector<std::string>& listed) {
-  const startup::host_identity host = startup::identify_this_host();
-  const auto is_here = [&](const std::string& address) {
-    return address.ends_with(fmt::format(":{}", startup::default_port)) &&
-           startup::is_this_machine(address, given, host);
-  };
-  return !given.is_on("dev") && std::ranges::any_of(listed, is_here) && !is_default_address_in_use();
-}
-
+// A script for an earlier release may rely on the default address, but has neither a secret nor --config.
 void use_server_options(invocation& asked) {
   const startup::given_options given = server_options(asked);
   const startup::given_option* const source = given.find(given.find("members") ? "members" : "address");
   const bool is_explicit = asked.has("config") || has_secret(asked) || startup::find_secret(given);
+  if (asked.has("address") && !asked.has("config") && !startup::find_secret(given)) return;
   if (!asked.has("address")) {
     if (!source && asked.has("config"))
       wrong_usage(fmt::format("{} lists no members: add --address", phrase(asked.text("config"))));
@@ -77,7 +58,7 @@ void use_server_options(invocation& asked) {
     std::vector<std::string> listed;
     for (const auto& [id, address] : startup::read_addresses(given, source->name)) listed.push_back(address);
     const std::string addresses = fmt::format("{}", fmt::join(listed, ","));
-    if (!is_explicit && !means_listed_cluster(given, listed)) return void(asked.unused_members = addresses);
+    if (!is_explicit || given.is_on("dev")) return void(asked.unused_members = addresses);
     asked.flags["address"] = addresses;
     asked.chosen_members =
         fmt::format("confman: using {} from {}", printable(addresses), printable(source->source));
@@ -122,16 +103,11 @@ startup::given_options server_options(const invocation& asked) {
 }
 
 void use_environment(invocation& asked) {
-  for (const auto& [name, value] : asked.flags)
-    if (detail::contains_secret(value))
-      wrong_usage(
-          fmt::format("--{} has a secret as its value: put that into CONFMAN_SECRET, or into the file "
-                      "that CONFMAN_SECRET_FILE names",
-                      name));
   settle_credentials(asked);
-  const bool has_server =
-      !variable_text("CONFMAN_MEMBERS").empty() || !variable_text("CONFMAN_CONFIG").empty();
-  if (!asked.has("config") && (asked.has("address") || !has_server)) return;
+  const bool needs_members = !asked.has("address") && !variable_text("CONFMAN_MEMBERS").empty();
+  const bool needs_file =
+      !variable_text("CONFMAN_CONFIG").empty() && !(asked.has("address") && has_secret(asked));
+  if (!asked.has("config") && !needs_members && !needs_file) return;
   try {
     use_server_options(asked);
   } catch (const failure_exception&) {

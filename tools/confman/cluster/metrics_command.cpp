@@ -32,7 +32,8 @@ metric_family member_up_family() {
       "confman_member_up", "1 if the member has answered `confman metrics`.", metric_family::kind::gauge, {}};
 }
 
-std::string metrics_of_cluster(cluster& in) {
+std::string metrics_of_cluster(cluster& in, const invocation& asked) {
+  const auto listed = asked.chosen_members.empty() ? std::vector<std::string>() : asked.addresses();
   const survey all = in.ask_members();
   std::vector<metric_family> families = metric_families({});
   for (metric_family& family : families) family.series.clear();
@@ -49,6 +50,12 @@ std::string metrics_of_cluster(cluster& in) {
         families[i].series.push_back(std::move(series));
       }
   }
+  // After a restore, a listed machine may never have joined.
+  if (listed.size() > up.series.size())
+    for (const std::string& address : listed)
+      if (std::ranges::none_of(all.members().ids(),
+                               [&](node_id id) { return all.members().find_member(id)->address == address; }))
+        up.series.push_back({{{"instance", address}}, 0, {}});
   families.push_back(std::move(up));
   families.push_back({"confman_cut_off_processes",
                       "Lost processes that no live one of their name replaces.",
@@ -64,7 +71,7 @@ void run_metrics(const invocation& asked) {
     wrong_usage("metrics prints the format of Prometheus: for JSON, run `confman status --json`");
   if (!asked.has("http")) {
     cluster in(asked);
-    return print(metrics_of_cluster(in));
+    return print(metrics_of_cluster(in, asked));
   }
   invocation quick = asked;  // Prometheus waits 10 s by default.
   quick.waits_for_cluster = false;
@@ -76,7 +83,7 @@ void run_metrics(const invocation& asked) {
   serve_metrics(asked, [&] {
     const result<std::string> text = attempt([&] {
       cluster in(quick);
-      return metrics_of_cluster(in);
+      return metrics_of_cluster(in, asked);
     });
     if (std::exchange(last_problem, text.error().what) != text.error().what && !text)
       tell("confman: " + last_problem);

@@ -14,6 +14,7 @@
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/startup/member_options.hpp"
 #include "confman/detail/startup/rebuilt_directory.hpp"
+#include "confman/detail/storage/file_paths.hpp"
 #include "confman/restore.hpp"
 #include "exit_code.hpp"
 #include "system/terminal.hpp"
@@ -92,6 +93,10 @@ class rebuild {
       wrong_usage(
           detail::startup::not_listed(given, host) +
           ". Run this on a listed machine. If its entry is an alias, add --id with the entry's position");
+    if (asked.has("copy") && before_.has_data && before_.address != listed_.at(self_))
+      wrong_usage(
+          fmt::format("{} holds another member's data: give the copy its own directory", phrase(directory_)));
+    is_new_ = !detail::name_is_taken(directory_);
     name_ = asked.has("cluster") ? asked.text("cluster") : given.text("cluster");
   }
 
@@ -202,6 +207,11 @@ class rebuild {
     plan += fmt::format("\nThis machine becomes node {} of {} in {}.", self_,
                         word(is_renamed() ? asked_.text("new-cluster") : name_), phrase(directory_));
     if (before_.has_data && !is_renamed()) plan += " Its present files move to a subdirectory.";
+    if (!is_renamed() && listed_.size() > 1 && !asked_.has("copy"))
+      plan += asked_.is("recover")
+                  ? "\nRecover on ONE machine only, and move the data directories of the others away."
+                  : "\nRun this command on each other listed machine that still has data, or the old cluster "
+                    "continues there.";
     plan += asked_.has("copy")
                 ? "\nThe old cluster's readers will not follow this copy."
                 : "\nThe readers will follow it. If a process may still hold a lock, wait 1.23 "
@@ -278,10 +288,11 @@ class rebuild {
                        .finish());
     print(fmt::format("{}: cluster {} with {}\n", phrase(directory_), word(name), counted(keys, "key")));
     if (!kept.empty()) print(fmt::format("The old files are in {}\n", phrase(kept)));
-    const char* const others =
-        o.members.size() > 1 ? "Run this command on the other listed machines too. "
-        : listed_.size() > 1 ? "Empty the data directories of the other listed machines, which then join. "
-                             : "";
+    if (is_new_)
+      tell("The directory is new. If the server runs as another user, `chown -R` it to that user.");
+    const char* const others = o.members.size() > 1 ? "Run this command on the other listed machines too. "
+                               : listed_.size() > 1 ? "The other listed machines join if they have no data. "
+                                                    : "";
     tell(fmt::format("{}Start the servers {}.", others, is_renamed() ? "with the new name" : "as usual"));
   }
 
@@ -290,6 +301,7 @@ class rebuild {
   std::uint64_t self_ = 0, readers_revision_ = 0;
   std::string directory_, name_;  // The name is that of the old cluster.
   stored_member before_;
+  bool is_new_ = false;  // The directory did not exist.
   std::optional<rebuilt_directory> place_;
 };
 

@@ -45,6 +45,7 @@ class rebuilt_directory {
 
  private:
   const std::string path_, own_;
+  bool is_unused_;  // This object has created the directory, and has installed nothing in it.
   const std::unique_ptr<machine_directory> machine_;
 };
 

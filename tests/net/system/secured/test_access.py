@@ -34,6 +34,12 @@ def test_a_certificate_names_a_host(machine, cluster):
     c.wipe(3)
     require(c.start(3, **files[2]).members[3].wait(20) != 0, "it runs with another host's certificate")
     require("its own certificate" in c.members[3].output(), c.members[3].output())
+    # It lists itself under the name in its certificate, but the others have dialed another.
+    c.machines[3].resolve("impostor", c.machines[3].address)
+    listed = "billing-0,billing-1,impostor"
+    c.start(3, members=listed, id=3, **certify(c, "impostor", "member/impostor"))
+    eventually(lambda: "the member at 'impostor'" in c.log_of(1) + c.log_of(2), "a member refuses it")
+    c.wipe(3)
     shows(c.start(3, **files[3]).members[3], "16 workers, values, ready, voting")
 
 
@@ -60,6 +66,8 @@ def test_confmand_serves_http_only_on_request_and_within_a_role(cluster):
         ("PUT", "kv/public/a"),
         ("DELETE", "kv/public/a"),
         ("POST", "snapshot"),
+        ("POST", "sessions"),
+        ("DELETE", "sessions/6"),
     ):
         equal(c.request(1, method, "/v1/" + target)[0], 403, f"{method} {target}")
     eventually(lambda: "as viewer" in c("check", code=None).out, "check names the HTTP port")
@@ -83,6 +91,7 @@ def test_the_command_line_reads_the_servers_file(team):
     team.file("secret", team.environment.pop("CONFMAN_SECRET"))
     team.file("billing.toml", f"members = {listed.split(',')}\nsecret-file = '{team.path('secret')}'\n")
     equal(team("get", "/billing/workers", "--config", "billing.toml").says(listed, "billing.toml").out, "16")
+    team("get", "/billing/workers", "-a", team.addresses[1], environment={"CONFMAN_CONFIG": "billing.toml"})
 
 
 def test_a_script_for_the_default_address_reaches_no_other_cluster(machine, cluster):
@@ -90,9 +99,8 @@ def test_a_script_for_the_default_address_reaches_no_other_cluster(machine, clus
     c = cluster(machine("billing-0"), allow_open_port=1).start().wait_healthy("disk,spare")
     c.put("/a", "listed")
     c.environment["CONFMAN_MEMBERS"] = c.environment.pop("CONFMAN_ADDRESS")
-    c.prefix = c.machines[1].prefix
-    equal(c.value("/a"), "listed")
     c.prefix = machine("laptop").prefix
     c("get", "/a", "--timeout", "1s", code=3).says("billing-0:7401", "CONFMAN_ADDRESS")
     c.launch(*c.prefix, c.command(1)[-1], "--confman-dev").wait_for("4 workers")
     equal(c.value("/a"), None)
+    c("get", "/a", environment={"CONFMAN_DEV": "1", "CONFMAN_SECRET": secret_of("a")}, code=5).says("127.0.0.1")

@@ -24,7 +24,9 @@ def test_nothing_changes_without_consent_or_beside_a_running_member(team):
         c.on(1, *words, code=2).says("--yes")
     c.file("short", c.read("b")[:-5])
     require(c.on(1, "restore", "short", "--yes", code=None).code != 0, "a damaged backup was restored")
-    equal(files_in(c.data(1)), before)
+    c.on(1, "restore", "b", "--copy", "--members", "127.0.0.1:9", "--yes", code=2).says("its own directory")
+    c.on(1, "recover", c.data(1), "--directory", "typo", "--dry-run")
+    equal((files_in(c.data(1)), os.path.exists(c.path("typo"))), (before, False))
     c.start().wait_healthy()
     equal(c.value("/billing/workers"), "16")
 
@@ -35,7 +37,10 @@ def test_a_restore_replaces_intact_data_and_keeps_it(team):
     c("backup", "b")
     c.change(17, reader)
     c.lose_disks()
-    for i in (3, 1, 2):
+    c.on(1, "restore", "b", "--yes").says("each other listed machine that still has data")
+    c.start().members[1].wait_for("the other members still run the old cluster")
+    c.lose_disks()
+    for i in (3, 2):
         log = files_in(c.data(i))["log-0000000000000001"]
         kept = c.on(i, "restore", "b", "--yes", "--json").json()["previous"]
         equal(files_in(kept)["log-0000000000000001"], log)
@@ -56,6 +61,7 @@ def test_a_server_with_old_data_does_not_harm_a_recovered_cluster(team):
     c.start(1, 2, 3)
     c.members[3].wait_for("belongs to another history than the running cluster. Move it away")
     c.change(15)
+    c("metrics").prints(f'confman_member_up{{instance="{c.addresses[3]}"}} 0')
     c.wipe(3)
     c.start(3).await_voters().change(17)
 

@@ -31,6 +31,7 @@ def test_a_secret_is_no_argument(cluster):
     server = c.start(1, flags=[f"--confman-secret={secret}"]).members[1]
     equal(server.wait(20), 1)
     misplaced = [c("status", flag, secret, code=2).err for flag in ("--secret-file", "--secret", "--cert")]
+    misplaced += [c(*words, secret, code=2).err for words in ((), ("check",), ("get",), ("put",))]
     for said in (server.output(), *misplaced):
         require(secret[9:] not in said, said)
 

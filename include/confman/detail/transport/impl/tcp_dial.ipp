@@ -282,7 +282,10 @@ CONFMAN_DECL void tcp_dial::on_welcome(const connection_ptr& c, hello theirs) {
   const cluster_id cluster = plan_.asks ? theirs.cluster : context_->cluster;
   hello_expectation ours{cluster, context_->options.self, plan_.peer, true, where};
   ours.least = context_->least_format;
-  if (failure other = check_certified(c->wire.peer(), theirs, where)) return fail(c, std::move(other));
+  hello at_dialed_address = theirs;  // A certificate must name the host that was dialed.
+  at_dialed_address.address = where;
+  if (failure other = check_certified(c->wire.peer(), at_dialed_address, where))
+    return fail(c, std::move(other));
   if (failure wrong = context_->check(theirs, ours)) return fail(c, std::move(wrong));
   if (theirs.guest && !plan_.guest)
     return fail(c, {errc::bad_frame, name(c->address) +
