@@ -307,6 +307,7 @@ TEST_CASE("the texts of a leader and of a follower") {
   REQUIRE(eventually([&] { return leader.metrics().disk_free_bytes.has_value(); }));
   metrics m = leader.metrics();
   m.certificate_expiry = m.authority_expiry = 2'000'000'000s;  // as with TLS
+  m.certificate_issued = m.authority_issued = 1'900'000'000s;
   const std::string text = to_prometheus(m, {{"k8s.pod", "a \"b\"\n\\\xff"}, {"peer", "x"}});
   // A host has further families, some of them only while another host is silent or behind.
   metrics of_host = m;

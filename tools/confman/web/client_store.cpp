@@ -247,7 +247,7 @@ class client_store final : public confmand::store {
     };
     next.catalogs = before && std::ranges::equal(entries, before->catalogs->entries(), is_same)
                         ? before->catalogs
-                        : std::make_shared<const catalog::catalog_set>(std::move(entries));
+                        : std::make_shared<const catalog::catalog_set>(entries);
     const std::lock_guard lock(mutex_);
     declared_ = std::make_shared<const declarations>(std::move(next));
     return {};

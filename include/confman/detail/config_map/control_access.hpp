@@ -34,7 +34,9 @@ struct control_access {
   // copyable. Unless `actor` is empty, it replaces the actor that the request names.
   template <class Request, class Done>
   static void ask(any_config_map& map, Request asked, std::string actor, Done done) {
-    ask_any(map, control::request(std::move(asked)), {.actor = std::move(actor)},
+    control::rights who;
+    who.actor = std::move(actor);
+    ask_any(map, control::request(std::move(asked)), std::move(who),
             [then = std::move(done)](result<control::answer> got) mutable {
               then(control::answer_to<Request>(std::move(got)));
             });

@@ -37,6 +37,7 @@ def test_settings_are_listed_and_writes_are_validated(c):
         listed = c.ask(1, "GET", "/v1/settings?prefix=/shop/t").expect(200).json()
         timeout = {"type": "duration", "description": "How long to wait for the bank", "default": "250ms"}
         timeout |= {"min": "1ms", "max": "1min", "has_check": False, "programs": ["shop 2.4.1"]}
+        timeout["kind"] = "duration"
         equal([s["declarations"] for s in listed["settings"]], [[timeout]], "timeout")
         page = c.ask(1, "GET", "/v1/settings?limit=2&start_after=/shop/banner").json()
         equal([s["key"] for s in page["settings"]], ["/shop/password", "/shop/quota"], "a page of settings")
