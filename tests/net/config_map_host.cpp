@@ -152,7 +152,8 @@ TEST_CASE("blocking calls end although the host's executor has stopped") {
   config_map map(io, o);
   map.async_run(asio::detached);
   io.stop();
-  // A slow start would outlast the caller's own limit, and the outcome would then be unknown.
+  // The first blocking call starts the map. A slow start would outlast the limit of a write.
+  CHECK(map.wait_until_ready(1ms).code == errc::timed_out);
   REQUIRE(eventually([&] { return map.status().running; }));
   std::error_code error;
   (void)map.put("/a", "1", error);

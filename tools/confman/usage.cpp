@@ -19,8 +19,8 @@ constexpr std::string_view common_flags =
 // clang-format off
 constexpr flag_usage flags[] = {
     {"address", 'a', "HOST:PORT,...", "CONFMAN_ADDRESS",
-     "members to connect to; default: those of the server's CONFMAN_MEMBERS, or 127.0.0.1:7401"},
-    {"config", 0, "FILE", "", "take the members and credentials from the server's TOML file"},
+     "members to connect to; default 127.0.0.1:7401"},
+    {"config", 0, "FILE", "", "take the members and credentials from the server's TOML file; with a secret, CONFMAN_MEMBERS works too"},
     {"cluster", 0, "NAME", "CONFMAN_CLUSTER", "connect only to a cluster with this name"},
     {"space", 0, "NAME", "CONFMAN_SPACE",
      "keys of a partitioned cluster: partitioned (the default) or config"},
@@ -349,7 +349,7 @@ const std::vector<command_usage> commands = {
      "secret > billing.secret"},
     {"certificate", "ROLE FILE", "valid relay", "issue a certificate with a role from the secret",
      "ROLE may be ROLE/NAME. FILE gets the certificate, its key and the CAs, so name\n"
-     "it in both CONFMAN_CERT and CONFMAN_CA. The members need the role in CONFMAN_ROLE.",
+     "it in both CONFMAN_CERT and CONFMAN_CA. The members must define the role.",
      "certificate billing/web-7 web-7.pem --valid 90d"},
     {"completion", "SHELL", "", "print a completion script for bash, zsh or fish", "",
      "completion bash > ~/.local/share/bash-completion/completions/confman\n"

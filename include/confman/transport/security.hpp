@@ -17,6 +17,7 @@ namespace confman {
 
 // A certificate names its owner as confman://CLUSTER/member/ID, confman://CLUSTER/member/HOST or
 // confman://CLUSTER/client/ROLE[/NAME]. Each string has at most 128 bytes and no control characters.
+// Lifetime: It is a plain value. Threads: Any number may read it.
 struct tls_identity {
   std::string cluster{};      // It is "*" if a secret has issued the certificate, which suits any name.
   node_id member{};           // A member has this id, unless one of the last two fields is set.

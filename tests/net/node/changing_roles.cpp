@@ -201,7 +201,13 @@ TEST_CASE("node: a watch cannot resume from a value that has been purged") {
   const std::uint64_t seen = map.put("/other", "1").revision;
   for (const char* const next : {"leaked", "new"}) map.put("/password", next);
   transaction purge;
-  map.commit(detail::purge_history(purge, "/password"));
+  detail::purge_history(purge, "/password");
+  // Only the node's own member takes this internal item, and a busy node may write through its client.
+  REQUIRE(eventually([&] {
+    std::error_code refused;
+    (void)map.commit(purge, refused);
+    return !refused;
+  }));
   collected<std::string> watched;
   const watch_handle watch = map.watch("/password", seen, [&](const change_batch& batch) {
     for (const change& c : batch.changes) watched.sink()(std::string(c.entry.value()));

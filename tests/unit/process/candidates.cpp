@@ -133,7 +133,7 @@ TEST_CASE_FIXTURE(process_with_address,
 }
 
 TEST_CASE_FIXTURE(map_with_a_write,
-                  "an idle member takes a candidate as soon as it has confirmed its state") {
+                  "an idle member takes a candidate only after it has confirmed its state") {
   test_process member(map, {.program = "billing"}, 1);
   const setting<int> port{member.all, "/port", 1};
   member.start();
@@ -145,6 +145,8 @@ TEST_CASE_FIXTURE(map_with_a_write,
   CHECK((*port == 1 && member.row().candidates.empty()));
   member.facts.age = 0s;
   member.pass(100ms);
+  CHECK(*port == 1);  // The stage does not name it.
+  member.pass(rollout::unnamed_member_delay + 1s);
   CHECK(*port == 2);
   member.pass(29s, false);
   CHECK((*port == 1 && member.report().state == candidate_state::dropped));
