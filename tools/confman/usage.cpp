@@ -20,7 +20,7 @@ constexpr std::string_view common_flags =
 constexpr flag_usage flags[] = {
     {"address", 'a', "HOST:PORT,...", "CONFMAN_ADDRESS",
      "members to connect to; default 127.0.0.1:7401"},
-    {"config", 0, "FILE", "", "take the members and credentials from the server's TOML file; with a secret, CONFMAN_MEMBERS works too"},
+    {"config", 0, "FILE", "", "take the members and credentials from the server's TOML file"},
     {"cluster", 0, "NAME", "CONFMAN_CLUSTER", "connect only to a cluster with this name"},
     {"space", 0, "NAME", "CONFMAN_SPACE",
      "keys of a partitioned cluster: partitioned (the default) or config"},

@@ -103,4 +103,5 @@ def test_a_script_for_the_default_address_reaches_no_other_cluster(machine, clus
     c("get", "/a", "--timeout", "1s", code=3).says("billing-0:7401", "CONFMAN_ADDRESS")
     c.launch(*c.prefix, c.command(1)[-1], "--confman-dev").wait_for("4 workers")
     equal(c.value("/a"), None)
-    c("get", "/a", environment={"CONFMAN_DEV": "1", "CONFMAN_SECRET": secret_of("a")}, code=5).says("127.0.0.1")
+    c.environment |= {"CONFMAN_DEV": "1", "CONFMAN_SECRET": secret_of("a")}
+    c("get", "/a", code=5).says("127.0.0.1")
