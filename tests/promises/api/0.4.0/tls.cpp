@@ -1,5 +1,6 @@
 // A member and a client use a secret of this release.
 #include <confman/client.hpp>
+#include <confman/confman.hpp>
 #include <confman/tls.hpp>
 
 #include "../job.hpp"
