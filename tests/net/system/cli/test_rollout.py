@@ -6,7 +6,7 @@ import pytest
 from harness import PATIENCE, equal, eventually, next_line, require
 
 from .clusters import ends, read_until
-from .fleets import BILLING, reader, users, wait_for_anonymous_reader, wait_for_fleet
+from .fleets import BILLING, reader, users, wait_for_anonymous_reader, wait_for_fleet, wait_on_each_member
 
 OPTIONS = BILLING
 pytestmark = pytest.mark.usefixtures("whole_fleet")
@@ -17,10 +17,17 @@ def state(c, rollout):
     return c("rollout", rollout, "--json").json()
 
 
+def wait_for_european_canary(c):
+    """A reader reports before it has its first values, but can be a canary only afterwards."""
+    wait_for_fleet(c, 4)
+    dry_run = ("put", "/billing/timeout", "9s", "--dry-run", "--stages", "zone=eu")
+    wait_on_each_member(c, lambda *to: c(*dry_run, *to, code=None).code == 0, "a canary is in Europe")
+
+
 @pytest.mark.usual
 def test_a_good_value_is_promoted(c):
     with reader(c, "europe", zone="eu"), reader(c, "anonymous", program=""):
-        wait_for_fleet(c, 4)
+        wait_for_european_canary(c)
         wait_for_anonymous_reader(c)
         plan = ("--stages", "zone=eu,100%", "--bake", "1s")
         done = c("put", "/billing/quota", '{"rate": 9}', *plan, "--wait", "-m", "ticket 7")
@@ -116,7 +123,7 @@ def test_a_rollout_outlives_its_command(c):
 
 def test_the_command_outlives_the_leader(c):
     with reader(c, "canary", zone="eu"):
-        wait_for_fleet(c, 4)
+        wait_for_european_canary(c)
         leader = c.leader()
         plan = ("--stages", "zone=eu,100%", "--bake", "3s")
         command = c.spawn("put", "/billing/timeout", "7s", *plan, "-a", c.addresses[leader])
