@@ -20,8 +20,10 @@ promtool check rules examples/metrics/alerts.yml
 promtool test rules examples/metrics/alerts_test.yml
 
 awk '$2 == "TYPE" { print $3 }' "$directory/leader.txt" "$directory/host.txt" | sort -u >"$directory/names"
+# `confman metrics` adds some families.
+grep -o 'confman_[a-z_]*' tools/confman/cluster/metrics_command.cpp | sort -u >"$directory/added"
 unknown=$(grep -o 'confman_[a-z_]*' examples/metrics/alerts.yml | sed 's/_bucket$//' | sort -u |
-  comm -23 - "$directory/names")
+  comm -23 - "$directory/names" | comm -23 - "$directory/added")
 if [ -n "$unknown" ]; then
   echo "error: alerts.yml uses metrics that no member has: $unknown" >&2
   exit 1
