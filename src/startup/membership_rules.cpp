@@ -126,7 +126,9 @@ bool membership_rules::find_place(instant now) {
 bool membership_rules::keeps_place(instant now) {
   if (!claim_) return true;
   if (claim_->has_original) placement_.on_original();
-  if (const std::optional<held_state> reader = claim_->take_other_history())
+  // A reader from before this cluster's restore is about to follow.
+  if (const std::optional<held_state> reader = claim_->take_other_history();
+      reader && member_->status.applied.value() < reader->revision + least_restore_skip)
     placement_.on_other_history(*reader, now);
   claim_->may_bootstrap = placement_.may_bootstrap(now);
   const placement::correction needed =

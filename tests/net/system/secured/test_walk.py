@@ -79,8 +79,11 @@ def test_the_manual(team):
 
     c.lose_disks(1, 2, 3)
     c.on(1, "restore", "billing.backup", "--yes").says("are LOST")
-    c.start().await_voters()
+    c.start(2, 3)
+    time.sleep(4)  # The reader meets members that do not know the restored cluster yet.
+    c.start(1).await_voters()
     uses(reader, 23)
+    require("another cluster" not in reader.output(), reader.output())
     c.change(32, reader)
     eventually(lambda: page("v1/kv/billing/workers") == (200, "32"), "the page follows")
 

@@ -45,6 +45,8 @@ CONFMAN_DECL std::optional<event> warn_of_unnamed_custom_storage(const node_opti
 CONFMAN_DECL std::optional<event> warn_of_unlisted_voters(const node_options& options,
                                                           const configuration& members) {
   if (!options.group.join.automatic || options.cluster.joins) return std::nullopt;
+  // A node that joins a restored cluster has omitted the listed machines that had not joined it yet.
+  if (options.group.join.claim && options.group.join.claim->joins) return std::nullopt;
   std::vector<member> unlisted;
   for (const member& voter : members.incoming) {
     // A node only guesses the ids of machines that it does not know yet.

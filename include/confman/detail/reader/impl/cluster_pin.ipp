@@ -163,6 +163,9 @@ CONFMAN_DECL failure reader_core::check_cluster(const link& from, const feed_ans
   if (relay && !own.replaces.empty() && theirs.name == own.replaces)
     return refused(errc::busy, "can't be used yet, because it still has the state of the replaced cluster " +
                                    cluster_in_words(theirs));
+  // A restored cluster's id does not follow from its name, so an empty member has another id at first.
+  if (!relay && !theirs.timeline && answer.revision == 0 && !own.name.empty() && theirs.name == own.name)
+    return refused(errc::busy, "can't be used yet, because it has not joined its cluster");
   // Such a relay proves nothing about this reader's cluster: it may be the one that needs a restart.
   if (relay && !is_fresh(answer) && mirror_.revision() != 0 && theirs.contradicts(own))
     return refused(errc::busy,
