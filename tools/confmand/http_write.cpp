@@ -202,7 +202,7 @@ void http_api::answer_write(const job& w, std::error_code error, const write_res
   if (error) {
     problem p = problem_of(error);
     if (error == errc::compare_failed) p.current_revision = result.previous_revision;
-    throw p;
+    throw problem(std::move(p));
   }
   if (w->puts()) res.headers["ETag"] = etag_of(result.revision);
   if (w->puts() && !result.existed) res.status = 201;
