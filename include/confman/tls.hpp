@@ -40,9 +40,10 @@ struct tls_options {
   // validity period if that is shorter.
   std::chrono::seconds warn_before = std::chrono::hours(14 * 24);
 
-  // One of these two replaces the three files. The text has secrets of `confman secret`, separated by commas
-  // or white space. The first one identifies this process, and all are trusted. A holder of a secret may be
-  // any member, and has every permission as a client. Only the file is monitored for changes.
+  // Set `secret` or `secret_file` instead of `certificate`, `key` and `authority`. The value or the file has
+  // secrets from `confman secret`, separated by commas or white space. This process identifies itself with
+  // the first secret, and trusts all of them. A holder of a secret may be any member, and has every
+  // permission as a client. The process monitors `secret_file` for changes.
   std::string secret{};
   std::string secret_file{};
 };

@@ -49,7 +49,7 @@ struct store_facts {
 // other functions may wait for the network, and throw a `problem`.
 class store {
  public:
-  // `entry` is null for a directory. The function returns whether to go on.
+  // `entry` is null for a directory. The visitor returns whether the scan continues.
   using visitor =
       std::function<bool(std::string_view key, const confman::record* entry, std::uint64_t bytes)>;
 
