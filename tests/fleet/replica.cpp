@@ -286,7 +286,14 @@ member_site* replica::route(node_id to) {
 void replica::send(message&& m) {
   member_site* const to = route(m.to);
   if (!to || thread.ended() || !w_.net.reaches(home_.host, to->host)) return;
-  if (!to->raft) return input(w_.net.delay(), [this, peer = m.to] { group_->unreachable(peer); });
+  if (!to->raft)
+    return input(w_.net.delay(), [this, peer = m.to] {
+      group_->unreachable(peer);
+      group_->peer_down(peer);
+    });
+  // A firewall or a proxy may cause the same hint about a healthy leader.
+  if (w_.net.loss != 0 && w_.random.chance(w_.net.loss))
+    input(w_.net.delay(), [this, peer = m.to] { group_->peer_down(peer); });
   replica& peer = *to->raft;
   const format_number format = std::min(reads_, peer.reads_);
   if (format_of(m) > format || w_.random.chance(w_.net.loss)) return;

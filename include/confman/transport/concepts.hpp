@@ -73,6 +73,9 @@ struct transport_handlers {
   std::function<void(const event&)> on_news{};
   // Reports that a member of another cluster answers at this peer's address.
   std::function<void(node_id)> on_other_cluster{};
+  // Reports that this peer's process has probably ended, so that its followers need not wait for an election
+  // timeout. The call is optional, and a wrong one is safe.
+  std::function<void(node_id)> on_down{};
 };
 
 // A listening_transport listens at an address and admits only members of one cluster. The map calls listen(),

@@ -174,6 +174,9 @@ class raft_core {
   // Begins a pre-vote now, as an election timeout would. It does nothing on a node that knows a leader, is a
   // candidate, or would not campaign at a timeout either.
   CONFMAN_DECL void campaign();
+  // Makes a follower or pre-candidate a follower without a leader, which grants votes at once. An election
+  // timeout does the same at any time, so safety does not depend on when this is called.
+  CONFMAN_DECL void forget_leader();
   // Leader: hands over to voter `to`; 0: to the best one, of the highest priority, then of the highest match,
   // among those heard lately and, as far as there are any, close behind. Until it has taken over, or one
   // election timeout has passed, proposals and changes of members are refused with errc::busy (thesis, 3.10).

@@ -15,6 +15,7 @@
 #include "confman/detail/group/cluster_format.hpp"
 #include "confman/detail/group/disk_monitor.hpp"
 #include "confman/detail/group/early_campaign.hpp"
+#include "confman/detail/group/fast_failover.hpp"
 #include "confman/detail/group/founding_guard.hpp"
 #include "confman/detail/group/group_owner.hpp"
 #include "confman/detail/group/group_snapshots.hpp"
@@ -149,6 +150,10 @@ class group {
   CONFMAN_DECL void snapshot_received(node_id, result<received_piece> outcome);
 
   CONFMAN_DECL void unreachable(node_id peer);
+  // See transport_handlers::on_down.
+  void peer_down(node_id peer) {
+    if (running()) failover_.peer_down(core_, peer, now_);
+  }
 
   // This peer runs, and refuses the node as one that it doesn't know.
   void unknown_to(node_id peer) {
@@ -346,6 +351,7 @@ class group {
   detail::founding_guard founding_;
   sole_voter_guard sole_voter_{core_, options_.listed, metadata_.known().listed};
   early_campaign early_{options_.first_candidate, core_};
+  fast_failover failover_;
   std::vector<cluster_operation*> transfers_;
   tick_count now_ = 0;
   bool write_in_flight_ = false;

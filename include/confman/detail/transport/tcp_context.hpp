@@ -70,6 +70,8 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
   [[nodiscard]] bool joining() const noexcept { return std::chrono::steady_clock::now() < joining_until; }
   // Calls on_unreachable later, once for all calls of this turn.
   CONFMAN_DECL void unreachable(node_id peer);
+  // Calls on_down later.
+  CONFMAN_DECL void down(node_id peer);
   // Calls on_unknown_here or on_other_cluster later, if `why` is one of these refusals.
   CONFMAN_DECL void refused_by(node_id peer, std::error_code why);
   // Calls on_address later.
@@ -91,7 +93,7 @@ class tcp_context : public std::enable_shared_from_this<tcp_context> {
   void deliver_notices();
 
   std::shared_ptr<const transport_handlers> handlers_;  // empty before start() and after stop()
-  std::set<node_id> unreachable_;
+  std::set<node_id> unreachable_, down_;
   std::map<node_id, std::error_code> refusals_;
   std::vector<failure> events_;
   std::map<node_id, std::string> found_at_;

@@ -93,7 +93,8 @@ class peer_addresses {
 
 // Keeps a connection to one peer: dials, sends, and reconnects when the connection fails. Firewalls silently
 // drop idle connections, so if a write after an idle period is not acknowledged soon, a second connection is
-// dialled concurrently and replaces the first.
+// dialled concurrently and replaces the first. When a process ends, its kernel closes its connections and
+// refuses new ones. So the link dials at once after a loss, and reports the peer as down if that is refused.
 //
 // Invariants:
 //   1. between attempts there is neither a connection nor a dial, and the queue is empty.
@@ -176,6 +177,8 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
   outbox queue_;
   format_number speaks_ = newest_format;  // the last negotiated format, in which the queue is encoded
   std::chrono::steady_clock::time_point last_write_{};
+  std::chrono::steady_clock::time_point probes_from_{};  // A lost connection is not probed before this time.
+  unsigned probes_left_ = 0;                             // So many more dials may show that the peer is down.
   bool stopped_ = false;
   bool source_is_doubtful_ = false;
   bool has_reported_stay_ = false;

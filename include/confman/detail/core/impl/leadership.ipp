@@ -24,6 +24,12 @@ CONFMAN_DECL void raft_core::campaign() {
   check_invariants();
 }
 
+CONFMAN_DECL void raft_core::forget_leader() {
+  if (is_leader() || std::holds_alternative<candidate_role>(role_)) return;
+  become_follower(state_.term, node_id{});
+  check_invariants();
+}
+
 // The leader is out of reach, and this node doesn't stand: it may vote for others, and its readers wait for
 // the next leader.
 CONFMAN_DECL void raft_core::miss_leader() {

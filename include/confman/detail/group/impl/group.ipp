@@ -63,7 +63,8 @@ CONFMAN_DECL tick_count group::quiet_ticks() const {
       (write_in_flight_ || snapshots_.sending() || moved_.due(core_) || formats_.waits(map_.format())))
     return 1;
   if (founding_.holds_votes() || sole_voter_.waits()) return 1;
-  tick_count quiet = std::min<tick_count>(core_.quiet_ticks(), early_.next_in(now_));
+  tick_count quiet =
+      std::min<tick_count>({core_.quiet_ticks(), early_.next_in(now_), failover_.next_in(now_)});
   if (writes_.waiting() + reads_.size() + cluster_operations() != 0)
     quiet = std::min(quiet, expiry_interval - now_ % expiry_interval);
   quiet = std::min(quiet, live_.next_in(now_));
@@ -128,7 +129,11 @@ CONFMAN_DECL std::error_code group::step(message&& m) {
     return {};
   }
   if (const auto* append = std::get_if<append_request>(&m.body)) writes_.measure(*append);
+  const auto* const pre_vote = std::get_if<pre_vote_request>(&m.body);
+  const auto rival =
+      pre_vote && pre_vote->campaign_term > core_.term() ? std::optional(pre_vote->last) : std::nullopt;
   const std::error_code error = core_.step(std::move(m));
+  if (!error && rival) failover_.asked(core_, from, *rival);
   if (!error) missed_.heard(from, now_);
   if (!error && from == core_.leader()) {
     if (reads != 0 && term == core_.term()) formats_.leader_heard(term, reads);
@@ -301,7 +306,10 @@ CONFMAN_DECL void group::cancel(std::uint64_t id, std::error_code code) {
 }
 
 CONFMAN_DECL bool group::pump() {
-  if (running() && !sole_voter_.waits()) early_.proceed(core_, now_);
+  if (running() && !sole_voter_.waits()) {
+    early_.proceed(core_, now_);
+    failover_.proceed(core_, now_);
+  }
   for (int rounds = 0; running() && core_.has_ready(may_write()); ++rounds) {
     if (rounds == max_pump_rounds) break;
     pump_once();

@@ -155,6 +155,11 @@ class member_node final : public group_node<member_node<Transport, Storage>>, pr
       const bool answers_heartbeat = std::holds_alternative<heartbeat_response>(m.body);
       if (runtime_.receive(std::move(m))) monitor_.received(from, answers_heartbeat);
     };
+    handlers.on_down = [this](node_id peer) {
+      runtime_.count_time();
+      group_->peer_down(peer);
+      runtime_.pump();
+    };
     handlers.on_other_cluster = [this](node_id peer) { group_->other_cluster_at(peer); };
     handlers.on_event = [this](const failure& what) {
       if (what.code == errc::wrong_node) group_->id_refused(what);

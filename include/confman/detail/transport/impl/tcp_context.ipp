@@ -60,6 +60,12 @@ CONFMAN_DECL void tcp_context::unreachable(node_id peer) {
   schedule_notices();
 }
 
+CONFMAN_DECL void tcp_context::down(node_id peer) {
+  if (!running()) return;
+  down_.insert(peer);
+  schedule_notices();
+}
+
 CONFMAN_DECL void tcp_context::found_at(node_id peer, std::string address) {
   if (!running()) return;
   found_at_.insert_or_assign(peer, std::move(address));
@@ -100,6 +106,8 @@ CONFMAN_DECL void tcp_context::deliver_notices() {
   }
   for (const node_id peer : peers)
     if (handlers_ && handlers_->on_unreachable) handlers_->on_unreachable(peer);
+  for (const node_id peer : std::exchange(down_, {}))
+    if (handlers_ && handlers_->on_down) handlers_->on_down(peer);
   for (const auto& [peer, address] : addresses)
     if (handlers_ && handlers_->on_address) handlers_->on_address(peer, address);
   if (!peers.empty()) end_batch();

@@ -11,6 +11,7 @@
 #include "confman/detail/transport/name_lookup.hpp"
 #include "confman/detail/transport/sign_of_life.hpp"
 #include "confman/detail/transport/tcp_link.hpp"
+#include "confman/detail/transport/tcp_session.hpp"
 #include "confman/wire/message_codec.hpp"
 
 namespace confman::detail {
@@ -236,6 +237,7 @@ CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
     context_->unreachable(peer_);
   }
   connection_ = c;
+  probes_left_ = 0;
   guest_ = c->welcome.guest;
   if (std::exchange(queued_as_member_, false) && guest_) {  // invariant 3
     queue_.clear();
@@ -277,6 +279,19 @@ CONFMAN_DECL void tcp_link::on_failed(std::vector<failure> why) {
   challenger_ = 0;
   if (connection_) return;  // the one in doubt stays
   queue_.clear();
+  // The kernel may close the listener last, and a proxy accepts a connection before it finds its target gone.
+  const auto is_refusal = [](const failure& one) {
+    return one.code == asio::error::connection_refused || one.code == asio::error::connection_reset ||
+           one.code == asio::error::eof;
+  };
+  if (probes_left_ != 0) {
+    --probes_left_;
+    // A process that has ended has closed its own connection to this node too.
+    const auto incoming = context_->incoming.find(peer_);
+    const auto session = incoming == context_->incoming.end() ? nullptr : incoming->second.lock();
+    if ((!session || session->closed()) && std::any_of(why.begin(), why.end(), is_refusal))
+      context_->down(peer_);
+  }
   for (failure& one : why) context_->report(std::move(one));
   context_->unreachable(peer_);
   retry();
@@ -408,12 +423,17 @@ CONFMAN_DECL void tcp_link::drop_connection() {
 
 // The connection is lost, with all that was queued. After a life of some length the next try comes soon.
 CONFMAN_DECL void tcp_link::fail(failure why) {
-  if (up() && std::chrono::steady_clock::now() - connection_->up_since > std::chrono::seconds(1))
-    backoff_ = context_->options.backoff_min;
+  const auto now = std::chrono::steady_clock::now();
+  if (up() && now - connection_->up_since > std::chrono::seconds(1)) backoff_ = context_->options.backoff_min;
+  const bool probes = member() && why.code.category() != confman_category() && now >= probes_from_;
   drop_connection();
   if (why) context_->report(std::move(why));
   context_->unreachable(peer_);
-  if (!dial_) retry();
+  if (probes) {
+    probes_from_ = now + std::chrono::seconds(1);
+    probes_left_ = 3;  // The peer's own connection may end later.
+  }
+  if (!dial_) probes ? arm({}, [this] { connect(); }) : retry();
 }
 
 CONFMAN_DECL void tcp_link::retry() {
