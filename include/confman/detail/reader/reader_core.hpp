@@ -370,6 +370,12 @@ class reader_core {
   instant started_{0};
   // It is the hash of the state in the file or on its way there, and is empty if the file is outdated.
   std::optional<std::uint64_t> saved_hash_;
+  // These large states have been saved last, and are being saved now.
+  std::optional<map_snapshot> saved_state_, saving_state_;
+  std::optional<log_index> left_to_other_;  // See state_to_save.
+  // Release 0.3.0 ignores appended changes. The file is therefore replaced at the stop, and at the first save
+  // after this time, which is empty while the file has no appended changes.
+  std::optional<instant> replace_at_;
   bool obsolete_ = false;        // A restart would lead the reader to another history.
   bool saved_obsolete_ = false;  // The file has this mark, or will have it after the current save.
   bool saving_ = false;

@@ -41,7 +41,14 @@ struct state_to_save {
   saved_contacts contacts{};
   bool obsolete = false;  // Another history has taken this one's place, so no run may publish the state.
   std::optional<erasure_bounds> erasures{};
+  // This process has saved that state last. If the file still ends with it, only the changes are appended.
+  std::optional<map_snapshot> previous{};
+  // The previous attempt has left the state of this revision to another process.
+  std::optional<log_index> left_to_other{};
 };
+
+// A smaller state is always written whole.
+inline constexpr std::uint64_t least_bytes_for_appends = std::uint64_t{256} << 10;
 
 struct saved_state {
   cluster_identity cluster;
@@ -74,16 +81,45 @@ class state_store {
 using file_sink = std::function<failure(std::string_view bytes)>;
 using file_supply = std::function<result<std::size_t>(std::span<char> into)>;
 [[nodiscard]] CONFMAN_DECL failure write_state(const state_to_save& what, const file_sink& write);
+// The file of a large state ends with a summary of this size.
+inline constexpr std::size_t state_summary_bytes = 57;
+// Writes what makes a file of `size` bytes that ends with `summary` hold `what`, which may be nothing.
+// Returns false, and writes nothing, if the file must be replaced instead. Errors: those of `write` and
+// `sync`; directory_in_use if another process keeps the file current. Precondition: what.previous is set.
+[[nodiscard]] CONFMAN_DECL result<bool> append_state(const state_to_save& what, std::string_view summary,
+                                                     std::uint64_t size, const file_sink& write,
+                                                     const std::function<failure()>& sync);
 // An empty `prefix` stands for that of the file.
 [[nodiscard]] CONFMAN_DECL result<saved_state> read_state(const file_supply& read, const std::string& path,
                                                           std::string_view prefix, std::size_t max_bytes);
 
-// Replaces the file in `directory`: after a crash there is the old one or the new one. Blocks; any thread.
-// The directory must exist, and nobody else may save there: lock it. Errors: those of the file system.
+// Returns false if the file must be replaced instead.
+template <file_system FileSystem>
+[[nodiscard]] result<bool> append_to_state_file(FileSystem& fs, const std::string& path,
+                                                const state_to_save& what) {
+  auto file = fs.open_file(path, open_mode::existing);
+  const result<std::uint64_t> size = file ? fs.size(*file) : file.error();
+  std::string summary(state_summary_bytes, '\0');
+  if (!size || *size < summary.size() || !fs.read(*file, *size - summary.size(), summary)) return false;
+  std::uint64_t end = *size;
+  const auto write = [&](std::string_view bytes) {
+    end += bytes.size();
+    return fs.write(*file, end - bytes.size(), {&bytes, 1});
+  };
+  result<bool> done = append_state(what, summary, *size, write, [&] { return fs.sync(*file); });
+  if (!done && end != *size) (void)fs.resize(*file, *size);  // The changes may be what fills the disk.
+  return done;
+}
+
+// Updates the file in `directory`, so that it has the old or the new state after a crash. It blocks, and any
+// thread may call it. The directory must exist, and nobody else may save there: lock it. Errors: those of the
+// file system, after which the next call must have no `previous`.
 template <file_system FileSystem>
 [[nodiscard]] failure save_state(FileSystem& fs, const std::string& directory, const state_to_save& what) {
-  return replace_file_by(fs, directory + '/' + std::string(state_file_name),
-                         [&what](const file_sink& append) { return write_state(what, append); });
+  const std::string path = directory + '/' + std::string(state_file_name);
+  if (what.previous)
+    if (const result<bool> done = append_to_state_file(fs, path, what); !done || *done) return done.error();
+  return replace_file_by(fs, path, [&what](const file_sink& append) { return write_state(what, append); });
 }
 
 // The keys of `prefix` in the file; nothing if there is no file. Blocks. Errors, after each of which a reader

@@ -52,7 +52,7 @@ CONFMAN_DECL std::optional<state_to_save> reader_core::stop() {
     for (gossip::envelope& e : relay_->swim->take_outgoing()) owner_.gossip(std::move(e));
   }
   relay_.reset();
-  if (!unsaved()) return std::nullopt;
+  if (!unsaved() && !(saved_state_ && replace_at_)) return std::nullopt;
   return to_save();
 }
 
@@ -427,17 +427,31 @@ CONFMAN_DECL void reader_core::collect_and_save(instant now) {
     next_save_ = now + std::chrono::seconds(1);
     return;
   }
+  state_to_save next = to_save();
+  if (saved_state_ && now < replace_at_.value_or(instant::max())) {
+    next.previous = saved_state_;
+    next.left_to_other = left_to_other_;
+    replace_at_ = replace_at_.value_or(now + std::chrono::hours(24));
+  } else {
+    replace_at_.reset();
+  }
   saving_ = true;
   saved_obsolete_ = obsolete_;
   saved_hash_ = mirror_.saved_hash();
-  owner_.save(to_save());
+  if (next.state.approximate_bytes() >= least_bytes_for_appends) saving_state_ = next.state;
+  owner_.save(std::move(next));
 }
 
 CONFMAN_DECL void reader_core::on_saved(const failure& outcome, instant now) {
   if (!running_ || !std::exchange(saving_, false)) return;
   next_save_ = now + std::max<duration>(*options_.save_every, std::chrono::seconds(outcome ? 1 : 0));
   if (outcome) saved_hash_.reset();
-  if (outcome.code == errc::directory_in_use) return;  // Another process of the machine stores the values.
+  std::optional<map_snapshot> saved = std::exchange(saving_state_, std::nullopt);
+  const bool is_in_use = outcome.code == errc::directory_in_use;
+  left_to_other_ = is_in_use && saved ? std::optional(saved->at().index) : std::nullopt;
+  if (!is_in_use) saved_state_ = outcome ? std::nullopt : std::move(saved);
+  if (follows_member_) saved_state_.reset();
+  if (is_in_use) return;  // Another process of the machine stores the values.
   if (!std::exchange(told_save_failed_, static_cast<bool>(outcome)) && outcome)
     owner_.report(reader_event::save_failed, severity::warning,
                   {outcome.code, "the reader can't save its state, and keeps retrying: " + outcome.what});
