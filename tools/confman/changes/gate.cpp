@@ -25,6 +25,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::string_view force_remedy = "--force skips validation";
+constexpr std::size_t large_bytes = std::size_t{64} << 10;
 constexpr std::size_t most_unchanged = 4096;  // --wait asks about this many keys that keep their values.
 
 std::chrono::milliseconds wait_limit_of(const invocation& asked) {
@@ -46,7 +47,6 @@ std::vector<branch_values> branches_of(const transaction& t, const KeysBelow& ke
 // Only the value of a setting affects a verdict, so the first request has a short stand-in for each large
 // value. The values are sent only if that verdict has findings, or a program may read one of them.
 control::verdict verdict_on(cluster& in, const invocation& asked, const transaction& t) {
-  constexpr std::size_t large_bytes = std::size_t{64} << 10;
   const control::skipped_checks skipped = skipped_checks_of(asked);
   std::string items = t.encoded(), shortened;
   std::vector<std::string_view> large;
@@ -158,6 +158,12 @@ void gate::check(const transaction& t) {
         if (value) keys.push_back(key);
     return refuse_settings(to_, asked_, keys);
   }
+  // These questions do not depend on each other's answers, so they share their round trips.
+  if (!planned_ && !asked_.has("dry-run") && !t.problem() && t.encoded().size() <= large_bytes &&
+      to_.is_upgraded())
+    to_.ask_before_write({control::list_catalogs{},
+                          control::check_change{t.encoded(), skipped_checks_of(asked_)},
+                          control::list_rollouts{}});
   if (has_catalogs()) check_parts({t});
 }
 
@@ -361,6 +367,7 @@ void gate::refuse(const std::vector<transaction>& parts, std::size_t refusals) {
 }
 
 void gate::try_values(const transaction& t, const std::vector<std::string>& settings) {
+  to_.forget_early_answers();  // A trial may take seconds.
   const auto keys_below = [&](const std::string& directory) { return to_.list({directory}).items; };
   for (const branch_values& values : branches_of(t, keys_below)) {
     for (transaction& trial : control::trials_of(values, settings)) {

@@ -152,10 +152,12 @@ void forget_settings(const invocation& asked) {
   print_done(asked, "erased the catalogs of " + title, done->revision);
 }
 
-// Returns the answer of ask() once it covers all processes, or else with a warning.
+// Returns the answer of ask() once it covers all processes, or else with a warning. A person gets an
+// incomplete answer at once.
 template <class Ask>
-auto about_all_processes(const invocation& asked, const Ask& ask) {
-  auto got = value_of(when_complete(fleet_wait_of(asked), ask));
+auto about_all_processes(const invocation& asked, const Ask& ask, bool may_be_incomplete = true) {
+  const bool waits = !may_be_incomplete || !prints_to_terminal() || asked.has("json");
+  auto got = value_of(when_complete(waits ? fleet_wait_of(asked) : std::chrono::milliseconds(), ask));
   if (!got.complete) tell(fmt::format("confman: warning: {}", incomplete_fleet));
   return got;
 }
@@ -189,8 +191,11 @@ void run_fleet(const invocation& asked) {
   const bool json = asked.has("json");
   cluster in(asked);
   require_upgrade(in, "`confman fleet`");
-  control::fleet_summary fleet =
-      about_all_processes(asked, [&] { return summarize(in, {.prefix = prefix}); });
+  const auto ask = [&] { return summarize(in, {.prefix = prefix}); };
+  control::fleet_summary fleet = about_all_processes(asked, ask);
+  // The setting's catalog may not be stored yet.
+  if (fleet.keys.empty() && !fleet.complete && prints_to_terminal())
+    fleet = about_all_processes(asked, ask, false);
   if (asked.has("all") && asked.arguments.empty()) return print(processes_view({processes_of(in, "")}, json));
   if (fleet.keys.empty() && prefix != "/") no_such_setting(prefix);
   if (std::ranges::count(fleet.keys, prefix, &control::key_usage::key) != 0)

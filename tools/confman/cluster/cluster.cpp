@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 #include <future>
+#include <map>
 #include <mutex>
 
 #include "cluster/connection.hpp"
@@ -143,6 +144,7 @@ struct cluster::state {
   client_lock lock;
   std::optional<detail::full_status> first_status;
   std::optional<client> other_space;
+  std::map<std::string, result<control::answer>> early_answers;  // The keys are the encoded requests.
 };
 
 control::skipped_checks skipped_checks_of(const invocation& asked) {
@@ -295,6 +297,7 @@ bool cluster::is_upgraded() {
 
 bool cluster::holds_now(const std::function<bool()>& holds) {
   if (holds()) return true;
+  forget_early_answers();
   // Every role may send this request, and it begins with a linearizable read. Release 0.2.0 refuses it.
   // The second waits while a new cluster raises its format and stores the member's catalog.
   if (ask(control::list_rollouts{})) (void)ask(control::list_catalogs{});
@@ -303,7 +306,21 @@ bool cluster::holds_now(const std::function<bool()>& holds) {
 }
 
 result<control::answer> cluster::ask_any(const control::request& request, bool needs_leader) {
+  if (!state_->early_answers.empty())
+    if (auto early = state_->early_answers.extract(control::encode(request)))
+      return std::move(early.mapped());
   return detail::command_line::ask_any(state_->through, request, needs_leader);
+}
+
+void cluster::forget_early_answers() {
+  state_->early_answers.clear();
+}
+
+void cluster::ask_before_write(const std::vector<control::request>& requests) {
+  std::vector<result<control::answer>> answers =
+      detail::command_line::ask_before_write(state_->through, requests);
+  for (std::size_t i = 0; i < requests.size(); ++i)
+    state_->early_answers.insert_or_assign(control::encode(requests[i]), std::move(answers[i]));
 }
 
 bool cluster::sees_everything() {

@@ -127,6 +127,12 @@ class cluster {
     return control::answer_to<Request>(ask_any(control::request(std::move(request)), needs_leader));
   }
 
+  // Sends these requests now and all at once, and prepares the write that will follow them. The next ask() of
+  // each request returns that answer.
+  void ask_before_write(const std::vector<control::request>& requests);
+  // Makes ask() send those requests again.
+  void forget_early_answers();
+
   // Without a transaction. No value: erase.
   [[nodiscard]] written write(const std::string& key, const std::optional<std::string>& value,
                               std::optional<std::uint64_t> if_revision);

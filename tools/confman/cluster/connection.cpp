@@ -130,6 +130,8 @@ client_options options_of(const invocation& asked, const std::function<void()>& 
     wrong_usage("--timeout must be between 10ms and 1h");
   o.connect_timeout = std::min(o.connect_timeout, o.request_timeout);
   o.session_time_to_live = std::max(o.session_time_to_live, 2 * o.request_timeout);
+  // The request that closes the session has been sent by then, and a distant member's answer is not needed.
+  if (asked.is("put") || asked.is("erase")) o.close_timeout = 10ms;
   // Without these lines a watch looks the same during an outage as while nothing changes.
   if (asked.is("watch"))
     o.on_log = [](const event& e) {

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "confman/client.hpp"
 #include "confman/detail/client/client_locks.hpp"
@@ -94,6 +95,25 @@ struct command_line {
                        "no such catalog is stored now, but an earlier attempt that got no answer may have "
                        "erased it: see `confman settings catalogs`");
     return answer;
+  }
+  // Sends requests that change nothing, in order and without waiting in between. Meanwhile the client opens
+  // what a write to the config space needs. Precondition: the client has made a call.
+  static std::vector<result<control::answer>> ask_before_write(
+      client& through, const std::vector<control::request>& requests) {
+    using waiting = blocking_completion<completion<control_reply>>;
+    std::vector<decltype(make_blocking<waiting>())> calls;
+    for (const control::request& one : requests)
+      plan_control(control::encode(one), false, true)
+          .start(*through.engine_, through.engine_->next_number(),
+                 *calls.emplace_back(make_blocking<waiting>()));
+    through.engine_->post([core = through.engine_->core()] { core->expect_write(); });
+    std::vector<result<control::answer>> answers;
+    for (const auto& call : calls) {
+      call_outcome<control_reply> got = call->wait();
+      answers.push_back(got.error ? result<control::answer>(got.error)
+                                  : control::decode_answer(got.value.encoded));
+    }
+    return answers;
   }
 
  private:

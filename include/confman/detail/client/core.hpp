@@ -103,6 +103,8 @@ class client_core final : public client_dispatcher,
   // Sets the cluster of the reader that owns this client, and refuses all others from then on. If the client
   // has been using another one, it leaves that as it would after a restore. Any part may be unknown.
   CONFMAN_DECL void pin(std::string name, cluster_id id, timeline_id of_history = {});
+  // Opens the session and the connections that a write to the config space would wait for.
+  CONFMAN_DECL void expect_write();
   // Fails all calls, closes the sessions, and shuts down within close_timeout.
   CONFMAN_DECL void close();
   // Drops all connections and calls at once, as the end of the process does.
@@ -217,6 +219,7 @@ class client_core final : public client_dispatcher,
     return sessions_.try_emplace({call.partition, call.bulk}, session_slot{nullptr, 0, call.partition})
         .first->second;
   }
+  CONFMAN_DECL void open_session(session_slot& slot);
   [[nodiscard]] CONFMAN_DECL bool keeps_order(client_call& call, const client_link& link, client_time now);
   [[nodiscard]] CONFMAN_DECL bool is_out_of_order(client_call& call, const protocol::answer& answer,
                                                   client_time now);

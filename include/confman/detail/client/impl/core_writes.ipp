@@ -50,6 +50,20 @@ CONFMAN_DECL void client_core::wake_followers(client_call& call) {
       touch(*follower);
 }
 
+CONFMAN_DECL void client_core::open_session(session_slot& slot) {
+  if (slot.open || find(slot.opening)) return;
+  const auto time_to_live = static_cast<std::uint64_t>(options_.session_time_to_live.count());
+  slot.opening = add_own(call_kind::read, protocol::open_session{time_to_live, slot.partition},
+                         [this, &slot](protocol::answer&& answer) { session_opened(slot, answer); });
+}
+
+CONFMAN_DECL void client_core::expect_write() {
+  if (closes_at_ || shut_) return;
+  while (known_member* const other = roster_.compare_addresses(loop_.now()).to_dial)
+    dial(*other, loop_.now());
+  open_session(sessions_[{std::nullopt, false}]);
+}
+
 // Returns false if the write has to wait.
 CONFMAN_DECL bool client_core::join_session(client_call& call, client_time now) {
   // Only the session that may have an answer to the write can tell its outcome.
@@ -58,10 +72,7 @@ CONFMAN_DECL bool client_core::join_session(client_call& call, client_time now) 
   // The write's old number stays unacknowledged, or a successor that names it could be applied first.
   if (call.session != slot.open) call.session.reset();
   if (!slot.open) {
-    const auto time_to_live = static_cast<std::uint64_t>(options_.session_time_to_live.count());
-    if (!find(slot.opening))
-      slot.opening = add_own(call_kind::read, protocol::open_session{time_to_live, slot.partition},
-                             [this, &slot](protocol::answer&& answer) { session_opened(slot, answer); });
+    open_session(slot);
     return false;
   }
   if (!call.session) {

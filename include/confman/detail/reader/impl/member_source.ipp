@@ -49,6 +49,7 @@ CONFMAN_DECL void reader_core::follow_member(map_state& member, const cluster_id
                                              instant now) {
   const std::uint64_t before = mirror_.revision();
   follows_member_ = admit_member(member, theirs, now) && mirror_.follow(member, after, latest);
+  if (follows_member_) saved_state_.reset();
   on_member_state(before, now);
 }
 
