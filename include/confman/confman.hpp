@@ -4,7 +4,7 @@
 #include "confman/config.hpp"
 
 #if !defined(__cpp_exceptions)
-#error "confman needs exceptions, as Asio and cereal do: compile without -fno-exceptions"
+#error "Asio needs exceptions: compile without -fno-exceptions, or include only confman/node.hpp here"
 #include CONFMAN_ENDS_HERE
 #elif !defined(__cpp_rtti) && !defined(ASIO_NO_TYPEID)
 #error "confman needs typeid, as Asio does: compile without -fno-rtti"

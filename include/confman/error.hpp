@@ -8,6 +8,12 @@
 #include <utility>
 
 #include "confman/config.hpp"
+
+#if !defined(__cpp_exceptions) && !defined(CONFMAN_COMPILED)
+#error "confman's own code needs exceptions: link the compiled library, or compile without -fno-exceptions"
+#include CONFMAN_ENDS_HERE
+#endif
+
 #include "confman/detail/base/containers_check.hpp"
 #include "confman/detail/base/error_text.hpp"
 #include "confman/detail/base/wording.hpp"
@@ -128,10 +134,8 @@ class failure_exception : public std::system_error {
 
 namespace detail {
 
-// This function is separate, so that accessors of a result do not contain the code that throws.
-[[noreturn, gnu::cold]] inline void throw_for_value(const failure& error) {
-  throw failure_exception(error);
-}
+// The library throws on behalf of inline code, which may be compiled without exceptions.
+[[noreturn, gnu::cold]] CONFMAN_DECL void throw_for_value(const failure& error);
 
 }  // namespace detail
 

@@ -29,6 +29,33 @@ namespace detail {
 CONFMAN_DECL void read_together(std::span<const setting_value* const> values,
                                 std::span<setting_value::content> read);
 
+// Calls `f` with the value of a setting.
+template <class T, class F, bool deferred>
+class typed_follower final : public setting_follower {
+ public:
+  typed_follower(const typed_value<T>& value, F own) : value_(value), f_(std::move(own)) {}
+  void call() override {
+    if constexpr (is_atomic<T>) {
+      const T now = value_.load();
+      f_(now);
+    } else {
+      const std::shared_ptr<const T> now = value_.share();
+      f_(*now);
+    }
+  }
+  [[nodiscard]] bool is_deferred() const noexcept override { return deferred; }
+
+ private:
+  const typed_value<T>& value_;
+  F f_;
+};
+
+// Works like setting::follow(), but after the first call only run_deferred() calls `f`.
+template <template <class> class Setting, class T, class F>
+[[nodiscard]] subscription follow_deferred(const Setting<T>& which, F f) {
+  return follow(which.value(), std::make_unique<typed_follower<T, F, true>>(which.value(), std::move(f)));
+}
+
 }  // namespace detail
 
 // `setting->` returns this guard, which keeps the value unchanged for one expression, even if the setting
@@ -74,8 +101,8 @@ class setting {
   static_assert(
       detail::is_setting_type<T>(),
       "a setting is a number, bool, std::string, std::chrono::duration of whole numbers, "
-      "confman::bytes, an enum with setting_names(), a struct with serialize(), a vector of these, or what "
-      "confman/settings/nlohmann.hpp adds");
+      "confman::bytes, a path, an enum with setting_names(), a struct with serialize(), a vector or map of "
+      "these, or what confman/settings/nlohmann.hpp adds");
 
  public:
   using value_type = T;
@@ -121,24 +148,8 @@ class setting {
   // taken yet, follow() may wait for a running callback until that counts as hung.
   template <class F>
   [[nodiscard]] subscription follow(F f) const {
-    class caller final : public detail::setting_follower {
-     public:
-      caller(const detail::typed_value<T>& value, F own) : value_(value), f_(std::move(own)) {}
-      void call() override {
-        if constexpr (detail::is_atomic<T>) {
-          const T now = value_.load();
-          f_(now);
-        } else {
-          const std::shared_ptr<const T> now = value_.share();
-          f_(*now);
-        }
-      }
-
-     private:
-      const detail::typed_value<T>& value_;
-      F f_;
-    };
-    return detail::follow(value(), std::make_unique<caller>(value(), std::move(f)));
+    return detail::follow(value(),
+                          std::make_unique<detail::typed_follower<T, F, false>>(value(), std::move(f)));
   }
 
   // Returns the current value as text, and the layer that it comes from.
@@ -149,6 +160,8 @@ class setting {
   friend class setting_override;
   template <class>
   friend class live_settings;  // A map's put() and update() write the setting.
+  template <template <class> class Setting, class U, class F>
+  friend subscription detail::follow_deferred(const Setting<U>& which, F f);
   template <class... Values>
   friend std::tuple<Values...> read_together(const setting<Values>&... which);
 

@@ -1,7 +1,9 @@
 #include "callback_gate.hpp"
 
+#include <atomic>
 #include <condition_variable>
 #include <new>
+#include <thread>
 
 #include "calls.hpp"
 #include "confman/detail/platform/lost_threads.hpp"
@@ -56,6 +58,7 @@ class callback_gate::registry {
   std::condition_variable returned;
   visit* first = nullptr;
   bool all_closed = false;
+  std::atomic<bool> has_lost_thread{false};
 
  private:
   [[nodiscard]] bool awaits_this_thread(visit& call) const noexcept {
@@ -111,6 +114,16 @@ bool callback_gate::wait(const callback_gate* gate, std::optional<std::chrono::m
     all.returned.wait(lock, may_return);
   all.mark_this_thread(std::nullopt);
   return !all.is_busy(gate, true);
+}
+
+void callback_gate::abandon_thread() noexcept {
+  registry::get().has_lost_thread = true;
+  close(nullptr);
+  for (;;) std::this_thread::sleep_for(std::chrono::hours(24));
+}
+
+bool callback_gate::has_lost_thread() noexcept {
+  return registry::get().has_lost_thread;
 }
 
 bool callback_gate::in_callback() noexcept {

@@ -22,8 +22,13 @@ class callback_gate : public std::enable_shared_from_this<callback_gate> {
   // Runs call() unless the gate is closed. The call may free the gate's handle.
   template <class Call>
   void pass(Call call) {
-    const visit here(*this);
-    if (here.is_admitted) call();
+    try {
+      const visit here(*this);
+      if (here.is_admitted) call();
+    } catch (...) {
+      if (!std::current_exception()) abandon_thread();  // pthread_exit() unwinds without a C++ exception.
+      throw;
+    }
   }
   // Delays all calls while the result exists, so that none precedes the handle that it may want to free.
   [[nodiscard]] std::unique_lock<std::mutex> hold() { return std::unique_lock(held_); }
@@ -43,9 +48,15 @@ class callback_gate : public std::enable_shared_from_this<callback_gate> {
     (void)wait(nullptr, limit);
   }
   [[nodiscard]] static bool in_callback() noexcept;
+  // Returns whether a callback has called pthread_exit(), as Python does while it shuts down.
+  [[nodiscard]] static bool has_lost_thread() noexcept;
 
  private:
   class registry;
+
+  // Ends all callbacks and blocks for ever. The library's frames cannot be unwound, and would abort the
+  // process.
+  [[noreturn]] static void abandon_thread() noexcept;
 
   // A visit is a running call. The registry's mutex guards the fields that change.
   struct visit {

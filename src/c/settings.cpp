@@ -57,7 +57,7 @@ confman_setting* declare_setting(const char* function, const char* key, Initial 
     const auto made = std::make_shared<confman_setting>(
         std::in_place_type<confman::setting<T>>,
         given.group != nullptr ? *given.group->group : confman::settings::of_process(),
-        confman::detail::declared_key::of(required(key, "key"), function), initial(), rules);
+        confman::setting_key::declared(required(key, "key"), function, 0), initial(), rules);
     made->self = made;
     handle = made.get();
   });
@@ -94,7 +94,7 @@ void end_following(const confman_setting& of,
   if (old) {
     const auto cancel = [old] { old->active.cancel(); };
     // A subscription waits for its running call even if that call is waiting for this thread.
-    old->gate->close_and_wait() ? cancel() : in_background(cancel);
+    old->gate->close_and_wait() && !callback_gate::has_lost_thread() ? cancel() : in_background(cancel);
   }
   (void)of.gate->wait();
 }

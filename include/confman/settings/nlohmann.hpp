@@ -1,11 +1,11 @@
-// This header adds settings of any type that nlohmann/json converts, either natively, such as std::map, or
+// This header adds settings of any type that nlohmann/json converts, either natively, such as std::set, or
 // through to_json() and from_json(), as NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE declares them. Only this header
 // needs nlohmann/json (3.9 or later). Include it in every file that has such a setting.
 //
 //   confman::setting<std::map<std::string, int>> weights{"/billing/weights", {}};  // {"eu-1": 3}
 //
-// Fields of a struct that the document omits keep their defaults. Types that settings support without this
-// header, including structs with serialize(), are not affected.
+// Fields of a struct that the document omits keep their defaults. Scalars, vectors and structs with a
+// member serialize() are not affected. Maps, paths and other structs take the form that nlohmann/json has.
 #pragma once
 
 #if __has_include(<nlohmann/json.hpp>)

@@ -16,13 +16,11 @@ inline void a_key_starts_with_a_slash() {}
 inline void a_key_has_no_nul() {}
 inline void a_key_has_at_most_512_bytes() {}
 
-struct declared_key;
-
 }  // namespace detail
 
 // A key is either a literal such as "/billing/timeout", which is checked at compile time, or comes from
-// dynamic(). Threads: any thread may use it. Lifetime: it may be a temporary, because a setting copies the
-// text.
+// declared() or dynamic(). Threads: any thread may use it. Lifetime: it may be a temporary, because a setting
+// copies the text.
 class setting_key {
  public:
   // Takes a literal. An invalid key does not compile.
@@ -36,12 +34,19 @@ class setting_key {
       if (literal[i] == '\0') detail::a_key_has_no_nul();
     if (N - 1 > 512) detail::a_key_has_at_most_512_bytes();
   }
-  // Copies a key that is known only at run time. A setting with an invalid key keeps its default, and
-  // settings::problems() gives the reason. Short-lived settings of one key share its last valid value, and
-  // report a rejected value once. Throws std::bad_alloc.
+  // Copies a key that the program computes, for example from a table of options. Its setting works like one
+  // with a literal: it is in the catalog, and so is listed, validated and rolled out. A setting with an
+  // invalid key keeps its default, and settings::problems() gives the reason. Throws std::bad_alloc.
+  [[nodiscard]] static setting_key declared(std::string_view text, const char* file = __builtin_FILE(),
+                                            int line = __builtin_LINE()) {
+    return {text, file, line, false};
+  }
+  // Works like declared(), but keeps the key out of the catalog. Use it for an unlimited set of keys, such as
+  // one for each tenant. Short-lived settings of one key share its last valid value, and report a rejected
+  // value once.
   [[nodiscard]] static setting_key dynamic(std::string_view text, const char* file = __builtin_FILE(),
                                            int line = __builtin_LINE()) {
-    return {text, file, line};
+    return {text, file, line, true};
   }
   setting_key(const setting_key&) = delete;
   setting_key& operator=(const setting_key&) = delete;
@@ -53,15 +58,15 @@ class setting_key {
   [[nodiscard]] constexpr const char* file() const noexcept { return file_; }
   [[nodiscard]] constexpr int line() const noexcept { return line_; }
   // Returns false if the key came from dynamic().
-  [[nodiscard]] constexpr bool is_literal() const noexcept { return own_ == nullptr; }
+  [[nodiscard]] constexpr bool is_literal() const noexcept { return !is_dynamic_; }
 
  private:
-  friend struct detail::declared_key;
-
-  setting_key(const char* text, std::size_t bytes, const char* file, int line) noexcept
-      : text_(text), bytes_(bytes), file_(file), line_(line) {}
-  setting_key(std::string_view text, const char* file, int line)
-      : bytes_(text.size()), file_(file), line_(line), own_(new char[text.size() + 1]) {
+  setting_key(std::string_view text, const char* file, int line, bool is_dynamic)
+      : bytes_(text.size()),
+        file_(file),
+        line_(line),
+        is_dynamic_(is_dynamic),
+        own_(new char[text.size() + 1]) {
     text.copy(own_, text.size());
     text_ = own_;
   }
@@ -70,19 +75,8 @@ class setting_key {
   std::size_t bytes_;
   const char* file_;
   int line_;
+  bool is_dynamic_ = false;
   char* own_ = nullptr;
 };
-
-namespace detail {
-
-// The C API learns its keys at run time, but they belong in the catalog, as literals do.
-struct declared_key {
-  // `text` must outlive the key. Messages name the declaration as `place`.
-  [[nodiscard]] static setting_key of(std::string_view text, const char* place) noexcept {
-    return {text.data(), text.size(), place, 0};
-  }
-};
-
-}  // namespace detail
 
 }  // namespace confman

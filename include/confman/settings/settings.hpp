@@ -50,8 +50,9 @@ class settings {
   settings& operator=(const settings&) = delete;
   CONFMAN_DECL ~settings();
 
-  // Returns the default group, which is never destroyed. A plugin may get a separate instance, and always
-  // does if it was built with another minor version of confman, so pass it a `settings&`.
+  // Returns the default group, which is never destroyed. On Linux, a module that only declares and reads
+  // settings gets the main program's group, if both link the same compiled confman. Such a module is never
+  // unloaded. Any other plugin may get a separate instance, so pass it a `settings&`.
   [[nodiscard, CONFMAN_SHARED]] CONFMAN_DECL static settings& of_process();
 
   // Sets the text of `key` without a map, for tests. The key may be a field below a struct's key. The text

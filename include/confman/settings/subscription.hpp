@@ -8,6 +8,9 @@
 
 namespace confman {
 
+class settings;
+class subscription;
+
 namespace detail {
 
 class setting_value;
@@ -22,7 +25,15 @@ class setting_follower {
   virtual ~setting_follower() = default;
   // Calls the callback with the setting's current value.
   virtual void call() = 0;
+  // A deferred follower is called only by run_deferred(). Until then, its setting's new value is not in use.
+  [[nodiscard]] virtual bool is_deferred() const noexcept { return false; }
 };
+
+// Calls the deferred followers whose settings have changed. No setting changes meanwhile. Without such
+// followers it costs two atomic loads.
+CONFMAN_DECL void run_deferred(settings& in);
+// Declares that the program reads this setting directly, so its values are in use before run_deferred().
+CONFMAN_DECL void count_as_used(const subscription& deferred);
 
 }  // namespace detail
 
@@ -48,6 +59,8 @@ class subscription {
   CONFMAN_DECL void cancel() noexcept;
 
  private:
+  friend void detail::count_as_used(const subscription& deferred);
+
   std::shared_ptr<detail::followed_call> call_;
 };
 

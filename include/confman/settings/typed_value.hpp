@@ -54,9 +54,19 @@ struct setting_rules {
   // If the program publishes its catalog, members refuse a client's change of this setting unless it is made
   // by a rollout, or explicitly skips that check.
   bool staged = false;
+  // This validator works like `check`, and also receives the setting's key. One function can therefore serve
+  // many settings that are declared at run time.
+  std::string (*check_with_key)(std::string_view key, const T&) = nullptr;
 };
 
 namespace detail {
+
+// Returns false, and the reason in `why`, if the type's own code throws.
+template <class T>
+[[nodiscard]] bool try_to_write(const T& value, std::string& text, std::string& why) {
+  const auto write = [&] { return text = write_text(value), true; };
+  return run_user_code(visitor_ref<>(write), "serializing the value failed: ", why);
+}
 
 // A setting_content holds the value of one layer.
 template <class T>
@@ -84,7 +94,11 @@ class typed_value final : public setting_value {
   static constexpr bool is_small = is_atomic<T>;
 
   typed_value(T initial, const setting_rules<T>& rules)
-      : initial_(make_content(std::move(initial))), rules_{rules.min, rules.max, rules.check} {
+      : initial_(make_content(std::move(initial))),
+        rules_{.min = rules.min,
+               .max = rules.max,
+               .check = rules.check,
+               .check_with_key = rules.check_with_key} {
     typed_value::show(*initial_);
   }
   // Other threads may still be reading the default.
@@ -104,7 +118,7 @@ class typed_value final : public setting_value {
 
   // Returns whether a declaration can share this value. The registry compares the environment variables.
   [[nodiscard]] bool is_declared(const T& initial, const setting_rules<T>& rules) const {
-    if (rules.check != rules_.check) return false;
+    if (rules.check != rules_.check || rules.check_with_key != rules_.check_with_key) return false;
     if constexpr (!std::same_as<limit_of<T>, no_limit>)
       if (!same_limit(rules.min, rules_.min) || !same_limit(rules.max, rules_.max)) return false;
     return same_value(initial, value_of(*initial_));
@@ -136,18 +150,18 @@ class typed_value final : public setting_value {
       if (rules_.min && v < *rules_.min) return "the minimum is " + write_text<T>(*rules_.min);
       if (rules_.max && *rules_.max < v) return "the maximum is " + write_text<T>(*rules_.max);
     }
-    try {
-      return rules_.check ? rules_.check(v) : "";
-    } catch (...) {
-      return "validating the value failed: " + what_was_thrown();
-    }
+    std::string why;
+    const auto check = [&] {
+      if (rules_.check) why = rules_.check(v);
+      if (rules_.check_with_key && why.empty()) why = rules_.check_with_key(key_of(*this), v);
+      return true;
+    };
+    (void)run_user_code(visitor_ref<>(check), "validating the value failed: ", why);
+    return why;
   }
   [[nodiscard]] std::string text(const pinnable& value) const override {
-    try {
-      return write_text(value_of(value));
-    } catch (...) {
-      return "(serializing the value failed: " + what_was_thrown() + ")";
-    }
+    std::string own, why;
+    return try_to_write(value_of(value), own, why) ? own : '(' + why + ')';
   }
   [[nodiscard]] bool same(const pinnable& one, const pinnable& other) const override {
     return same_value(value_of(one), value_of(other));
@@ -166,7 +180,7 @@ class typed_value final : public setting_value {
  private:
   using place_type = std::conditional_t<is_small, std::atomic<word_for<T>>, pin_slot>;
 
-  [[nodiscard]] bool has_check() const noexcept override { return rules_.check != nullptr; }
+  [[nodiscard]] bool has_check() const noexcept override { return rules_.check || rules_.check_with_key; }
   void describe_type(setting_declaration& all) const override {
     all.has_check = has_check();
     if constexpr (!std::same_as<limit_of<T>, no_limit>) {
@@ -187,15 +201,12 @@ class typed_value final : public setting_value {
   // Calls fill(T&) with a copy of the default, and applies the rules to the result.
   template <class Fill>
   [[nodiscard]] content parse(std::string& why, const Fill& fill) const {
-    try {
-      auto fresh = make_content(value_of(*initial_));
-      if (!fill(fresh->value)) return nullptr;
-      why = refuse(*fresh);
-      return why.empty() ? fresh : nullptr;
-    } catch (...) {
-      why = "parsing the value failed: " + what_was_thrown();
-    }
-    return nullptr;
+    std::shared_ptr<setting_content<T>> fresh;
+    const auto make = [&] {
+      fresh = make_content(value_of(*initial_));
+      return fill(fresh->value) && (why = refuse(*fresh)).empty();
+    };
+    return run_user_code(visitor_ref<>(make), "parsing the value failed: ", why) ? fresh : nullptr;
   }
 
   // Compares structs and vectors by their text, because they may lack operator==.
@@ -206,11 +217,8 @@ class typed_value final : public setting_value {
     } else if constexpr (a_scalar<T>) {
       return one == other;
     } else {
-      try {
-        return write_text(one) == write_text(other);
-      } catch (...) {
-        return false;
-      }
+      std::string first, second, why;
+      return try_to_write(one, first, why) && try_to_write(other, second, why) && first == second;
     }
   }
 

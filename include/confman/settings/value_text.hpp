@@ -6,8 +6,11 @@
 //   std::chrono::duration a whole number and its unit: 250ms, 5 s
 //   confman::bytes        a whole number and its unit: 64 MiB
 //   an enum               one of the names that its overload setting_names(E) gives
+//   std::filesystem::path its name in UTF-8
 //   std::vector           a JSON array: [1, 2], ["250ms"]
+//   a map                 a JSON object: {"eu-1": 3}
 //   a struct              a JSON object with the names that its serialize() gives to the fields
+//   std::optional         only as a field of a struct: its value, or null
 //   others                as json_form<T> has it: settings/nlohmann.hpp
 //
 // Settings also read the other common spellings that have one meaning, such as 1.5s, 1h30m, PT90S, 10Mi,
@@ -21,6 +24,7 @@
 #include <concepts>
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -34,6 +38,13 @@
 #include "confman/detail/settings/value_fields.hpp"
 #include "confman/detail/settings/value_spellings.hpp"
 #include "confman/detail/settings/value_target.hpp"
+
+namespace cereal {
+
+// The archives of settings derive from this, so that they find a free serialize() in cereal's namespace.
+struct confman_archive {};
+
+}  // namespace cereal
 
 namespace confman {
 
@@ -52,6 +63,9 @@ namespace detail {
 [[nodiscard]] CONFMAN_DECL std::string write_duration(std::int64_t count, std::int64_t numerator,
                                                       std::int64_t denominator);
 [[nodiscard]] CONFMAN_DECL std::string write_bytes(std::uint64_t count);
+// Sorts the names, so that equal unordered maps have equal texts. The second of each pair is JSON.
+CONFMAN_DECL void append_sorted_object(std::string& out,
+                                       std::vector<std::pair<std::string, std::string>>& members);
 // Returns whether `text` is a whole number with one of the units that these functions write.
 [[nodiscard]] CONFMAN_DECL bool has_written_unit(std::string_view text) noexcept;
 
@@ -83,7 +97,28 @@ inline constexpr bool is_list = false;
 template <class T>
 inline constexpr bool is_list<std::vector<T>> = true;
 
-class field_reader;
+// A struct's serialize() gets this in place of a cereal archive, and passes it CEREAL_NVP(field) or similar.
+class field_reader : public cereal::confman_archive {
+ public:
+  explicit field_reader(const value_target::field_visitor& visit) noexcept : visit_(visit) {}
+
+  template <class... Fields>
+  field_reader& operator()(Fields&&... fields) {
+    (read(fields), ...);
+    return *this;
+  }
+  template <class Field>
+  field_reader& operator&(Field&& field) {
+    return (*this)(field);
+  }
+
+ private:
+  template <class Field>
+  void read(const Field& field);
+
+  const value_target::field_visitor& visit_;
+};
+
 template <class T>
 concept a_struct = std::is_class_v<T> && requires(T& t, field_reader& fields) {
   t.serialize(fields);
@@ -99,12 +134,49 @@ concept a_document = requires(std::string_view document, T& to, const T& from) {
   { json_form<T>::write(from) } -> std::same_as<std::string>;
 };
 
+// A json_form takes precedence over the next three concepts, so its types keep their stored texts. They
+// recognize standard types by their members, because the headers are slow to compile.
+template <class T>
+concept a_path = !a_document<T> && requires(const T& t) {
+  t.u8string();
+  t.has_root_path();
+};
+template <class T>
+concept a_map = !a_document<T> && !a_struct<T> && a_scalar<typename T::key_type> &&
+                requires(T & t, typename T::key_type key, typename T::mapped_type value) {
+  t.try_emplace(key, value).second;
+};
+template <class T>
+concept a_struct_with_free_serialize =
+    std::is_class_v<T> && !a_document<T> && requires(T & t, field_reader& fields) {
+  serialize(fields, t);
+};
+
+// The text of these types is not JSON.
+template <class T>
+concept a_plain_type = a_scalar<T> || a_path<T>;
+
+template <class T>
+inline constexpr bool is_std_optional = false;
+template <class T>
+inline constexpr bool is_std_optional<std::optional<T>> = true;
+
 template <class T>
 constexpr bool is_setting_type() {
   if constexpr (is_list<T>)
     return is_setting_type<typename T::value_type>();
+  else if constexpr (a_map<T>)
+    return is_setting_type<typename T::mapped_type>();
   else
-    return a_scalar<T> || a_struct<T> || a_document<T>;
+    return a_plain_type<T> || a_struct<T> || a_document<T> || a_struct_with_free_serialize<T>;
+}
+
+template <class Archive, class T>
+void serialize_fields(Archive& archive, T& value) {
+  if constexpr (requires { value.serialize(archive); })
+    value.serialize(archive);
+  else
+    serialize(archive, value);
 }
 
 // Returns whether the text of a T may have fields that only another program knows.
@@ -113,21 +185,24 @@ constexpr bool has_fields() {
   if constexpr (is_list<T>)
     return has_fields<typename T::value_type>();
   else
-    return !a_scalar<T>;
+    return !a_plain_type<T>;
 }
 
 // Returns whether a T can be read from the keys below its own key.
 template <class T>
 constexpr bool takes_keys() {
-  return !is_list<T> && !a_scalar<T>;
+  return !is_list<T> && !a_plain_type<T>;
 }
 
-template <a_scalar T>
+template <a_plain_type T>
 std::string write_scalar(const T& value) {
   if constexpr (std::same_as<T, bool>) {
     return value ? "true" : "false";
   } else if constexpr (std::same_as<T, std::string>) {
     return value;
+  } else if constexpr (a_path<T>) {
+    const auto name = value.u8string();
+    return {name.begin(), name.end()};
   } else if constexpr (std::same_as<T, bytes>) {
     return write_bytes(value.count);
   } else if constexpr (std::is_enum_v<T>) {
@@ -164,13 +239,13 @@ constexpr type_shape shape_of() {
   else if constexpr (a_real<T>)
     return {type_kind::real, bits};
   else
-    return {std::same_as<T, bool>          ? type_kind::boolean
-            : std::same_as<T, std::string> ? type_kind::string
-            : std::same_as<T, bytes>       ? type_kind::size
-            : std::is_enum_v<T>            ? type_kind::enumeration
-            : is_list<T>                   ? type_kind::list
-            : a_document<T>                ? type_kind::opaque
-                                           : type_kind::structure};
+    return {std::same_as<T, bool>                       ? type_kind::boolean
+            : std::same_as<T, std::string> || a_path<T> ? type_kind::string
+            : std::same_as<T, bytes>                    ? type_kind::size
+            : std::is_enum_v<T>                         ? type_kind::enumeration
+            : is_list<T>                                ? type_kind::list
+            : a_document<T> || a_map<T>                 ? type_kind::opaque
+                                                        : type_kind::structure};
 }
 
 template <class T>
@@ -197,6 +272,8 @@ class typed_target final : public value_target {
   void store(const scalar_value& read) override {
     if constexpr (std::same_as<T, std::string>)
       value_ = read.text;
+    else if constexpr (a_path<T>)
+      value_ = std::u8string(read.text.begin(), read.text.end());
     else if constexpr (std::same_as<T, bytes>)
       value_.count = read.count;
     else if constexpr (std::same_as<T, bool>)
@@ -213,32 +290,6 @@ class typed_target final : public value_target {
 
  private:
   T& value_;
-};
-
-// A struct's serialize() gets this in place of a cereal archive, and passes it CEREAL_NVP(field) or similar.
-class field_reader {
- public:
-  explicit field_reader(const value_target::field_visitor& visit) noexcept : visit_(visit) {}
-
-  template <class... Fields>
-  field_reader& operator()(Fields&&... fields) {
-    (read(fields), ...);
-    return *this;
-  }
-  template <class Field>
-  field_reader& operator&(Field&& field) {
-    return (*this)(field);
-  }
-
- private:
-  template <class Field>
-  void read(const Field& field) {
-    static_assert(a_named_field<Field>, "a setting's fields need names: archive(CEREAL_NVP(field))");
-    typed_target<std::remove_cvref_t<decltype(field.value)>> target(field.value);
-    visit_(std::string_view(field.name), target);
-  }
-
-  const value_target::field_visitor& visit_;
 };
 
 template <class T>
@@ -289,7 +340,7 @@ class typed_target<T, type_kind::structure> final : public value_target {
 
   void visit_fields(const field_visitor& visit) override {
     field_reader fields(visit);
-    value_.serialize(fields);
+    serialize_fields(fields, value_);
   }
   const void* identity() const noexcept override { return &mark; }
   bool read_binary(std::string_view text) override { return read_binary_form(text, value_); }
@@ -324,7 +375,49 @@ class typed_target<T, type_kind::opaque> final : public value_target {
   T& value_;
 };
 
-class field_writer {
+// A catalog describes a map as opaque, because earlier releases know no other description of it.
+template <a_map T>
+class typed_target<T, type_kind::opaque> final : public value_target {
+ public:
+  explicit typed_target(T& value) noexcept
+      : value_target(shape_of<T>(), shape_of<typename T::mapped_type>().kind, type_kind::opaque),
+        value_(value) {}
+
+  bool is_map() const noexcept override { return true; }
+  bool insert(const entry_filler& fill) override {
+    typename T::key_type key{};
+    typename T::mapped_type one{};
+    typed_target<typename T::key_type> key_target(key);
+    typed_target<typename T::mapped_type> target(one);
+    return fill(key_target, target) && entries_.try_emplace(std::move(key), std::move(one)).second;
+  }
+  void finish() override { value_ = std::move(entries_); }
+
+ private:
+  T& value_;
+  T entries_;
+};
+
+template <class Field>
+void field_reader::read(const Field& field) {
+  static_assert(a_named_field<Field>, "a setting's fields need names: archive(CEREAL_NVP(field))");
+  using type = std::remove_cvref_t<decltype(field.value)>;
+  if constexpr (is_std_optional<type> && !a_document<type>) {
+    typename type::value_type inner = field.value ? *field.value : typename type::value_type{};
+    typed_target<typename type::value_type> target(inner);
+    target.optional = optional_field::omitted;
+    visit_(std::string_view(field.name), target);
+    if (target.optional == optional_field::given) field.value = std::move(inner);
+    if (target.optional == optional_field::null) field.value.reset();
+  } else {
+    static_assert(is_setting_type<type>(),
+                  "a field must have the type of a setting, or be a std::optional of such a type");
+    typed_target<type> target(field.value);
+    visit_(std::string_view(field.name), target);
+  }
+}
+
+class field_writer : public cereal::confman_archive {
  public:
   explicit field_writer(std::string& out) : out_(out) {}
 
@@ -361,14 +454,21 @@ void write_json(std::string& out, const T& value) {
     out += ']';
   } else if constexpr (std::same_as<T, bool> || an_integer<T> || a_real<T>) {
     out += write_scalar(value);
-  } else if constexpr (a_scalar<T>) {
+  } else if constexpr (a_plain_type<T>) {
     append_json_text(out, write_scalar(value));
   } else if constexpr (a_document<T>) {
     out += json_form<T>::write(value);
+  } else if constexpr (is_std_optional<T>) {
+    value ? write_json(out, *value) : void(out += "null");
+  } else if constexpr (a_map<T>) {
+    std::vector<std::pair<std::string, std::string>> members;
+    for (const auto& [key, element] : value)
+      write_json(members.emplace_back(write_scalar(key), "").second, element);
+    append_sorted_object(out, members);
   } else {
     out += '{';
     field_writer fields(out);
-    const_cast<T&>(value).serialize(fields);  // With an output archive it only reads.
+    serialize_fields(fields, const_cast<T&>(value));  // With an output archive it only reads.
     out += '}';
   }
 }
@@ -391,7 +491,7 @@ template <class T>
 
 template <class T>
 [[nodiscard]] std::string write_text(const T& value) {
-  if constexpr (a_scalar<T>) {
+  if constexpr (a_plain_type<T>) {
     return write_scalar(value);
   } else {
     std::string out;

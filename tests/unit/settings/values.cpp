@@ -223,7 +223,7 @@ TEST_CASE("a key that can't exist, or a default that its rules refuse, is found 
 TEST_CASE("a process's setting that the C API has declared frees its value when it ends") {
   std::weak_ptr<const std::string> value;
   {
-    const setting<std::string> of_c{confman::detail::declared_key::of("/setting_values/of_c", "a C function"),
+    const setting<std::string> of_c{confman::setting_key::declared("/setting_values/of_c", "a C function", 0),
                                     "text"};
     value = of_c.share();
     CHECK_FALSE(value.expired());

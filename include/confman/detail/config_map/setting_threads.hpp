@@ -84,6 +84,7 @@ class setting_threads : public std::enable_shared_from_this<setting_threads> {
   void take_turn() {
     std::unique_lock lock(mutex_);
     posted_ = false;
+    if (is_own_ && !home_signals_) home_signals_.emplace();
     for (std::size_t due = queue_.size(); (due != 0 || ended_) && run_next(lock, true);) {
       if (due != 0) --due;
       // The executor's other handlers must not overlap with a job that a spare thread has begun.
@@ -96,6 +97,7 @@ class setting_threads : public std::enable_shared_from_this<setting_threads> {
   void stand_in() {
     name_this_thread("confman spare");
     std::unique_lock lock(mutex_);
+    if (home_signals_) home_signals_->give_to_this_thread();
     while (!ended_) {
       if (home_is_hung_ && run_next(lock, false))
         wake();
@@ -188,10 +190,11 @@ class setting_threads : public std::enable_shared_from_this<setting_threads> {
   std::unique_ptr<owned_context> values_;
   std::optional<asio::steady_timer> watchdog_;  // It exists while the values' thread runs, until end().
   std::vector<std::thread> spares_;
-  bool posted_ = false;        // A turn is waiting in the executor.
-  bool armed_ = false;         // The watchdog is waiting.
-  bool runs_at_home_ = false;  // The job that started last runs on the map's executor.
-  bool home_is_hung_ = false;  // A hung job blocks the map's own callback thread.
+  std::optional<signal_mask> home_signals_;  // The spare threads block what the map's callback thread blocks.
+  bool posted_ = false;                      // A turn is waiting in the executor.
+  bool armed_ = false;                       // The watchdog is waiting.
+  bool runs_at_home_ = false;                // The job that started last runs on the map's executor.
+  bool home_is_hung_ = false;                // A hung job blocks the map's own callback thread.
   bool ended_ = false;
 };
 

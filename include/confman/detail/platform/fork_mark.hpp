@@ -34,7 +34,6 @@ class fork_mark {
     return forks().load(std::memory_order_relaxed) != made_at_ || exit_has_ended_threads();
   }
 
- private:
   // How many forks lie between the first process and this one.
   [[nodiscard]] static std::atomic<unsigned>& forks() noexcept {
     static std::atomic<unsigned> count{0};
@@ -44,6 +43,7 @@ class fork_mark {
     return count;
   }
 
+ private:
   unsigned made_at_;
 };
 

@@ -25,15 +25,11 @@ struct explanation;
 namespace detail {
 
 // Inside a catch block: the text of the user's exception, which may be of any type.
-[[nodiscard]] inline std::string what_was_thrown() {
-  try {
-    throw;
-  } catch (const std::exception& thrown) {
-    return thrown.what();
-  } catch (...) {
-    return "an unknown exception";
-  }
-}
+[[nodiscard]] CONFMAN_DECL std::string what_was_thrown();
+
+// Returns the result of work(). After an exception it returns false, and sets `why` to `what` and the
+// exception's text. The library catches on behalf of templates, which may be compiled without exceptions.
+CONFMAN_DECL bool run_user_code(const visitor_ref<>& work, const char* what, std::string& why);
 
 class setting_value;
 
@@ -100,11 +96,9 @@ class setting_value {
     setting_declaration all;
     all.description = description_;
     all.staged = staged_;
-    try {
-      describe_type(all);
-    } catch (...) {
-      all.initial.reset();  // The type remains opaque unless only the default's text has failed.
-    }
+    const auto fill = [&] { return describe_type(all), true; };
+    // The type remains opaque unless only the default's text has failed.
+    if (std::string ignored; !run_user_code(visitor_ref<>(fill), "", ignored)) all.initial.reset();
     return all;
   }
 

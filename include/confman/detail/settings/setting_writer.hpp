@@ -23,11 +23,7 @@ class setting_writer {
   // `value` as text that the setting reads back. Errors: bad_value, the rules refuse it.
   [[nodiscard]] result<std::string> text(const T& value) const {
     std::string own, why;
-    try {
-      own = write_text(value);
-    } catch (...) {
-      why = "serializing the value failed: " + what_was_thrown();
-    }
+    (void)try_to_write(value, own, why);
     setting_value::content ignored;
     if (failure refused = why.empty() ? read_text_of(*of_, own, ignored) : refuse_text_of(*of_, own, why))
       return refused;

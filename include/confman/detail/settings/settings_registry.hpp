@@ -1,6 +1,7 @@
 // settings_registry implements `settings`. It holds the keys, their values and their callbacks.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
@@ -181,7 +182,11 @@ class followed_call {
   CONFMAN_DECL void end() noexcept;
   [[nodiscard]] const std::shared_ptr<kept_value>& of() const noexcept { return of_; }
 
+  [[nodiscard]] bool is_deferred() const noexcept { return follower_->is_deferred(); }
+
   // registry_mutex() guards these fields.
+  bool is_queued = false;                   // It waits for run_deferred().
+  bool delays_use = true;                   // The value is in use only after the call.
   std::optional<std::string> fault;         // what the last call threw
   std::uint64_t rollout = 0, revision = 0;  // The last call began with this candidate or value of the key.
   // A call is due, or has not returned, for a change after this revision.
@@ -283,6 +288,11 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
   CONFMAN_DECL void catch_up();
   // Runs the callbacks. The caller must not hold the lock.
   CONFMAN_DECL void run(const calls& to_call);
+  // See the functions of the same names in subscription.hpp.
+  CONFMAN_DECL void run_deferred();
+  CONFMAN_DECL void count_as_used(followed_call& call);
+  // Tells the source, now or when there is one, about a mistake that concerns no single setting.
+  CONFMAN_DECL void warn(std::string what);
   // These enclose each call of a callback. Between them, updates from the source wait.
   CONFMAN_DECL void enter(followed_call& call);
   CONFMAN_DECL void leave(followed_call& call, bool threw) noexcept;
@@ -426,6 +436,7 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
   // Reports each fault to the source once.
   CONFMAN_DECL void report_faults(const kept_value& value);
   CONFMAN_DECL void report_all_faults();
+  CONFMAN_DECL void report_unapplied();
   [[nodiscard]] CONFMAN_DECL std::string refusal(const kept_value& value, audience to) const;
   // Returns whether another setting is responsible for the key `path` below `record`.
   [[nodiscard]] CONFMAN_DECL bool has_own_setting(const key_record& record, std::string_view path) const;
@@ -468,6 +479,11 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
   std::uint64_t declared_at_ = 0;  // the source's revision at the last declaration that read it
   // catch_up() has made these calls due. The update for the same changes returns them.
   std::vector<std::weak_ptr<followed_call>> postponed_;
+  std::vector<std::weak_ptr<followed_call>> deferred_;  // These calls wait for run_deferred().
+  std::atomic<bool> has_deferred_{false};               // It may be read without the lock.
+  std::atomic<bool> awaits_application_{false};         // run_deferred() has run, so the start is over.
+  bool told_unapplied_ = false;
+  std::vector<std::string> warnings_;  // They wait for a source.
   std::vector<running_callback> running_;
   std::vector<std::shared_ptr<waiting_update>> waiting_;
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -32,11 +33,15 @@ struct scalar_value {
   std::string_view text{};
 };
 
+// This says what a JSON object has for a field whose type is std::optional.
+enum class optional_field : unsigned char { omitted, null, given };
+
 // A target overrides only the functions of its kind.
 class value_target {
  public:
   using filler = visitor_ref<value_target&>;
   using field_visitor = visitor_ref<std::string_view, value_target&>;
+  using entry_filler = visitor_ref<value_target&, value_target&>;
 
   value_target(const value_target&) = delete;
   value_target& operator=(const value_target&) = delete;
@@ -48,6 +53,10 @@ class value_target {
   // changes only when finish() replaces it with the kept elements.
   [[nodiscard]] virtual bool append(const filler&) { return false; }
   virtual void finish() {}
+  // Maps, whose kind is opaque. insert() works like append(), for a key and its value. It also fails if the
+  // key has been inserted before.
+  [[nodiscard]] virtual bool is_map() const noexcept { return false; }
+  [[nodiscard]] virtual bool insert(const entry_filler&) { return false; }
   // Structs. Each C++ type has its own identity.
   virtual void visit_fields(const field_visitor&) {}
   [[nodiscard]] virtual const void* identity() const noexcept { return nullptr; }
@@ -60,6 +69,7 @@ class value_target {
   const type_shape shape;
   // These are the kinds of a list's elements, and of those in its innermost list. Other types have their own.
   const type_kind element, innermost;
+  std::optional<optional_field> optional;  // It is set if the target is the value of an optional field.
 
  protected:
   value_target(const type_shape& own, type_kind of_element, type_kind of_innermost) noexcept

@@ -15,6 +15,24 @@
 
 namespace confman::detail {
 
+// It holds the blocked signals of the thread that has constructed it. Windows has none.
+class signal_mask {
+ public:
+#if defined(__unix__) || defined(__APPLE__)
+  signal_mask() noexcept {
+    (void)pthread_sigmask(SIG_BLOCK, nullptr, &blocked_);
+  }
+  void give_to_this_thread() const noexcept {
+    (void)pthread_sigmask(SIG_SETMASK, &blocked_, nullptr);
+  }
+
+ private:
+  sigset_t blocked_{};
+#else
+  void give_to_this_thread() const noexcept {}
+#endif
+};
+
 // Starts a thread that blocks process-directed signals, because the application's handlers expect its own
 // threads. Signals that the thread causes (a bad access, abort()) and profiler timers still reach their
 // handlers. Throws std::system_error if no thread can be created.
@@ -27,10 +45,10 @@ template <class F>
       sigfillset(&most);
       for (const int own : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP, SIGSYS, SIGPROF})
         sigdelset(&most, own);
-      (void)pthread_sigmask(SIG_BLOCK, &most, &before);
+      (void)pthread_sigmask(SIG_BLOCK, &most, nullptr);
     }
-    ~blocked() { (void)pthread_sigmask(SIG_SETMASK, &before, nullptr); }
-    sigset_t before;
+    ~blocked() { before.give_to_this_thread(); }
+    signal_mask before;
   } const while_it_starts;  // a thread inherits the mask
 #endif
   return std::thread([words = current_vocabulary(), body = std::forward<F>(run)]() mutable {

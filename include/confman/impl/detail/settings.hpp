@@ -6,6 +6,7 @@
 #include "confman/detail/settings/impl/json_elements.ipp"
 #include "confman/detail/settings/impl/json_update.ipp"
 #include "confman/detail/settings/impl/json_value.ipp"
+#include "confman/detail/settings/impl/library_copy.ipp"
 #include "confman/detail/settings/impl/past_inputs.ipp"
 #include "confman/detail/settings/impl/pins.ipp"
 #include "confman/detail/settings/impl/process_options.ipp"

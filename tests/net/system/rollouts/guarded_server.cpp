@@ -88,7 +88,7 @@ int main(int argc, char** argv) try {
   std::deque<confman::setting<int>> many;
   for (int i = std::stoi(variable("SETTINGS", "0")); i > 0; --i)
     many.emplace_back(
-        confman::detail::declared_key::of("/" + program + "/flags/number_" + std::to_string(i), "main"), 1,
+        confman::setting_key::declared("/" + program + "/flags/number_" + std::to_string(i)), 1,
         confman::setting_rules<int>{.min = 1, .description = "This text describes one of many settings."});
   const confman::node node(program, argc, argv, confman::strict);
   say(node.ready() ? "started" : "started, but not ready");

@@ -202,6 +202,10 @@ class category_t final : public std::error_category {
   }
 };
 
+CONFMAN_DECL void throw_for_value(const failure& error) {
+  throw failure_exception(error);
+}
+
 }  // namespace detail
 
 CONFMAN_DECL const std::error_category& confman_category() noexcept {

@@ -16,10 +16,15 @@
 #include "confman/detail/config_map/config_map_events.hpp"
 #include "confman/detail/locks/lock_errors.hpp"
 #include "confman/detail/node/blocking_operation.hpp"
+#include "confman/detail/settings/library_copy.hpp"
 
 namespace confman {
 
 namespace detail {
+
+#if defined(CONFMAN_FINDS_PROGRAM)
+extern "C" [[gnu::weak, gnu::visibility("hidden")]] void confman_has_map_code() {}  // See program_copy().
+#endif
 
 // Creates the map's callback thread. An exception from a callback becomes an event, and the member continues.
 [[nodiscard]] inline std::shared_ptr<owned_context> make_callback_context(

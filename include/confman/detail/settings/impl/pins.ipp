@@ -3,8 +3,10 @@
 #include <mutex>
 #include <new>
 
+#include "confman/detail/platform/host_sanitizer.hpp"
 #include "confman/detail/platform/lost_threads.hpp"
 #include "confman/detail/platform/thread_object.hpp"
+#include "confman/detail/settings/library_copy.hpp"
 #include "confman/detail/settings/pins.hpp"
 
 namespace confman::detail {
@@ -18,6 +20,7 @@ struct pin_domain {
   pinnable* waiting = nullptr;
 
   [[nodiscard, CONFMAN_SHARED]] static pin_domain& get() {
+    if (const library_copy* const program = program_copy()) return program->pins();
     static pin_domain* const instance = [] {
       auto* const made = new pin_domain;
       call_around_forks([] { get().mutex.lock(); }, [] { get().mutex.unlock(); },
@@ -31,9 +34,12 @@ struct pin_domain {
 
   [[nodiscard]] bool is_read(const pinnable* value) const noexcept {
     if (value->holds_.load(std::memory_order_acquire) != 0) return true;
+    note_acquire(&value->holds_);
     for (const pin_slots* s = all; s != nullptr; s = s->next)
-      for (const pin_slot& slot : s->slots)
+      for (const pin_slot& slot : s->slots) {
         if (slot.load(std::memory_order_seq_cst) == value) return true;
+        note_acquire(&slot);
+      }
     return false;
   }
 
@@ -41,10 +47,12 @@ struct pin_domain {
   [[nodiscard]] const pinnable* hold(const pin_slot& from) noexcept {
     const std::lock_guard lock(mutex);
     const pinnable* const value = from.load(std::memory_order_seq_cst);
+    note_acquire(&from);
     const_cast<pinnable*>(value)->holds_.fetch_add(1, std::memory_order_relaxed);
     return value;
   }
   static void release(const pinnable* value) noexcept {
+    note_release(&value->holds_);
     const_cast<pinnable*>(value)->holds_.fetch_sub(1, std::memory_order_release);
   }
 
@@ -118,7 +126,9 @@ CONFMAN_DECL pinned_value pin_elsewhere(const pin_slot& from) noexcept {
     for (;;) {
       const pinnable* const value = from.load(std::memory_order_acquire);
       slot.store(value, std::memory_order_seq_cst);
-      if (from.load(std::memory_order_seq_cst) == value) return {value, &slot};
+      if (from.load(std::memory_order_seq_cst) != value) continue;
+      note_acquire(&from);
+      return {value, &slot};
     }
   }
   return {domain.hold(from), nullptr};

@@ -17,6 +17,7 @@
 #include "confman/detail/settings/impl/settings_queries.ipp"
 #include "confman/detail/settings/impl/settings_reports.ipp"
 #include "confman/detail/settings/impl/settings_updates.ipp"
+#include "confman/detail/settings/library_copy.hpp"
 #include "confman/detail/settings/setting_value.hpp"
 #include "confman/detail/settings/settings_registry.hpp"
 #include "confman/detail/settings/settings_source.hpp"
@@ -28,6 +29,7 @@ namespace confman {
 namespace detail {
 
 CONFMAN_DECL std::recursive_mutex& registry_mutex() {
+  if (const library_copy* const program = program_copy()) return program->mutex();
   static std::recursive_mutex* const own = [] {
     keep_pins_in_forks();
     call_around_forks([] { registry_mutex().lock(); }, [] { registry_mutex().unlock(); },
@@ -39,6 +41,7 @@ CONFMAN_DECL std::recursive_mutex& registry_mutex() {
 }
 
 CONFMAN_DECL process_settings& settings_in_process() {
+  if (const library_copy* const program = program_copy()) return program->process();
   static auto* const own = new process_settings;
   return *own;
 }
@@ -102,7 +105,7 @@ CONFMAN_DECL setting_value& settings_registry::declare(const setting_key& key, c
   const std::shared_ptr<key_record> record = record_of(key.text());
   record->secret = record->secret || what.secret;
   const std::string_view variable = what.environment ? what.environment : "";
-  // A declaration without a line comes from the C API, whose settings are never read after they are freed.
+  // A declaration without a line comes from the C API or a flag. It is never read after it is freed.
   const bool lasting = lasting_ && key.is_literal() && key.line() != 0;
   record->remembers = record->remembers || !lasting;
   if (what.secret) record->refusal.clear();
@@ -191,10 +194,16 @@ CONFMAN_DECL void settings_registry::show(kept_value& value, calls& to_call) {
   if (before == value.shown) return;
   value.value->show(*best);
   if (value.value->same(*before, *best)) return;
-  to_call.insert(to_call.end(), value.followers.begin(), value.followers.end());
-  if (!reports_) return;
-  for (const std::shared_ptr<followed_call>& call : value.followers)
-    if (!call->due_after) call->due_after = taken_at_;
+  if (reports_) report_unapplied();
+  for (const std::shared_ptr<followed_call>& call : value.followers) {
+    if (!call->is_deferred()) {
+      to_call.push_back(call);
+    } else if (!call->is_queued) {
+      deferred_.push_back(call);
+      has_deferred_ = call->is_queued = true;
+    }
+    if (reports_ && call->delays_use && !call->due_after) call->due_after = taken_at_;
+  }
 }
 
 CONFMAN_DECL void settings_registry::put(kept_value& value, content& layer, content with, calls& to_call) {
@@ -331,6 +340,25 @@ CONFMAN_DECL std::string settings_binding::unattached_warning(bool of_any_object
 
 // --- what settings call ---
 
+CONFMAN_DECL std::string what_was_thrown() {
+  try {
+    throw;
+  } catch (const std::exception& thrown) {
+    return thrown.what();
+  } catch (...) {
+    return "an unknown exception";
+  }
+}
+
+CONFMAN_DECL bool run_user_code(const visitor_ref<>& work, const char* what, std::string& why) {
+  try {
+    return work();
+  } catch (...) {
+    why = what + what_was_thrown();
+    return false;
+  }
+}
+
 CONFMAN_DECL setting_value& declare(settings& in, const setting_key& key, const declaration& what) {
   return settings_binding::registry_of(in).declare(key, what);
 }
@@ -372,6 +400,14 @@ CONFMAN_DECL subscription follow(setting_value& value, std::unique_ptr<setting_f
   subscription own(call);  // before the call: what changes meanwhile is followed by another one
   call->run_first();
   return own;
+}
+
+CONFMAN_DECL void run_deferred(settings& in) {
+  settings_binding::registry_of(in).run_deferred();
+}
+
+CONFMAN_DECL void count_as_used(const subscription& deferred) {
+  deferred.call_->of()->registry->count_as_used(*deferred.call_);
 }
 
 CONFMAN_DECL setting_handle::setting_handle(setting_value& value) : current_(&value), value_(&value) {
@@ -422,6 +458,8 @@ CONFMAN_DECL settings::settings() : registry_(std::make_shared<detail::settings_
 CONFMAN_DECL settings::~settings() = default;
 
 CONFMAN_DECL settings& settings::of_process() {
+  detail::note_use_of_process();
+  if (const detail::library_copy* const program = detail::program_copy()) return program->of_process();
   static settings* const own = [] {
     auto* const made = new settings;
     made->registry_ = std::make_shared<detail::settings_registry>(true);

@@ -63,6 +63,27 @@ CONFMAN_DECL void settings_registry::run(const calls& to_call) {
   }
 }
 
+CONFMAN_DECL void settings_registry::run_deferred() {
+  if (!awaits_application_.load(std::memory_order_relaxed)) awaits_application_ = true;
+  if (!has_deferred_.load(std::memory_order_relaxed)) return;
+  const lock guard(mutex_);
+  // The end of a call can apply a waiting update, whose other values must follow before the caller continues.
+  while (has_deferred_.exchange(false)) {
+    calls due;
+    for (const std::weak_ptr<followed_call>& each : std::exchange(deferred_, {}))
+      if (std::shared_ptr<followed_call> call = each.lock())
+        due.emplace_back(std::move(call))->is_queued = false;
+    run(due);
+  }
+}
+
+CONFMAN_DECL void settings_registry::count_as_used(followed_call& call) {
+  const lock guard(mutex_);
+  call.delays_use = false;
+  call.due_after.reset();
+  notify();
+}
+
 CONFMAN_DECL std::shared_ptr<followed_call> settings_registry::follow(
     kept_value& value, std::unique_ptr<setting_follower> follower) {
   auto call = std::make_shared<followed_call>(value.shared_from_this(), std::move(follower));

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "confman/api/map/limits.hpp"
+#include "confman/detail/settings/catalog.hpp"
 #include "confman/detail/settings/settings_registry.hpp"
 
 namespace confman::detail {
@@ -43,6 +44,14 @@ CONFMAN_DECL std::string settings_registry::difference(const kept_value& one, co
          ", so the two settings could end up with different values; make the declarations the same";
 }
 
+// A program and its module may both have one declaration, and identify its type by different addresses.
+[[nodiscard]] inline bool is_same_in_module(const kept_value& one, const kept_value& other) {
+  if (one.type == other.type || one.variable != other.variable) return false;
+  const setting_declaration a = one.value->describe(), b = other.value->describe();
+  return type_json(a.type) == type_json(b.type) && a.initial == b.initial && a.min == b.min &&
+         a.max == b.max && a.has_check == b.has_check;
+}
+
 CONFMAN_DECL std::vector<std::string> settings_registry::faults_of(const kept_value& value,
                                                                    audience to) const {
   std::vector<std::string> all;
@@ -64,7 +73,8 @@ CONFMAN_DECL std::vector<std::string> settings_registry::faults_of(const kept_va
   // Skips unused values: their code may be in a plugin that is gone.
   const auto first = std::find_if(record.values.begin(), record.values.end(),
                                   [](const std::shared_ptr<kept_value>& one) { return one->users != 0; });
-  if (first != record.values.end() && first->get() != &value) all.push_back(difference(**first, value, to));
+  if (first != record.values.end() && first->get() != &value && !is_same_in_module(**first, value))
+    all.push_back(difference(**first, value, to));
   for (const std::shared_ptr<followed_call>& call : value.followers)
     if (call->fault)
       all.push_back(value.place + ": a callback for " + detail::quoted(record.key) +
@@ -78,7 +88,28 @@ CONFMAN_DECL void settings_registry::report_faults(const kept_value& value) {
     if (told_.size() < max_told && told_.insert(fault).second) source_->tell(fault);
 }
 
+CONFMAN_DECL void settings_registry::warn(std::string what) {
+  const lock guard(mutex_);
+  if (origin_ != origin::own)
+    source_->tell(what);
+  else if (warnings_.size() < max_told)
+    warnings_.push_back(std::move(what));
+}
+
+// A row has one revision for all keys, so one unapplied flag makes every later change look unhandled.
+CONFMAN_DECL void settings_registry::report_unapplied() {
+  if (!awaits_application_.load(std::memory_order_relaxed) || told_unapplied_ || deferred_.empty()) return;
+  const std::shared_ptr<followed_call> oldest = deferred_.front().lock();
+  if (!oldest || !oldest->due_after || *oldest->due_after >= taken_at_) return;
+  told_unapplied_ = true;
+  source_->tell(
+      "the new value of " + detail::quoted(oldest->of()->key->key) +
+      " is not applied yet, so later changes do not count as handled either. If the server never calls "
+      "apply(), limit flag_options::only to the flags that it reads with get()");
+}
+
 CONFMAN_DECL void settings_registry::report_all_faults() {
+  for (const std::string& what : std::exchange(warnings_, {})) source_->tell(what);
   std::vector<std::shared_ptr<kept_value>> all;  // the user's functions may add some
   for (const auto& [key, record] : records_)
     all.insert(all.end(), record->values.begin(), record->values.end());

@@ -66,11 +66,11 @@ class value_parser {
 
   [[nodiscard]] bool json(const json_value& from, value_target& to, text_origin origin) {
     const type_kind type = to.shape.kind;
-    if (type == type_kind::opaque) return to.read_opaque(from.source(), origin), true;
-    if (origin == text_origin::keys) {
-      if (from.what() == kind::text) return text(from.text(), to, text_origin::stored);
-      if (type != type_kind::structure) return true;  // unknown_fields_of() reports the keys below it.
-    }
+    if (type == type_kind::opaque && !to.is_map()) return to.read_opaque(from.source(), origin), true;
+    if (origin == text_origin::keys && from.what() == kind::text)
+      return text(from.text(), to, text_origin::stored);
+    if (has_only_keys_below(from, to, origin)) return true;  // unknown_fields_of() reports those keys.
+    if (to.is_map()) return entries(from, to, origin, {}) && (to.finish(), true);
     if (type == type_kind::structure) return object(from, to, origin);
     if (type != type_kind::list) return json_scalar(from, to);
     if (is_flat_list(to)) {
@@ -93,6 +93,11 @@ class value_parser {
   }
   [[nodiscard]] static bool is_flat_list(const value_target& to) noexcept {
     return to.shape.kind == type_kind::list && is_scalar_kind(to.element);
+  }
+
+  [[nodiscard]] static bool has_only_keys_below(const json_value& from, const value_target& to,
+                                                text_origin origin) noexcept {
+    return origin == text_origin::keys && from.what() != kind::text && to.shape.kind < type_kind::structure;
   }
 
   // See text_origin::set_call.
@@ -217,7 +222,27 @@ class value_parser {
     return true;
   }
 
-  // Omitted and null fields stay unchanged. Unknown names are ignored: a later version may define them.
+  // A map has only the entries that are given. If its values have no fields, a name may have slashes.
+  [[nodiscard]] bool entries(const json_value& from, value_target& to, text_origin origin,
+                             const std::string& above) {
+    if (from.what() != kind::object) return refuse("it is not an object, such as {\"name\": 1}");
+    for (json_value label, member; from.next(label, member);) {
+      const std::string name = above + label.text();
+      const auto fill = [&](value_target& key, value_target& one) {
+        return scalar(name, key) && json(member, one, origin);
+      };
+      if (origin == text_origin::keys && member.what() == kind::object && to.element < type_kind::structure) {
+        if (!entries(member, to, origin, name + '/')) return false;
+      } else if (member.what() != kind::null && !to.insert(value_target::entry_filler(fill))) {
+        return refuse(why_.empty() ? "two of its names stand for the same key: remove one"
+                                   : "one of its entries: " + why_);
+      }
+    }
+    return true;
+  }
+
+  // Omitted fields stay unchanged, and so do null fields that are not optional. Unknown names are ignored: a
+  // later version may define them.
   [[nodiscard]] bool object(const json_value& from, value_target& to, text_origin origin) {
     if (from.what() != kind::object) return refuse("it is not an object, such as {\"name\": 1}");
     std::map<std::string, json_value, std::less<>> members;
@@ -225,8 +250,10 @@ class value_parser {
     bool good = true;
     const auto read = [&](std::string_view name, value_target& field) {
       const auto found = members.find(name);
-      if (!good || found == members.end()) return good;
-      if (found->second.what() == kind::null && field.shape.kind != type_kind::opaque) return true;
+      if (!good || found == members.end() || has_only_keys_below(found->second, field, origin)) return good;
+      const bool is_null = found->second.what() == kind::null;
+      if (field.optional) field.optional = is_null ? optional_field::null : optional_field::given;
+      if (is_null && (field.optional || field.is_map() || field.shape.kind != type_kind::opaque)) return true;
       return good = json(found->second, field, origin) || refuse(std::string(name) + ": " + why_);
     };
     to.visit_fields(value_target::field_visitor(read));

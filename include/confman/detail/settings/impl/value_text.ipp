@@ -103,4 +103,12 @@ CONFMAN_DECL std::string write_bytes(std::uint64_t count) {
   return "0 B";
 }
 
+CONFMAN_DECL void append_sorted_object(std::string& out,
+                                       std::vector<std::pair<std::string, std::string>>& members) {
+  std::sort(members.begin(), members.end());
+  std::string all;
+  for (const auto& [name, value] : members) append_json_member(all, name, value);
+  out += '{' + all + '}';
+}
+
 }  // namespace confman::detail
