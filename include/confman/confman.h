@@ -250,7 +250,8 @@ enum confman_node_kind {
   CONFMAN_KIND_MEMBER = 1,       // It votes, and stores the log.
   CONFMAN_KIND_READER = 2,       // It follows the members.
   CONFMAN_KIND_DEVELOPMENT = 3,  // It is a cluster of one member, whose data ends with it.
-  CONFMAN_KIND_CLIENT = 4        // It sends each call to a member, and has no settings.
+  CONFMAN_KIND_CLIENT = 4,       // It sends each call to a member, and has no settings.
+  CONFMAN_KIND_NONE = 5          // It has no cluster, and its settings keep their defaults.
 };
 
 // Starts a member or a reader of `program`, whichever its flags, variables and file say. It removes its flags

@@ -39,7 +39,8 @@ inline constexpr strict_t strict{};
 // Errors: The constructors throw failure_exception, and start() returns the same failure: those of
 // read_node_config() and any_config_map::attach(). Those of any_config_map::start() occur if the member has
 // failed and the node has found no values by the end of the wait.
-// Thread safety: Any thread may call the const functions. The node's threads block all signals.
+// Thread safety: Any thread may call the const functions. The node's threads block all signals; see
+// node_config::callback_signals.
 // Lifetime: Settings may be destroyed before or after the node, and the process may exit while it runs. After
 // a fork(), the child calls after_fork(). A node that has been moved from may only be destroyed or assigned
 // to.
@@ -53,14 +54,17 @@ class node {
   // from the arguments of main().
   template <class Char>
   [[nodiscard]] node(std::string program, int& argc, Char** argv)
-      : node(option_sources{.process = {.program = std::move(program)}, .flags = take_flags(argc, argv)}) {}
+      : node(option_sources{.process = {.program = std::move(program)},
+                            .flags = take_flags(argc, argv),
+                            .is_cluster_optional = detail::startup::asks_for_help(argc, argv)}) {}
   // These two constructors work like the previous ones, and set process_options::strict.
   [[nodiscard]] node(std::string program, strict_t)
       : node(option_sources{.process = {.program = std::move(program), .strict = true}}) {}
   template <class Char>
   [[nodiscard]] node(std::string program, int& argc, Char** argv, strict_t)
       : node(option_sources{.process = {.program = std::move(program), .strict = true},
-                            .flags = take_flags(argc, argv)}) {}
+                            .flags = take_flags(argc, argv),
+                            .is_cluster_optional = detail::startup::asks_for_help(argc, argv)}) {}
   // Starts a node with the options that read_node_config() finds in `from`.
   explicit node(const option_sources& from) : node(*read_node_config(from)) {}
   // Starts the node that `config` describes, and attaches the settings in `attached`.
@@ -85,7 +89,8 @@ class node {
   // Returns what the options make this process. It is `member` on a listed machine; see membership().
   [[nodiscard]] node_kind kind() const noexcept;
   // Returns whether the settings have values of the cluster, and not just their defaults. They are the stored
-  // ones if the node has not reached a majority yet. Use it to decide whether to serve requests.
+  // ones if the node has not reached a majority yet. Use it to decide whether to serve requests. With
+  // node_kind::none, this and ready() are true.
   [[nodiscard]] bool has_values() const;
   // Returns whether a deployment may proceed to the next machine. The node needs values, and the machine's
   // member must have caught up, in this process or another, unless an operator has removed it. Without a
@@ -96,7 +101,7 @@ class node {
   [[nodiscard]] membership_status membership() const;
   // Returns the map. While this process runs no member, the calls that need one fail with not_a_member, and
   // the members validate its writes and answer check(). The map's wait() and last_failure() do not report a
-  // background member.
+  // background member. With node_kind::none, the map is empty and stopped.
   [[nodiscard]] any_config_map& map() const noexcept;
   // Returns the reader, for its status, age and client, or null if kind() is not `reader`.
   [[nodiscard]] reader* as_reader() const noexcept;

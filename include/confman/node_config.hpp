@@ -25,6 +25,8 @@ namespace detail::startup {
 
 struct open_choices;
 [[nodiscard]] std::vector<std::string> take_flags(int& argc, const char** argv);
+// Returns whether the program's own arguments ask for its help or its version.
+[[nodiscard]] bool asks_for_help(int argc, const char* const* argv);
 
 }  // namespace detail::startup
 
@@ -42,6 +44,9 @@ struct option_sources {
   // This callback receives all events, as options::on_log does, and also those of reading the options and of
   // starting a node, which it receives on the calling thread. If it is empty, warnings go to stderr.
   std::function<void(const event&)> on_log{};
+  // If this is set, a process without a cluster gets node_kind::none instead of an error. A node that takes
+  // the arguments of main() sets it if they have --help, or end with -h, -? or --version.
+  bool is_cluster_optional = false;
 };
 
 // Removes the flags that begin with --confman- from the arguments of main(), together with their values, and
@@ -58,6 +63,7 @@ enum class node_kind : std::uint8_t {
   member,       // Its machine is listed, and so votes and stores the log.
   reader,       // It follows the members.
   development,  // It has a cluster of one member, whose data ends with the process and its forked workers.
+  none,         // It has no cluster, opens no port and no file, and its settings keep their defaults.
 };
 
 // A node_config describes a confman::node. Change any option before you start the node, or pass `member` or
@@ -83,10 +89,15 @@ struct node_config {
   std::shared_ptr<const detail::startup::open_choices> open{};
   // A strict node refuses to listen beyond loopback without TLS, unless this or clients.plain is set.
   bool allow_open_port = false;
+  // If this is set, the callback thread blocks only the signals that the node's creator blocks. A callback
+  // can then raise a signal, or start a program that reacts to signals. Signal handlers may run on that
+  // thread.
+  bool callback_signals = false;
 };
 
 // Reads and validates the options, decides whether this process is a member or a reader, and loads its
-// certificates. It changes nothing on disk, and does not use the network.
+// certificates. It changes nothing on disk, and does not use the network. The flag --confman-help makes it
+// print the options to stdout, and call exit(0).
 // Threads: Any thread may call it, unless another changes the environment meanwhile.
 // Errors: bad_option, bad_address, bad_certificate. The message names the variable, flag or line.
 [[nodiscard]] result<node_config> read_node_config(const option_sources& from);

@@ -19,6 +19,7 @@ running_node::running_node(std::shared_ptr<callback_gate> gate, node_config conf
     : gate_(std::move(gate)),
       kind_(config.kind == node_kind::member   ? CONFMAN_KIND_MEMBER
             : config.kind == node_kind::reader ? CONFMAN_KIND_READER
+            : config.kind == node_kind::none   ? CONFMAN_KIND_NONE
                                                : CONFMAN_KIND_DEVELOPMENT),
       reach_(config.kind == node_kind::reader ? config.reader.prefix : "/"),
       node_(std::in_place, std::move(config), attached) {
@@ -60,6 +61,8 @@ void running_node::stop() noexcept {
     if (!is_first) return;
     node_.reset();  // This frees the settings for a node of the child.
     client_.reset();
+  } else if (callback_gate::has_lost_thread()) {
+    keep_for_ever(self);  // The thread cannot be joined.
   } else if (callback_gate::in_callback()) {
     // Joining the node's threads here could deadlock with a callback that is waiting for this one.
     gate_->close();
@@ -108,7 +111,7 @@ bool running_node::ready() {
 
 void running_node::wait_until_ready(std::chrono::milliseconds limit) {
   const auto deadline = std::chrono::steady_clock::now() + limit;
-  if (node_) {
+  if (node_ && kind_ != CONFMAN_KIND_NONE) {
     throw_if_failed(node_->map().last_failure());
     throw_if_failed(as_reader() ? as_reader()->wait_until_ready(limit) : map()->wait_until_ready(limit));
   }

@@ -129,6 +129,45 @@ std::vector<std::string> take_flags(int& argc, const char** argv) {
   return taken;
 }
 
+// A short flag or --version may have a value, as in `-h db1`, so these count only at the end.
+bool asks_for_help(int argc, const char* const* argv) {
+  for (int i = 1; i < argc && argv != nullptr; ++i) {
+    const std::string_view word = argv[i];
+    if (word == "--") return false;
+    const std::string_view name = word.substr(std::min(word.find_first_not_of('-'), word.size()));
+    if (name.size() == word.size() || is_one_of_words(name.substr(name.find('=') + 1), "false 0 no"))
+      continue;
+    if (is_one_of_words(name.substr(0, name.find('=')), "help helpfull helpshort helpon helpmatch helpxml") ||
+        (i + 1 == argc && is_one_of_words(name, "h ? version")))
+      return true;
+  }
+  return false;
+}
+
+std::string describe_flags(program_kind program) {
+  const bool is_host = program == program_kind::host;
+  const std::size_t indent = is_host ? 33 : 25, width = 80;
+  const std::string prefix(is_host ? host_prefix : "--");
+  std::string text;
+  for (const known_option& option : known_options) {
+    if (option.has(begins_group)) text += '\n';
+    if (!option.serves(program) || option.help.empty()) continue;
+    std::string line = "  " + prefix + std::string(option.name) + (option.value.empty() ? "" : " ");
+    line += option.value;
+    if (line.size() >= indent) text += std::exchange(line, {}) + '\n';
+    for (std::string_view rest = option.help; !rest.empty();) {
+      std::string word(rest.substr(0, rest.find(' ')));
+      rest.remove_prefix(std::min(rest.size(), word.size() + 1));
+      if (word.starts_with("--")) word.replace(0, 2, prefix);
+      if (line.size() + word.size() >= width) text += std::exchange(line, {}) + '\n';
+      line.resize(std::max(line.size(), indent), ' ');
+      line += ' ' + word;
+    }
+    text += line + '\n';
+  }
+  return text.erase(text.find_last_not_of('\n') + 2);
+}
+
 void refuse(std::string what) {
   throw failure_exception({errc::bad_option, std::move(what)});
 }

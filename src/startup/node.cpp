@@ -10,6 +10,7 @@
 #include <system_error>
 #include <thread>
 
+#include "confman/detail/async/application_post.hpp"
 #include "confman/detail/base/throw_if_failed.hpp"
 #include "confman/detail/config_map/config_map_events.hpp"
 #include "confman/detail/config_map/control_access.hpp"
@@ -21,6 +22,7 @@
 #include "confman/detail/storage/log_format.hpp"
 #include "confman/detail/transport/free_port.hpp"
 #include "confman/detail/transport/own_addresses.hpp"
+#include "confman/detail/transport/quiet_thread.hpp"
 #include "confman/local_cluster.hpp"
 #include "confman/reader.hpp"
 #include "confman/transport/host_addresses.hpp"
@@ -91,6 +93,7 @@ failure check_port(const node_config& config) {
                 ". Run `confman secret`, and give its output to all servers in CONFMAN_SECRET or "
                 "CONFMAN_SECRET_FILE. To accept the risk, set CONFMAN_ALLOW_OPEN_PORT=1"};
   };
+  if (config.kind == node_kind::none) return {};
   if (config.kind == node_kind::reader) return check(config.reader, config.reader.listen);
   const options& member = config.member;
   const auto own = member.members.find(member.self);
@@ -136,6 +139,10 @@ class node::running {
         attached_(attached),
         fork_warning_(kind == node_kind::reader ? given_.reader.on_log : given_.member.on_log) {
     detail::throw_if_failed(check_port(given_));
+    if (kind == node_kind::none) {
+      stay_alone();
+      return;
+    }
     detail::release_in_children();
     // The process may change its working directory before it calls after_fork().
     for (std::string* const directory : {&given_.member.directory, &given_.reader.directory})
@@ -159,6 +166,7 @@ class node::running {
     (void)lacks_a_value();
     if (given_.ready_timeout.count() > 0 && process().strict)
       detail::reader_access::settings_of(*map).await_start_test(std::chrono::seconds(2));
+    detail::run_deferred(attached_);
   }
   running(const running&) = delete;
   running& operator=(const running&) = delete;
@@ -184,6 +192,7 @@ class node::running {
   [[nodiscard]] bool is_inherited() const noexcept { return process_.forked_since(); }
 
   [[nodiscard]] bool has_values() const {
+    if (kind == node_kind::none) return true;
     if (!runs() || !(link_ ? link_->ready() || link_->uses_stored_values : map->ready())) return false;
     const std::error_code problem = link_       ? link_->own_status().problem.code
                                     : as_reader ? as_reader->status().problem.code
@@ -192,12 +201,14 @@ class node::running {
   }
 
   [[nodiscard]] bool ready() const {
+    if (kind == node_kind::none) return true;
     if (!runs() || lacks_a_value()) return false;
     if (has_late_member_) return map->ready() && late_member_->ready();
     return link_ ? link_->may_proceed.load() : map->ready() || (as_reader && given_.ready_on_defaults);
   }
 
   [[nodiscard]] membership_status membership() const {
+    if (kind == node_kind::none) return {};
     if (link_) return link_->membership();
     if (as_reader) return has_late_member_ ? late_member_->membership() : membership_status();
     if (failure why = map->last_failure()) return {member_state::suspended, std::move(why)};
@@ -261,6 +272,22 @@ class node::running {
                        built.finish(now.at())};
   }
 
+  // A reader that is stopped before its start has no socket, and fails every call.
+  void stay_alone() {
+    fork_warning_.withdraw();
+    reader_options never_dialed;
+    never_dialed.addresses = {"127.0.0.1:" + std::to_string(detail::startup::default_port)};
+    map = &as_reader.emplace(std::move(never_dialed)).as_map();
+    map->stop();
+  }
+
+  // The mask reaches the callback thread before any callback of a setting does.
+  void share_signals() const {
+    if (given_.callback_signals)
+      (void)detail::post_to_application(map->get_executor(),
+                                        [mask = detail::signal_mask()] { mask.give_to_this_thread(); });
+  }
+
   void start_reader(node_config& config, std::optional<saved_state> inherited) {
     reader_options& o = config.reader;
     // A reader uses its saved state only after start_timeout, which must therefore end within the wait.
@@ -320,6 +347,7 @@ class node::running {
 
   template <class Map>
   void run(Map& own, const node_config& config, milliseconds limit) {
+    share_signals();
     detail::throw_if_failed(own.attach(attached_, config.settings_prefix));
     failure refused = own.start();
     if (kind == node_kind::member && refused.code == errc::address_in_use)
@@ -364,6 +392,7 @@ class node::running {
     if (is_hidden_) of_reader.process = {};
     map = &linked_.emplace(of_reader, directory);
     link_ = linked_->link().get();
+    share_signals();
     detail::throw_if_failed(map->attach(attached_, config.settings_prefix));
     const bool counts_starts = kind == node_kind::member && !is_hidden_;
     const start_record starts = counts_starts ? directory->count_start() : start_record();
@@ -471,6 +500,7 @@ class node::running {
     } else {  // Without a directory, or without clients, each process has a map of its own.
       member.listen = listen;
       map = &local_.emplace(attached_, std::move(member), config.settings_prefix);
+      share_signals();
       address = local_->address();
     }
     warn(
@@ -558,7 +588,7 @@ any_config_map& node::map() const noexcept {
 }
 
 reader* node::as_reader() const noexcept {
-  return running_->as_reader ? &*running_->as_reader : nullptr;
+  return running_->as_reader && kind() != node_kind::none ? &*running_->as_reader : nullptr;
 }
 
 }  // namespace confman

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <filesystem>
 #include <optional>
 #include <utility>
@@ -49,12 +50,24 @@ void tell(const option_sources& from, const given_options& given, severity how, 
 // These options are being validated.
 thread_local const given_options* options_in_use = nullptr;
 
+void answer_help(const option_sources& from) {
+  if (std::ranges::none_of(from.flags,
+                           [](const auto& word) { return with_dashes(word) == "--confman-help"; }))
+    return;
+  const std::string text =
+      "These options configure confman in this program. Each is also a variable, such as\n"
+      "CONFMAN_MEMBERS for --confman-members. The defaults are in parentheses.\n\n" +
+      describe_flags(program_kind::host);
+  std::exit(std::fputs(text.c_str(), stdout) < 0 ? 1 : 0);
+}
+
 template <class Options, class Read>
 result<Options> read_with(const option_sources& from, Read read) {
   struct in_use {
     const given_options* before;
     ~in_use() { options_in_use = before; }
   };
+  answer_help(from);
   const vocabulary_scope words(host_vocabulary());
   try {
     const given_options given(from, program_kind::host);
@@ -223,13 +236,16 @@ void read_listed_member(const given_options& given, const directory_facts& store
 node_kind choose_kind(const option_sources& from, const given_options& given, const host_identity& host,
                       const directory_facts& stored) {
   const std::string kind = given.text("kind"), directory = given.text("directory");
-  if (!kind.empty() && kind != "auto" && kind != "member" && kind != "reader")
-    given.find("kind")->refuse(kind, "member, reader or auto");
+  if (!kind.empty() && !is_one_of_words(kind, "auto member reader none"))
+    given.find("kind")->refuse(kind, "member, reader or auto, nor none");
+  if (kind == "none") return node_kind::none;
   if (is_development(given)) return node_kind::development;
+  if (!contacts_of(given) && from.is_cluster_optional) return node_kind::none;
   if (!contacts_of(given))
     refuse((from.process.program.empty() ? "this program" : from.process.program) +
            " has no cluster: set CONFMAN_MEMBERS=HOST1,HOST2,HOST3 and CONFMAN_DIRECTORY=PATH to form one, "
-           "CONFMAN_ADDRESS=HOST to read from one, or CONFMAN_DEV=1 for development");
+           "CONFMAN_ADDRESS=HOST to read from one, or CONFMAN_DEV=1 for development. With CONFMAN_KIND=none "
+           "it runs on its defaults");
   require_contacts(given);
   if (kind == "reader") return node_kind::reader;
   if (kind == "member" || given.find("id") || own_entry(read_addresses(given, "members"), given, host) != 0)
@@ -302,6 +318,7 @@ node_config read_node(const option_sources& from, const given_options& given, co
     given.read_duration("stored-timeout", {}, config.stored_timeout.emplace());
   config.allow_open_port = given.is_on("allow-open-port");
   config.ready_on_defaults = given.is_on("ready-on-defaults");
+  config.callback_signals = given.is_on("callback-signals");
   options common;
   common.cluster = given.find("cluster") ? given.text("cluster") : from.process.program;
   common.process = from.process;
@@ -312,6 +329,10 @@ node_config read_node(const option_sources& from, const given_options& given, co
   common.on_log = make_log(from, given, severity::warning);
   const directory_facts stored = inspect_directory(given);
   config.kind = choose_kind(from, given, host, stored);
+  if (config.kind == node_kind::none) {
+    config.member = std::move(common);
+    return config;
+  }
   if (config.kind == node_kind::development) {
     config.member = std::move(common);
     read_tuning(given, config.member);

@@ -4,7 +4,6 @@
 #include <charconv>
 #include <string_view>
 
-#include <sstream>
 #include <utility>
 #include "confman/detail/fleet/open_port.hpp"
 #include "confman/detail/startup/member_options.hpp"
@@ -150,22 +149,7 @@ confman::result<settings> parse_command_line(int argc, const char* const* argv) 
 }
 
 std::string usage() {
-  constexpr std::size_t indent = 25, width = 80;
-  std::string text = usage_text;
-  for (const startup::known_option& option : startup::known_options) {
-    if (!option.serves(startup::program_kind::confmand) || option.help.empty()) continue;
-    if (option.has(startup::begins_group)) text += '\n';
-    std::string line =
-        "  --" + std::string(option.name) + (option.value.empty() ? "" : " ") + std::string(option.value);
-    if (line.size() >= indent) text += std::exchange(line, {}) + '\n';
-    std::istringstream words{std::string(option.help)};
-    for (std::string word; words >> word; line += ' ' + word) {
-      if (line.size() + word.size() >= width) text += std::exchange(line, {}) + '\n';
-      line.resize(std::max(line.size(), indent), ' ');
-    }
-    text += line + '\n';
-  }
-  return text;
+  return usage_text + startup::describe_flags(startup::program_kind::confmand);
 }
 
 }  // namespace confmand

@@ -48,6 +48,9 @@ struct given_option {
 // Returns the name with '-' for each '_', which TOML files, gflags and Abseil often have.
 [[nodiscard]] std::string with_dashes(std::string_view name);
 
+// Returns a paragraph for each of the program's flags.
+[[nodiscard]] std::string describe_flags(program_kind program);
+
 // It merges the layers, and knows which names exist. Reading the file is its only I/O.
 class given_options {
  public:
