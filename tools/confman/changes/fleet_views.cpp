@@ -69,8 +69,9 @@ void add_process(json_line& json, const std::string& key, const control::listed_
   json.text("version", one.version).text("state", presence_name(one.status.state));
   json.number("member", row.member != 0 ? std::optional(row.member) : std::nullopt);
   json.boolean("healthy", row.unhealthy.empty()).text("unhealthy", row.unhealthy).object("labels");
-  for (const detail::fleet::label& label : row.labels) json.text(label.name, label.value);
-  json.end().array("exceptions");
+  for (const detail::fleet::label& label : row.labels)
+    if (label.name != detail::fleet::pid_label) json.text(label.name, label.value);
+  json.end().text("pid", pid_of(row)).array("exceptions");
   for (const detail::fleet::setting_exception& e : row.exceptions)
     json.object().bytes("key", e.key).text("source", exception_name(e.kind)).text("reason", e.reason).end();
   json.end();
@@ -97,7 +98,8 @@ std::vector<std::string> process_cells(const std::string& key, const control::li
   if (key.empty()) {
     std::vector<std::string> labels;
     labels.reserve(row.labels.size());
-    for (const detail::fleet::label& label : row.labels) labels.push_back(label.name + '=' + label.value);
+    for (const detail::fleet::label& label : row.labels)
+      if (label.name != detail::fleet::pid_label) labels.push_back(label.name + '=' + label.value);
     cells.insert(cells.end(), {joined_words(labels), process_remarks(row)});
     return cells;
   }
@@ -216,10 +218,13 @@ std::string processes_view(const std::vector<key_processes>& lists, bool json) {
   else
     rows[0].insert(rows[0].end(), {"KEY", "SOURCE", "REVISION", "VALUE", "REASON"});
   const std::size_t columns = rows[0].size();
+  rows[0].emplace_back("PID");  // It comes last, because scripts may count the columns.
   for (const key_processes& list : lists) {
     const std::ptrdiff_t first = std::ssize(rows);
-    for (const control::listed_process& one : list.processes)
+    for (const control::listed_process& one : list.processes) {
       rows.emplace_back(process_cells(list.key, one)).resize(columns);
+      rows.back().push_back(word_or_nothing(pid_of(one.status.row)));
+    }
     std::sort(rows.begin() + first, rows.end());
   }
   return aligned(rows);

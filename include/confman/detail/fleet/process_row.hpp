@@ -81,6 +81,9 @@ struct label {
   }
 };
 
+// This label has the operating system's id of the process. Release 0.3.0 passes it on like any other.
+inline constexpr const char* pid_label = "confman-pid";
+
 struct process_row {
   process_id id = 0;
   std::uint64_t sequence = 0;  // The process raises it with each change, so the higher one wins a merge.
@@ -107,6 +110,11 @@ struct process_row {
             more_exceptions, candidates, left);
   }
 };
+
+// Returns "" if the process has not reported its id.
+[[nodiscard]] inline std::string pid_of(const process_row& row) {
+  return !row.labels.empty() && row.labels.back().name == pid_label ? row.labels.back().value : "";
+}
 
 // A confman::node on a listed machine reports this about that machine's member. It travels as the report of
 // rollout 0, which does not exist, so that release 0.3.0 passes it on and ignores it.

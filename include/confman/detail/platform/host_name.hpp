@@ -1,6 +1,7 @@
-// This function returns the name of this machine.
+// These functions return the names by which people find this process.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "confman/detail/platform/windows.hpp"
@@ -22,6 +23,14 @@ namespace confman::detail {
 #else
   char name[256] = {};
   return ::gethostname(name, sizeof name - 1) == 0 ? name : "";
+#endif
+}
+
+[[nodiscard]] inline std::uint64_t id_of_this_process() noexcept {
+#if defined(_WIN32)
+  return ::GetCurrentProcessId();
+#else
+  return static_cast<std::uint64_t>(::getpid());
 #endif
 }
 

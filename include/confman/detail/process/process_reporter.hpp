@@ -75,6 +75,7 @@ class process_reporter {
     std::string host{};        // This is the name of a process whose options give none.
     fleet::instant started{};  // The map started at this time.
     std::shared_ptr<exposure_record> exposure = std::make_shared<exposure_record>();
+    std::uint64_t pid = 0;  // This is the operating system's id of the process, if it has one.
   };
   struct situation {
     fleet::instant now{};

@@ -225,6 +225,11 @@ struct process_class {
   std::vector<process_class> classes;
   std::map<std::string, std::size_t> positions;
   std::string signature;
+  std::map<std::string_view, std::size_t> namesakes;
+  at.rows.for_each([&](const fleet::known_process& process) {
+    if (process.binding && process.state == fleet::presence::live) ++namesakes[process.row->name];
+    return true;
+  });
   at.rows.for_each([&](const fleet::known_process& process) {
     const fleet::process_row& row = *process.row;
     const bool live = process.state == fleet::presence::live;
@@ -243,7 +248,9 @@ struct process_class {
     const auto [position, added] = positions.try_emplace(signature, classes.size());
     if (added) classes.push_back({&process});
     process_class& own = classes[position->second];
-    if (++own.size <= max_names) own.names.push_back(row.name);
+    if (++own.size > max_names) return true;
+    const std::string pid = namesakes[row.name] > (live ? 1 : 0) ? fleet::pid_of(row) : "";
+    own.names.push_back(pid.empty() ? row.name : row.name + ':' + pid);
     return true;
   });
   return classes;

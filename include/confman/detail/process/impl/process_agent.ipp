@@ -103,6 +103,7 @@ CONFMAN_DECL void process_agent::begin() {
     const std::lock_guard lock(mutex_);
     if (ended_ || begun_) return;
     identity_ = {std::max<std::uint64_t>(id, 1), identity_.member, std::move(host), now()};
+    identity_.pid = id_of_this_process();
     candidates_ = std::move(candidates);
     process_ = fork_mark();
     if (options_.health)

@@ -52,6 +52,8 @@ CONFMAN_DECL process_reporter::process_reporter(const process_options& options, 
   row_.member = who.member;
   row_.name = options.name.empty() ? one_line(who.host, fleet::max_name_bytes) : options.name;
   for (const auto& [name, value] : options.labels) row_.labels.push_back({name, value});
+  if (who.pid != 0 && row_.labels.size() < fleet::max_labels)
+    row_.labels.push_back({fleet::pid_label, std::to_string(who.pid)});
 }
 
 CONFMAN_DECL bool process_reporter::gather() {
