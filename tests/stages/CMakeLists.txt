@@ -49,6 +49,7 @@ stage(ci     pkg_config            timed    install)
 stage(ci     promises              timed    install)
 stage(ci     clang_tidy_new        compute)
 stage(ci     size                  compute)
+stage(ci     existing_servers      timed    size)
 
 stage(deep   build_tsan            compute  tsan_features)
 stage(deep   tsan                  timed    build_tsan)

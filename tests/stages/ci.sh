@@ -20,7 +20,8 @@ stage_tsan_features() { run_features tsan; }
 # --- linters and documents ---
 
 run_clang_tidy() {  # [option]
-  install_missing clang-22=clang++-22 clang-tidy-22=clang-tidy-22 git=git
+  install_missing clang-22=clang++-22 clang-tidy-22=clang-tidy-22 git=git \
+    libgflags-dev=gflags/gflags.h libabsl-dev=absl/flags/flag.h
   tests/lint/self_test.py
   configure test -B "$build/lint" -DCONFMAN_PCH=OFF
   tests/lint/clang_tidy.py "$@" "$build/lint"
@@ -136,6 +137,13 @@ stage_size() {
   rm -rf "$build/size/prefix"
   cmake --install "$build/size" --prefix "$PWD/$build/size/prefix" >/dev/null
   tests/size.sh "$build/size/prefix"
+}
+
+# Only an optimised static library shows what a host's linker and sanitizer make of it.
+stage_existing_servers() {
+  install_missing libgflags-dev=gflags/gflags.h libabsl-dev=absl/flags/flag.h
+  TEST_PREFIX=$PWD/$build/size/prefix TEST_CONFMAN=$PWD/$build/size/prefix/bin/confman \
+    run_pytest test test_existing_servers.py
 }
 
 stage_build_type() { tests/consumer/build_type.sh; }

@@ -47,7 +47,7 @@ confman_own_target(billing_with_probes)
 file(GLOB_RECURSE files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_LIST_DIR}" net/system/test_*.py)
 # These take long, or need an installation, a browser, other tools or other platforms. They have own stages.
 list(FILTER files EXCLUDE REGEX
-  "^(test_(transcripts|endurance)|page/|cli/test_exports|platforms/test_(mixed|windows))")
+  "^(test_(transcripts|endurance|existing_servers)|page/|cli/test_exports|platforms/test_(mixed|windows))")
 foreach(file IN LISTS files)
   confman_test(${file} process COMMAND tests/net/run.sh -v tests/net/system/${file})
   if(file MATCHES "^(runbooks|rollouts|kill)/")
