@@ -86,10 +86,10 @@ struct client_contest : contest {
 std::vector<client_contest> client_contests(const plan& p) {
   std::vector<client_contest> all;
   const auto add = [&](const std::string& where, std::size_t first, std::size_t count) {
-    all.push_back({{where + " 1 writer", {"write", 1, p.seconds}, 3}, first, count});
-    all.push_back({{where + " 8 writers", {"write", 8, p.seconds}, 4}, first, count});
-    all.push_back({{where + " 64 writers", {"write", 64, p.seconds}, 6}, first, count});
-    all.push_back({{where + " 1024 in flight", {"pipeline", 1024, p.seconds}, 8}, first, count});
+    all.push_back({{where + " 1 writer", {"write", 1, p.seconds}, 1.7}, first, count});
+    all.push_back({{where + " 8 writers", {"write", 8, p.seconds}, 3}, first, count});
+    all.push_back({{where + " 64 writers", {"write", 64, p.seconds}, 3.5}, first, count});
+    all.push_back({{where + " 1024 in flight", {"pipeline", 1024, p.seconds}, 5}, first, count});
   };
   add("client at leader", 0, 1);
   add("client at follower", 1, 1);

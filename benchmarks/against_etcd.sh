@@ -13,7 +13,7 @@ source benchmarks/common.sh
 
 rounds=11
 seconds=1
-parts=(etcd_small etcd_large etcd_clients)
+parts=(etcd_small etcd_large etcd_clients failover)
 while [ $# -gt 0 ]; do
   case "$1" in
     --quick) rounds=5 seconds=0.4 ;;

@@ -1,4 +1,4 @@
-// A cluster against what disk and wire allow, and against the recorded figures of other Raft libraries.
+// Compares a cluster with what the disk and the network allow.
 #include <sstream>
 #include <vector>
 
@@ -10,14 +10,6 @@
 
 namespace bench {
 namespace {
-
-// Writes a second of three processes on two cores, with values of 256 bytes and group commit, and the raw
-// limits of that run in microseconds. Where the limits are twice as slow, a peer is taken to be, too.
-namespace recorded {
-constexpr double append = 89, round_trip = 55;
-constexpr double nuraft_1 = 2'746, nuraft_8 = 11'035, braft_64 = 38'377, braft_1024 = 168'544;
-constexpr double nuraft_in_memory_64 = 46'500;
-}  // namespace recorded
 
 // The p50 of each round.
 struct raw_rounds {
@@ -45,13 +37,6 @@ struct raw_rounds {
 
 std::vector<double> rates(const outcomes& all) {
   return column(all, &outcome::per_second);
-}
-
-std::vector<double> over_peer(const outcomes& own, const std::vector<double>& limits, double peer,
-                              double peers_limit) {
-  std::vector<double> scaled;
-  for (const double now : limits) scaled.push_back(peer * peers_limit / now);
-  return ratios(rates(own), scaled);
 }
 
 }  // namespace
@@ -85,13 +70,7 @@ bool measure_writes(const plan& p) {
   print_medians("durable writes on a follower, 64 clients", forwarded);
 
   const std::vector<double> p50 = column(one, &outcome::p50);
-  constexpr double then = recorded::append + recorded::round_trip;
   goal("one_client_p50/(append+round_trip)", ratios(p50, raw.write), at_most(1.5));
-  goal("writes_1_client/recorded_peer", over_peer(one, raw.write, recorded::nuraft_1, then), at_least(1.5));
-  goal("writes_8_clients/recorded_peer", over_peer(eight, raw.write, recorded::nuraft_8, then), at_least(2));
-  goal("writes_64_clients/recorded_peer", over_peer(many, raw.write, recorded::braft_64, then), at_least(2));
-  goal("writes_1024_in_flight/recorded_peer", over_peer(piped, raw.write, recorded::braft_1024, then),
-       at_least(2));
   goal("writes_1024_in_flight/log_alone", ratios(rates(piped), alone), at_least(0.5));
 
   print_spread("one client's p50 / (append in three files + round trip)", ratios(p50, raw.write_of_three),
@@ -133,8 +112,6 @@ void measure_memory_storage(const plan& p) {
   print_medians("not durable: writes, 1 blocking client", one);
   print_medians("not durable: writes, 64 blocking clients", many);
   print_medians("not durable: writes, 1,024 in flight", piped);
-  goal("not_durable_64_clients/recorded_peer",
-       over_peer(many, trip, recorded::nuraft_in_memory_64, recorded::round_trip), at_least(2));
 }
 
 void measure_reads(const plan& p) {

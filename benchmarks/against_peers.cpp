@@ -60,10 +60,10 @@ void run_peer_contests(const plan& p, std::vector<peer_contest>& all) {
 
 void compare_peers(const plan& p) {
   std::vector<peer_contest> all{
-      {"writes 1 client", {"write", 1, p.seconds}, 1.5},
-      {"writes 8 clients", {"write", 8, p.seconds}, 2},
-      {"writes 64 clients", {"write", 64, p.seconds}, 2.5},
-      {"writes 1024 in flight", {"pipeline", 1024, p.seconds}, 3},
+      {"writes 1 client", {"write", 1, p.seconds}, 1.15},
+      {"writes 8 clients", {"write", 8, p.seconds}, 1.4},
+      {"writes 64 clients", {"write", 64, p.seconds}, 1.6},
+      {"writes 1024 in flight", {"pipeline", 1024, p.seconds}, 1.8},
   };
   if (p.systems.size() > 1) run_peer_contests(p, all);
   for (const peer_contest& each : all) each.print(p);

@@ -17,9 +17,9 @@
 namespace {
 
 constexpr const char* help = R"(usage: confman_cluster_bench DIRECTORY SECONDS_PER_LOAD [--rounds N] [PART...]
-  by default       writes idle memory reads watch large failover restart
-  against_etcd.sh  etcd_small etcd_large etcd_clients, with --etcd ETCD_MEMBERS_PY CLIENT
-  deployments.sh   peers lan wan slow_disk transfers catch_up stability, with any --peer NAME=PROGRAM
+  by default       writes idle memory reads watch large restart
+  against_etcd.sh  etcd_small etcd_large etcd_clients failover, with --etcd ETCD_MEMBERS_PY CLIENT
+  deployments.sh   peers failover lan wan slow_disk transfers catch_up stability, with any --peer NAME=PROGRAM
                    footprint, also with --small SMALL_MEMBER
   growth.sh        grow_keys grow_values grow_members grow_watches grow_clients, up to --most N)";
 
@@ -111,7 +111,7 @@ bool measure(const std::vector<std::string>& words) {
       chosen.push_back(word);
     }
   }
-  if (chosen.empty()) chosen = {"writes", "idle", "memory", "reads", "watch", "large", "failover", "restart"};
+  if (chosen.empty()) chosen = {"writes", "idle", "memory", "reads", "watch", "large", "restart"};
   std::filesystem::create_directories(p.directory);
   bool kept = true;
   for (const std::string& name : chosen) kept &= parts.at(name)(p);

@@ -4,9 +4,9 @@
 #   benchmarks/deployments.sh [--quick] [--rounds N] [--seconds S] [--peer NAME=PROGRAM]... [--directory DIR]
 #                             [PART...]
 #
-# The parts are peers, lan, wan, slow_disk, transfers, catch_up, stability and footprint; by default all.
+# The parts are peers, failover, lan, wan, slow_disk, transfers, catch_up, stability and footprint; by default all.
 # 7 rounds of 1 s for each load; --quick: 3 of 0.3 s. PROGRAM is absolute, or relative to the repository.
-# All parts but peers and footprint need user namespaces and /dev/net/tun.
+# All parts but peers, failover and footprint need user namespaces and /dev/net/tun.
 # Exit code 1: an operation failed. Exit code 2: a part could not run. A short goal changes no exit code.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -23,12 +23,14 @@ while [ $# -gt 0 ]; do
     --seconds) seconds=${2:?--seconds takes a number} && shift ;;
     --peer) peers+=(--peer "${2:?--peer takes NAME=PROGRAM}") && shift ;;
     --directory) directory=${2:?--directory takes a path} && shift ;;
-    peers | lan | wan | slow_disk | transfers | catch_up | stability | footprint) parts+=("$1") ;;
+    peers | failover | lan | wan | slow_disk | transfers | catch_up | stability | footprint) parts+=("$1") ;;
     *) usage ;;
   esac
   shift
 done
-if [ "${#parts[@]}" -eq 0 ]; then parts=(peers lan wan slow_disk transfers catch_up stability footprint); fi
+if [ "${#parts[@]}" -eq 0 ]; then
+  parts=(peers failover lan wan slow_disk transfers catch_up stability footprint)
+fi
 
 install_missing iproute2=ip
 build confman_cluster_bench confman_small_member

@@ -3,6 +3,8 @@
 standard input ends, and answers a line with a line:
 
   ports      the ports for clients, the leader's first
+  endpoints  their addresses, as etcdctl takes them
+  failover   kills the leader, and gives the milliseconds until a survivor completes a write
   usage      processor seconds and context switches of all three together
 """
 import contextlib
@@ -16,6 +18,9 @@ import subprocess
 import sys
 import tempfile
 import time
+
+LISTEN_HOST = os.environ.get("BENCH_LISTEN_HOST", "127.0.0.1")
+DIAL_HOST = os.environ.get("BENCH_DIAL_HOST", "127.0.0.1")
 
 
 def free_ports(count):
@@ -31,8 +36,8 @@ def free_ports(count):
 class Client:
     """One connection to etcd's gateway for JSON."""
 
-    def __init__(self, port):
-        self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=20)
+    def __init__(self, port, timeout=20):
+        self.connection = http.client.HTTPConnection(DIAL_HOST, port, timeout=timeout)
 
     def ask(self, path, *questions):
         """All answers: keep-alives are a stream."""
@@ -49,14 +54,15 @@ class Etcds:
         self.directory = tempfile.mkdtemp(prefix="etcd-", dir=parent)
         ports = free_ports(6)
         self.ports = ports[:3]
-        peers = ",".join(f"m{i}=http://127.0.0.1:{port}" for i, port in enumerate(ports[3:]))
+        peers = ",".join(f"m{i}=http://{DIAL_HOST}:{port}" for i, port in enumerate(ports[3:]))
         self.processes = []
         for i, (port, peer) in enumerate(zip(ports[:3], ports[3:])):
-            here, there = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{peer}"
             self.processes.append(subprocess.Popen(
                 ["etcd", "--name", f"m{i}", "--data-dir", os.path.join(self.directory, str(i)),
-                 "--log-level", "error", "--listen-client-urls", here, "--advertise-client-urls", here,
-                 "--listen-peer-urls", there, "--initial-advertise-peer-urls", there,
+                 "--log-level", "error", "--listen-client-urls", f"http://{LISTEN_HOST}:{port}",
+                 "--advertise-client-urls", f"http://{DIAL_HOST}:{port}",
+                 "--listen-peer-urls", f"http://{LISTEN_HOST}:{peer}",
+                 "--initial-advertise-peer-urls", f"http://{DIAL_HOST}:{peer}",
                  "--initial-cluster", peers, "--quota-backend-bytes", str(8 << 30)],
                 stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
 
@@ -84,6 +90,19 @@ class Etcds:
         self.processes.insert(0, self.processes.pop(leader))
         self.ports.insert(0, self.ports.pop(leader))
 
+    def failover(self):
+        self.wait_for_leader()
+        write = {"key": "YQ==", "value": "YQ=="}
+        Client(self.ports[0]).ask("kv/put", write)
+        killed = time.monotonic()
+        self.processes[0].kill()
+        while time.monotonic() < killed + 30:
+            # A write that was forwarded to the dead leader gets no answer for seconds.
+            with contextlib.suppress(OSError, RuntimeError, http.client.HTTPException):
+                Client(self.ports[1], timeout=0.03).ask("kv/put", write)
+                return (time.monotonic() - killed) * 1000
+        raise RuntimeError("etcd completes no write within 30 s")
+
     def usage(self):
         """Of each process, in seconds."""
         seconds = []
@@ -109,6 +128,11 @@ def main():
             if line.strip() == "ports":
                 etcds.wait_for_leader()
                 print(*etcds.ports, flush=True)
+            elif line.strip() == "endpoints":
+                etcds.wait_for_leader()
+                print(",".join(f"{DIAL_HOST}:{port}" for port in sorted(etcds.ports)), flush=True)
+            elif line.strip() == "failover":
+                print(etcds.failover(), flush=True)
             else:
                 print(sum(etcds.usage()), etcds.switches(), flush=True)
 

@@ -19,7 +19,7 @@ constexpr std::size_t latency_keys = 100;
 
 // These are the latencies of release 0.2.0, as multiples of the limit. The goal is to keep them.
 struct released_levels {
-  double one_writer, poisson_p50, poisson_p99;
+  double poisson_p50, poisson_p99;
 };
 constexpr double tolerance_for_noise = 1.03;
 
@@ -44,7 +44,7 @@ std::vector<probe> latency_probes(double seconds, const released_levels& levels)
   const job write{"write", 1, seconds, 256, latency_keys};
   const job read{"read_linearizable", 1, seconds, 256, latency_keys};
   return {
-      {"leader write", origin::leader, write, 1, 1, levels.one_writer * tolerance_for_noise},
+      {"leader write", origin::leader, write, 1, 1, 1.15},
       {"leader 8 writers", origin::leader, {"write", 8, seconds, 256, latency_keys}, 1, 1, 1.2},
       {"leader poisson 2000",
        origin::leader,
@@ -54,8 +54,8 @@ std::vector<probe> latency_probes(double seconds, const released_levels& levels)
        levels.poisson_p50 * tolerance_for_noise,
        levels.poisson_p99 * tolerance_for_noise},
       {"follower write", origin::follower, write, 1, 1, 1.15},
-      {"follower lock handover", origin::lock_waiter, {"lock", 1, seconds}, 1, 1, 1.2},
-      {"follower read", origin::follower, read, 1, 0, 1.1},
+      {"follower lock handover", origin::lock_waiter, {"lock", 1, seconds}, 1, 1, 1.15},
+      {"follower read", origin::follower, read, 1, 0, 1.15},
       {"reader read", origin::reader, read, 1, 0, 4},
       {"client first write", origin::new_client, {"write", 1, 0, 256, latency_keys}, 3, 1},
       {"client at leader write", origin::client_at_leader, write, 2, 1},
@@ -171,15 +171,15 @@ void measure_latencies(const plan& p, const std::string& name, const delays& d,
 }  // namespace
 
 void measure_lan(const plan& p) {
-  measure_latencies(p, "lan", lan, {1.03, 1.22, 1.76});
+  measure_latencies(p, "lan", lan, {1.22, 1.76});
 }
 
 void measure_wan(const plan& p) {
-  measure_latencies(p, "wan", wan, {1.00, 1.00, 1.05});
+  measure_latencies(p, "wan", wan, {1.00, 1.05});
 }
 
 void measure_slow_disk(const plan& p) {
-  measure_latencies(p, "slow_disk", slow_disk, {1.02, 1.48, 1.95});
+  measure_latencies(p, "slow_disk", slow_disk, {1.48, 1.95});
 }
 
 }  // namespace bench

@@ -3,24 +3,17 @@
 // Usage: node_bench DIRECTORY KEYS [BASELINE | --strict]
 // BASELINE is this program, built with another release. The default is this program with kind=member. With
 // --strict, it measures what that option costs a node's reads, and its writes of undeclared keys.
-#include <array>
-#include <deque>
-#include <filesystem>
-#include <semaphore>
 #include <string>
 #include <thread>
 #include <vector>
 
-#include "child.hpp"
-#include "confman/config_map.hpp"
-#include "confman/node.hpp"
-#include "require.hpp"
+#include "nodes.hpp"
 #include "samples.hpp"
-#include "usage.hpp"
 
 namespace {
 
 using namespace std::chrono_literals;
+using cluster = bench::node_cluster;
 
 const std::string value(64, 'v');
 
@@ -35,24 +28,6 @@ const confman::setting<int> workers{"/billing/workers", 4, {.min = 1}};
   return bench::microseconds_since(start) * 1000 / count;
 }
 
-// Returns the number of failed writes.
-double fill(confman::any_config_map& map, long keys) {
-  constexpr int window = 1000;
-  static std::counting_semaphore<window> free_places(window);
-  static std::atomic<int> failed{0};
-  for (long i = 0; i < keys; ++i) {
-    free_places.acquire();
-    map.async_put(fmt::format("/tenants/{}/plan", i), value,
-                  [](std::error_code error, const confman::write_result&) {
-                    failed += error ? 1 : 0;
-                    free_places.release();
-                  });
-  }
-  for (int i = 0; i < window; ++i) free_places.acquire();
-  free_places.release(window);
-  return failed;
-}
-
 void serve(int argc, char** argv) {
   const confman::node node("billing", argc, argv);
   confman::any_config_map& map = node.map();
@@ -60,47 +35,12 @@ void serve(int argc, char** argv) {
     if (line == "leads") return map.status().role == confman::role::leader ? 1 : 0;
     if (line == "read") return nanoseconds_per_read();
     if (line == "write") return bench::latencies_of(0.5, [&] { map.put("/latency", value); }).percentile(0.5);
-    if (line != "burst") return fill(map, std::stol(line));
+    if (line != "burst") return bench::fill_map(map, std::stol(line));
     const auto start = bench::clock::now();
-    if (fill(map, 20'000) != 0) throw std::runtime_error("some writes have failed");
+    if (bench::fill_map(map, 20'000) != 0) throw std::runtime_error("some writes have failed");
     return bench::microseconds_since(start);
   });
 }
-
-class cluster {
- public:
-  cluster(const std::string& program, const std::string& flag, const std::string& directory, int port) {
-    std::filesystem::remove_all(directory);
-    for (int id = 1; id <= 3; ++id)
-      servers_.emplace_back(
-          std::vector<std::string>{"server", flag, fmt::format("--confman-id={}", id),
-                                   fmt::format("--confman-directory={}/{}", directory, id),
-                                   "--confman-ready-timeout=1m",
-                                   fmt::format("--confman-members=127.0.0.1:{},127.0.0.1:{},127.0.0.1:{}",
-                                               port, port + 1, port + 2)},
-          program);
-  }
-
-  bench::child& server(bool leads) {
-    bench::child* found = nullptr;
-    bench::require_within(1min, 100ms, "the cluster has no leader", [&] {
-      for (bench::child& one : servers_)
-        if ((one.ask("leads") == "1") == leads) found = &one;
-      return found != nullptr;
-    });
-    return *found;
-  }
-
-  // Returns the mean of a field of /proc/PID/status.
-  [[nodiscard]] double status(std::string_view field) const {
-    double sum = 0;
-    for (const bench::child& one : servers_) sum += bench::status_field(std::to_string(one.pid()), field);
-    return sum / 3;
-  }
-
- private:
-  std::deque<bench::child> servers_;
-};
 
 bool compare_times(std::string_view name, cluster& ours, cluster& baseline, bool on_leader, const char* call,
                    double limit = 1.15, int rounds = 11) {
@@ -122,7 +62,7 @@ bool measure_strict(const std::string& directory, int port) {
 }
 
 bool measure(const std::string& directory, const std::string& keys, const std::string& other) {
-  const int port = 10'000 + ::getpid() % 2000 * 10;  // These ports are below those of outgoing connections.
+  const int port = bench::first_node_port();
   if (other == "--strict") return measure_strict(directory, port);
   cluster ours("/proc/self/exe", "--confman-kind=auto", directory + "/node", port);
   cluster baseline(other, "--confman-kind=member", directory + "/baseline", port + 5);

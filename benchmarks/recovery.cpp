@@ -48,16 +48,27 @@ double elections_under_load(cluster& c, double seconds) {
 }  // namespace
 
 void measure_failover(const plan& p) {
-  cluster c(p.directory);
-  std::vector<double> took, relative;
+  std::vector<std::vector<double>> took(p.systems.size());
+  std::vector<double> etcds, over_nuraft;
   for (int round = 0; round < p.rounds; ++round) {
-    const double killed = kill_leader(c);
-    took.push_back((std::stod(c.follower().ask("first_write")) - killed) / 1000);
-    relative.push_back(took.back() / longest_election_timeout());
-    demand(c.revive(0), {"ready"});
+    for (const std::size_t s : turns(p.systems.size(), round)) {
+      cluster c(p.directory, "file", 3, p.systems[s].program);
+      c.settle();
+      took[s].push_back(first_write_after_failover(c));
+    }
+    if (!p.etcd_members.empty())
+      etcds.push_back(std::stod(child({"python3", p.etcd_members, p.directory}, "python3").ask("failover")));
   }
-  print_spread("from the leader's death to a survivor's next write", took, "ms");
-  goal("failover/longest_election_timeout", relative, at_most(1.2));
+  for (std::size_t s = 0; s < took.size(); ++s) {
+    print_spread("failover, " + p.systems[s].name, took[s], "ms");
+    if (p.systems[s].name.starts_with("nuraft")) over_nuraft = ratios(took[0], took[s]);
+  }
+  if (!etcds.empty()) print_spread("failover, etcd", etcds, "ms");
+  goal("failover ms", took[0], at_most(100));
+  if (over_nuraft.empty())
+    unmeasured_goal("failover/nuraft", at_most(0.25), "needs --peer nuraft=PROGRAM");
+  else
+    goal("failover/nuraft", over_nuraft, at_most(0.25));
 }
 
 // The process is new, but the machine isn't: the log is in the page cache.

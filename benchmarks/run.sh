@@ -57,7 +57,7 @@ done
 
 targets=(confman_{cluster,read,setting,parts,partitions}_bench)
 if [ -n "$others" ]; then
-  targets+=(confman_{aged,history,node,live,tls,clients,holders,readers,changes}_bench)
+  targets+=(confman_{aged,history,node,live,tls,clients,holders,readers,changes,waits}_bench)
 fi
 build "${targets[@]}" ${state:+confman_state_bench} ${soak:+confman_soak_bench}
 begin
@@ -82,6 +82,8 @@ if [ -n "$others" ]; then
   bench readers || status=$?
   bench changes "$data" writes ${quick:+4} || status=$?
   bench changes "$data" wait || status=$?
+  if [ -n "$etcd" ]; then install_missing etcd-client=etcdctl; fi
+  bench waits "$data/waits" 1000000 "${in_turn[1]}" ${etcd:+benchmarks/etcd_members.py} || status=$?
   benchmarks/compile_times.sh "$compile_rounds" || status=$?
 fi
 if [ -n "$state" ]; then bench state "$data/state" || status=$?; fi

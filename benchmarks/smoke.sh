@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 source benchmarks/common.sh
 
 if [ $# -gt 0 ]; then usage; fi
-build confman_{aged,cluster,clients,holders,changes}_bench
+build confman_{aged,cluster,clients,holders,changes,waits}_bench
 begin
 benchmarks/against_etcd.sh --clients --rounds 1 --seconds 0.2 --directory "$data"
 benchmarks/deployments.sh --rounds 1 --seconds 0.1 --directory "$data"
@@ -23,6 +23,7 @@ bench holders "$data" idle 20 1
 bench holders "$data" faults 20 2
 bench changes "$data" writes 1 0.05
 bench changes "$data" wait 20 1
+bench waits "$data" 10000 1
 
 echo "== control: the clients break the rules, and the benchmark must notice"
 status=0
