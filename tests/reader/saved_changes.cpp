@@ -59,7 +59,8 @@ TEST_CASE("saved changes: a put costs few bytes, and the file stays within a mul
   write_key(s.map, "/b", "new");
   CHECK(s.save(s.previous) < large_state::few_bytes);
   CHECK(s.stored_hash() == s.map.snapshot().state_hash());
-  CHECK(s.stored_hash("/b") == s.map.snapshot().find("/b")->content_hash());
+  const auto current = s.map.snapshot();
+  CHECK(s.stored_hash("/b") == current.find("/b")->content_hash());
 
   std::mt19937 random(7);  // NOLINT(cert-msc32-c, cert-msc51-cpp): the test must be repeatable
   int replacements = 0;

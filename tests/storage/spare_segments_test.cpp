@@ -118,3 +118,30 @@ TEST_CASE_FIXTURE(log_disk, "a log under steady load with snapshots goes on in t
   CHECK(log.segment_count() <= 6);
   CHECK(filled <= 7);  // of some fifty
 }
+
+TEST_CASE_FIXTURE(log_disk, "freed segments are removed by the preparing thread, or by the next open") {
+  log_options options = small_options();
+  options.recycled_segments = 0;
+  options.prepare_ahead = false;
+  {
+    test_log log = open_log(fs, options);
+    log.prepare_beside();
+    for (int i = 0; i < 40; ++i) write(log, model.batch({std::string(400, 'a')}));
+    const std::size_t files = fs.image().size(), segments = log.segment_count();
+    REQUIRE_FALSE(log.release_before(log_index(20)));
+    const std::size_t freed = segments - log.segment_count();
+    REQUIRE(freed >= 2);
+    CHECK(fs.image().size() == files);
+    for (std::size_t removed = 1; removed <= freed; ++removed) {
+      CHECK(log.wants_preparation());
+      CHECK(log.prepare() == (removed < freed ? preparation::ahead : preparation::nothing_to_do));
+      CHECK(fs.image().size() == files - removed);
+    }
+    CHECK_FALSE(log.wants_preparation());
+    REQUIRE_FALSE(log.release_before(log_index(40)));
+    CHECK(log.wants_preparation());
+  }
+  const test_log log = open_log(fs, options);
+  CHECK(log.last_index() == log_index(40));
+  for (const auto& [path, bytes] : fs.image()) CHECK(path.find("spare-") == std::string::npos);
+}

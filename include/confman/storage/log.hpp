@@ -144,8 +144,12 @@ class log {
 
   // --- functions that only the log's thread may call ---
 
-  // Declares that another thread calls prepare(), so that maintain() no longer does.
-  void prepare_beside() noexcept { prepared_beside_ = true; }
+  // Declares that another thread calls prepare(), so that maintain() no longer does. prepare() then also
+  // removes the files of freed segments.
+  void prepare_beside() noexcept {
+    prepared_beside_ = true;
+    directory_.spares().defer_removals();
+  }
 
   // Frees the segments that hold only entries before `index`, which a durable snapshot must cover. Some
   // earlier entries may remain. If it frees anything, it syncs the identity file. If batches are unsynced,

@@ -94,8 +94,10 @@ class spare_segments {
   // Removes the spare files if the volume has no room for `bytes`. Returns whether that has freed anything.
   [[nodiscard]] bool make_room(std::uint64_t bytes) {
     if (!lacks_space(*fs_, directory_, bytes + (64 << 10))) return false;
+    bool any = false;
+    while (remove_surplus()) any = true;
     const std::lock_guard lock(filling_mutex_);
-    return remove_all();
+    return remove_all() || any;
   }
 
   // The path of a file of `capacity` bytes that is free for use; makes what is missing.
@@ -112,14 +114,21 @@ class spare_segments {
     }
   }
 
+  // Leaves removals to prepare(). Removing a large file can take longer than an election timeout.
+  void defer_removals() noexcept { defers_removals_ = true; }
+
   // Takes a file that is no segment any more, or removes it. Its old frames never pass for new ones, see
   // docs/format/log.md, so that nothing is filled again.
   [[nodiscard]] failure keep_or_remove(const std::string& segment, std::uint64_t capacity) {
     const bool fits = capacity == options_.segment_bytes && capacity == next_bytes();
-    if (!fits || count_ready() >= options_.recycled_segments) return fs_->remove(segment);
+    const bool keeps = fits && count_ready() < options_.recycled_segments;
+    if (!keeps && (!defers_removals_ || lacks_space_)) return fs_->remove(segment);
     const std::uint64_t number = next_++;
-    if (failure f = fs_->rename(segment, path(number))) return f;
-    add_ready(number);
+    if (failure f = fs_->rename(segment, path(number))) return keeps ? f : fs_->remove(segment);
+    if (keeps)
+      add_ready(number);
+    else
+      add_surplus(number);
     return {};
   }
 
@@ -127,7 +136,9 @@ class spare_segments {
   void written(std::uint64_t bytes) noexcept { written_.store(bytes, std::memory_order_relaxed); }
 
   // prepare() has something to do.
-  [[nodiscard]] bool wanted() const noexcept { return wanted_.load(std::memory_order_relaxed); }
+  [[nodiscard]] bool wanted() const noexcept {
+    return wanted_.load(std::memory_order_relaxed) || has_surplus_.load(std::memory_order_relaxed);
+  }
 
   // Why prepare() has failed since the last call of this, if it did.
   [[nodiscard]] failure take_trouble() {
@@ -135,24 +146,31 @@ class spare_segments {
     return std::exchange(trouble_, {});
   }
 
+  // Removes one surplus file, and takes one step in filling the next segment.
+  preparation prepare() {
+    (void)remove_surplus();
+    const preparation made = prepare_segment();
+    return made == preparation::nothing_to_do && has_surplus_ ? preparation::ahead : made;
+  }
+
+ private:
+  using file = typename FileSystem::file;
+
   // Fills and syncs the next small part of a segment, if none is ready. A failure (a full disk) is not one of
   // the log: nothing is tried again until the segment is needed, unless there was no file to begin with.
-  preparation prepare() {
+  preparation prepare_segment() {
     const std::lock_guard lock(filling_mutex_);
-    if (!wanted()) return preparation::nothing_to_do;
+    if (!wanted_) return preparation::nothing_to_do;
     if (failure f = abandon_after(fill(step_bytes()))) {
       trouble_ = std::move(f);
       return preparation::nothing_to_do;
     }
-    if (!wanted()) return preparation::nothing_to_do;
+    if (!wanted_) return preparation::nothing_to_do;
     // Relative to its size, the file is filled a quarter faster than the active segment, to be ready in time.
     const std::uint64_t due =
         written_.load(std::memory_order_relaxed) * next_bytes() / std::max<std::uint64_t>(active_bytes_, 1);
     return filled_ < due + due / 4 ? preparation::behind : preparation::ahead;
   }
-
- private:
-  using file = typename FileSystem::file;
 
   [[nodiscard]] bool prepares() const noexcept { return options_.prepare_ahead && !lacks_space_; }
 
@@ -188,6 +206,23 @@ class spare_segments {
     continue_after(next_bytes());  // This comes first, because wanted_ lets another thread begin a file.
     wanted_ = prepares() && ready_.empty();
     return number;
+  }
+
+  void add_surplus(std::uint64_t number) {
+    const std::lock_guard lock(ready_mutex_);
+    surplus_.push_back(number);
+    has_surplus_ = true;
+  }
+  // Returns whether there was a file. If its removal fails, the next open removes it.
+  [[nodiscard]] bool remove_surplus() {
+    std::unique_lock lock(ready_mutex_);
+    if (surplus_.empty()) return false;
+    const std::uint64_t number = surplus_.back();
+    surplus_.pop_back();
+    has_surplus_ = !surplus_.empty();
+    lock.unlock();
+    (void)fs_->remove(path(number));
+    return true;
   }
 
   // ---- making one; under filling_mutex_
@@ -262,6 +297,7 @@ class spare_segments {
   std::string directory_;
   log_options options_;
   bool lacks_space_ = false;
+  bool defers_removals_ = false;
   std::uint64_t ceiling_ = options_.segment_bytes;  // The volume has room for segments of this size.
   std::uint64_t limit_ = ceiling_;                  // The load justifies segments of this size.
   std::atomic<std::uint64_t> next_{1};              // number of the next file
@@ -269,9 +305,11 @@ class spare_segments {
   std::atomic<std::uint64_t> active_bytes_{0};      // size of the last segment of a regular size; 0: none yet
   std::atomic<std::uint64_t> next_bytes_;
   std::atomic<bool> wanted_;
+  std::atomic<bool> has_surplus_{false};
 
   std::mutex ready_mutex_;
-  std::vector<std::uint64_t> ready_;  // complete files
+  std::vector<std::uint64_t> ready_;    // complete files
+  std::vector<std::uint64_t> surplus_;  // files that wait for their removal
 
   std::mutex filling_mutex_;          // held during a step
   std::optional<file> filling_;       // while it grows
