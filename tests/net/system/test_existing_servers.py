@@ -102,6 +102,12 @@ def test_a_setting_in_a_module_follows_its_key(serve, build, flags):
     assert c.members[1].wait(30) == 0 and "different" not in c.members[1].output()
 
 
+def test_loading_a_module_never_deadlocks_with_a_starting_node(serve, build):
+    module = build("module", "-fPIC", "-shared", "-fno-exceptions", "-fno-rtti")
+    for _ in range(20):
+        serve(build("server", "-Wl,--gc-sections"), module).kill(1)
+
+
 def test_a_module_with_a_node_stays_separate_and_the_log_says_so(serve, build):
     c = serve(build("server", "-Wl,--gc-sections"), build("module", "-fPIC", "-shared", "-DOWN_NODE"))
     c.members[1].wait_for("do not follow this program's map")
@@ -117,6 +123,12 @@ def test_a_host_under_thread_sanitizer_gets_no_report(serve, build):
         if member.runs():
             eventually(lambda m=member: not m.runs(), "the end")
         assert member.returncode == 0 and "ThreadSanitizer" not in member.output(), member.output()[:6000]
+
+
+def test_thread_sanitizer_still_finds_a_race_in_a_callback(serve, build):
+    c = serve("setarch", "-R", build("server", "-fsanitize=thread", "-g1"))
+    c("put", "/billing/banner", "race")
+    c.members[1].wait_for("Location is global .*unguarded")
 
 
 def test_an_option_gives_callbacks_their_signals(serve, build):

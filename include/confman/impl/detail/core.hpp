@@ -16,3 +16,4 @@
 #include "confman/detail/core/impl/reads.ipp"
 #include "confman/detail/core/impl/replication.ipp"
 #include "confman/detail/core/impl/snapshots.ipp"
+#include "confman/detail/platform/impl/this_thread.ipp"

@@ -44,7 +44,6 @@
 #include "confman/detail/platform/impl/inherited.ipp"
 #include "confman/detail/platform/impl/lost_threads.ipp"
 #include "confman/detail/platform/impl/process_barrier.ipp"
-#include "confman/detail/platform/impl/this_thread.ipp"
 #include "confman/detail/platform/impl/time_since_boot.ipp"
 #include "confman/detail/platform/impl/volatile_storage.ipp"
 #include "confman/detail/storage/impl/compression.ipp"

@@ -14,7 +14,10 @@ namespace {
 
 const confman::setting<std::string> banner{"/billing/banner", "hello"};
 
+int unguarded = 0;
+
 void use_signals(const std::string& text) {
+  if (text == "race") ++unguarded;
   if (text == "raise") (void)std::raise(SIGHUP);
   if (text != "spawn") return;
   pid_t child = 0;
@@ -41,6 +44,7 @@ int main(int argc, char** argv) {
     for (auto kept = banner.share(); *kept != "stop"; kept = banner.share()) ::usleep(1000);
   });
   for (std::string last, now; *banner != "stop"; ::usleep(1000)) {
+    if (last == "race") ++unguarded;
     motto ? motto(&now) : void(now = *banner);
     if (now != last) std::fprintf(stderr, "server: %s\n", (last = now).c_str());
   }

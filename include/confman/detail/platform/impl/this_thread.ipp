@@ -3,7 +3,9 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "confman/detail/platform/host_sanitizer.hpp"
 #include "confman/detail/platform/this_thread.hpp"
+#include "confman/detail/platform/thread_object.hpp"
 #include "confman/detail/platform/windows.hpp"
 
 #if !defined(_WIN32)
@@ -17,10 +19,31 @@
 #elif defined(__APPLE__)
 #include <pthread/qos.h>
 #endif
+#if defined(__GLIBC__)
+#include <link.h>
+#include <sys/auxv.h>
+
+// NOLINTNEXTLINE(bugprone-reserved-identifier, readability-identifier-naming): the linker defines it
+extern "C" [[gnu::weak, gnu::visibility("hidden")]] const ElfW(Ehdr) __ehdr_start;
+#endif
 
 namespace confman::detail {
 
+inline thread_local constinit bool is_own_thread = false;
+
+CONFMAN_DECL bool code_outlives_this_thread() noexcept {
+#if defined(__GLIBC__)
+  const auto header = reinterpret_cast<std::uintptr_t>(&__ehdr_start);
+  if (header != 0 && header + __ehdr_start.e_phoff == ::getauxval(AT_PHDR)) return true;
+#endif
+  return is_own_thread;
+}
+
 CONFMAN_DECL void name_this_thread([[maybe_unused]] const char* name) noexcept {
+  is_own_thread = true;
+#if defined(CONFMAN_INFORMS_SANITIZER)
+  if (host_has_sanitizer()) (void)object_of_this_thread<hidden_from_sanitizer>();
+#endif
 #if defined(_WIN32)
   // Windows 10 before version 1607 lacks the function, and Server 2016 has it in this library only.
   const auto describe =

@@ -9,6 +9,7 @@
 #include <thread>
 #include <utility>
 
+#include "confman/detail/platform/host_sanitizer.hpp"
 #include "confman/detail/settings/settings_registry.hpp"
 
 namespace confman::detail {
@@ -25,6 +26,7 @@ CONFMAN_DECL void followed_call::run_as(std::thread::id now) {
     guard.unlock();
     try {
       of_->registry->enter(*this);
+      const shown_to_sanitizer users_code;
       follower_->call();
     } catch (...) {
       thrown = std::current_exception();
