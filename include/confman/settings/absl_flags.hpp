@@ -26,9 +26,9 @@ namespace confman {
 // the flag's current value. A flag on the command line keeps that value, and is no setting. A flag that is
 // neither a number, a bool nor a string is a text, which its AbslParseFlag() validates.
 //
-// absl::GetFlag() is thread-safe, so the flags change on the thread that runs the settings' callbacks, one at
-// a time. The constructor and the start of a confman::node apply the values before they return. Lifetime: the
-// flags keep their last values when this object is destroyed.
+// Threads: absl::GetFlag() is thread-safe, so the flags change on the thread that runs the settings'
+// callbacks, one at a time. The constructor and the start of a confman::node apply the values before they
+// return. Lifetime: the flags keep their last values when this object is destroyed.
 class live_absl_flags {
  public:
   // Declares the settings below `directory`. Call it after absl::ParseCommandLine(). Throws failure_exception

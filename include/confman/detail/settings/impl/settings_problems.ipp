@@ -98,9 +98,13 @@ CONFMAN_DECL void settings_registry::warn(std::string what) {
 
 // A row has one revision for all keys, so one unapplied flag makes every later change look unhandled.
 CONFMAN_DECL void settings_registry::report_unapplied() {
-  if (!awaits_application_.load(std::memory_order_relaxed) || told_unapplied_ || deferred_.empty()) return;
-  const std::shared_ptr<followed_call> oldest = deferred_.front().lock();
-  if (!oldest || !oldest->due_after || *oldest->due_after >= taken_at_) return;
+  if (!awaits_application_.load(std::memory_order_relaxed) || told_unapplied_) return;
+  const auto overdue = std::ranges::find_if(deferred_, [this](const std::weak_ptr<followed_call>& each) {
+    const std::shared_ptr<followed_call> call = each.lock();
+    return call && call->due_after && *call->due_after < taken_at_;
+  });
+  const std::shared_ptr<followed_call> oldest = overdue != deferred_.end() ? overdue->lock() : nullptr;
+  if (!oldest) return;
   told_unapplied_ = true;
   source_->tell(
       "the new value of " + detail::quoted(oldest->of()->key->key) +
