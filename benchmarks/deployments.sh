@@ -4,7 +4,8 @@
 #   benchmarks/deployments.sh [--quick] [--rounds N] [--seconds S] [--peer NAME=PROGRAM]... [--directory DIR]
 #                             [PART...]
 #
-# The parts are peers, failover, lan, wan, slow_disk, transfers, catch_up, stability and footprint; by default all.
+# The parts are peers, failover, lan, wan, slow_disk, transfers, catch_up, stability and footprint.
+# All run by default.
 # 7 rounds of 1 s for each load; --quick: 3 of 0.3 s. PROGRAM is absolute, or relative to the repository.
 # All parts but peers, failover and footprint need user namespaces and /dev/net/tun.
 # Exit code 1: an operation failed. Exit code 2: a part could not run. A short goal changes no exit code.
