@@ -194,7 +194,7 @@ void run_fleet(const invocation& asked) {
   const auto ask = [&] { return summarize(in, {.prefix = prefix}); };
   control::fleet_summary fleet = about_all_processes(asked, ask);
   // The setting's catalog may not be stored yet.
-  if (fleet.keys.empty() && !fleet.complete && prints_to_terminal())
+  if (fleet.keys.empty() && prefix != "/" && !fleet.complete && prints_to_terminal())
     fleet = about_all_processes(asked, ask, false);
   if (asked.has("all") && asked.arguments.empty()) return print(processes_view({processes_of(in, "")}, json));
   if (fleet.keys.empty() && prefix != "/") no_such_setting(prefix);
