@@ -38,7 +38,8 @@ def test_a_restore_replaces_intact_data_and_keeps_it(team):
     c.change(17, reader)
     c.lose_disks()
     c.on(1, "restore", "b", "--yes").says("each other listed machine that still has data")
-    c.start().members[1].wait_for("the other members still run the old cluster")
+    # The message depends on which cluster the server's reader finds first.
+    c.start().members[1].wait_for("still run the old cluster|after a restore, they need empty directories")
     c.lose_disks()
     for i in (3, 2):
         log = files_in(c.data(i))["log-0000000000000001"]
