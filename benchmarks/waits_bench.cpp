@@ -3,6 +3,7 @@
 #include <pty.h>
 
 #include <array>
+#include <cstdio>
 #include <optional>
 #include <string>
 #include <thread>
@@ -45,7 +46,7 @@ double milliseconds_of(words command, output to = output::nowhere, int expected 
   int terminal = -1, status = 0;
   const pid_t pid = to == output::terminal ? ::forkpty(&terminal, nullptr, nullptr, nullptr) : ::fork();
   if (pid == 0) {
-    if (to == output::nowhere) ::dup2(::open("/dev/null", O_WRONLY | O_CLOEXEC), STDOUT_FILENO);
+    if (to == output::nowhere && std::freopen("/dev/null", "w", stdout) == nullptr) ::_exit(127);
     ::execvp(arguments[0], arguments.data());
     ::_exit(127);
   }

@@ -292,8 +292,10 @@ CONFMAN_DECL result<bool> append_state(const state_to_save& what, std::string_vi
   std::uint64_t hash = stored.hash;
   for_each_difference(*what.previous, what.state, "", [&](const record* before, const record* after) {
     hash += (after ? after->content_hash() : 0) - (before ? before->content_hash() : 0);
-    plain.push_back(after ? change{change_kind::put, after->at(), map_entry(*after)}
-                          : change{change_kind::erase, wanted.at, map_entry(*before)});
+    if (after)
+      plain.push_back({change_kind::put, after->at(), map_entry(*after)});
+    else if (before)
+      plain.push_back({change_kind::erase, wanted.at, map_entry(*before)});
     return plain.size() <= what.state.size() / 2;
   });
   if (hash != wanted.hash) return false;
