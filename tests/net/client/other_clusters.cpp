@@ -1,6 +1,7 @@
 // Clients that meet another cluster than their own: in its place, or beside it.
 #include "net/client/shorthands.hpp"
 
+#include "confman/detail/client/command_line.hpp"
 #include "confman/lock.hpp"
 
 namespace confman::testing {
@@ -48,6 +49,7 @@ TEST_CASE("client: it changes nothing while its addresses lead to two clusters")
   CHECK_ENDS(why, errc::wrong_cluster);
   CHECK_HAS(why.what, "more than one cluster");
   CHECK_ENDS(c.transfer_leadership(0), errc::wrong_cluster);
+  CHECK_ENDS(detail::command_line::prepare_write(c).error, errc::wrong_cluster);
   failure no_lock;
   (void)c.lock("/lock", {}, no_lock);
   CHECK_ENDS(no_lock, errc::wrong_cluster);

@@ -93,6 +93,24 @@ TEST_CASE("safe changes: every member refuses a typing error from its first mome
   CHECK(eventually([&] { return command_line::ask(asking, control::summarize_fleet{})->left == 1; }));
 }
 
+TEST_CASE("safe changes: the command line prepares its write at the leader, if it has that address") {
+  served_cluster cluster;
+  // Each client ranks its addresses at random. A slow leader is passed over, so one round may fail.
+  CHECK(eventually([&] {
+    for (int i = 0; i < 10; ++i) {
+      client c(patient({cluster.address(1), cluster.address(2), cluster.address(3)}));
+      const auto [error, serving] = command_line::prepare_write(c);
+      if (error || serving.member != serving.leader ||
+          c.status()->address != cluster.address(cluster.leader()))
+        return false;
+    }
+    return true;
+  }));
+  client of_follower(patient({cluster.address(cluster.follower())}));
+  REQUIRE_GOOD(command_line::prepare_write(of_follower).error);
+  CHECK(of_follower.put("/k", "v").revision != 0);
+}
+
 TEST_CASE("safe changes: check() accepts nothing before the member's own catalog is stored") {
   billing_cluster c;
   transaction good, bad;

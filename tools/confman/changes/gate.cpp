@@ -150,6 +150,11 @@ bool gate::has_catalogs() {
 }
 
 void gate::check(const transaction& t) {
+  // These questions do not depend on each other's answers, so they share their round trips.
+  if (!planned_ && !asked_.has("dry-run") && !t.problem() && t.encoded().size() <= large_bytes)
+    to_.ask_before_write({control::list_catalogs{},
+                          control::check_change{t.encoded(), skipped_checks_of(asked_)},
+                          control::list_rollouts{}});
   if (to_.on_partitions()) {
     if (!asked_.has("dry-run") || t.problem()) return;  // The host checks the commit itself.
     std::vector<std::string> keys;
@@ -158,12 +163,6 @@ void gate::check(const transaction& t) {
         if (value) keys.push_back(key);
     return refuse_settings(to_, asked_, keys);
   }
-  // These questions do not depend on each other's answers, so they share their round trips.
-  if (!planned_ && !asked_.has("dry-run") && !t.problem() && t.encoded().size() <= large_bytes &&
-      to_.is_upgraded())
-    to_.ask_before_write({control::list_catalogs{},
-                          control::check_change{t.encoded(), skipped_checks_of(asked_)},
-                          control::list_rollouts{}});
   if (has_catalogs()) check_parts({t});
 }
 

@@ -317,10 +317,15 @@ void cluster::forget_early_answers() {
 }
 
 void cluster::ask_before_write(const std::vector<control::request>& requests) {
+  const auto [error, serving] = detail::command_line::prepare_write(state_->through);
+  require_success(error);
+  // The command may not need these answers, and must then not wait for a leader that it does not need.
+  if (!serving.leader || !serving.ready || (serving.partitioned && !state_->options.config_space)) return;
   std::vector<result<control::answer>> answers =
-      detail::command_line::ask_before_write(state_->through, requests);
+      detail::command_line::ask_all(state_->through, requests, [this] { (void)state_->kind(); });
   for (std::size_t i = 0; i < requests.size(); ++i)
-    state_->early_answers.insert_or_assign(control::encode(requests[i]), std::move(answers[i]));
+    if (answers[i].error().code != errc::format_unsupported)  // The upgrade may have preceded the status.
+      state_->early_answers.insert_or_assign(control::encode(requests[i]), std::move(answers[i]));
 }
 
 bool cluster::sees_everything() {

@@ -127,8 +127,8 @@ class cluster {
     return control::answer_to<Request>(ask_any(control::request(std::move(request)), needs_leader));
   }
 
-  // Sends these requests now and all at once, and prepares the write that will follow them. The next ask() of
-  // each request returns that answer.
+  // Prepares a write. If that goes to the config space, it also sends these requests, all at once. The next
+  // ask() of each request returns that answer.
   void ask_before_write(const std::vector<control::request>& requests);
   // Makes ask() send those requests again.
   void forget_early_answers();

@@ -96,17 +96,28 @@ struct command_line {
                        "erased it: see `confman settings catalogs`");
     return answer;
   }
-  // Sends requests that change nothing, in order and without waiting in between. Meanwhile the client opens
-  // what a write to the config space needs. Precondition: the client has made a call.
-  static std::vector<result<control::answer>> ask_before_write(
-      client& through, const std::vector<control::request>& requests) {
+  // Opens the connections and the session that a write would wait for, and turns to the leader if it is at
+  // one of the client's addresses. Returns the serving member's welcome. Errors: those of status(), and
+  // wrong_cluster if the addresses belong to several clusters.
+  static call_outcome<protocol::welcome> prepare_write(client& through) {
+    through.engine_->post([core = through.engine_->core()] { core->dial_given(); });
+    return wait_for(through.engine_,
+                    plan_single<protocol::welcome, protocol::welcome>(
+                        {call_kind::local_read, protocol::hello{}, words_for("call", "status")},
+                        [](const protocol::welcome& told, const failure&) { return told; }));
+  }
+  // Sends requests that change nothing, in order and without waiting in between, and then calls meanwhile().
+  // If that throws, the answers are discarded.
+  static std::vector<result<control::answer>> ask_all(client& through,
+                                                      const std::vector<control::request>& requests,
+                                                      const std::function<void()>& meanwhile) {
     using waiting = blocking_completion<completion<control_reply>>;
     std::vector<decltype(make_blocking<waiting>())> calls;
     for (const control::request& one : requests)
       plan_control(control::encode(one), false, true)
           .start(*through.engine_, through.engine_->next_number(),
                  *calls.emplace_back(make_blocking<waiting>()));
-    through.engine_->post([core = through.engine_->core()] { core->expect_write(); });
+    meanwhile();
     std::vector<result<control::answer>> answers;
     for (const auto& call : calls) {
       call_outcome<control_reply> got = call->wait();

@@ -103,8 +103,8 @@ class client_core final : public client_dispatcher,
   // Sets the cluster of the reader that owns this client, and refuses all others from then on. If the client
   // has been using another one, it leaves that as it would after a restore. Any part may be unknown.
   CONFMAN_DECL void pin(std::string name, cluster_id id, timeline_id of_history = {});
-  // Opens the session and the connections that a write to the config space would wait for.
-  CONFMAN_DECL void expect_write();
+  // Dials all given addresses at once, because a write waits until the client has compared their clusters.
+  CONFMAN_DECL void dial_given();
   // Fails all calls, closes the sessions, and shuts down within close_timeout.
   CONFMAN_DECL void close();
   // Drops all connections and calls at once, as the end of the process does.
@@ -200,6 +200,7 @@ class client_core final : public client_dispatcher,
   [[nodiscard]] CONFMAN_DECL known_member* named_member(client_call& call, turn_state& look);
   [[nodiscard]] CONFMAN_DECL bool gives_up(client_call& call, turn_state& look);
   [[nodiscard]] CONFMAN_DECL bool one_cluster(client_call& call, turn_state& look);
+  CONFMAN_DECL void prepare_write(client_call& call, const client_link& first, turn_state& look);
   [[nodiscard]] CONFMAN_DECL client_link* bulk_link(client_call& call, client_link& beside, client_time now);
   CONFMAN_DECL void avoid_old_member(client_call& call, const known_member& old, client_time now);
   CONFMAN_DECL void send(client_call& call, client_link& ordinary, turn_state& look);

@@ -111,6 +111,8 @@ class member_roster {
   // --- for calls that any member may serve ---
   // The connected member with the fewest failures, and among equals the same as before. Null: none.
   [[nodiscard]] CONFMAN_DECL known_member* serving(bool needs_leader, client_time now);
+  // Makes serving() choose this connected member among equals.
+  void prefer(known_member& m) noexcept { current_ = &m; }
   // Returns a connected member that has a leader and is not the one that serves, or null.
   [[nodiscard]] CONFMAN_DECL const known_member* standby() const;
   // Returns whom to dial while none serves, or only member `except`. Null means nobody yet.

@@ -196,6 +196,7 @@ CONFMAN_DECL void client_core::avoid_old_member(client_call& call, const known_m
 
 // Sends the call to this member, unless it has to wait.
 CONFMAN_DECL void client_core::send(client_call& call, client_link& ordinary, turn_state& look) {
+  if (std::holds_alternative<protocol::hello>(call.request)) return prepare_write(call, ordinary, look);
   const bool writes = call.record.kind == call_kind::write;
   const bool changes = call.record.has_effect() || call.record.kind == call_kind::lock;
   if (ordinary.welcome().version < 2 && protocol::concerns_leases(call.request))

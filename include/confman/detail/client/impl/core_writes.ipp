@@ -57,11 +57,22 @@ CONFMAN_DECL void client_core::open_session(session_slot& slot) {
                          [this, &slot](protocol::answer&& answer) { session_opened(slot, answer); });
 }
 
-CONFMAN_DECL void client_core::expect_write() {
+CONFMAN_DECL void client_core::dial_given() {
   if (closes_at_ || shut_) return;
   while (known_member* const other = roster_.compare_addresses(loop_.now()).to_dial)
     dial(*other, loop_.now());
-  open_session(sessions_[{std::nullopt, false}]);
+}
+
+// Answers a call for a hello with the welcome of the member that serves from now on. That is the leader if it
+// is connected, because another member needs a further round trip for each read and write.
+CONFMAN_DECL void client_core::prepare_write(client_call& call, const client_link& first, turn_state& look) {
+  if (!one_cluster(call, look)) return;
+  const client_link* best = &first;
+  for (const link_pointer& link : links_)
+    if (link->of_cluster && !link->bulk && link->member.id == first.welcome().leader) best = link.get();
+  roster_.prefer(best->member);
+  if (!best->welcome().partitioned || options_.config_space) open_session(sessions_[{std::nullopt, false}]);
+  deliver(call, {.body = best->welcome()}, look.now);
 }
 
 // Returns false if the write has to wait.
