@@ -25,10 +25,6 @@ if(confman_unlisted_sources AND CONFMAN_BUILD_TESTS)
   message(FATAL_ERROR "confman: add ${confman_unlisted_sources} to a list in cmake/confman-units.cmake")
 endif()
 
-# examples/cluster/demo.sh names the units that its programs do not link. The presets reset this variable.
-confman_units(confman_omitted_sources ${CONFMAN_OMITTED_UNITS})
-list(REMOVE_ITEM confman_sources ${confman_omitted_sources})
-
 # The simulations spend their time in these units, which need no Asio.
 confman_units(confman_simulated_sources core map group partitions partition_formats partition_operations)
 

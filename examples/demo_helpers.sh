@@ -81,11 +81,12 @@ build() {  # DIRECTORY PROGRAM 'TARGET...' [CMAKE_OPTION...]
   exec 9>"$built/demo.lock"
   flock 9  # another demo may be building
   if [ ! -f "$built/CMakeCache.txt" ]; then
-    echo "The first build takes a few minutes. It is lightly optimised, so an installed confman is faster."
-    options=(-G Ninja -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_CXX_FLAGS_DEBUG=-Og -DNDEBUG" -DCONFMAN_CCACHE=ON
+    echo "The first build takes a few minutes. It is not optimised, so an installed confman is much faster."
+    options=(-G Ninja -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_CXX_FLAGS_DEBUG=-O0 -DNDEBUG" -DCONFMAN_CCACHE=ON
+      -DCONFMAN_LIBRARY_BATCHES=ON
       -DCONFMAN_BUILD_TESTS=OFF -DCONFMAN_BUILD_BENCHMARKS=OFF -DCONFMAN_WARNINGS_AS_ERRORS=OFF "${@:4}")
   fi
-  if ! { cmake -S . -B "$built" "${options[@]}" &&
+  if ! { cmake -S . -B "$built" "${options[@]}" -DCONFMAN_FILES=ON -DCONFMAN_CLI=ON &&
     cmake --build "$built" --target "${targets[@]}"; } >"$log" 2>&1; then
     tail -n 30 "$log" >&2
     return 1

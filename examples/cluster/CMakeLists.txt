@@ -1,4 +1,8 @@
-# confman_load, with which demo.sh loads and checks a cluster of confmand.
+# The programs of demo.sh: a server that embeds confman, and confman_load, which loads and checks confmand.
+
+add_executable(demo_server server.cpp)
+target_link_libraries(demo_server PRIVATE confman::node)
+confman_own_target(demo_server)
 
 if(NOT TARGET confmand)
   return()

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Shows confman at work: three processes on this machine, a real configuration tree, a leader killed, nothing
-# lost; a fourth member that joins, a leader that is replaced, a snapshot, a value of 100 MiB.
+# Shows confman on this machine. Three servers that embed it get a live change, refuse a bad value, roll back
+# a harmful one and lose their leader. Three standalone members (confmand) then show the store under load.
 #
 #   examples/cluster/demo.sh                   on a bare Debian 12 this is all it takes
-#   examples/cluster/demo.sh --keep            leaves the cluster running, with the curl lines to try
+#   examples/cluster/demo.sh --keep            leaves confmand running, with the curl lines to try
 #   examples/cluster/demo.sh --tree DIR        loads another tree than /etc
 #   examples/cluster/demo.sh --election-ms N   sets the election timeout, for a slow or busy machine
 #
@@ -38,6 +38,9 @@ if ! tree=$(cd "$tree" && pwd -P); then exit 2; fi
 cd "$(dirname "$0")/../.."
 # shellcheck source=examples/demo_helpers.sh
 source examples/demo_helpers.sh
+# shellcheck source=examples/cluster/embedded.sh
+source examples/cluster/embedded.sh
+unset "${!CONFMAN_@}"  # The variables of a real cluster must not lead the demo there.
 
 ports=()  # peers 0 to 3, HTTP 4 to 7
 nodes=(1 2 3)
@@ -364,16 +367,18 @@ END
 install_missing g++=g++ cmake=cmake ninja-build=ninja pkg-config=pkg-config curl=curl \
   libasio-dev=asio/version.hpp libfmt-dev=fmt/core.h libcereal-dev=cereal/cereal.hpp \
   libboost-dev=boost/beast/version.hpp rapidjson-dev=rapidjson/writer.h liburiparser-dev=uriparser/Uri.h \
-  libtomlplusplus-dev=toml++/toml.h libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h
+  libtomlplusplus-dev=toml++/toml.h libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h \
+  libyaml-dev=/usr/include/yaml.h,/usr/local/include/yaml.h libcli11-dev=CLI/App.hpp
 
 say "building"
-build build/demo tools/confmand/confmand "confmand confman_load" \
-  '-DCONFMAN_OMITTED_UNITS=client;local_cluster;partition_host;partitioned_client;reader'
+build build/demo tools/confmand/confmand "demo_server confman_cli confmand confman_load"
 bin=$built/examples/cluster
 began=$SECONDS
 make_work_directory
 
-say "three processes in $work"
+show_embedded_servers
+
+say "three standalone members in $work"
 start_cluster
 echo "node $(leader 1) leads"
 

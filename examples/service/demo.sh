@@ -316,8 +316,7 @@ install_missing g++=g++ cmake=cmake ninja-build=ninja pkg-config=pkg-config curl
   libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h
 
 say "building"
-build build/service examples/service/parcels_2 "parcels_1 parcels_2 confman_cli" \
-  -DCONFMAN_FILES=ON -DCONFMAN_TLS=ON -DCONFMAN_CLI=ON
+build build/service examples/service/parcels_2 "parcels_1 parcels_2 confman_cli" -DCONFMAN_TLS=ON
 PATH=$built/examples/service:$built/tools/confman:$PATH
 began=$SECONDS
 make_work_directory

@@ -25,7 +25,7 @@ for log in "$work"/*.log; do
     echo "error: the large value caused an election"
     failed=1
   fi
-  directory=$(sed -n 's/^== three processes in //p' "$log")
+  directory=$(sed -n 's/^== three standalone members in //p' "$log")
   if [ -z "$directory" ]; then
     echo "error: a demo did not get as far as starting its processes"
     failed=1

@@ -21,7 +21,7 @@ stage_shell() {
 stage_build_programs() {
   build_targets test confmand{,_test_shop} confman_{load,cli,cli_host,kill,check,state_bench,metrics_tests} \
     confman_rollout_process parcels_{1,2} follow_c boost_server confman_boost_first billing \
-    billing_with_probes confman_{node,ending,guarded}_server confman_guarded_writer
+    billing_with_probes confman_{node,ending,guarded}_server confman_guarded_writer demo_server
 }
 
 stage_build_suites() { build_targets test all; }
