@@ -66,8 +66,10 @@ ratio() {
   }' || status=1
 }
 printf '%-52s %12.2f s\n' "compile: <asio.hpp> alone" "${least[asio]}"
-ratio "compile: <confman/setting.hpp> / <asio.hpp>" setting bound 0.34
-ratio "compile: a map run, put, read, watched / <asio.hpp>" map bound 2
+# The bounds are those of release 0.3.0, plus a tenth for noise. The standard headers of a setting's
+# declaration alone take 0.42.
+ratio "compile: <confman/setting.hpp> / <asio.hpp>" setting bound 0.64
+ratio "compile: a map run, put, read, watched / <asio.hpp>" map bound 3.2
 ratio "compile: quickstart_blocking.cpp / <asio.hpp>" blocking
 ratio "compile: quickstart.cpp, coroutines / <asio.hpp>" coroutines
 exit "$status"
