@@ -93,6 +93,25 @@ TEST_CASE("safe changes: every member refuses a typing error from its first mome
   CHECK(eventually([&] { return command_line::ask(asking, control::summarize_fleet{})->left == 1; }));
 }
 
+TEST_CASE("safe changes: a strict process is unhealthy while a rule across two settings is broken") {
+  static settings group;
+  static const setting<int> high{group, "/high", 90};
+  static const setting<int> low{group, "/low", 10, {.check = [](const int& n) -> std::string {
+                                  return n > 10 && n > *high ? "above" : "";
+                                }}};
+  tcp_cluster files(1, [](options& o) { o.process = {.program = "billing", .strict = true}; });
+  config_map map(files.options_of(1));
+  REQUIRE_GOOD(map.attach(group));
+  REQUIRE_GOOD(map.start());
+  map.put("/low", "50");
+  REQUIRE(eventually([&] { return *low == 50 && map.metrics().live_processes == 1; }));
+  CHECK(map.metrics().unhealthy_processes == 0);
+  map.put("/high", "20");
+  CHECK(eventually([&] { return map.metrics().unhealthy_processes == 1; }));
+  map.put("/high", "60");
+  CHECK(eventually([&] { return map.metrics().unhealthy_processes == 0; }));
+}
+
 TEST_CASE("safe changes: the command line prepares its write at the leader, if it has that address") {
   served_cluster cluster;
   // Each client ranks its addresses at random. A slow leader is passed over, so one round may fail.
