@@ -193,11 +193,7 @@ class node::running {
 
   [[nodiscard]] bool has_values() const {
     if (kind == node_kind::none) return true;
-    if (!runs() || !(link_ ? link_->ready() || link_->uses_stored_values : map->ready())) return false;
-    const std::error_code problem = link_       ? link_->own_status().problem.code
-                                    : as_reader ? as_reader->status().problem.code
-                                                : std::error_code();
-    return problem != errc::history_lost && problem != errc::wrong_cluster;
+    return runs() && (link_ ? link_->ready() || link_->uses_stored_values : map->ready());
   }
 
   [[nodiscard]] bool ready() const {

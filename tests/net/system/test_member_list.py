@@ -237,8 +237,9 @@ def test_a_reader_that_comes_too_late_keeps_its_values(servers, machine):
     c.start().wait_healthy()
     for _ in range(2):
         c.start(reader).members[reader].wait_for("new and empty cluster")
-        shows(c.members[reader], "16 workers")
+        shows(c.members[reader], "16 workers, values")
         eventually(lambda: "an earlier cluster" in c("check", code=None).out, "check fails")
+        assert ", values" in states(c.members[reader])[-1]
         c.stop(reader)
     c.change(5)
     shows(c.start(reader).members[reader], "5 workers")
