@@ -322,8 +322,8 @@ void cluster::ask_before_write(const std::vector<control::request>& requests) {
   // The command may not need these answers, and must then not wait for a leader that it does not need.
   if (!serving.leader || !serving.ready || (serving.partitioned && !state_->options.config_space)) return;
   std::vector<result<control::answer>> answers =
-      detail::command_line::ask_all(state_->through, requests, [this] { (void)state_->kind(); });
-  for (std::size_t i = 0; i < requests.size(); ++i)
+      detail::command_line::ask_all(state_->through, requests, [this] { return is_upgraded(); });
+  for (std::size_t i = 0; i < answers.size(); ++i)
     if (answers[i].error().code != errc::format_unsupported)  // The upgrade may have preceded the status.
       state_->early_answers.insert_or_assign(control::encode(requests[i]), std::move(answers[i]));
 }

@@ -106,18 +106,18 @@ struct command_line {
                         {call_kind::local_read, protocol::hello{}, words_for("call", "status")},
                         [](const protocol::welcome& told, const failure&) { return told; }));
   }
-  // Sends requests that change nothing, in order and without waiting in between, and then calls meanwhile().
-  // If that throws, the answers are discarded.
+  // Sends requests that change nothing, in order and without waiting in between, and then calls is_needed().
+  // If that throws or returns false, it does not wait, and the answers are discarded.
   static std::vector<result<control::answer>> ask_all(client& through,
                                                       const std::vector<control::request>& requests,
-                                                      const std::function<void()>& meanwhile) {
+                                                      const std::function<bool()>& is_needed) {
     using waiting = blocking_completion<completion<control_reply>>;
     std::vector<decltype(make_blocking<waiting>())> calls;
     for (const control::request& one : requests)
       plan_control(control::encode(one), false, true)
           .start(*through.engine_, through.engine_->next_number(),
                  *calls.emplace_back(make_blocking<waiting>()));
-    meanwhile();
+    if (!is_needed()) return {};
     std::vector<result<control::answer>> answers;
     for (const auto& call : calls) {
       call_outcome<control_reply> got = call->wait();
