@@ -4,7 +4,7 @@
 servers=()  # The process ids, by member id. The output of each is in $work/node-serverID.log.
 addresses=
 
-confman() { CONFMAN_ADDRESS=$addresses "$built/tools/confman/confman" "$@"; }
+confman() { CONFMAN_ADDRESS=$addresses CONFMAN_CLUSTER=$cluster "$built/tools/confman/confman" "$@"; }
 
 # Prints a command of the command line and its output, and fails unless it exits with STATUS.
 show() {  # STATUS ARGUMENT...
@@ -22,7 +22,7 @@ start_server() {  # id
   helpers+=($!)
 }
 
-server_leader() { confman status | awk '$3 == "leader" { print $1 }'; }
+find_leader() { leading=$(confman status | awk '$3 == "leader" { print $1 }') && [ -n "$leading" ]; }
 
 has_three_servers() { confman fleet 2>/dev/null | grep '^3 processes' >/dev/null; }
 
@@ -33,7 +33,8 @@ start_servers() {
   for id in 1 2 3; do start_server "$id"; done
   servers_use workers 4
   wait_until has_three_servers
-  echo "server $(server_leader) leads"
+  wait_until find_leader
+  echo "server $leading leads"
 }
 
 last_printed() { grep -x "[0-9]* $2" "$work/node-server$1.log" | tail -n 1; }  # id unit
@@ -54,7 +55,7 @@ change_a_setting() {
 
 refuse_a_value() {
   show 1 put /billing/workers 5oo
-  servers_use workers 16
+  echo "the stored value is still $(confman get /billing/workers)" | grep 'still 16$'
 }
 
 roll_back_a_harmful_value() {
@@ -70,7 +71,7 @@ roll_back_a_harmful_value() {
 write_keys() {
   local n
   for ((n = 1; n <= 10000; ++n)); do
-    if [ -e "$work/stop" ]; then return; fi
+    if [ -e "$work/stop" ] || ! kill -0 $$ 2>/dev/null; then return; fi
     if confman put "/orders/$n" paid >/dev/null 2>&1; then echo "/orders/$n"; fi
   done
 }
@@ -84,7 +85,8 @@ kill_the_leading_server() {
   writer=$!
   helpers+=("$writer")
   wait_until has_acknowledged 20
-  victim=$(server_leader)
+  wait_until find_leader
+  victim=$leading
   kill -9 "${servers[$victim]}"
   wait "${servers[$victim]}" 2>/dev/null || true
   before=$(wc -l <"$work/acknowledged")
@@ -94,7 +96,8 @@ kill_the_leading_server() {
   wait "$writer"
   confman ls --recursive /orders/ >"$work/stored"
   lost=$(grep -cvxFf "$work/stored" "$work/acknowledged" || true)
-  echo "server $(server_leader) leads now"
+  wait_until find_leader
+  echo "server $leading leads now"
   echo "$lost of $(wc -l <"$work/acknowledged") acknowledged writes are lost"
   [ "$lost" -eq 0 ]
   show 0 put /billing/workers 32
