@@ -227,7 +227,8 @@ class examination {
         "network between them{}",
         answered_.size() < members_.ids().size()
             ? ". The first election of a restored cluster needs all members"
-            : ""));
+        : !best.last ? ". The members are empty: if the cluster has had data, restore a backup"
+                     : ""));
   }
 
   [[nodiscard]] std::string silence_of(const member& m) const {

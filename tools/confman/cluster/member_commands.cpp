@@ -216,7 +216,7 @@ void run_status(const invocation& asked) {
   survey all = in.ask_all();
   add_process_reports(in, all);
   print(status_view(all, asked.has("json")));
-  if (upgrade_is_due(all) && !asked.has("json"))
+  if (upgrade_is_due(all) && all.leader() && !asked.has("json"))
     tell("an upgrade is due: run `confman upgrade` to enable catalogs, rollouts and durable history");
 }
 

@@ -76,8 +76,9 @@ CONFMAN_DECL failure joining::explain_refusal(node_id leader, std::error_code co
     if (code == errc::bad_address || code == errc::already_a_member)
       return {errc::not_a_member,
               "the leader, node " + std::to_string(leader.value()) +
-                  ", says that this data directory was removed from the cluster or replaced: stop this "
-                  "process. To rejoin, restart it with an empty directory"};
+                  ", says that this data directory was removed from the cluster or replaced" +
+                  (plan_.claim ? ", so this process continues as a reader"
+                               : ": stop this process. To rejoin, restart it with an empty directory")};
   } else if (code == errc::wrong_node) {
     why = "another process is running as node " + id + ". Stop this one, or give it its own id";
   } else if (plan_.automatic && code == errc::already_a_member) {

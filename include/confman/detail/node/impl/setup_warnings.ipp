@@ -62,7 +62,8 @@ CONFMAN_DECL std::optional<event> warn_of_unlisted_voters(const node_options& op
                event_kind::members,
                {},
                worded("[[options.members]] lacks ") + names_of(unlisted) +
-                   ": list all voters before this member's next start. With the outdated list, members that "
+                   (options.group.join.claim ? ". That is right if you are scaling down. Otherwise" : ":") +
+                   " list all voters before this member's next start. With the outdated list, members that "
                    "lose their data directories could bootstrap a second cluster"};
 }
 
