@@ -43,8 +43,8 @@ void site::stop(std::function<void()> then) {
 
 // --- the world
 
-world::world(std::uint64_t seed, bool print, kind of)
-    : net(seed, print), nodes(of != kind::fleet), lists(of == kind::lists) {
+world::world(std::uint64_t seed, bool print, scenario of)
+    : net(seed, print), nodes(of != scenario::fleet), lists(of == scenario::lists) {
   net.jitter = gentle ? 500 : random.pick(500, 5 * ms, 40 * ms);
   net.loss = !gentle && random.chance(250) ? 20 : 0;
   net.window = random.pick(4 << 10, 64 << 10);

@@ -111,8 +111,8 @@ struct backup;
 class world {
  public:
   // Only a world of a fleet begins with processes. The operators of the others add them.
-  enum class kind : std::uint8_t { fleet, nodes, lists };
-  world(std::uint64_t seed, bool print, kind of);
+  enum class scenario : std::uint8_t { fleet, nodes, lists };
+  world(std::uint64_t seed, bool print, scenario of);
   world(world&&) = delete;
   ~world();
 

@@ -110,13 +110,13 @@ constexpr std::string_view important_events_of_lists[] = {
 
 struct world_kind {
   std::string_view name;
-  world::kind of;
+  world::scenario of;
   std::uint64_t usual_seeds;
   std::span<const std::string_view> important;
 };
-constexpr world_kind of_fleets{"fleet", world::kind::fleet, 50, important_events};
-constexpr world_kind of_nodes{"node", world::kind::nodes, 3, important_events_of_nodes};
-constexpr world_kind of_lists{"list", world::kind::lists, 2, important_events_of_lists};
+constexpr world_kind of_fleets{"fleet", world::scenario::fleet, 50, important_events};
+constexpr world_kind of_nodes{"node", world::scenario::nodes, 3, important_events_of_nodes};
+constexpr world_kind of_lists{"list", world::scenario::lists, 2, important_events_of_lists};
 
 const char* variable(const char* name) {
   return std::getenv(name);  // NOLINT(concurrency-mt-unsafe): the suite has one thread
