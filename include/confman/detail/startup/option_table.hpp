@@ -57,7 +57,7 @@ inline constexpr known_option known_options[] = {
     {"config", 0, "", "FILE", "read these flags from a TOML file; the command line overrides the file"},
     {"check", of_confmand | is_switch, "", "", "only validate the settings and certificates"},
     {"log-level", 0, "", "LEVEL",
-     "lowest severity written to stderr: info, warning or error (info in confmand, else warning)"},
+     "lowest severity written to stderr: info, warning or error; default info in confmand, else warning"},
 
     {"id", begins_group, "options.self", "N",
      "this member's id; by default that of the entry of --members with this machine's name or IP address", 1,
