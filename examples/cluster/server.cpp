@@ -17,8 +17,8 @@ const char* health() {
 int main(int argc, char** argv) try {
   const confman::node node({.process = {.program = "billing", .health = health, .strict = true},
                             .flags = confman::take_flags(argc, argv)});
-  const auto on_workers = workers.follow([](int n) { std::cout << n << " workers" << std::endl; });
-  const auto on_pool = pool.follow([](int n) { std::cout << n << " connections" << std::endl; });
+  const auto on_workers = workers.follow([](int n) { std::cout << n << " workers\n" << std::flush; });
+  const auto on_pool = pool.follow([](int n) { std::cout << n << " connections\n" << std::flush; });
   confman::wait_for_stop_signal();  // The server's own work goes here.
 } catch (const std::exception& error) {
   std::cerr << error.what() << '\n';
