@@ -159,16 +159,6 @@ class program final : map_source {
     if (done.row_changed && !life_.ended) publish(reporter_.row());
   }
 
-  // If the process drops a candidate, a second call for the same value is due. That call belongs to no
-  // revision, so a row need not wait for it. In the test of a start, the first call already has the
-  // candidate.
-  [[nodiscard]] bool was_called_with_value(std::size_t slot) const {
-    const bool had_candidate = std::any_of(life_.episodes.begin(), life_.episodes.end(),
-                                           [&](const episode& e) { return e.serial == called_[slot] / 100; });
-    return called_[slot] == life_.values[slot] || began_with_candidate_[slot] ||
-           (had_candidate && called_before_[slot] == life_.values[slot]);
-  }
-
   void publish(const fleet::process_row& latest) {
     const std::uint64_t before = life_.rows.empty() ? 0 : life_.rows.back().handled;
     for (std::size_t slot = 0; slot < slots && latest.handled > before; ++slot) {
@@ -176,8 +166,8 @@ class program final : map_source {
           w_.cluster.past_of(key_of(life_.runs, slot), life_.revision);
       const bool claims =
           !past.empty() && past.back().revision > before && past.back().revision <= latest.handled;
-      const bool waits =
-          claims && past.back().value == std::to_string(life_.values[slot]) && !was_called_with_value(slot);
+      const bool waits = claims && past.back().value == std::to_string(life_.values[slot]) &&
+                         called_[slot] != life_.values[slot];
       if (waits || latest.handled > life_.revision)
         throw broken("rows", fmt::format("{} reports revision {} before it has handled {}", node_.address,
                                          latest.handled, life_.values[slot]));
@@ -333,13 +323,8 @@ class program final : map_source {
 
   void on_callback(std::size_t slot, int value) {
     clock_.backdated = {};
-    called_before_[slot] = std::exchange(called_[slot], value);
+    called_[slot] = value;
     episode* const e = episode_of(value);
-    const auto changes_key = [&](const episode& one) {
-      return w_.oracle.change_of(one.serial).keys.contains(key_of(life_.runs, slot));
-    };
-    began_with_candidate_[slot] =
-        ++calls_[slot] == 1 && std::any_of(life_.episodes.begin(), life_.episodes.end(), changes_key);
     if (e == nullptr || !(has(*e, effect::throws) || has(*e, effect::hangs))) return;
     e->harmed = true;
     if (has(*e, effect::throws)) throw std::runtime_error("the callback cannot use it");
@@ -354,8 +339,7 @@ class program final : map_source {
   mutable bool settings_changed_ = false;
   bool woken_ = false, observed_ = false, scheduled_ = false;
   mutable program_clock clock_{node_};
-  std::array<int, slots> called_{}, called_before_{}, calls_{};
-  std::array<bool, slots> began_with_candidate_{};
+  std::array<int, slots> called_{};
   micros last_following_ = 0;
   instant next_health_ = instant::max();
   health_record health_;

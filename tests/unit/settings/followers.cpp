@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "confman/setting.hpp"
+#include "unit/settings/source.hpp"
 
 namespace {
 
@@ -145,6 +146,33 @@ TEST_CASE("a child process waits for no call that runs in its parent") {
   CHECK(status == 0);
 }
 #endif
+
+TEST_CASE("a change that a candidate has hidden from a follower is settled only after a call with it") {
+  settings_with_source fixture;
+  auto& [all, map, binding] = fixture;
+  const confman::setting<int> n{all, "/n", 1};
+  std::vector<int> seen;
+  const auto follows = n.follow([&seen](int value) { seen.push_back(value); });
+  binding.begin_reports();
+  fixture.put("/n", "2");
+  int hidden = 1;
+  SUBCASE("a put") {
+    map.put("/n", "3");
+    hidden = 3;
+  }
+  SUBCASE("an erase") {
+    map.erase("/n");
+  }
+  const auto late = binding.take({"/n"}, map.revision);
+  binding.call(binding.use({{1, {{"/n", "4", hidden == 3 ? map.revision : 0}}}}));
+  binding.call(late);
+  const auto restored = binding.use({});
+  REQUIRE((*n == hidden && seen.back() == 4));
+  CHECK(binding.report().settled_at < map.revision);
+  binding.call(restored);
+  CHECK(seen.back() == hidden);
+  CHECK(binding.report().settled_at == map.revision);
+}
 
 TEST_CASE("the last call has the newest value, whoever changes it") {
   settings s;

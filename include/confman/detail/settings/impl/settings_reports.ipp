@@ -219,7 +219,12 @@ CONFMAN_DECL settings_report settings_registry::report(const settings_source* so
             call->running_after ? call->running_after : call->due_after;
         if (!after) continue;
         all.settled_at = std::min(all.settled_at, *after);
-        if (const std::uint64_t rollout = value->shown_rollout()) all.obstacles.push_back({rollout});
+        if (const std::uint64_t rollout = value->shown_rollout()) {
+          all.obstacles.push_back({rollout});
+        } else if (!value->is_shadowed()) {
+          // The follower may have skipped this value, because a candidate or an override hid it until now.
+          all.settled_at = std::min(all.settled_at, std::max<std::uint64_t>(value->shown_revision(), 1) - 1);
+        }
       }
   for (const local_candidate& candidate : candidates_)
     if (candidate.superseded)
