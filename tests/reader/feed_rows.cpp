@@ -174,6 +174,30 @@ TEST_CASE("rows: a goodbye goes to a member if the source is gone, and ends afte
   CHECK(presence_at(c.member, 7) == expected);
 }
 
+TEST_CASE("rows: a goodbye goes to another member if the source is ending too") {
+  chain_of_three c;
+  world& w = c.w;
+  process& ending = c.member;
+  process& staying = w.add_member("m:2");
+  w.introduce({&staying, &ending});
+  process& reader = w.add_reader("r:1", from({"m:1"}));
+  reader.cannot_reach = "m:2";
+  publish_row(w, reader, 7);
+  w.run(2s);
+  REQUIRE(presence_at(ending, 7) == "live");
+  reader.cannot_reach.clear();
+  SUBCASE("it has no row") {
+    ending.rows.close();
+  }
+  SUBCASE("its own row has left") {
+    ending.rows.set_own({.id = 1, .sequence = 1, .left = true}, nullptr, ending.now());
+  }
+  w.act(reader, [&] { (void)reader.core->leave(reader.now()); });
+  w.run(1s);
+  CHECK(!reader.core->says_goodbye());
+  CHECK(presence_at(staying, 7) == "left");
+}
+
 TEST_CASE("rows: readers and relays without rows stop at once") {
   chain_of_three c;
   for (process* p : {&c.leaf, &c.lower}) {

@@ -67,6 +67,7 @@ void hosting_member::confirm_state() {
 
 bool hosting_member::leave() {
   leave_program();
+  logic->rows().close();
   if (home.leader == this) stage.depose();
   home.after(second, [this, ended = life] {
     if (life == ended) home.stop(*this, world::ending::killed);

@@ -130,6 +130,10 @@ class table {
   CONFMAN_DECL void set_own(process_row row, std::shared_ptr<const std::string> catalog, instant now);
   // Marks the own row as `left`, if there is one.
   CONFMAN_DECL void set_own_left(instant now);
+  // The process is about to end, so a row that arrives from now on may never be passed on. An own row that
+  // has `left` implies this.
+  void close() noexcept { is_closing_ = true; }
+  [[nodiscard]] bool is_closing() const noexcept { return is_closing_ || (own_.row && own_.row->left); }
   // Returns 0 if there is no own row.
   [[nodiscard]] process_id own_id() const noexcept { return own_.row ? own_.row->id : 0; }
   // Marks silent and lost processes, and erases the rows that have been absent for 10 minutes.
@@ -250,6 +254,7 @@ class table {
 
   claim own_;  // Its row is null until set_own().
   catalog_body own_catalog_;
+  bool is_closing_ = false;
 
   std::map<catalog_key, catalog_users> catalogs_;
   std::map<process_id, transfer> transfers_;

@@ -86,6 +86,7 @@ CONFMAN_DECL void control_host::validate(unchecked_write write, std::function<vo
 }
 
 CONFMAN_DECL void control_host::when_flushed(std::function<void()> done) {
+  control_.rows().close();
   on_flushed_ = std::move(done);
   proceed();
 }
