@@ -87,14 +87,15 @@ bool measure_idle(const plan& p) {
   cluster c(p.directory);
   c.warm_up();
   c.rest();
-  ::sleep(2);  // a member wakes more often for a second after its last write
+  ::sleep(8);  // After a load, the member replaces its spare log segment by a smaller one.
   std::vector<double> before;
   for (auto& m : c.all()) before.push_back(std::stod(m->ask("wakes")));
   ::sleep(seconds);
   double most = 0;
   for (std::size_t i = 0; i < before.size(); ++i)
     most = std::max(most, std::stod(c.all()[i]->ask("wakes")) - before[i]);
-  return ratio("wake-ups a second of an idle member, the busiest", most / seconds, 25, true);
+  // The bound is the figure of release 0.3.0, plus a tenth for noise.
+  return ratio("wake-ups a second of an idle member, the busiest", most / seconds, 28, true);
 }
 
 void measure_memory_storage(const plan& p) {
