@@ -192,6 +192,10 @@ TEST_CASE("rows: a goodbye goes to another member if the source is ending too") 
   SUBCASE("its own row has left") {
     ending.rows.set_own({.id = 1, .sequence = 1, .left = true}, nullptr, ending.now());
   }
+  for (const std::uint64_t handled : {1U, 2U}) {
+    publish_row(w, reader, 7, handled);
+    CHECK(w.within(2s, [&] { return ending.rows.find(7)->row->handled == handled; }));
+  }
   w.act(reader, [&] { (void)reader.core->leave(reader.now()); });
   w.run(1s);
   CHECK(!reader.core->says_goodbye());

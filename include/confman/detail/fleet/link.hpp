@@ -145,6 +145,8 @@ class receiver {
   CONFMAN_DECL void dismiss(instant now);
   // Returns whether all of the sender's rows have arrived at least once.
   [[nodiscard]] bool caught_up() const noexcept { return caught_up_; }
+  // Returns whether a process's last row has arrived while the table was closing.
+  [[nodiscard]] bool has_late_end() const noexcept { return has_late_end_; }
   [[nodiscard]] instant heard() const noexcept { return heard_; }
 
  private:
@@ -157,7 +159,7 @@ class receiver {
   instant heard_;
   std::uint64_t number_ = 0, through_ = 0;
   process_id own_ = 0;  // This is the id of the sender's row.
-  bool caught_up_ = false;
+  bool caught_up_ = false, has_late_end_ = false;
   subtree_summary below_;
   // A row had no room, so all are requested again at this time.
   std::optional<instant> retry_at_;

@@ -58,8 +58,8 @@ class control_host final : private control::control_owner {
   // programs. It calls `done` once, with the reason why the write must not be proposed if there is one.
   CONFMAN_DECL void validate(unchecked_write write, std::function<void(failure)> done);
 
-  // The member is about to stop, so it confirms no more rows of readers. It calls `done` when all peers have
-  // acknowledged its rows, which may be never.
+  // Closes the table, because the member is about to stop. It calls `done` when all peers have acknowledged
+  // this member's rows, which may be never.
   CONFMAN_DECL void when_flushed(std::function<void()> done);
 
   // Returns whether a client's write must go through hold(). The member could not validate it against its

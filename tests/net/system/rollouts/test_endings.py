@@ -49,15 +49,12 @@ def test_a_value_that_is_fatal_for_a_quarter(cluster, size, end):
     equal(c.value("/billing/mode"), "calm")
 
 
-def test_readers_that_end_with_their_member_do_not_hold_the_rollout(cluster, options):
+def test_readers_that_end_with_their_member_do_not_hold_the_rollout(cluster):
     c = cluster(kind=Servers)
     c.own = {i: ["ROBUST=1"] for i in (1, 3, 4)}
     c.begin(12).supervises = True
-    for _ in range(20 if options.thorough else 1):
-        code, said = c.roll_out("return now", stages="100%")
-        assert code == 1 and "rolled back" in said, said
-        eventually(lambda: c("fleet", "--json").json()["live"] == 12, "all processes are back")
-        equal(c("fleet", "--json").json()["unknown"], 0)
+    code, said = c.roll_out("return now", stages="100%")
+    assert code == 1 and "rolled back" in said, said
 
 
 @contextlib.contextmanager

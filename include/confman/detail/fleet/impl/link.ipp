@@ -124,6 +124,7 @@ CONFMAN_DECL void receiver::take_row(reported_row&& got, instant now) {
     seen.silent = got.silent;
   }
   if (rights_.is != sender_rights::kind::member) row.member = 0;
+  has_late_end_ = has_late_end_ || (row.left && rows_.is_closing());
   fit(row, seen.prefix);
   seen.row = std::make_shared<const process_row>(std::move(row));
   seen.absent_since = now - std::chrono::milliseconds(got.absent_ms);

@@ -88,10 +88,10 @@ CONFMAN_DECL void control_bridge::begin_goodbye(group& raft, const map_state& ma
   raft.hold_own_writes(false);
   const auto listener = listener_.lock();
   // A member without a row of its own may have the last rows of its readers.
-  const bool in_rollout = system_hash(map.read(), key_tag::candidate) != 0;
-  if (!listener || (!reports_ && !in_rollout)) return;
-  const std::chrono::milliseconds wait(in_rollout ? 1000 : 200);
-  if (map.format() >= system_keys_format) goodbye_until_ = raft.now() + ticks(wait);
+  const bool has_rows = map.format() >= system_keys_format;
+  if (!listener || (!reports_ && !has_rows)) return;
+  const std::chrono::milliseconds wait(system_hash(map.read(), key_tag::candidate) != 0 ? 1000 : 200);
+  if (has_rows) goodbye_until_ = raft.now() + ticks(wait);
   listener->on_leaving();
 }
 

@@ -158,11 +158,13 @@ CONFMAN_DECL void feed_source::take_farewell(link_id link, feed_request& request
   owner_.answer(link, std::move(answer));
 }
 
-// A source that is ending confirms nothing, so that a reader which ends with it tells another source.
 CONFMAN_DECL std::optional<fleet::receipt> feed_source::receipt_for(link_id link) const {
-  if (rows_ == nullptr || rows_->is_closing()) return std::nullopt;
+  if (rows_ == nullptr) return std::nullopt;
   const auto at = uplinks_.find(link);
-  return at != uplinks_.end() ? at->second.confirm() : fleet::receipt{};
+  if (at == uplinks_.end()) return fleet::receipt{};
+  // This source may end before it has passed that row on, so the reader must also tell another one.
+  if (at->second.has_late_end()) return std::nullopt;
+  return at->second.confirm();
 }
 
 CONFMAN_DECL void feed_source::on_gone(link_id link) {
