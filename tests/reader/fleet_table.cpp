@@ -442,6 +442,22 @@ TEST_CASE("peer links: a removed peer has left, unless it was silent before") {
   CHECK(in_table(rows, 7).state == presence::unknown);
 }
 
+TEST_CASE("peer links: a removed peer is live again if it is added before it has stopped") {
+  three_members all(1);
+  all.run(1s);
+  const table& rows = all.up[1]->rows;
+  const process_id running = all.up[2]->process;
+  for (const duration away : {1s, 20s}) {
+    all.up[1]->links.set_peers({node_id(3)}, all.now);
+    all.run(away);
+    REQUIRE(in_table(rows, running).state == presence::left);
+    all.up[1]->links.set_peers({node_id(2), node_id(3)}, all.now);
+    all.run(3s);
+    CHECK(in_table(rows, running).state == presence::live);
+    CHECK_FALSE(in_table(rows, running).row->left);
+  }
+}
+
 TEST_CASE("peer links: all members agree after loss, duplicates, reordering and restarts") {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);

@@ -173,8 +173,13 @@ CONFMAN_DECL bool table::add(claim made) {
     displaces = made.from == table_rules::own_origin || (made.binding && !known.binding);
     if (!displaces) return true;
   }
+  // receiver::dismiss() has marked a removed peer as left, but it may be added again before it notices.
+  const auto is_refuted = [&made](const claim& c) {
+    return made.peer && made.own && made.state == presence::live && c.peer && c.own &&
+           c.state == presence::left && c.row->sequence <= made.row->sequence + 1;
+  };
   update(at, [&](std::vector<claim>& claims) {
-    std::erase_if(claims, [&](const claim& c) { return displaces || c.from == made.from; });
+    std::erase_if(claims, [&](const claim& c) { return displaces || c.from == made.from || is_refuted(c); });
     claims.push_back(std::move(made));
     // A process may leave through another member, which forgets that when it restarts. What this table
     // passes on must therefore say so too, or a member that starts later would take the process for dead.
