@@ -114,17 +114,15 @@ TEST_CASE("safe changes: a strict process is unhealthy while a rule across two s
 
 TEST_CASE("safe changes: the command line prepares its write at the leader, if it has that address") {
   served_cluster cluster;
-  // Each client ranks its addresses at random. A slow leader is passed over, so one round may fail.
-  CHECK(eventually([&] {
-    for (int i = 0; i < 10; ++i) {
-      client c(patient({cluster.address(1), cluster.address(2), cluster.address(3)}));
+  // Each client ranks its addresses at random. It takes the leader only when that one's welcome has arrived.
+  for (int i = 0; i < 10; ++i) {
+    client c(patient({cluster.address(1), cluster.address(2), cluster.address(3)}));
+    REQUIRE(eventually([&] {
       const auto [error, serving] = command_line::prepare_write(c);
-      if (error || serving.member != serving.leader ||
-          c.status()->address != cluster.address(cluster.leader()))
-        return false;
-    }
-    return true;
-  }));
+      return !error && serving.member == serving.leader;
+    }));
+    CHECK(c.status()->address == cluster.address(cluster.leader()));
+  }
   client of_follower(patient({cluster.address(cluster.follower())}));
   REQUIRE_GOOD(command_line::prepare_write(of_follower).error);
   CHECK(of_follower.put("/k", "v").revision != 0);
