@@ -80,6 +80,20 @@ TEST_CASE("control report: a wait does not overlook a process that the change ha
   CHECK((groups[0].source == value_source::unreachable && groups[0].processes == 1));
 }
 
+TEST_CASE("control report: a wait leaves out a reader whose source had ended just before the change") {
+  shop_fleet f;
+  const std::uint64_t written = f.put("/shop/workers", "9");
+  // The write was 10 s ago, and each silence was noticed only after it.
+  f.add({.id = 1}, {.state = fleet::presence::unknown, .absent_since = f.now - 11s});
+  f.add({.id = 2}, {.state = fleet::presence::unknown, .absent_since = f.now - 9s});
+  f.add({.id = 3}, {.state = fleet::presence::lost, .absent_since = f.now - 11s});
+  silence_log silences;
+  silences.update(f.rows, f.now - 6s);
+  const map_snapshot view = f.map.snapshot();
+  CHECK(silences.ended_before({view, f.rows, f.catalogs, f.cluster, f.now, 0}, 10s, written) ==
+        std::set<fleet::process_id>{1});
+}
+
 TEST_CASE("control report: a wait for several transactions needs only each key's own change") {
   shop_fleet f;
   f.add({.id = 1, .catalog = f.newer.hash, .handled = f.put("/shop/workers", "9")});

@@ -110,6 +110,8 @@ CONFMAN_DECL std::set<fleet::process_id> silence_log::ended_before(const rollout
   std::map<std::uint64_t, std::uint64_t> newest;
   at.rows.for_each([&](const fleet::known_process& p) {
     const fleet::process_row& row = *p.row;
+    // Its source was gone before the write. If the write has ended the source, that one's row shows it.
+    if (p.state == fleet::presence::unknown && p.absent_since < at.now - ago - margin) ended.insert(row.id);
     if (row.member != 0 && p.state == fleet::presence::live && !p.silent && row.first_revision < revision)
       newest[row.member] = std::max(newest[row.member], row.first_revision);
     return true;
