@@ -104,19 +104,6 @@ TEST_CASE(
   CHECK(rows.next_time() == instant::max());
 }
 
-TEST_CASE("table: only the latest source of a reader decides whether it is silent") {
-  for (const bool former_is_first : {true, false}) {
-    table rows(1);
-    feeder former(rows, of_relay), latest(rows, of_relay);
-    reported_row ended = about(7, 1, 2);
-    ended.silent = true;
-    if (former_is_first) former.send({about(7)});
-    latest.send({ended});
-    if (!former_is_first) former.send({about(7)});
-    CHECK(in_table(rows, 7).silent);
-  }
-}
-
 TEST_CASE("table: only the latest source of a process decides whether it is lost") {
   table rows(1);
   feeder earlier(rows, of_relay), later(rows, of_relay);

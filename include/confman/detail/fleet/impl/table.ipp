@@ -24,12 +24,8 @@ inline constexpr origin_id own_origin = 1;
 // Adds what another path with the same `binding` knows.
 inline void combine(known_process& into, const known_process& other) {
   const bool was_live = into.state == presence::live, is_live = other.state == presence::live;
-  // A reader has one source. The former one may have crashed, and its silence shows only after 3 s.
-  const bool has_moved = was_live && is_live && into.attachment != other.attachment &&
-                         into.row->member == 0 && other.row->member == 0;
   const bool replaces = into.state == presence::left || other.state == presence::left
                             ? into.state != presence::left
-                        : has_moved           ? other.attachment > into.attachment
                         : was_live || is_live ? is_live && (!was_live || !other.silent)
                                               : knows_better(other, into);
   if (replaces) {
