@@ -1,6 +1,7 @@
 // Peers that come and go, and guests that want to become peers.
 #include <doctest/doctest.h>
 
+#include <array>
 #include <asio/ip/tcp.hpp>
 #include <asio/write.hpp>
 #include <memory>
@@ -362,40 +363,78 @@ TEST_CASE("tcp_transport: a peer's answer that breaks the protocol is reported w
   }
 }
 
-TEST_CASE("tcp_transport: a copy is refused although the original closes the earlier connection first") {
-  using asio::ip::tcp;
-  asio::io_context io;
-  tcp::acceptor original(io, {asio::ip::address_v4::loopback(), 0});
-  listening a(io, 1);
-  REQUIRE_FALSE(
-      a.transport.add_peer(node_id(2), "127.0.0.1:" + std::to_string(original.local_endpoint().port())));
-  const auto is_connected = [&] { return a.transport.connected(node_id(2)); };
-  const auto accept = [&](tcp::socket& into) {
+namespace {
+
+// A member whose peer 2 is played by hand. The process at the peer's address has the token 11, unless the
+// test says otherwise, and its copy has 22.
+struct member_with_cloned_peer {
+  using socket = asio::ip::tcp::socket;
+
+  member_with_cloned_peer() {
+    const std::string address = "127.0.0.1:" + std::to_string(original.local_endpoint().port());
+    REQUIRE_FALSE(a.transport.add_peer(node_id(2), address));
+    a.start();
+  }
+  [[nodiscard]] bool is_connected() const { return a.transport.connected(node_id(2)); }
+  void accept(socket& into) {
     original.async_accept(into, [](std::error_code) {});
     REQUIRE(run_until(io, [&] { return into.is_open() && into.available() != 0; }));
-  };
-  const auto welcome = [&](tcp::socket& to) {
-    asio::write(to, asio::buffer(greeting_bytes(frame_kind::welcome, false, 2, 1, 11)));
-    REQUIRE(run_until(io, is_connected));
-  };
-  const auto call_as_copy = [&] {
-    tcp::socket copy(io);
-    copy.connect({asio::ip::address_v4::loopback(), a.transport.port()});
-    asio::write(copy, asio::buffer(greeting_bytes(frame_kind::hello, false, 2, 1, 22)));
-    REQUIRE(run_until(io, [&] { return copy.available() != 0; }));
-  };
-  a.start();
-  tcp::socket first(io), second(io);
+  }
+  void welcome(socket& to, std::uint64_t token = 11) {
+    asio::write(to, asio::buffer(greeting_bytes(frame_kind::welcome, false, 2, 1, token)));
+    REQUIRE(run_until(io, [this] { return is_connected(); }));
+  }
+  socket call(std::uint64_t token = 22) {
+    socket caller(io);
+    caller.connect({asio::ip::address_v4::loopback(), a.transport.port()});
+    asio::write(caller, asio::buffer(greeting_bytes(frame_kind::hello, false, 2, 1, token)));
+    REQUIRE(run_until(io, [&] { return caller.available() != 0; }));
+    return caller;
+  }
+
+  asio::io_context io;
+  asio::ip::tcp::acceptor original{io, {asio::ip::address_v4::loopback(), 0}};
+  listening a{io, 1};
+  socket first{io}, second{io};
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(
+    member_with_cloned_peer,
+    "tcp_transport: a copy is refused although the original closes the earlier connection first") {
   accept(first);
   welcome(first);
 
-  call_as_copy();
+  call();
   accept(second);
   first.close();
   REQUIRE(run_until(io, [&] { return !is_connected(); }));
   welcome(second);
   CHECK_FALSE(a.reported(errc::already_a_member));
-  call_as_copy();
+  call();
+  CHECK(run_until(io, [&] { return a.reported(errc::already_a_member); }));
+}
+
+TEST_CASE_FIXTURE(member_with_cloned_peer,
+                  "tcp_transport: a copy that came first loses its connection when the original answers") {
+  accept(first);
+  welcome(first, 22);
+  socket of_copy = call();
+  of_copy.non_blocking(true);
+  const auto is_closed = [&of_copy] {
+    std::array<char, 256> ignored{};
+    std::error_code error;
+    of_copy.read_some(asio::buffer(ignored), error);
+    return error && error != asio::error::would_block;
+  };
+
+  call(11);  // The original may stop before it tries again, because its log is behind the copy's.
+  accept(second);
+  REQUIRE_FALSE(is_closed());
+  welcome(second);
+  CHECK(run_until(io, is_closed));
+  call();
   CHECK(run_until(io, [&] { return a.reported(errc::already_a_member); }));
 }
 

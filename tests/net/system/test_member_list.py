@@ -147,7 +147,8 @@ def test_a_clone_with_the_same_host_name_never_votes(servers, machine, own_name_
     c.wait_healthy()
 
 
-def test_the_original_prevails_over_a_clone_that_started_first(servers, machine):
+@pytest.mark.parametrize("clone_is_ahead", [False, True])
+def test_the_original_prevails_over_a_clone_that_started_first(servers, machine, clone_is_ahead):
     c = servers().begin()
     twin = c.add(machine("twin"))
     c.machines[twin].run("hostname", "billing-2")
@@ -155,8 +156,11 @@ def test_the_original_prevails_over_a_clone_that_started_first(servers, machine)
     c.stop(3)
     c.copy_disk(3, c.data(twin))
     shows(c.start(twin).members[twin], "values")
+    if clone_is_ahead:  # The original then lacks entries that were acknowledged under its id.
+        c.change(17)
+        shows(c.members[twin], "17 workers")
     c.start(3).members[twin].wait_for("is a copy of")
-    shows(c.members[3], VOTES)
+    shows(c.members[3], "17 workers, values, ready, voting" if clone_is_ahead else VOTES)
 
 
 def test_a_clone_under_a_new_name_joins_with_a_new_directory(servers, machine):

@@ -37,6 +37,8 @@ class tcp_session : public std::enable_shared_from_this<tcp_session> {
   [[nodiscard]] format_number reads() const noexcept {
     return admitted_ ? peer_.newest_version : newest_format;
   }
+  // Returns the peer's hello, which is empty until admitted().
+  [[nodiscard]] const hello& peer() const noexcept { return peer_; }
   // Sends a guest its answer; dropped while the one before is on its way. Precondition: admitted as a guest.
   CONFMAN_DECL void send_answer(const message& m);
 

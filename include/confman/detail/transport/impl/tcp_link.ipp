@@ -127,22 +127,31 @@ CONFMAN_DECL void tcp_link::heard(const host_port& advertised, const asio::ip::a
   for (const host_port& address : candidates()) dial_->also(address);
 }
 
+// Returns whether the two hellos come from different processes with the same data directory, or a copy of it.
+[[nodiscard]] inline bool share_directory(const hello& one, const hello& other) noexcept {
+  return one.token != 0 && other.token != 0 && one.token != other.token &&
+         one.incarnation == other.incarnation;
+}
+
 CONFMAN_DECL failure tcp_link::check_process(const hello& theirs) {
   if (theirs.token != 0 && theirs.token == copy_)
     return {errc::already_a_member, name() + " is already running"};
-  if (!up()) return {};
-  const hello& reached = connection_->welcome;
-  if (theirs.token == 0 || reached.token == 0 || theirs.token == reached.token ||
-      theirs.incarnation != reached.incarnation)
-    return {};
+  if (!up() || !share_directory(theirs, connection_->welcome)) return {};
 
   if (!dial_) {
     challenger_ = theirs.token;
-    challenged_ = reached.token;
+    challenged_ = connection_->welcome.token;
     dial();
   }
   return {errc::busy,
           "it is checking whether " + name() + " has been restarted; the connection will be retried"};
+}
+
+// Returns the peer's own connection to this node, if it is open.
+CONFMAN_DECL std::shared_ptr<tcp_session> tcp_link::incoming() const {
+  const auto found = context_->incoming.find(peer_);
+  const auto session = found == context_->incoming.end() ? nullptr : found->second.lock();
+  return session && !session->closed() ? session : nullptr;
 }
 
 CONFMAN_DECL asio::ip::address tcp_link::local_address() const {
@@ -228,6 +237,9 @@ CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
   // closes the earlier connection when it accepts this one, so that one may have ended already.
   if (challenger != 0 && (c->welcome.token == challenged_ || c->welcome.token == challenger))
     copy_ = c->welcome.token == challenged_ ? challenger : challenged_;
+  // A copy is refused only when it connects, so it must not keep a connection that it made earlier.
+  if (const auto session = incoming(); session && share_directory(session->peer(), c->welcome))
+    session->close();
   if (connection_) {  // the one in doubt
     drop_connection();
     context_->unreachable(peer_);
@@ -287,10 +299,7 @@ CONFMAN_DECL void tcp_link::on_failed(std::vector<failure> why) {
   if (probes_left_ != 0) {
     --probes_left_;
     // A process that has ended has closed its own connection to this node too.
-    const auto incoming = context_->incoming.find(peer_);
-    const auto session = incoming == context_->incoming.end() ? nullptr : incoming->second.lock();
-    if ((!session || session->closed()) && std::any_of(why.begin(), why.end(), is_refusal))
-      context_->down(peer_);
+    if (!incoming() && std::any_of(why.begin(), why.end(), is_refusal)) context_->down(peer_);
   }
   for (failure& one : why) context_->report(std::move(one));
   context_->unreachable(peer_);
