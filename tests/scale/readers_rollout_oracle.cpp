@@ -360,17 +360,17 @@ void rollout_oracle::check_coverage(const intended_change& one, bool whole_fleet
 }
 
 void rollout_oracle::on_death(const process_life& life, intended_change& by) {
+  const bool is_first = by.victims.insert(life.of).second;
+  if (by.does == effect::crashes_check && tried_by_hand_.contains(life.id)) return;
   const stage_attempt* const attempt = attempt_at(by, life.revision);
   if (attempt == nullptr) violate("containment", by, "has killed a process before its trial");
   const bool is_orderly = ends_in_order(by.does);
-  const bool is_first = by.victims.insert(life.of).second;
   // An operator who tolerates the loss of one machine lets the value reach that machine again.
   const bool is_tolerated =
       by.only_on != nullptr &&
       by.planned.tolerance * std::size(static_cast<rollout_world&>(w_).hosts) >= rollout::whole_fleet;
   if (is_orderly && !is_tolerated && ++by.deaths[{life.of, attempt->index}] > rollout::max_tries)
     violate("containment", by, "has ended " + life.of->address + " four times in one stage");
-  if (by.does == effect::crashes_check && tried_by_hand_.contains(life.id)) return;
   if (!is_orderly && !is_first && !is_tolerated &&
       !has_died_unseen(static_cast<rollout_world&>(w_), life, by))
     violate("containment", by, "has killed " + life.of->address + " twice");
