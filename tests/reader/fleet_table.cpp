@@ -459,18 +459,23 @@ TEST_CASE("peer links: a removed peer is live again if it is added before it has
 }
 
 TEST_CASE("peer links: the restart of a peer silences its earlier process and that one's readers at once") {
-  three_members all(1);
-  all.up[2]->readers.send({about(7), about(8)}, all.now);
-  all.run(1s);
-  const table& rows = all.up[1]->rows;
-  const process_id earlier = all.up[2]->process;
-  all.restart(2);
-  all.up[3]->readers.send({about(8, 1, 2)}, all.now);
-  all.run(100ms);
-  CHECK(in_table(rows, earlier).silent);
-  CHECK(in_table(rows, 7).silent);
-  CHECK_FALSE(in_table(rows, 8).silent);
-  CHECK_FALSE(in_table(rows, all.up[2]->process).silent);
+  for (const bool loses_first_rows : {false, true}) {
+    CAPTURE(loses_first_rows);
+    three_members all(1);
+    all.up[2]->readers.send({about(7), about(8)}, all.now);
+    all.run(1s);
+    const table& rows = all.up[1]->rows;
+    const process_id earlier = all.up[2]->process;
+    all.restart(2);
+    all.run(10ms);
+    if (loses_first_rows) all.network.clear();
+    all.up[3]->readers.send({about(8, 1, 2)}, all.now);
+    all.run(500ms);
+    CHECK(in_table(rows, earlier).silent);
+    CHECK(in_table(rows, 7).silent);
+    CHECK_FALSE(in_table(rows, 8).silent);
+    CHECK_FALSE(in_table(rows, all.up[2]->process).silent);
+  }
 }
 
 TEST_CASE("peer links: all members agree after loss, duplicates, reordering and restarts") {

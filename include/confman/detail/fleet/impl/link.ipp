@@ -197,7 +197,7 @@ CONFMAN_DECL void peer_links::on_message(node_id from, std::string_view bytes, i
     return;
   const auto [link, is_new] =
       p.in.try_emplace(m.epoch, rows_, sender_rights{sender_rights::kind::member, true}, now);
-  const bool begins = is_new && m.sent.news && m.sent.news->after == 0;
+  const bool begins = m.sent.news && m.sent.news->after == 0;
   if (!link->second.take(std::move(m.sent), now)) return;
   // The peer has restarted. Its earlier links would show ended processes as live for three more seconds.
   if (begins) std::erase_if(p.in, [&m](const auto& each) { return each.first != m.epoch; });
