@@ -147,7 +147,8 @@ void rollout_oracle::on_entry(std::string_view items, const std::optional<propos
     running.insert(now.stored.shown.id);
     // Such a trial precedes a promotion by hand, and may lose one more process to a `check` function.
     if (now.stored.token == 0 && now.stored.shown.planned.trial_only) {
-      for (const fleet::process_id id : now.stored.current.rule.named) tried_by_hand_.insert(id);
+      for (const fleet::process_id id : now.stored.current.rule.named)
+        for (const auto& tried : now.payload.candidates) tried_by_hand_.emplace(id, tried.value.value_or(""));
       continue;
     }
     intended_change& one = change_of(static_cast<int>(now.stored.token));
@@ -361,7 +362,8 @@ void rollout_oracle::check_coverage(const intended_change& one, bool whole_fleet
 
 void rollout_oracle::on_death(const process_life& life, intended_change& by) {
   const bool is_first = by.victims.insert(life.of).second;
-  if (by.does == effect::crashes_check && tried_by_hand_.contains(life.id)) return;
+  if (by.does == effect::crashes_check && tried_by_hand_.contains({life.id, std::to_string(by.value())}))
+    return;
   const stage_attempt* const attempt = attempt_at(by, life.revision);
   if (attempt == nullptr) violate("containment", by, "has killed a process before its trial");
   const bool is_orderly = ends_in_order(by.does);

@@ -182,7 +182,7 @@ class rollout_oracle {
   map_state twin_;                                 // It gets only the plain items of each entry.
   std::map<std::string, std::uint64_t> declared_;  // Each key has been declared since this revision.
   std::uint64_t promoted_at_ = 0;
-  std::set<fleet::process_id> tried_by_hand_;
+  std::set<std::pair<fleet::process_id, std::string>> tried_by_hand_;
 };
 
 }  // namespace readers_sim
