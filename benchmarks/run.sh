@@ -21,7 +21,6 @@ source benchmarks/common.sh
 rounds=(1 --rounds 11)
 in_turn=(2 5)
 live_seconds=10
-compile_rounds=3
 partition_rounds=(2 3)
 soak_seconds=600
 quick=()
@@ -36,7 +35,6 @@ while [ $# -gt 0 ]; do
       rounds=(0.4 --rounds 5)
       in_turn=(0.5 3)
       live_seconds=3
-      compile_rounds=1
       partition_rounds=(0.5 3)
       soak_seconds=60
       quick=(--quick)
@@ -84,7 +82,7 @@ if [ -n "$others" ]; then
   bench changes "$data" wait || status=$?
   if [ -n "$etcd" ]; then install_missing etcd-client=etcdctl; fi
   bench waits "$data/waits" 1000000 "${in_turn[1]}" ${etcd:+benchmarks/etcd_members.py} || status=$?
-  benchmarks/compile_times.sh "$compile_rounds" || status=$?
+  benchmarks/compile_times.sh || status=$?
 fi
 if [ -n "$state" ]; then bench state "$data/state" || status=$?; fi
 if [ -n "$soak" ]; then bench soak "$data/soak" "$soak_seconds" || status=$?; fi
