@@ -60,7 +60,7 @@ void lock_user::granted(worker& me, const std::string& key, const lock_grant& go
 
 void lock_user::hold(worker& me, micros until) {
   thread_.later(w_.random.between(ms, 400 * ms), [this, &me, until] {
-    if (stopped_) return;
+    if (thread_.ended() || stopped_) return;
     w_.judge.check_holders();
     const micros margin = w_.time_to_live / 3;
     if (asks_for_margins_ && me.promise.holds(*me.lease, thread_.boot_now(), in_ms(margin)))

@@ -221,6 +221,12 @@ TEST_CASE("a standby does not bootstrap a cluster after another process's failed
   CHECK_MESSAGE(failure.empty(), failure);
 }
 
+// In this rare world, a lock holder's timer is due at the moment when its process crashes.
+TEST_CASE("a process that has crashed does not report a lost lock") {
+  const std::string failure = run_world(of_nodes, 2'306'524).failure;
+  CHECK_MESSAGE(failure.empty(), failure);
+}
+
 TEST_CASE("list worlds keep their invariants") {
   run_worlds(of_lists);
 }
