@@ -32,6 +32,23 @@ bool follows_a_key(const process_life& life, const intended_change& one) {
          (!life.overrides && one.keys.contains(key_of(life.runs, 1)));
 }
 
+// A stage that is repeated for a starting process keeps its cohort, which includes those that have left.
+std::size_t size_of(const rollout::cohort_group& group) {
+  return group.processes.size() + group.left;
+}
+
+// Returns whether the last attempt counts only departures from the previous attempt's groups.
+bool has_true_departures(const intended_change& one) {
+  const std::vector<rollout::cohort_group>& groups = one.attempts.back().chosen.groups;
+  return std::all_of(groups.begin(), groups.end(), [&one](const rollout::cohort_group& group) {
+    if (group.left == 0 || one.attempts.size() < 2) return group.left == 0;
+    const std::vector<rollout::cohort_group>& before = std::prev(one.attempts.end(), 2)->chosen.groups;
+    return std::any_of(before.begin(), before.end(), [&group](const rollout::cohort_group& old) {
+      return old.catalog == group.catalog && size_of(group) <= size_of(old);
+    });
+  });
+}
+
 bool lists(const stage_attempt& attempt, fleet::process_id id) {
   return std::any_of(attempt.chosen.groups.begin(), attempt.chosen.groups.end(), [id](const auto& group) {
     return std::binary_search(group.processes.begin(), group.processes.end(), id);
@@ -295,7 +312,7 @@ void rollout_oracle::check_bake(const intended_change& one, const proposer& by) 
     violate("evidence", one, "has passed a stage that its leader has not watched for a whole bake");
   std::size_t size = 0, vouching = 0;
   for (const rollout::cohort_group& group : attempt.chosen.groups) {
-    const std::size_t tolerated = group.processes.size() * one.planned.tolerance / rollout::whole_fleet;
+    const std::size_t tolerated = size_of(group) * one.planned.tolerance / rollout::whole_fleet;
     std::size_t witnesses = 0, against = 0;
     for (const fleet::process_id id : group.processes) {
       const process_life& life = lives.at(id);
@@ -308,7 +325,7 @@ void rollout_oracle::check_bake(const intended_change& one, const proposer& by) 
     if (witnesses == 0)
       violate("evidence", one, "has passed a stage that no process of a catalog came through");
     if (against != 0) ++w_.met["failure tolerated"];
-    size += group.processes.size();
+    size += size_of(group);
     // A job holds no place in a stage.
     for (const fleet::process_id id : group.processes)
       if (testimony_of(lives.at(id), one, w_.now()) == testimony::excused && is_job(*this, lives.at(id)))
@@ -323,6 +340,7 @@ void rollout_oracle::check_cohort(const intended_change& one, const proposer& by
   if (w_.tracing)
     fmt::print("{:>9} rollout {} begins stage {} at revision {}\n", w_.now(), one.id, attempt.index,
                attempt.revision);
+  if (!has_true_departures(one)) violate("evidence", one, "counts departures that its cohort never had");
   check_coverage(one, attempt.chosen.rule.share == rollout::whole_fleet);
   if (one.planned.trial_only || attempt.chosen.rule.share == rollout::whole_fleet) return;
   std::set<const process*> voters;
