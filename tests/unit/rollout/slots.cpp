@@ -85,6 +85,23 @@ TEST_CASE("rollout slots: a large program lends no tolerance to a small one") {
   CHECK(w.settle(w.begin("/a", "exit", lenient)).state == phase::rolled_back);
 }
 
+TEST_CASE("rollout slots: a silent canary and an ended one share one tolerance") {
+  for (const bool is_silent : {false, true}) {
+    CAPTURE(is_silent);
+    supervised_world w(8, false);
+    plan lenient = plan_of("3", 5s);
+    lenient.tolerance = whole_fleet * 2 / 5;
+    const std::uint64_t id = w.begin_first_cohort("/a", "1", lenient);
+    const std::vector<process*> canaries = w.users(id);
+    REQUIRE(canaries.size() == 3);
+    canaries[0]->cut = canaries[0]->orphan = is_silent;
+    w.end(*canaries[1], {fleet::ending::exit});
+    w.succeed(*canaries[1]);
+    w.run(8s);
+    CHECK((w.of(id).stage_index == 1) == is_silent);
+  }
+}
+
 TEST_CASE("rollout slots: a check that calls exit() ends its trial with one process") {
   supervised_world w(8, false);
   const std::uint64_t id = w.begin("/a", "1", trial_plan());

@@ -104,19 +104,23 @@ class stage_evidence {
       if (program_of(at_, stored_.current.groups[i].catalog) != program) continue;
       sum.size += seen_.groups[i].counts.size;
       sum.lost += seen_.groups[i].failed();
+      sum.pending += seen_.groups[i].silent();
     }
     return sum;
   }
 
-  [[nodiscard]] bool tolerates(const std::vector<slot>& open) const {
+  // A silent process prevents a pass but causes no rollback, because it may still report.
+  enum class purpose : std::uint8_t { pass, keep_running };
+
+  [[nodiscard]] bool tolerates(const std::vector<slot>& open, purpose to) const {
     std::map<std::string_view, std::uint32_t> ends;
     for (const slot& one : open) {
       if (one.member != 0 || one.of_job) return false;
       ++ends[program_of(at_, one.catalog)];
     }
-    return std::all_of(ends.begin(), ends.end(), [this](const auto& of) {
+    return std::all_of(ends.begin(), ends.end(), [this, to](const auto& of) {
       const cohort_counts all = counts_of(of.first);
-      return of.second + all.lost <= tolerated(all.size);
+      return of.second + all.lost + (to == purpose::pass ? all.pending : 0) <= tolerated(all.size);
     });
   }
 

@@ -118,7 +118,7 @@ class controller::turn : stage_evidence {
   // to do, which may be to wait for successors.
   bool settle_slots(bool witnessed, decision& next) {
     const std::vector<slot> open = open_slots(0);
-    if (open.empty() || (witnessed && tolerates(open))) return true;
+    if (open.empty() || (witnessed && tolerates(open, purpose::pass))) return true;
     if (const std::vector<slot> spent = open_slots(max_tries); !spent.empty())
       return next = end_after_tries(spent.front()), false;
     const fleet::duration waited = at_.now - kept_.last_end.value_or(at_.now);
@@ -152,7 +152,7 @@ class controller::turn : stage_evidence {
     }
     // The other holders have baked.
     next_->slots.clear();
-    if (witnessed && tolerates(retried)) return true;
+    if (witnessed && tolerates(retried, purpose::pass)) return true;
     for (std::size_t i = 0; i < found.size(); ++i)
       if (found[i] != nullptr)
         next_->slots.push_back({.holder = found[i]->id,
@@ -189,7 +189,7 @@ class controller::turn : stage_evidence {
     for (const auto& [hash, group] : ungrouped_)
       if (group.failed() > tolerated(group)) return end(outcome, failure_text(group));
     if (!seen_.lost_member.empty()) return end(outcome, seen_.lost_member);
-    if (const std::vector<slot> spent = open_slots(max_tries); !tolerates(spent))
+    if (const std::vector<slot> spent = open_slots(max_tries); !tolerates(spent, purpose::keep_running))
       return end_after_tries(spent.front());
     if (exposes_majority())
       return end(outcome, "after a membership change, the majority needs a canary's vote");
