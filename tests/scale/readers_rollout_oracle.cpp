@@ -37,14 +37,16 @@ std::size_t size_of(const rollout::cohort_group& group) {
   return group.processes.size() + group.left;
 }
 
-// Returns whether the last attempt counts only departures from the previous attempt's groups.
-bool has_true_departures(const intended_change& one) {
+// Returns whether the last attempt counts only processes that have left the previous attempt's groups.
+bool has_true_departures(const intended_change& one, const std::map<fleet::process_id, process_life>& lives) {
+  const auto has_left = [&lives](fleet::process_id id) { return lives.at(id).left; };
   const std::vector<rollout::cohort_group>& groups = one.attempts.back().chosen.groups;
-  return std::all_of(groups.begin(), groups.end(), [&one](const rollout::cohort_group& group) {
+  return std::all_of(groups.begin(), groups.end(), [&](const rollout::cohort_group& group) {
     if (group.left == 0 || one.attempts.size() < 2) return group.left == 0;
     const std::vector<rollout::cohort_group>& before = std::prev(one.attempts.end(), 2)->chosen.groups;
-    return std::any_of(before.begin(), before.end(), [&group](const rollout::cohort_group& old) {
-      return old.catalog == group.catalog && size_of(group) <= size_of(old);
+    return std::any_of(before.begin(), before.end(), [&](const rollout::cohort_group& old) {
+      const auto since = std::count_if(old.processes.begin(), old.processes.end(), has_left);
+      return old.catalog == group.catalog && size_of(group) <= size_of(old) && group.left <= old.left + since;
     });
   });
 }
@@ -340,7 +342,8 @@ void rollout_oracle::check_cohort(const intended_change& one, const proposer& by
   if (w_.tracing)
     fmt::print("{:>9} rollout {} begins stage {} at revision {}\n", w_.now(), one.id, attempt.index,
                attempt.revision);
-  if (!has_true_departures(one)) violate("evidence", one, "counts departures that its cohort never had");
+  if (!has_true_departures(one, lives))
+    violate("evidence", one, "counts departures that its cohort never had");
   check_coverage(one, attempt.chosen.rule.share == rollout::whole_fleet);
   if (one.planned.trial_only || attempt.chosen.rule.share == rollout::whole_fleet) return;
   std::set<const process*> voters;
