@@ -47,6 +47,7 @@ CONFMAN_DECL std::optional<std::int64_t> cluster_clock::time() {
   if (wall == 0) return std::nullopt;
   std::vector<std::chrono::microseconds> known;
   const std::vector<member>& voters = core_.members().incoming;
+  known.reserve(voters.size());
   for (const member& m : voters)
     if (m.id == core_.options().self)
       known.emplace_back(wall - steady());

@@ -21,12 +21,14 @@ CONFMAN_DECL format_number cluster_format::reads_of(node_id id, tick_count now) 
 CONFMAN_DECL format_number cluster_format::common(const configuration& members, node_id self,
                                                   tick_count now) const {
   format_number all = reads_;
-  for (const node_id id : members.ids()) {
-    if (id == self) continue;
-    const format_number reads = reads_of(id, now);
-    if (reads == 0) return assured_;
-    all = std::min(all, reads);
-  }
+  // This runs at each step of a leader, and members.ids() would allocate.
+  for (const auto* const list : {&members.incoming, &members.outgoing, &members.learners})
+    for (const member& other : *list) {
+      if (other.id == self) continue;
+      const format_number reads = reads_of(other.id, now);
+      if (reads == 0) return assured_;
+      all = std::min(all, reads);
+    }
   return all;
 }
 

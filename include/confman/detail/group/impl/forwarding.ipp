@@ -59,8 +59,9 @@ CONFMAN_DECL std::vector<answered_write> forwarded_writes::doubt() {
   doubted_ = next_;
   std::vector<answered_write> found;
   // What belongs to none of these belongs to none that is sent later.
-  for (const own_entry& e : std::exchange(entries_, {}))
+  for (const own_entry& e : entries_)
     if (write_operation* const w = tell(e.index, e.command)) found.push_back({w, e.result});
+  entries_.clear();
   while (!told_.empty() && (waiting_.empty() || told_.begin()->second.until < waiting_.begin()->first))
     told_.erase(told_.begin());
   return found;
