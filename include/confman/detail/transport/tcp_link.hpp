@@ -137,7 +137,6 @@ class tcp_link : public std::enable_shared_from_this<tcp_link> {
   void connect();
   void dial();
   [[nodiscard]] std::vector<host_port> candidates() const;
-  [[nodiscard]] std::shared_ptr<tcp_session> incoming() const;
   void on_up(const connection_ptr& c);
   void on_failed(std::vector<failure> why);
   void on_names_late(failure why);

@@ -30,6 +30,13 @@ class tcp_session : public std::enable_shared_from_this<tcp_session> {
 
   CONFMAN_DECL void start();
   CONFMAN_DECL void close();
+  // Returns the peer's own connection to this node, or null unless it is open.
+  [[nodiscard]] static std::shared_ptr<tcp_session> of(const tcp_context& context, node_id peer) {
+    const auto found = context.incoming.find(peer);
+    const auto session = found == context.incoming.end() ? nullptr : found->second.lock();
+    return session && !session->closed() ? session : nullptr;
+  }
+
   [[nodiscard]] bool closed() const noexcept { return closed_; }
   // It has said who it is, and may stay.
   [[nodiscard]] bool admitted() const noexcept { return admitted_; }

@@ -147,13 +147,6 @@ CONFMAN_DECL failure tcp_link::check_process(const hello& theirs) {
           "it is checking whether " + name() + " has been restarted; the connection will be retried"};
 }
 
-// Returns the peer's own connection to this node, if it is open.
-CONFMAN_DECL std::shared_ptr<tcp_session> tcp_link::incoming() const {
-  const auto found = context_->incoming.find(peer_);
-  const auto session = found == context_->incoming.end() ? nullptr : found->second.lock();
-  return session && !session->closed() ? session : nullptr;
-}
-
 CONFMAN_DECL asio::ip::address tcp_link::local_address() const {
   std::error_code ignored;
   return connection_->wire.socket().local_endpoint(ignored).address();
@@ -238,8 +231,8 @@ CONFMAN_DECL void tcp_link::on_up(const connection_ptr& c) {
   if (challenger != 0 && (c->welcome.token == challenged_ || c->welcome.token == challenger))
     copy_ = c->welcome.token == challenged_ ? challenger : challenged_;
   // A copy is refused only when it connects, so it must not keep a connection that it made earlier.
-  if (const auto session = incoming(); session && share_directory(session->peer(), c->welcome))
-    session->close();
+  if (const auto session = tcp_session::of(*context_, peer_))
+    if (share_directory(session->peer(), c->welcome)) session->close();
   if (connection_) {  // the one in doubt
     drop_connection();
     context_->unreachable(peer_);
@@ -299,7 +292,8 @@ CONFMAN_DECL void tcp_link::on_failed(std::vector<failure> why) {
   if (probes_left_ != 0) {
     --probes_left_;
     // A process that has ended has closed its own connection to this node too.
-    if (!incoming() && std::any_of(why.begin(), why.end(), is_refusal)) context_->down(peer_);
+    if (!tcp_session::of(*context_, peer_) && std::any_of(why.begin(), why.end(), is_refusal))
+      context_->down(peer_);
   }
   for (failure& one : why) context_->report(std::move(one));
   context_->unreachable(peer_);

@@ -170,10 +170,8 @@ CONFMAN_DECL void tcp_session::admit(hello theirs) {
 // Somebody has started another process under the id of a member that runs. If it took that member's place
 // here and there, it would cut off a healthy one.
 CONFMAN_DECL failure tcp_session::taken(const hello& theirs) const {
-  const auto place = context_->incoming.find(theirs.from);
-  if (!context_->stray(theirs) || place == context_->incoming.end()) return {};
-  const auto member = place->second.lock();
-  if (!member || member->closed() || context_->stray(member->peer_)) return {};
+  const auto member = of(*context_, theirs.from);
+  if (!member || !context_->stray(theirs) || context_->stray(member->peer_)) return {};
   return {errc::wrong_node, "node " + std::to_string(theirs.from.value()) + " is already running at " +
                                 member->peer_.address + " (connected from " + member->where_ +
                                 "), but a second process at " + theirs.address + " (connected from " +
