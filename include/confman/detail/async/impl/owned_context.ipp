@@ -46,6 +46,8 @@ CONFMAN_DECL bool owned_context::start(std::function<void(asio::io_context&)> bo
 }
 
 CONFMAN_DECL bool owned_context::start() {
+  // Each asynchronous write calls this, and a copy of `thrown_` would allocate.
+  if (started_.load(std::memory_order_acquire)) return !forked();
   return start([thrown = thrown_](asio::io_context& context) {
     for (;;) {
       try {
