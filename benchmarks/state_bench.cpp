@@ -213,13 +213,19 @@ bool snapshots_beside_writes(members& c) {
 bool large_value_beside_writes(members& c) {
   const std::uint64_t term = term_of(c);
   const latencies quiet = under_load(c, "no large value", 5, [] {});
+  double upload_us = 0;
   const latencies busy = under_load(c, "a value of 100 MiB through a follower", 0, [&] {
     const auto begin = bench::clock::now();
     c.all()[follower]->demand("large 100");
-    figure("value of 100 MiB", seconds_since(begin), "s");
+    upload_us = bench::microseconds_since(begin);
+    figure("value of 100 MiB", upload_us / 1e6, "s");
   });
   bool kept = same_term(c, term, "during a large value");
-  kept &= ratio("p99 beside a large value / without", busy.p99 / quiet.p99, 10, true);
+  // A small write waits behind the pieces in flight, and an upload begins with 16 of them (ADR 51). That time
+  // depends on bandwidth, and the p99 without a large value on the disk's latency, so their ratio has no
+  // bound.
+  const double piece_us = upload_us * confman::max_piece_bytes / (100 * mebibyte);
+  kept &= ratio("p99 beside a large value - without, in pieces", (busy.p99 - quiet.p99) / piece_us, 16, true);
   return kept;
 }
 
