@@ -99,7 +99,29 @@ TEST_CASE("rollout slots: a silent canary and an ended one share one tolerance")
     w.succeed(*canaries[1]);
     w.run(8s);
     CHECK((w.of(id).stage_index == 1) == is_silent);
+    CHECK(w.of(id).state != phase::rolled_back);
   }
+}
+
+TEST_CASE("rollout slots: a stage waits for a silent canary if a slot without tries is tolerated") {
+  supervised_world w(12, true);
+  plan lenient = plan_of("5", 5s);
+  lenient.tolerance = whole_fleet / 4;
+  const std::uint64_t id = w.begin_first_cohort("/a", "1", lenient);
+  const std::vector<process*> canaries = w.users(id);
+  process* ending = canaries.at(0);
+  for (int tries = 1; tries < 3; ++tries) {
+    w.end(*ending, {fleet::ending::exit});
+    ending = &w.succeed(*ending);
+    w.run(1s);
+    REQUIRE(ending->uses.contains(id));
+  }
+  w.end(*ending, {fleet::ending::exit});
+  canaries.at(1)->cut = canaries.at(1)->orphan = true;
+  w.run(20s);
+  CHECK(w.of(id).state == phase::holding);
+  canaries.at(1)->cut = false;
+  CHECK(w.finish(id, 2min).state == phase::promoted);
 }
 
 TEST_CASE("rollout slots: a check that calls exit() ends its trial with one process") {
