@@ -13,6 +13,7 @@
 #include <thread>
 
 #include "confman/config_map.hpp"
+#include "goal.hpp"
 #include "lib/temporary_directory.hpp"
 #include "usage.hpp"
 
@@ -38,26 +39,28 @@ bool rewrite_keys(confman::config_map& map, int writes) {
 }
 
 // The process ends as in a crash, so the next start gains nothing from an orderly stop.
-[[noreturn]] void run_member(const std::string& directory, int writes, std::chrono::seconds pause) {
+[[noreturn]] void run_member(const std::string& name, const std::string& directory, int writes,
+                             std::chrono::seconds pause) {
   const steady::time_point begin = steady::now();
   confman::config_map map({.self = 1, .members = {{1, "127.0.0.1:7491"}}, .directory = directory});
   confman::failure failed = map.start();
   if (!failed) failed = map.wait_until_ready(60s);
   if (failed) std::cerr << "error: " << failed.what << '\n';
   if (failed || !rewrite_keys(map, writes)) std::_Exit(1);
-  std::cout << std::unitbuf << (writes == 0 ? "restart " : "writing ") << (steady::now() - begin) / 1ms
-            << " ms\n";
+  if (writes == 0)
+    bench::goal(name + " restart ms", {bench::microseconds_since(begin) / 1000}, bench::at_most(150));
   if (pause != 0s) {
     std::this_thread::sleep_for(pause);  // The member frees the segments of the burst meanwhile.
-    std::cout << "memory  " << bench::mebibytes_of("self", "RssAnon:") << " MiB\n"
-              << "disk    " << bench::mebibytes_on_disk(directory) << " MiB\n";
+    bench::goal(name + " memory MiB", {bench::mebibytes_of("self", "RssAnon:")}, bench::at_most(32));
+    bench::goal(name + " disk MiB", {bench::mebibytes_on_disk(directory)}, bench::at_most(32));
   }
   std::_Exit(0);
 }
 
-bool run_process(const std::string& directory, int writes, std::chrono::seconds pause) {
+bool run_process(const std::string& name, const std::string& directory, int writes,
+                 std::chrono::seconds pause) {
   const pid_t child = ::fork();
-  if (child == 0) run_member(directory, writes, pause);
+  if (child == 0) run_member(name, directory, writes, pause);
   int status = 0;
   return ::waitpid(child, &status, 0) == child && child > 0 && status == 0;
 }
@@ -68,8 +71,9 @@ int main(int argc, char** argv) {
   if (argc < 2) return std::cerr << "usage: confman_aged_bench DIRECTORY [WRITES]\n", 2;
   const confman::testing::temporary_directory directory(argv[1], "aged-");
   const int writes = argc > 2 ? std::stoi(argv[2]) : 900'000;
-  if (!run_process(directory.path(), writes, 15s) || !run_process(directory.path(), 0, 0s)) return 1;
-  std::cout << "a crash directly after the writes:\n" << std::flush;
+  if (!run_process("aged", directory.path(), writes, 15s) || !run_process("aged", directory.path(), 0, 0s))
+    return 1;
+  const std::string busy = "aged and crashed under load";
   const confman::testing::temporary_directory second(argv[1], "aged-");
-  return run_process(second.path(), writes, 0s) && run_process(second.path(), 0, 15s) ? 0 : 1;
+  return run_process(busy, second.path(), writes, 0s) && run_process(busy, second.path(), 0, 15s) ? 0 : 1;
 }

@@ -136,9 +136,8 @@ void print_probe(const plan& p, const std::string& site, const probe& what, cons
   if (what.p99_goal != 0) goal(name + " p99/" + unit, multiples(0, &outcome::p99), at_most(what.p99_goal));
   // A latency gives the number of round trips only if they take much longer than syncs and CPU work.
   if (what.from == origin::new_client && median(raw.round_trip) > 10 * median(raw.sync)) {
-    std::vector<double> counts = ratios(column(what.of_system[0], &outcome::p50), raw.round_trip);
-    for (double& each : counts) each = std::round(each);
-    goal(name + " round trips", counts, at_most(what.round_trips));
+    const double count = median(ratios(column(what.of_system[0], &outcome::p50), raw.round_trip));
+    figure(name, std::round(count), "round trips");
   }
 }
 

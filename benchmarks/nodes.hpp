@@ -47,15 +47,16 @@ class node_cluster {
   node_cluster(const std::string& program, const std::string& flag, const std::string& directory, int port)
       : addresses_(fmt::format("{0}:{1},{0}:{2},{0}:{3}", dial_host(), port, port + 1, port + 2)) {
     std::filesystem::remove_all(directory);
-    for (int id = 1; id <= 3; ++id)
-      servers_.emplace_back(
-          std::vector<std::string>{"server", flag, fmt::format("--confman-id={}", id),
-                                   fmt::format("--confman-directory={}/{}", directory, id),
-                                   fmt::format("--confman-listen={}:{}", listen_host(), port + id - 1),
-                                   "--confman-ready-timeout=1m", "--confman-members=" + addresses_},
-          program);
+    for (int id = 1; id <= 3; ++id) {
+      flags_.push_back({"server", flag, fmt::format("--confman-id={}", id),
+                        fmt::format("--confman-directory={}/{}", directory, id),
+                        fmt::format("--confman-listen={}:{}", listen_host(), port + id - 1),
+                        "--confman-ready-timeout=1m", "--confman-members=" + addresses_});
+      servers_.emplace_back(flags_.back(), program);
+    }
   }
 
+  [[nodiscard]] const std::vector<std::string>& flags_of(std::size_t id) const { return flags_.at(id - 1); }
   [[nodiscard]] const std::string& addresses() const { return addresses_; }
 
   child& server(bool leads) {
@@ -77,6 +78,7 @@ class node_cluster {
 
  private:
   std::string addresses_;
+  std::vector<std::vector<std::string>> flags_;
   std::deque<child> servers_;
 };
 

@@ -159,6 +159,8 @@ void wait_until_applied(members& c, child& member, const std::string& otherwise)
   bench::require_within(10min, 10ms, otherwise, [&] { return std::stoull(member.ask("applied")) >= target; });
 }
 
+bool no_long_write = true;  // A write that takes an election timeout looks like an outage to its caller.
+
 // Runs `body` while the leader is written to, at least `seconds` long.
 template <class Body>
 latencies under_load(members& c, const std::string& name, double seconds, Body body) {
@@ -173,7 +175,7 @@ latencies under_load(members& c, const std::string& name, double seconds, Body b
   figure(name + ": writes", l.count / seconds_since(begin), "/s");
   figure("  p50", l.p50, "us");
   figure("  p99", l.p99, "us");
-  figure("  longest", l.most / 1000, "ms");
+  no_long_write &= ratio("  longest, ms", l.most / 1000, 300, true);
   if (l.errors != 0) throw std::runtime_error(name + ": writes failed");
   return l;
 }
@@ -287,7 +289,7 @@ bool measure(const std::string& directory, std::size_t megabytes, bool patient) 
   kept &= wiped_member(c);
   restart(c);
   kept &= memory(c);
-  return kept;
+  return kept && no_long_write;
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <pty.h>
 
 #include <array>
+#include <cmath>
 #include <cstdio>
 #include <optional>
 #include <string>
@@ -24,9 +25,12 @@ using words = std::vector<std::string>;
 const confman::setting<int> workers{"/billing/workers", 4, {.min = 1}};
 
 void serve(int argc, char** argv) {
+  const auto begin = bench::clock::now();
   const confman::node node("billing", argc, argv);
+  const double constructor_ms = bench::microseconds_since(begin) / 1000;
   bench::answer_lines([&](const std::string& line) -> double {
     if (line == "leads") return node.map().status().role == confman::role::leader ? 1 : 0;
+    if (line == "constructor") return constructor_ms;
     if (line == "written") return static_cast<double>(bench::own_resources().ru_oublock) / 2048;
     return bench::fill_map(node.map(), std::stol(line));
   });
@@ -102,6 +106,32 @@ void measure_reader(const std::string& directory, const std::string& keys, int r
   goal("reader disk MiB for one put", per_put, at_most(1));
 }
 
+void measure_starts(const std::string& directory, int rounds) {
+  const auto constructor_ms = [](const words& flags) {
+    return std::stod(bench::child(flags).ask("constructor"));
+  };
+  std::vector<double> new_reader, reader_alone, member_alone;
+  for (int round = 0; round < rounds; ++round) {
+    words reader{"server", "--confman-directory=" + directory + "/reader"}, member;
+    std::filesystem::remove_all(directory + "/reader");
+    {
+      bench::node_cluster members = start_cluster(directory);
+      members.server(true);
+      milliseconds_of(put(members, 5));
+      member = members.flags_of(1);
+      std::erase(member, "--confman-ready-timeout=1m");
+      reader.push_back("--confman-address=" + members.addresses());
+      new_reader.push_back(constructor_ms(reader));
+    }
+    reader_alone.push_back(constructor_ms(reader));
+    member_alone.push_back(constructor_ms(member));
+  }
+  goal("start of a reader ms", new_reader, at_most(20));
+  // These processes wait one second for the cluster, and then use their stored values.
+  goal("start of a reader without its cluster ms", reader_alone, at_most(1050));
+  goal("start of a member without its cluster ms", member_alone, at_most(1050));
+}
+
 void measure_put(const std::string& directory, int rounds, const char* etcd_members) {
   const bench::deployment site(directory, {bench::wan.one_way, {}});
   const double round_trip = bench::tcp_round_trips(256, 0.5).percentile(0.5) / 1000;
@@ -111,14 +141,17 @@ void measure_put(const std::string& directory, int rounds, const char* etcd_memb
   if (etcd_members != nullptr) etcd.emplace(words{"python3", etcd_members, site.directory()}, "python3");
   const std::string endpoints = etcd ? etcd->ask("endpoints") : "";
   std::this_thread::sleep_for(5s);  // The members declare their settings.
-  std::vector<double> own, etcds;
+  std::vector<double> own, gets, etcds;
   for (int round = 0; round < rounds; ++round) {
     own.push_back(milliseconds_of(put(members, 5 + round)) / round_trip);
+    gets.push_back(std::round(
+        milliseconds_of({COMMAND_LINE, "-a", members.addresses(), "get", "/billing/workers"}) / round_trip));
     if (etcd) etcds.push_back(milliseconds_of({"etcdctl", "--endpoints", endpoints, "put", "/k", "v"}));
   }
   milliseconds_of(put(members, 0), output::terminal, 1);  // This shows that the puts were validated.
   if (etcd) bench::figure("etcdctl put", bench::median(etcds) / round_trip, "round trips");
   goal("put round trips", own, at_most(8));
+  goal("get round trips", gets, at_most(5));
 }
 
 }  // namespace
@@ -128,6 +161,7 @@ int main(int argc, char** argv) try {
   if (argc < 4) throw std::runtime_error("usage: waits_bench DIRECTORY KEYS ROUNDS [ETCD_MEMBERS_PY]");
   const int rounds = std::stoi(argv[3]);
   measure_fleet(argv[1], rounds);
+  measure_starts(argv[1], rounds);
   measure_reader(argv[1], argv[2], rounds);
   measure_put(argv[1], 2 * rounds + 1, argv[4]);
 } catch (const std::exception& error) {
