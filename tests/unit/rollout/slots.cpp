@@ -124,6 +124,15 @@ TEST_CASE("rollout slots: a stage waits for a silent canary if a slot without tr
   CHECK(w.finish(id, 2min).state == phase::promoted);
 }
 
+TEST_CASE("rollout slots: another member on the canary's machine is not its successor") {
+  supervised_world w(3, true);
+  w.supervises = false;
+  for (process& p : w.all) p.row.name = "laptop";
+  w.put("/clock", "");
+  w.member(1).row.first_revision = w.map.snapshot().revision();
+  CHECK(w.finish(w.begin("/a", "return", plan_of("1")), 30s).state == phase::rolled_back);
+}
+
 TEST_CASE("rollout slots: a check that calls exit() ends its trial with one process") {
   supervised_world w(8, false);
   const std::uint64_t id = w.begin("/a", "1", trial_plan());

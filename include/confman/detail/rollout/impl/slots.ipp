@@ -110,10 +110,12 @@ CONFMAN_DECL std::vector<const fleet::process_row*> find_successors(const surrou
   };
   using row = fleet::process_row;
   assign([](const slot& s, const row& r) { return s.member != 0 && r.member == s.member; });
-  assign([](const slot& s, const row& r) {
-    return !s.of_job && r.name == s.name && r.first_revision > s.first_revision;
-  });
   const auto is_new = [&](const row& r) { return r.first_revision >= one.stage_revision; };
+  // Another member that already ran on that machine replaces nobody, and may be no safe canary.
+  assign([&](const slot& s, const row& r) {
+    return !s.of_job && r.name == s.name && r.first_revision > s.first_revision &&
+           (r.member == 0 || is_new(r));
+  });
   assign([&](const slot& s, const row& r) {
     return takes_others && !s.of_job && is_new(r) && !jobs.suspects(r);
   });
