@@ -358,6 +358,21 @@ TEST_CASE("rollout cohort: the unreported death of an unlisted process counts, a
   check_rolled_back(w.finish(id), "1 of 8 lost (" + late.row.name);
 }
 
+TEST_CASE("rollout cohort: a silent unlisted process holds the stage even if all members forget it") {
+  world w(3, 4);
+  for (process& p : w.all) p.immune = true;
+  const std::uint64_t id = w.begin("/a", "abort", plan_of("100%"));
+  process& late = w.add(0);
+  late.forgotten = late.orphan = true;
+  w.reach(id, 1);
+  REQUIRE(late.killed_by == id);
+  late.forgotten = false;
+  w.run(1s);
+  late.forgotten = true;
+  w.elect(2);
+  CHECK(w.finish(id, 30s).state == phase::holding);
+}
+
 TEST_CASE("rollout cohort: a member that gets the log before the leader has its row cannot end unseen") {
   world w(3, 4);
   for (process& p : w.all) p.immune = true;

@@ -154,6 +154,27 @@ TEST_CASE("rollout slots: servers are no jobs just because two predecessors have
   CHECK((w.of(id).state == phase::rolled_back && w.of(id).stage_index == 1));
 }
 
+TEST_CASE("rollout slots: the end of a canary that looks like a job uses up a try") {
+  supervised_world w(3, true);
+  for (process& p : w.all) p.row.catalog = search;
+  for (int i = 0; i < 3; ++i) {
+    process& reader = w.add(0);
+    reader.row.name = "server";
+    if (i < 2) w.end(reader, {fleet::ending::stop, 2s, false});
+  }
+  w.supervises = false;
+  const std::uint64_t id = w.begin("/a", "1", plan_of("1", 5s));
+  int ends = 0;
+  for (int i = 0; i < 400 && !has_ended(w.of(id).state); ++i, w.step())
+    for (process* const user : w.users(id)) {
+      if (user->row.member != 0) continue;
+      w.end(*user, {fleet::ending::exit, 4s, true});
+      w.succeed(*user);
+      ++ends;
+    }
+  CHECK((w.of(id).state == phase::rolled_back && ends == 3));
+}
+
 TEST_CASE("rollout slots: only a fleet without `strict` may shrink, and not through exit()") {
   for (const bool strict : {false, true})
     for (const fleet::ending how : {fleet::ending::stop, fleet::ending::exit}) {

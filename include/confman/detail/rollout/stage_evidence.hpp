@@ -78,7 +78,12 @@ class stage_evidence {
     if (open.of_job && !is_held) {
       const auto stands_for_it = [&](const slot& s) { return s.of_job && s.catalog == row.catalog; };
       if (has_tested_jobs(row.catalog) || std::any_of(slots.begin(), slots.end(), stands_for_it)) return;
-      if (!jobs_.can_test(row)) return void(gathered_.untested_job = row.name);
+      if (!jobs_.can_test(row)) {
+        // A server that has restarted twice looks like a job, so the next canary has one try less.
+        if (stored_.current.rule.names(row.id))
+          gathered_.unassigned_ends = std::max(gathered_.unassigned_ends, 1U);
+        return void(gathered_.untested_job = row.name);
+      }
     }
     if (gathered_.is_retry && !is_held && !awaits_successor) {
       if (stored_.current.lists(row.id) && gathered_.excused.size() < most_remembered)
@@ -255,6 +260,17 @@ class stage_evidence {
       }
       return true;
     });
+    for (const fleet::process_id id : gathered_.suspects) {
+      if (at_.rows.find(id) != nullptr) continue;
+      group_tally& sum = ungrouped_[stored_.current.groups.front().catalog];
+      ++sum.counts.size;
+      if (sum.counts.pending++ == 0)
+        sum.first_silent = "a process that was silent before the members restarted";
+      if (silent_ungrouped_.size() < most_remembered) silent_ungrouped_.push_back(id);
+    }
+    // If all members restart, nothing else shows that these processes were silent.
+    std::sort(silent_ungrouped_.begin(), silent_ungrouped_.end());
+    has_other_suspects_ = std::exchange(gathered_.suspects, silent_ungrouped_) != silent_ungrouped_;
   }
 
   const surroundings& at_;
@@ -268,7 +284,7 @@ class stage_evidence {
   std::optional<evidence> next_;      // It takes effect with the next stage or repeat.
   std::uint32_t inherited_ends_ = 0;  // A new canary of that repeat has used so many tries.
   std::size_t voters_ended_ = 0;      // This many voters have left since the last write of the record.
-  bool has_new_slot_ = false;
+  bool has_new_slot_ = false, has_other_suspects_ = false;
   std::map<fleet::catalog_hash, group_tally> ungrouped_;
   std::vector<fleet::process_id> silent_ungrouped_;
 };

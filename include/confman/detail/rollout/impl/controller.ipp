@@ -334,8 +334,6 @@ class controller::turn : stage_evidence {
     if (shown_.state == phase::holding && (!changed || at_.now - kept_.proposed_at < fleet::lost_after))
       return {};
     shown_.state = phase::holding;
-    // If their sources restart, nothing else shows that they were silent before that.
-    gathered_.suspects = silent_ungrouped_;
     return rewrite();
   }
 
@@ -501,7 +499,7 @@ class controller::turn : stage_evidence {
   // The record lists the cohort, so a large one is written less often. But a member that restarts forgets who
   // has left, and a quick rolling restart makes all of them forget within that pause.
   decision record_departures() {
-    if (seen_.departed.empty() && !has_new_slot_) return {};
+    if (seen_.departed.empty() && !has_new_slot_ && !has_other_suspects_) return {};
     const fleet::duration pause = std::chrono::milliseconds(500 + shown_.cohort.size / 4);
     if (at_.now - kept_.proposed_at < pause && !member_has_just_left()) return {};
     return rewrite();
