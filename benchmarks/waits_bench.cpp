@@ -120,6 +120,7 @@ void measure_starts(const std::string& directory, int rounds) {
       milliseconds_of(put(members, 5));
       member = members.flags_of(1);
       std::erase(member, "--confman-ready-timeout=1m");
+      member.emplace_back("--confman-strict");  // Otherwise it waits for ten seconds, as release 0.3.0 does.
       reader.push_back("--confman-address=" + members.addresses());
       new_reader.push_back(constructor_ms(reader));
     }
