@@ -373,6 +373,25 @@ TEST_CASE("rollout cohort: a silent unlisted process holds the stage even if all
   CHECK(w.finish(id, 30s).state == phase::holding);
 }
 
+TEST_CASE("rollout cohort: a tolerated loss of an unlisted process counts after all members forget it") {
+  world w(3, 4);
+  for (process& p : w.all) p.immune = true;
+  rollout::plan lenient = plan_of("100%", 20s);
+  lenient.tolerance = whole_fleet / 5;
+  const std::uint64_t id = w.begin("/a", "abort", lenient);
+  process& first = w.add(0);
+  process& second = w.add(0);
+  first.forgotten = second.forgotten = true;
+  w.reach(id, 1);
+  REQUIRE((first.killed_by == id && second.killed_by == id));
+  first.forgotten = false;
+  w.run(fleet::lost_after + 2s);
+  REQUIRE(w.of(id).state == phase::running);
+  first.forgotten = true;
+  second.forgotten = false;
+  CHECK(w.finish(id, 30s).state == phase::holding);
+}
+
 TEST_CASE("rollout cohort: a member that gets the log before the leader has its row cannot end unseen") {
   world w(3, 4);
   for (process& p : w.all) p.immune = true;

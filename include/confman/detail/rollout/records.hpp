@@ -108,7 +108,7 @@ struct evidence {
   bool is_retry = false;     // The stage bakes twice as long, and only holders of slots must survive it.
   bool is_unproven = false;  // Processes have left that have no slots, so the stage must be repeated.
   std::vector<std::string> excused{};  // Processes with these names have ended in retries, without slots.
-  std::vector<fleet::process_id> suspects{};  // These are in no group, and their silence has held the stage.
+  std::vector<fleet::process_id> suspects{};  // These readers are in no group, and are silent or lost.
   // These describe the whole rollout.
   std::uint32_t unreplaced = 0;                    // This many ends have left their slots empty.
   std::vector<fleet::catalog_hash> tested_jobs{};  // One job of each has survived the values.

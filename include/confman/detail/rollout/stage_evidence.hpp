@@ -247,7 +247,8 @@ class stage_evidence {
   void count_ungrouped() {
     for (const cohort_group& group : stored_.current.groups)
       ungrouped_[group.catalog].counts.size = static_cast<std::uint32_t>(group.processes.size()) + group.left;
-    at_.rows.for_each([this](const fleet::known_process& p) {
+    std::vector<fleet::process_id> suspects;
+    at_.rows.for_each([&](const fleet::known_process& p) {
       if (!is_ungrouped_user(p)) return true;
       group_tally& sum = ungrouped_[p.row->catalog];
       ++sum.counts.size;
@@ -255,9 +256,10 @@ class stage_evidence {
         if (sum.counts.lost++ == 0) sum.first_lost = p.row->name;
       } else if (p.state != fleet::presence::live || p.silent) {
         if (sum.counts.pending++ == 0) sum.first_silent = p.row->name + ": it may be dead or reconnecting";
-        if (p.row->member == 0 && silent_ungrouped_.size() < most_remembered)
-          silent_ungrouped_.push_back(p.row->id);
+      } else {
+        return true;
       }
+      if (p.row->member == 0) suspects.push_back(p.row->id);
       return true;
     });
     for (const fleet::process_id id : gathered_.suspects) {
@@ -266,11 +268,13 @@ class stage_evidence {
       ++sum.counts.size;
       if (sum.counts.pending++ == 0)
         sum.first_silent = "a process that was silent before the members restarted";
-      if (silent_ungrouped_.size() < most_remembered) silent_ungrouped_.push_back(id);
+      suspects.push_back(id);
     }
-    // If all members restart, nothing else shows that these processes were silent.
-    std::sort(silent_ungrouped_.begin(), silent_ungrouped_.end());
-    has_other_suspects_ = std::exchange(gathered_.suspects, silent_ungrouped_) != silent_ungrouped_;
+    // If all members restart, nothing else shows that these processes were silent or lost.
+    std::sort(suspects.begin(), suspects.end());
+    if (suspects.size() > most_remembered) suspects.resize(most_remembered);
+    has_other_suspects_ = suspects != gathered_.suspects;
+    gathered_.suspects = std::move(suspects);
   }
 
   const surroundings& at_;
@@ -286,7 +290,6 @@ class stage_evidence {
   std::size_t voters_ended_ = 0;      // This many voters have left since the last write of the record.
   bool has_new_slot_ = false, has_other_suspects_ = false;
   std::map<fleet::catalog_hash, group_tally> ungrouped_;
-  std::vector<fleet::process_id> silent_ungrouped_;
 };
 
 }  // namespace confman::detail::rollout

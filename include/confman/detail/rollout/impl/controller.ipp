@@ -121,8 +121,8 @@ class controller::turn : stage_evidence {
     if (open.empty() || (witnessed && tolerates(open, purpose::pass))) return true;
     if (const std::vector<slot> spent = open_slots(max_tries); !spent.empty()) {
       const bool only_silence_remains = witnessed && tolerates(open, purpose::keep_running);
-      return next = only_silence_remains ? hold(silence_text(nullptr)) : end_after_tries(spent.front()),
-             false;
+      next = only_silence_remains ? hold(silence_text(nullptr)) : end_after_tries(spent.front());
+      return false;
     }
     const fleet::duration waited = at_.now - kept_.last_end.value_or(at_.now);
     const std::vector<const fleet::process_row*> found = successors(waited);
