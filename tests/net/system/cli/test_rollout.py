@@ -84,6 +84,7 @@ def test_abort_and_promote(c):
 
 
 def test_a_write_says_that_it_aborts_a_rollout(c):
+    c.put("/billing/timeout", "1s")
     flags = ("--stages", "--detach", "--json", "--actor", "ann")
     started = c("put", "/billing/timeout", "8s", *flags).json()["id"]
     warning = f"a change of /billing/timeout aborts rollout {started}, which ann started"
@@ -104,6 +105,11 @@ def test_a_revert_does_not_overlook_a_rollout(c):
     rollbacks = (("rollback", key, stable, "--yes") for key in ("/billing/timeout", "/billing/"))
     for words in (old, (*old, "--stages"), null, *rollbacks, ("put", "/billing/timeout", "1s", "--stages")):
         c(*words, code=1).says(f"confman rollout abort {started}")
+    # The erase of an absent key changes nothing, so it would not abort the rollout.
+    c("erase", "/billing/mode", code=1).says(f"confman rollout abort {started}")
+    for text in ("erase /billing/mode\n", "put /elsewhere/a 1\nerase /billing/mode\n"):
+        c("txn", stdin=text, code=1).says(f"confman rollout abort {started}")
+    c("txn", "--force", stdin="erase /billing/mode\n").says("warning", f"confman rollout abort {started}")
     c(*old, "--force").says("warning", f"rollout {started}")
     c("import", "old.yaml", "/elsewhere/", "--yes")
     equal(state(c, started)["state"], "running")
