@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source tests/lib/packages.sh
-install_missing doxygen=doxygen python3=python3
+install_missing doxygen=doxygen
 
 out=build/reference
 rm -rf "$out"

@@ -123,7 +123,7 @@ if(CONFMAN_SIM)
   target_compile_definitions(confman_sim PRIVATE SIM_SCRIPTS="${CMAKE_CURRENT_SOURCE_DIR}/sim/scripts")
   # A core of its own that counts the marks in sim/marks.toml: the linker has it before it comes to the
   # library's (ADR 10). Written anew whenever a file of the core changes.
-  find_package(Python3 3.11 COMPONENTS Interpreter QUIET)
+  find_package(Python3 3.15 COMPONENTS Interpreter QUIET)
   set(marked "${CMAKE_CURRENT_BINARY_DIR}/marked")
   if(Python3_FOUND)
     file(GLOB mark_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/confman/detail/core/impl/*.ipp")
@@ -132,7 +132,7 @@ if(CONFMAN_SIM)
     execute_process(COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/mutants/instrument.py"
                             --marks "${marked}" COMMAND_ERROR_IS_FATAL ANY)
   else()
-    message(STATUS "confman: without Python 3.11 the simulation counts no marks")
+    message(STATUS "confman: without Python 3.15 the simulation counts no marks")
     file(CONFIGURE OUTPUT marked/marks_table.inc CONTENT "")
     set_source_files_properties(sim/marks_test.cpp PROPERTIES HEADER_FILE_ONLY ON)
   endif()

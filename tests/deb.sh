@@ -11,7 +11,7 @@ source tests/lib/outside.sh
 source tests/lib/packages.sh
 
 # CPack asks the first two which libraries the programs need.
-install_missing dpkg-dev=dpkg-shlibdeps file=file python3=python3 systemd=systemd-sysusers
+install_missing dpkg-dev=dpkg-shlibdeps file=file systemd=systemd-sysusers
 logs=$PWD/build/deb/logs
 root=$work/root
 names=(libconfman-c0 libconfman-dev confman confmand)

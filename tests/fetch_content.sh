@@ -12,7 +12,7 @@ source tests/lib/counted.sh
 source tests/lib/outside.sh
 source tests/lib/packages.sh
 
-install_missing git=git python3=python3 clang=clang++
+install_missing git=git clang=clang++
 logs=$PWD/build/fetch_content/logs
 export CXX=${CXX:-clang++} # clang takes less than half as long as g++.
 

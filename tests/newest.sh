@@ -28,7 +28,7 @@ extra=(newest-examples --no-deps 'spdlog>=1.17' 'cpp-httplib>=0.43' 'prometheus-
   zlib libzlib libcurl)
 tools=(newest-cmake 'cmake>=4.4')
 
-install_missing ccache=ccache ninja-build=ninja pkg-config=pkg-config python3=python3 curl=curl zsh=zsh \
+install_missing ccache=ccache ninja-build=ninja pkg-config=pkg-config curl=curl zsh=zsh \
   fish=fish prometheus=promtool
 conda_environment "${main[@]}"
 conda_environment "${extra[@]}"

@@ -55,7 +55,7 @@ if [ "${#only[@]}" -gt 0 ]; then
   done
 fi
 
-install_library_packages clang=clang++ mold=mold python3=python3 python3-pytest=pytest-3 procps=pgrep \
+install_library_packages clang=clang++ mold=mold procps=pgrep \
   libzstd-dev=/usr/include/zstd.h,/usr/local/include/zstd.h
 export WITH_DAEMON=OFF
 case "$tiers" in

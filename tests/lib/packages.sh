@@ -2,7 +2,7 @@
 # Installs Debian packages, but only those whose probe fails: where nothing is missing apt is never called.
 #
 #   source tests/lib/packages.sh
-#   install_missing cmake=cmake libfmt-dev=fmt/core.h
+#   install_missing ninja-build=ninja libfmt-dev=fmt/core.h
 #
 # Each argument is PACKAGE=PROBE. A probe with a '/' is a header, looked for in the usual include
 # directories (or a path, if it starts with '/'); any other is a command. An alternative probe may follow
@@ -65,7 +65,7 @@ install_sanitizer_packages() {
 
 # The libraries, the command line and their feature tests need these packages.
 install_library_packages() {
-  install_missing g++=g++ ccache=ccache cmake=cmake ninja-build=ninja pkg-config=pkg-config \
+  install_missing g++=g++ ccache=ccache ninja-build=ninja pkg-config=pkg-config \
     libasio-dev=asio/version.hpp libfmt-dev=fmt/core.h libcereal-dev=cereal/cereal.hpp \
     rapidjson-dev=rapidjson/document.h,cereal/external/rapidjson/document.h \
     libtomlplusplus-dev=toml++/toml.h libyaml-dev=/usr/include/yaml.h,/usr/local/include/yaml.h \
@@ -78,9 +78,4 @@ install_build_packages() {
   install_library_packages nlohmann-json3-dev=nlohmann/json.hpp \
     libsqlite3-dev=/usr/include/sqlite3.h,/usr/local/include/sqlite3.h \
     libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h "$@"
-}
-
-# Debian's Python cannot make a virtual environment without this package.
-install_venv() {
-  python3 -c 'import ensurepip' 2>/dev/null || install_missing python3-venv=/usr/lib/python3.11/ensurepip
 }

@@ -1,35 +1,17 @@
 #!/usr/bin/env python3
 """Runs ruff on the Python files that are new since release 0.2.0, and mypy on those outside tests/.
 
-pyproject.toml pins and configures both tools. The first run installs them into build/lint-tools with pip.
+pyproject.toml pins and configures both tools. The first run installs them into build/python.
 """
 
 import argparse
 import subprocess
 import sys
-import tomllib
 
 sys.dont_write_bytecode = True
 from changes import BASE, ROOT, changes_since
 
-TOOLS = ROOT / 'build/lint-tools'
-
-
-def install_tools():
-    wanted = tomllib.loads((ROOT / 'pyproject.toml').read_text())['dependency-groups']['lint']
-    stamp, description = TOOLS / 'installed', f'{TOOLS} {sys.version} {wanted}'
-    if stamp.exists() and stamp.read_text() == description:
-        return
-    try:
-        subprocess.run([sys.executable, '-m', 'venv', '--clear', TOOLS], check=True)
-        subprocess.run(
-            [TOOLS / 'bin/pip', 'install', '-q', '--disable-pip-version-check', *wanted], check=True
-        )
-    except subprocess.CalledProcessError:
-        sys.exit(
-            f'error: cannot install {" and ".join(wanted)}. Install python3-venv and check access to PyPI.'
-        )
-    stamp.write_text(description)
+PYTHON = [ROOT / 'tests/lib/python.sh', 'lint', '-m']
 
 
 def commands(root, base, fix=False):
@@ -45,10 +27,9 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('--fix', action='store_true', help='format the files and apply the safe fixes')
     planned = list(commands(ROOT, BASE, parser.parse_args().fix))
-    install_tools()
     failed = 0
     for tool, *arguments in planned:
-        if subprocess.run([TOOLS / 'bin' / tool, *arguments], cwd=ROOT, check=False).returncode != 0:
+        if subprocess.run([*PYTHON, tool, *arguments], cwd=ROOT, check=False).returncode != 0:
             print(f'error: {tool} {arguments[0]} has failed', flush=True)
             failed += 1
     if failed:

@@ -38,7 +38,6 @@ stage_samples() {
   local samples=examples/deploy root=$build/samples
   source tests/lib/conda.sh
   install_missing systemd=systemd-analyze
-  install_venv
   conda_environment compose docker-compose
   "$conda_root/compose/bin/docker-compose" --file $samples/compose.yaml config --quiet
   python3 -m venv "$root/venv"
@@ -52,8 +51,8 @@ stage_samples() {
 # --- confmand's page in Chromium ---
 
 stage_browser() {
-  install_missing chromium=chromium chromium-driver=chromedriver \
-    python3-selenium=/usr/lib/python3/dist-packages/selenium
+  install_missing chromium=chromium chromium-driver=chromedriver
+  tests/lib/python.sh browser -c 'import selenium'
   run_pytest test page
 }
 

@@ -31,7 +31,6 @@ stage_clang_tidy_new() { run_clang_tidy --new; }
 
 stage_python() {
   install_missing git=git
-  install_venv
   tests/lint/python.py
 }
 
@@ -41,10 +40,9 @@ stage_reference() { ./docs/site.sh; }
 # --- exported files, read by other programs ---
 
 stage_exports() {
-  local python=/usr/lib/python3/dist-packages
   install_missing git=git php-cli=php default-jdk-headless=javac libgflags-dev=gflags/gflags.h \
-    "python3-yaml=$python/yaml" "python3-ruamel.yaml=$python/ruamel/yaml" "python3-dotenv=$python/dotenv" \
     mariadb-client-core=my_print_defaults
+  tests/lib/python.sh parsers -c 'import dotenv, ruamel.yaml, yaml'
   run_pytest test cli/test_exports.py
 }
 

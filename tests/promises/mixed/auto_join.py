@@ -46,7 +46,7 @@ class Daemon:
             connection.request(method, path, body)
             response = connection.getresponse()
             return response.read() if response.status < 300 else None
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return None
         finally:
             connection.close()

@@ -100,7 +100,9 @@ def main():
     before_0_3 = not leases.with_leases(old)
     plan = [(scenario, (old, new)) for scenario in UPGRADES + (BEFORE_LEASES if before_0_3 else SINCE_LEASES)]
     if given.confmand:
-        daemons = tuple(map(auto_join.Release, ("old", "new"), given.confmand, (before_0_3, False)))
+        daemons = tuple(
+            map(auto_join.Release, ("old", "new"), given.confmand, (before_0_3, False), strict=True)
+        )
         plan.insert(0, (auto_join.wipe_and_scale_up_during_an_upgrade, daemons))
         plan.append((early_commit.beside_an_old_member, daemons))
     pairings = PAIRINGS if before_0_3 else PAIRINGS_SINCE_LEASES + PAIRINGS

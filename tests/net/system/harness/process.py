@@ -44,7 +44,7 @@ def is_running(process_id):
     """The process need not be a child. A zombie does not count as running."""
     try:
         return Path(f"/proc/{process_id}/stat").read_text().rsplit(") ", 1)[1][0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 
