@@ -5,7 +5,7 @@
 #
 # 11 rounds of 1 s for each load; --quick: 5 of 0.4 s, about 3 min. The data lies in build/bench by default.
 # --clients runs only the loads in which both systems have network clients.
-# Installs etcd-server, Go and etcd's Go sources if they are missing. Where Debian starts etcd as a service
+# Needs Go 1.27, and installs etcd-server and etcd's Go sources. Where Debian starts etcd as a service
 # then, that one isn't used. Exit code 1: an operation failed. A short goal changes no exit code.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -27,12 +27,11 @@ while [ $# -gt 0 ]; do
 done
 
 sources=/usr/share/gocode
-install_missing etcd-server=etcd python3=python3 golang-go=/usr/bin/go \
-  "golang-etcd-server-dev=$sources/src/go.etcd.io/etcd"
+install_missing etcd-server=etcd "golang-etcd-server-dev=$sources/src/go.etcd.io/etcd"
 build confman_cluster_bench
 # Without modules Go takes Debian's sources, and downloads nothing.
-env -u GOROOT GO111MODULE=off GOFLAGS= GOPATH=$sources CGO_ENABLED=0 \
-  /usr/bin/go build -o "$programs/etcd_client" benchmarks/etcd_client.go
+GO111MODULE=off GOFLAGS='' GOPATH=$sources CGO_ENABLED=0 \
+  go build -o "$programs/etcd_client" benchmarks/etcd_client.go
 begin
 etcd --version | sed -n 1p
 bench cluster "$data" "$seconds" --rounds "$rounds" \

@@ -9,7 +9,7 @@
 # --quick runs fewer and shorter rounds.
 # --goals measures only speed and footprint. It omits history, leases, TLS, floods, readers and safe changes.
 # --peer measures another system beside confman: see deployments.sh.
-# --no-etcd leaves out against_etcd.sh, which installs etcd and Go.
+# --no-etcd leaves out against_etcd.sh, which installs etcd and needs Go.
 # --state adds 1 GiB of state in each of three processes: 8 GiB of memory, 10 GiB of disk, two minutes.
 # --soak adds ten minutes each of full load, mixed load and large values; with --quick a minute each.
 # The data directory must be on the disk that is to be measured, not on a tmpfs; by default build/bench.
