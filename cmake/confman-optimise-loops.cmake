@@ -8,7 +8,7 @@ endfunction()
 
 confman_optimise_sources(confman ${confman_simulated_sources})
 if(TARGET confmand)
-  confman_optimise_sources(confmand "${PROJECT_SOURCE_DIR}/tools/common/json_writer.cpp")
+  confman_optimise_sources(confman_json_writer "${PROJECT_SOURCE_DIR}/tools/common/json_writer.cpp")
 endif()
 foreach(target confman_simulator confman_checker confman_marked_core confman_partition_worlds)
   if(TARGET ${target})

@@ -47,10 +47,13 @@ function(confman_add_simulator directory)  # [EXCLUDE_FROM_ALL]
 endfunction()
 
 # For a source that includes rapidjson/document.h. In RapidJSON's release 1.1.0 a function that nobody calls
-# assigns to a constant. Newer versions of clang refuse that, unless they parse templates only when used.
-function(confman_allow_released_rapidjson source)
-  if((CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 19) OR
-     (CMAKE_CXX_COMPILER_ID STREQUAL "AppleClang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 17))
+# assigns to a constant. Newer compilers refuse that, unless they check templates only when used.
+function(confman_allow_released_rapidjson target source)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
+    # A source with its own flags would leave its batch.
+    target_compile_options(${target} PRIVATE -Wno-template-body)
+  elseif((CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 19) OR
+         (CMAKE_CXX_COMPILER_ID STREQUAL "AppleClang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 17))
     set_property(SOURCE "${source}" APPEND PROPERTY COMPILE_OPTIONS
                  -fdelayed-template-parsing -Wno-delayed-template-parsing-in-cxx20)
   endif()
@@ -72,7 +75,7 @@ function(confman_add_checker directory)  # [EXCLUDE_FROM_ALL]
     POSITION_INDEPENDENT_CODE ON)
   if(CONFMAN_HAS_RAPIDJSON)
     target_include_directories(confman_checker SYSTEM PRIVATE "${RAPIDJSON_INCLUDE_DIR}")
-    confman_allow_released_rapidjson("${directory}/history_file.cpp")
+    confman_allow_released_rapidjson(confman_checker "${directory}/history_file.cpp")
   endif()
 endfunction()
 

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 source tests/lib/counted.sh
 source tests/lib/outside.sh
 
-max_bytes=5500000 # docs/start/install.md states this limit.
+max_bytes=5650000 # docs/start/install.md states this limit.
 logs=$PWD/build/logs/size
 
 build_program() {

@@ -26,11 +26,13 @@ add_library(confman_cli_parts STATIC
   keys/entries.cpp keys/key_views.cpp keys/plan.cpp keys/txn_text.cpp
   locks/lease_views.cpp
   system/command_text.cpp
-  text/amounts.cpp text/json.cpp text/text.cpp text/wording.cpp ../common/json_writer.cpp)
+  text/amounts.cpp text/json.cpp text/text.cpp text/wording.cpp)
 target_link_libraries(confman_cli_parts PUBLIC confman::confman confman::files)
+include(../common/json_writer.cmake)
+confman_link_json_writer(confman_cli_parts "${RAPIDJSON_INCLUDE_DIR}")
 target_include_directories(confman_cli_parts PUBLIC . PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_include_directories(confman_cli_parts SYSTEM PRIVATE "${CLI11_INCLUDE_DIR}" "${RAPIDJSON_INCLUDE_DIR}")
-confman_allow_released_rapidjson(files/dump.cpp)
+confman_allow_released_rapidjson(confman_cli_parts files/dump.cpp)
 if(CONFMAN_SANITIZE MATCHES "undefined")
   # RapidJSON 1.1 adds to a null pointer where its stack has no room yet.
   target_compile_options(confman_cli_parts PRIVATE -fno-sanitize=pointer-overflow)

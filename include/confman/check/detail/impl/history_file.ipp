@@ -14,7 +14,15 @@
 #include <cereal/external/rapidjson/stringbuffer.h>
 #include <cereal/external/rapidjson/writer.h>
 #elif __has_include(<rapidjson/document.h>)
+#if defined(__GNUC__) && __GNUC__ >= 15
+// An unused function of RapidJSON 1.1.0 assigns to a constant.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wtemplate-body"
 #include <rapidjson/document.h>
+#pragma GCC diagnostic pop
+#else
+#include <rapidjson/document.h>
+#endif
 #include <rapidjson/error/en.h>
 #include <rapidjson/stringbuffer.h>
 #include <rapidjson/writer.h>
