@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 # The version has one home: include/confman/config.hpp.
 file(STRINGS "${CMAKE_CURRENT_LIST_DIR}/include/confman/config.hpp" confman_version_line
@@ -9,6 +9,9 @@ project(confman
   VERSION ${confman_version}
   DESCRIPTION "A replicated configuration map inside your C++ process, over Raft"
   LANGUAGES CXX)
+
+# confman has no C++ modules. A scan for them would preprocess each source twice, and disable ccache.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 # Everything but the library itself is off for a consumer that uses add_subdirectory or FetchContent.
 option(CONFMAN_BUILD_TESTS "Build confman's tests" ${PROJECT_IS_TOP_LEVEL})

@@ -11,8 +11,7 @@ cd "$(dirname "$0")/.."
 source tests/lib/counted.sh
 source tests/lib/registry_packages.sh
 
-install_missing ccache=ccache cmake=cmake ninja-build=ninja pkg-config=pkg-config openssl=openssl \
-  python3=python3
+install_missing ccache=ccache ninja-build=ninja pkg-config=pkg-config openssl=openssl
 work=$PWD/build/conan
 logs=$work/logs
 conda_environment conan 'conan>=2.20,<3'

@@ -16,7 +16,7 @@ source tests/lib/counted.sh
 source tests/lib/registry_packages.sh
 
 platform=${1:-linux}
-install_missing ccache=ccache cmake=cmake ninja-build=ninja pkg-config=pkg-config python3=python3 \
+install_missing ccache=ccache ninja-build=ninja pkg-config=pkg-config \
   openssl=openssl git=git zip=zip unzip=unzip curl=curl
 case $platform in
   linux)

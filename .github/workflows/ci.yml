@@ -13,15 +13,16 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: debian:12
+      image: python:3.15-bookworm
       # The tests create namespaces and loop devices, and keep their data in memory.
       options: --privileged --init --tmpfs /dev/shm:exec,size=6g
     env:
       CCACHE_DIR: /var/cache/ccache
     steps:
-      - name: Install git
+      - name: Install git and CMake
         run: |
           apt-get update && apt-get install -y git ca-certificates zstd
+          pip install 'cmake==4.4.*'
           git config --global --add safe.directory '*'
       - uses: actions/checkout@v4
         with:

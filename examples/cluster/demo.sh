@@ -364,7 +364,7 @@ The cluster is left running: nodes ${nodes[*]}, http://$(all_http | sed 's|,|, h
 END
 }
 
-install_missing g++=g++ cmake=cmake ninja-build=ninja pkg-config=pkg-config curl=curl \
+install_missing g++=g++ ninja-build=ninja pkg-config=pkg-config curl=curl \
   libasio-dev=asio/version.hpp libfmt-dev=fmt/core.h libcereal-dev=cereal/cereal.hpp \
   libboost-dev=boost/beast/version.hpp rapidjson-dev=rapidjson/writer.h liburiparser-dev=uriparser/Uri.h \
   libtomlplusplus-dev=toml++/toml.h libcpp-httplib-dev=/usr/include/httplib.h,/usr/local/include/httplib.h \

@@ -1,6 +1,7 @@
 # The simulation over a copy of the library whose rules the environment can break: tests/mutants.sh builds it.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(confman_mutants LANGUAGES CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 set(root "${CMAKE_CURRENT_SOURCE_DIR}/../..")
 set(copy "${CMAKE_BINARY_DIR}/source" CACHE PATH "What instrument.py has written")

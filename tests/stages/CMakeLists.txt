@@ -1,6 +1,6 @@
 # The stages of tests/run.sh, as CTest tests with their tiers as labels. This is a project of its own, because
 # the stages configure and test many builds.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(confman_stages NONE)
 enable_testing()
 
