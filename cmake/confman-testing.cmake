@@ -53,7 +53,8 @@ function(confman_allow_released_rapidjson target source)
     # A source with its own flags would leave its batch.
     target_compile_options(${target} PRIVATE -Wno-template-body)
   elseif((CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 19) OR
-         (CMAKE_CXX_COMPILER_ID STREQUAL "AppleClang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 17))
+         (CMAKE_CXX_COMPILER_ID STREQUAL "AppleClang" AND
+          CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 17))
     set_property(SOURCE "${source}" APPEND PROPERTY COMPILE_OPTIONS
                  -fdelayed-template-parsing -Wno-delayed-template-parsing-in-cxx20)
   endif()

@@ -166,6 +166,7 @@ stage_mixed() {
   run_pytest ../release platforms/test_mixed.py "${options[@]}"
 }
 
+# shellcheck disable=SC2119
 install_build_packages
 for platform in "${platforms[@]}"; do install_platform "$platform"; done
 if ! $builds; then exit 0; fi
