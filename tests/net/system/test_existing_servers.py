@@ -80,7 +80,9 @@ def test_a_rollout_of_a_flag_is_promoted_or_rolled_back(serve, build):
 
 
 def test_abseil_flags_are_settings(serve, build):
-    c = serve(build("absl_server", packages="absl_flags absl_flags_parse absl_time"), "--port=81")
+    # Debian's Abseil includes <ciso646>, which has a #warning.
+    program = build("absl_server", "-Wno-error=cpp", packages="absl_flags absl_flags_parse absl_time")
+    c = serve(program, "--port=81")
     assert "/billing/port" not in c("settings").prints("int32", "The timeout").out
     c("put", "/billing/workers", "5oo", code=1)
     c("put", "/billing/patience", "soon", code=1).says("the parser of --patience")
