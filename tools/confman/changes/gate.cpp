@@ -121,12 +121,12 @@ void mention_replaced_versions(cluster& in, const std::vector<control::finding>&
 }
 
 // The command leaves `key` as it is, so it does not abort the rollout, which would then undo its intent.
-void refuse_rival(const invocation& asked, const std::string& key, std::uint64_t rollout) {
+void refuse_rival(const std::string& key, std::uint64_t rollout, bool only_warn) {
   const std::string text = fmt::format(
       "{0} is as this command wants it, but rollout {1} is changing it. To stop that, run `confman rollout "
       "abort {1}`",
       word(key), rollout);
-  if (!asked.has("force"))
+  if (!only_warn)
     throw command_error(exit_code::no, text + ". Nothing was changed; --force leaves the rollout running");
   tell("confman: warning: " + text);
 }
@@ -304,7 +304,7 @@ void gate::refuse_rivals(const plan& changes) const {
     return std::ranges::binary_search(changes, c.key, {}, &key_change::key);
   };
   for (const auto& [key, one] : rivals_)
-    if (std::ranges::none_of(one.changes, is_written)) refuse_rival(asked_, key, one.id);
+    if (std::ranges::none_of(one.changes, is_written)) refuse_rival(key, one.id, asked_.has("force"));
 }
 
 // The writer may not know of the rollout, which somebody else may have started.
@@ -319,15 +319,21 @@ void gate::mention_rollouts(const std::vector<transaction>& parts) {
         if (c.key.starts_with(directory)) found.push_back({c.key});
       return found;
     };
-    std::set<std::string> shared, absent;  // The erase of an absent key changes nothing.
+    std::set<std::string> shared;
     for (const transaction& t : parts) {
       if (t.problem()) continue;
-      for (const branch_values& values : branches_of(t, keys_below))
+      const std::vector<branch_values> branches = branches_of(t, keys_below);
+      for (const branch_values& values : branches) {
+        std::set<std::string> changed, absent;  // The erase of an absent key changes nothing.
         for (const rollout::key_change& c : one.changes)
           if (const auto found = values.find(c.key); found != values.end())
-            (found->second || c.base_revision != 0 ? shared : absent).insert(c.key);
+            (found->second || c.base_revision != 0 ? changed : absent).insert(c.key);
+        // One of several branches may not be applied at all.
+        if (changed.empty() && !absent.empty())
+          refuse_rival(*absent.begin(), one.id, asked_.has("force") || branches.size() > 1);
+        shared.merge(changed);
+      }
     }
-    if (shared.empty() && !absent.empty()) refuse_rival(asked_, *absent.begin(), one.id);
     if (!shared.empty())
       tell(fmt::format("confman: warning: a change of {} aborts rollout {}{}", word(*shared.begin()), one.id,
                        one.actor.empty() ? "" : ", which " + printable(one.actor) + " started"));

@@ -109,6 +109,11 @@ def test_a_revert_does_not_overlook_a_rollout(c):
     c("erase", "/billing/mode", code=1).says(f"confman rollout abort {started}")
     for text in ("erase /billing/mode\n", "put /elsewhere/a 1\nerase /billing/mode\n"):
         c("txn", stdin=text, code=1).says(f"confman rollout abort {started}")
+    c("txn", "--stages", stdin="put /billing/password other\nerase /billing/mode\n", code=1).says(
+        str(started)
+    )
+    branches = "expect /billing/mode absent\nerase /billing/mode\notherwise\nput /billing/mode old\n"
+    c("txn", stdin=branches).says("warning", f"confman rollout abort {started}")
     c("txn", "--force", stdin="erase /billing/mode\n").says("warning", f"confman rollout abort {started}")
     c(*old, "--force").says("warning", f"rollout {started}")
     c("import", "old.yaml", "/elsewhere/", "--yes")
