@@ -35,6 +35,9 @@ create_dependencies() {
   if [[ -f $CONAN_HOME/inputs && $(<"$CONAN_HOME/inputs") == "$inputs" ]]; then return; fi
   rm -rf "$CONAN_HOME"
   "$conan" profile detect
+  # No remote provides the CMake that the recipe requires.
+  printf '[platform_tool_requires]\ncmake/%s\n' "$(cmake --version | grep -oEm 1 '[0-9.]{5,}')" \
+    >>"$CONAN_HOME/profiles/default"
   for folder in "$work"/dependencies/*; do
     # ConanCenter calls a snapshot of RapidJSON cci.DATE, and conda-forge calls it 1.1.0.postDATE.
     version=$(sed 's/.*\.post/cci./' "$folder/version")

@@ -72,6 +72,9 @@ class ConfmanConan(ConanFile):
             # It is visible, so that confmand finds a shared uriparser in the consumer's run environment.
             self.requires('uriparser/[>=0.9.7 <2]')
 
+    def build_requirements(self):
+        self.tool_requires('cmake/[>=4.4 <5]')
+
     def validate(self):
         check_min_cppstd(self, 20)
         # docs/reference/platforms.md tells which of these are tested.
