@@ -13,6 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
+      # This image has Debian's g++, which is older than the tested one.
       image: python:3.15-bookworm
       # The tests create namespaces and loop devices, and keep their data in memory.
       options: --privileged --init --tmpfs /dev/shm:exec,size=6g

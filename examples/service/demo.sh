@@ -308,7 +308,7 @@ The service is left running. In a browser: $(url 1)/
 END
 }
 
-install_missing g++=g++ ninja-build=ninja pkg-config=pkg-config curl=curl \
+install_missing g++=g++ ninja-build=ninja pkg-config=pkg-config curl=curl python3=python3 \
   libasio-dev=asio/version.hpp libfmt-dev=fmt/core.h libcereal-dev=cereal/cereal.hpp \
   rapidjson-dev=rapidjson/writer.h libtomlplusplus-dev=toml++/toml.h \
   libyaml-dev=/usr/include/yaml.h,/usr/local/include/yaml.h libssl-dev=openssl/ssl.h openssl=openssl \
