@@ -1,5 +1,6 @@
 // Measures where an operator waits for a cluster of confman::node processes. README.md has the method.
 // Usage: waits_bench DIRECTORY KEYS ROUNDS [ETCD_MEMBERS_PY]
+#include <fmt/ranges.h>
 #include <pty.h>
 
 #include <array>

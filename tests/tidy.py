@@ -173,6 +173,10 @@ def check_includes(report, path, lines):
     for number, _, target in includes:
         report.check(target != 'fmt/core.h', path, number,
                      'include <fmt/format.h>: since fmt 12.2, <fmt/core.h> lacks fmt::format')
+    if not path.startswith('tests/promises/') and all(target != 'fmt/ranges.h' for *_, target in includes):
+        for number, line in enumerate(lines, 1):
+            if 'fmt::join(' in line:
+                report.check(False, path, number, 'include <fmt/ranges.h>: fmt::join is there since fmt 11')
     found = re.match(r'include/confman/(.+)|src/((?:sim|check|files|startup|c)/.+)', path)
     if not found:
         return

@@ -71,6 +71,7 @@ CASES = [
     ('unknown layer', {'include/confman/detail/stuff/a.hpp': header('')[:-1]}, 'stuff is not a layer'),
     ('fmt/core.h in the library', {'src/a.cpp': '#include <fmt/core.h>\n'}, 'include <fmt/format.h>'),
     ('fmt/core.h in an example', {'examples/a.hpp': header('#include <fmt/core.h>')}, 'lacks fmt::format'),
+    ('fmt::join without its header', {'src/a.cpp': 'auto a = fmt::join(b, c);\n'}, 'include <fmt/ranges.h>'),
     ('long file', {'src/a.cpp': '// x\n' * 601}, '601 lines'),
     ('long function', {'src/a.cpp': '#pragma once\n' + LONG_FUNCTION}, 'function f has 82 lines'),
     ('long function, excused',
