@@ -328,7 +328,7 @@ void gate::mention_rollouts(const std::vector<transaction>& parts) {
         for (const rollout::key_change& c : one.changes)
           if (const auto found = values.find(c.key); found != values.end())
             (found->second || c.base_revision != 0 ? changed : absent).insert(c.key);
-        // One of several branches may not be applied at all.
+        // A transaction with several branches only gets a warning, because another branch may run.
         if (changed.empty() && !absent.empty())
           refuse_rival(*absent.begin(), one.id, asked_.has("force") || branches.size() > 1);
         shared.merge(changed);
