@@ -145,3 +145,31 @@ TEST_CASE_FIXTURE(log_disk, "freed segments are removed by the preparing thread,
   CHECK(log.last_index() == log_index(40));
   for (const auto& [path, bytes] : fs.image()) CHECK(path.find("spare-") == std::string::npos);
 }
+
+TEST_CASE("smaller segments leave the removal of the larger spare files to the preparing thread") {
+  crash_file_system fs;
+  REQUIRE_FALSE(fs.make_directory("data"));
+  log_options options = large_segments();
+  options.first_segment_bytes = 1 << 10;
+  confman::detail::spare_segments<crash_file_system> spares(fs, "data", options);
+  spares.defer_removals();
+  spares.continue_after(options.segment_bytes);
+  for (const char* const freed : {"data/log-1", "data/log-2", "data/log-3"}) {
+    REQUIRE(fs.open_file(freed, confman::open_mode::create));
+    REQUIRE_FALSE(spares.keep_or_remove(freed, options.segment_bytes));
+  }
+  spares.adapt(0, options.segment_bytes);
+  REQUIRE(spares.next_bytes() == options.first_segment_bytes);
+  CHECK(fs.image().size() == 3);
+
+  SUBCASE("which replaces them") {
+    while (spares.prepare() != preparation::nothing_to_do) {
+    }
+    REQUIRE(fs.image().size() == 1);
+    CHECK(bytes_of(fs, *spares.take(options.first_segment_bytes)) == options.first_segment_bytes);
+  }
+  SUBCASE("and no segment reuses them meanwhile") {
+    CHECK(bytes_of(fs, *spares.take(options.first_segment_bytes)) == options.first_segment_bytes);
+    CHECK(fs.image().size() == 4);
+  }
+}

@@ -145,7 +145,7 @@ class log {
   // --- functions that only the log's thread may call ---
 
   // Declares that another thread calls prepare(), so that maintain() no longer does. prepare() then also
-  // removes the files of freed segments.
+  // removes the files that the log no longer needs.
   void prepare_beside() noexcept {
     prepared_beside_ = true;
     directory_.spares().defer_removals();
@@ -459,7 +459,7 @@ class log {
     for (std::size_t i = 0; i < keep; ++i) {
       const std::uint64_t sequence = segments_[i].sequence;
       if (sequence <= damaged_segment_)
-        (void)fs_->remove(directory_.segment_path(sequence));
+        (void)directory_.spares().discard(directory_.segment_path(sequence));
       else if (failure f = directory_.recycle(sequence, segments_[i].capacity);
                f && !directory_.lacks_segment(sequence, sequence))
         return f;

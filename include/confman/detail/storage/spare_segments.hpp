@@ -76,7 +76,7 @@ class spare_segments {
     allow_for(load);
     if (next_bytes() <= ceiling_ && next_bytes() < 4 * limit_) return;
     const std::lock_guard lock(filling_mutex_);
-    (void)remove_all();
+    (void)discard_all();
     next_bytes_ = limit_;
     wanted_ = prepares();
   }
@@ -87,17 +87,17 @@ class spare_segments {
     const bool lacked = std::exchange(lacks_space_, lacks);
     if (!lacks && !lacked) return;
     const std::lock_guard lock(filling_mutex_);
-    (void)remove_all();
+    (void)discard_all();
     wanted_ = prepares();
   }
 
   // Removes the spare files if the volume has no room for `bytes`. Returns whether that has freed anything.
   [[nodiscard]] bool make_room(std::uint64_t bytes) {
     if (!lacks_space(*fs_, directory_, bytes + (64 << 10))) return false;
-    bool any = false;
-    while (remove_surplus()) any = true;
     const std::lock_guard lock(filling_mutex_);
-    return remove_all() || any;
+    bool any = discard_all();
+    while (remove_surplus()) any = true;
+    return any;
   }
 
   // The path of a file of `capacity` bytes that is free for use; makes what is missing.
@@ -121,14 +121,19 @@ class spare_segments {
   // docs/format/log.md, so that nothing is filled again.
   [[nodiscard]] failure keep_or_remove(const std::string& segment, std::uint64_t capacity) {
     const bool fits = capacity == options_.segment_bytes && capacity == next_bytes();
-    const bool keeps = fits && count_ready() < options_.recycled_segments;
-    if (!keeps && (!defers_removals_ || lacks_space_)) return fs_->remove(segment);
+    if (!fits || count_ready() >= options_.recycled_segments) return discard(segment);
     const std::uint64_t number = next_++;
-    if (failure f = fs_->rename(segment, path(number))) return keeps ? f : fs_->remove(segment);
-    if (keeps)
-      add_ready(number);
-    else
-      add_surplus(number);
+    if (failure f = fs_->rename(segment, path(number))) return f;
+    add_ready(number);
+    return {};
+  }
+
+  // Removes a segment or a spare file, or leaves that to prepare().
+  [[nodiscard]] failure discard(const std::string& unused) {
+    if (!defers_removals_ || lacks_space_) return fs_->remove(unused);
+    const std::uint64_t number = next_++;
+    if (fs_->rename(unused, path(number))) return fs_->remove(unused);
+    add_surplus(number);
     return {};
   }
 
@@ -269,26 +274,30 @@ class spare_segments {
     return {};
   }
 
-  void finish() {
+  void finish() { add_ready(end_filling()); }
+
+  // Returns the number of the file.
+  [[nodiscard]] std::uint64_t end_filling() {
     filling_.reset();
     filled_ = 0;
-    add_ready(std::exchange(filling_number_, 0));
+    return std::exchange(filling_number_, 0);
   }
 
-  [[nodiscard]] bool remove_all() {
-    bool any = filling_.has_value();
-    if (filling_) abandon();
-    const std::lock_guard lock(ready_mutex_);
-    for (const std::uint64_t number : std::exchange(ready_, {})) any = !fs_->remove(path(number)) || any;
+  // Returns whether there was a spare file.
+  [[nodiscard]] bool discard_all() {
+    std::unique_lock lock(ready_mutex_);
+    std::vector<std::uint64_t> unused = std::exchange(ready_, {});
     wanted_ = false;
+    lock.unlock();
+    if (filling_) unused.push_back(end_filling());
+    bool any = false;
+    for (const std::uint64_t number : unused) any = !discard(path(number)) || any;
     return any;
   }
 
   // Gives the space back; a failure here is of no consequence, the next open removes the file.
   void abandon() {
-    filling_.reset();
-    if (failure ignored = fs_->remove(path(std::exchange(filling_number_, 0)))) ignored.what.clear();
-    filled_ = 0;
+    (void)fs_->remove(path(end_filling()));
     const std::lock_guard lock(ready_mutex_);
     wanted_ = false;
   }
