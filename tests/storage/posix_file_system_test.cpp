@@ -16,6 +16,9 @@
 #include <vector>
 
 #include "confman/detail/platform/posix_files.hpp"
+#include "confman/detail/platform/removed_file.hpp"
+#include "confman/detail/storage/any_storage.hpp"
+#include "confman/detail/storage/scrubber.hpp"
 #include "confman/detail/storage/snapshot_backup.hpp"
 #include "confman/storage/file_system.hpp"
 #include "scratch.hpp"
@@ -437,5 +440,62 @@ TEST_CASE("one write has no more bytes and pieces than macOS takes") {
   CHECK(write_some(f.descriptor(), pieces.data(), 3, 0, 12) == 12);
   CHECK(write_some(f.descriptor(), pieces.data(), pieces.size(), 0) == 4 * IOV_MAX);
 }
+
+#if defined(__linux__)
+
+TEST_CASE_FIXTURE(real_disk, "the last user of a replaced snapshot frees it in steps") {
+  using namespace confman::detail;
+  if (::fcntl(make_file(fs, dir / "probe", "x").descriptor(), F_SETLEASE, F_WRLCK) != 0) {
+    MESSAGE("this file system has no leases");
+    return;
+  }
+  file_system_behind<posix_file_system> of_member(std::make_shared<posix_file_system>());
+  auto store = *snapshot_store<any_file_system>::open(of_member, dir.path(), sample_options());
+  const auto write = [&store](std::uint64_t index, int blocks) {
+    auto writer = store.begin(sample_meta(index));
+    const std::string block(snapshot_format::max_block_bytes, 'x');
+    for (int i = 0; i < blocks; ++i) REQUIRE_FALSE(writer->write(block));
+    return *writer->commit();
+  };
+  const snapshot_info large = write(1, 80);
+  // With O_PATH, this descriptor does not count as a user.
+  const posix_file_system::file observer(::open(large.path.c_str(), O_PATH | O_CLOEXEC), large.path);
+  const auto size = [&observer] {
+    struct stat info {};
+    REQUIRE(::fstat(observer.descriptor(), &info) == 0);
+    return static_cast<std::uint64_t>(info.st_size);
+  };
+  std::uint64_t left = large.bytes - shrink_step_bytes;
+
+  SUBCASE("the store is the last user") {
+    write(2, 1);
+  }
+  SUBCASE("a transfer is the last user") {
+    auto transfer = store.read(large.meta.at);
+    write(2, 1);
+    CHECK_FALSE(transfer->verify());
+  }
+  SUBCASE("the scrubber is the last user") {
+    scrubber<posix_file_system> verifier(fs, dir.path());
+    CHECK_FALSE(verifier.step({}, 1 << 20));
+    write(2, 1);
+    CHECK(size() == large.bytes);
+    CHECK_FALSE(verifier.step({}, 1 << 20));
+  }
+  SUBCASE("another program keeps the whole file") {
+    const std::ifstream backup(large.path);
+    write(2, 1);
+    left = large.bytes;
+  }
+  SUBCASE("a hard link keeps the whole file") {
+    std::filesystem::create_hard_link(large.path, dir / "copy");
+    write(2, 1);
+    left = large.bytes;
+  }
+  CHECK_FALSE(std::filesystem::exists(large.path));
+  CHECK(size() == left);
+}
+
+#endif
 
 #endif

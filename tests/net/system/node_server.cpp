@@ -4,6 +4,7 @@
 #include <linux/seccomp.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -49,6 +50,16 @@ void forbid_netlink() {
     throw std::runtime_error("the filter cannot be installed");
 }
 
+void reopen_streams(int output) {
+  bool is_harmless = true;
+  for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream) {
+    struct stat info {};
+    is_harmless = is_harmless && (::fstat(stream, &info) != 0 || S_ISCHR(info.st_mode));
+    ::dup2(output, stream);
+  }
+  if (!is_harmless) throw std::runtime_error("dup2() has replaced a descriptor of the library");
+}
+
 // Returns the name of this process afterwards.
 std::string fork_workers(int count) {
   for (int number = 1; number <= count; ++number)
@@ -63,6 +74,7 @@ int main(int argc, char** argv) try {
   std::optional<confman::node> node;
   std::string name = "server";
   bool lingers = false;
+  const int output = ::dup(STDOUT_FILENO);
   for (const std::string step : std::span(argv, static_cast<std::size_t>(argc)).subspan(1)) {
     if (step == "start") {
       node.emplace("billing");
@@ -78,6 +90,10 @@ int main(int argc, char** argv) try {
       if (::setgid(65534) != 0 || ::setuid(65534) != 0) throw std::runtime_error("the user cannot change");
     } else if (step == "no-netlink") {
       forbid_netlink();
+    } else if (step == "close-streams") {
+      for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream) ::close(stream);
+    } else if (step == "reopen-streams") {
+      reopen_streams(output);
     } else if (step == "linger") {
       lingers = true;
     } else if (step == "return") {

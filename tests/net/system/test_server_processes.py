@@ -6,7 +6,7 @@ import signal
 from pathlib import Path
 
 import pytest
-from harness import Unavailable, eventually, free_address
+from harness import Unavailable, equal, eventually, free_address
 from harness.servers import ServerCluster, shows, states
 
 WORKERS = ("worker1", "worker2", "worker3")
@@ -121,6 +121,16 @@ def test_a_daemon_takes_over_its_parents_member(servers):
     c.kill(1)
     c.change(17)
     shows(c.members[3], "^17 workers", "daemon")
+
+
+@pytest.mark.parametrize("i", [3, 9], ids=["listed", "unlisted"])
+def test_a_daemon_may_close_and_reopen_its_standard_streams(servers, i):
+    c = servers.begin()
+    c.stop(3)
+    server = c.another_process(i, steps="close-streams start reopen-streams")
+    c.change(17)
+    shows(server, "^17 workers, values, ready", seconds=20)
+    equal(server.stop(), 0, "the exit status")
 
 
 def test_a_run_as_root_leaves_the_directory_to_its_owner(cluster):

@@ -5,6 +5,7 @@
 #include "confman/detail/async/latch.hpp"
 #include "confman/detail/async/owned_context.hpp"
 #include "confman/detail/platform/detach_thread.hpp"
+#include "confman/detail/platform/standard_streams.hpp"
 #include "confman/detail/transport/quiet_thread.hpp"
 
 namespace confman::detail {
@@ -14,7 +15,9 @@ CONFMAN_DECL owned_context::owned_context(const char* name, std::function<void()
       thrown_(std::move(thrown)),
       context_(std::make_shared<asio::io_context>(threads)),
       work_(asio::make_work_guard(*context_)),
-      threads_(static_cast<std::size_t>(threads)) {}
+      threads_(static_cast<std::size_t>(threads)) {
+  fill_standard_streams();  // A timer opens the loop's descriptors, possibly before start().
+}
 
 CONFMAN_DECL owned_context::~owned_context() {
   finish();
@@ -25,6 +28,7 @@ CONFMAN_DECL bool owned_context::start(std::function<void(asio::io_context&)> bo
   const std::lock_guard lock(mutex_);
   if (started_.load(std::memory_order_relaxed)) return !forked();
   if (finished_) return false;
+  fill_standard_streams();
   mark_ = fork_mark();
   const auto run = std::move(body);
   // No thread runs the body until all exist, so that after a failure only the caller has to clean up.

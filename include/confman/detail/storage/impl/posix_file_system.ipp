@@ -20,6 +20,8 @@
 #include "confman/detail/platform/inherited.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/platform/posix_files.hpp"
+#include "confman/detail/platform/removed_file.hpp"
+#include "confman/detail/platform/standard_streams.hpp"
 #include "confman/detail/storage/real_disks.hpp"
 
 namespace confman {
@@ -114,14 +116,7 @@ inline bool no_descriptor(int error) noexcept {
 inline int open_with_retry(const char* operation, const std::string& path, int at, const std::string& name,
                            int flags) {
   for (;;) {
-    int descriptor = ::openat(at, name.c_str(), flags | O_CLOEXEC, 0600);
-    // A server that has closed its standard streams may go on writing to them: never into a file of ours.
-    if (descriptor >= 0 && descriptor <= STDERR_FILENO) {
-      const int above = ::fcntl(descriptor, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
-      const int error = errno;
-      ::close(std::exchange(descriptor, above));
-      errno = error;
-    }
+    const int descriptor = above_standard_streams(::openat(at, name.c_str(), flags | O_CLOEXEC, 0600));
     if (descriptor >= 0) return descriptor;
     const int error = errno;
     if (error == EINTR) continue;
@@ -163,6 +158,10 @@ inline int create_for_owner(const std::string& path, int directory, const std::s
   return open_with_retry("open", path, directory, name, O_RDWR | O_CREAT);
 }
 
+inline bool is_data_file(std::string_view path) noexcept {
+  return holds_values(path.substr(path.rfind('/') + 1));
+}
+
 inline bool holds_more_than(const std::string& directory, const std::string& name) {
   std::error_code unreadable;
   for (const auto& entry : std::filesystem::directory_iterator(directory, unreadable))
@@ -177,6 +176,7 @@ CONFMAN_DECL posix_file_system::file::~file() {
   // Closing alone would leave the lock with a child that was forked meanwhile and still has the descriptor;
   // and such a child must not take it from this process (flock(2)).
   if (locked_by_ != 0 && locked_by_ == ::getpid()) (void)::flock(descriptor_, LOCK_UN);
+  if (detail::is_data_file(path_)) detail::shrink_removed_file(descriptor_);
   detail::leave_to_children(descriptor_);
   ::close(descriptor_);
 }
@@ -287,6 +287,11 @@ CONFMAN_DECL failure posix_file_system::rename_new(const std::string& from, cons
 
 CONFMAN_DECL failure posix_file_system::remove(const std::string& path) {
   const place where = place_of(path);
+  // The last user of a large file frees it in steps when it closes the file.
+  file held(-1, path);
+  if (detail::is_data_file(path))
+    held.descriptor_ = detail::above_standard_streams(
+        ::openat(where.at, where.name.c_str(), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
   if (::unlinkat(where.at, where.name.c_str(), 0) != 0) return detail::disk_failure("remove", path, errno);
   return {};
 }

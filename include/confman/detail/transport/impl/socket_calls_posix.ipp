@@ -1,6 +1,7 @@
 #pragma once
 
 #include "confman/detail/platform/inherited.hpp"
+#include "confman/detail/platform/standard_streams.hpp"
 #include "confman/detail/transport/socket_calls.hpp"
 
 #if !defined(_WIN32)
@@ -86,7 +87,7 @@ inline void limit_resending(int descriptor, std::chrono::milliseconds time) noex
 
 CONFMAN_DECL native_socket new_descriptor(int family, int type, int protocol,
                                           std::error_code& error) noexcept {
-  const int descriptor = private_socket(family, type, protocol);
+  const int descriptor = above_standard_streams(private_socket(family, type, protocol));
   error = descriptor < 0 ? last_socket_error() : std::error_code();
   keep_from_children(descriptor);
   return descriptor;
@@ -97,7 +98,7 @@ CONFMAN_DECL native_socket accept_descriptor(native_socket listener, std::error_
   constexpr std::array harmless{EAGAIN,     EINTR,       ECONNABORTED,      ENETDOWN,
                                 EPROTO,     ENOPROTOOPT, EHOSTDOWN,         EHOSTUNREACH,
                                 EOPNOTSUPP, ENETUNREACH, machine_is_offline};
-  const int descriptor = private_accept(listener);
+  const int descriptor = above_standard_streams(private_accept(listener));
   error = descriptor < 0 ? last_socket_error() : std::error_code();
   keep_from_children(descriptor);
   if (std::find(harmless.begin(), harmless.end(), error.value()) != harmless.end())
