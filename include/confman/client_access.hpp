@@ -47,7 +47,8 @@ struct client_access {
 
   // --- limits: a request beyond one fails with errc::busy, and the message names the option ---
 
-  // At most this many connections may be open. Clients also never get the last quarter of RLIMIT_NOFILE.
+  // At most this many connections may be open. Clients also get at most an eighth of the last quarter
+  // of RLIMIT_NOFILE.
   std::size_t max_connections = 16'384;
   std::size_t max_handshakes = 16;  // At most this many TLS handshakes run at once. Other connections wait.
   // At most this many requests may wait for the cluster. The total is capped at max_pending_requests / 4.

@@ -1,5 +1,6 @@
 // Clients that are broken, slow or greedy: each meets a bound, is told which, and harms nobody else.
 #if !defined(_WIN32)
+#include <fcntl.h>
 #include <sys/resource.h>
 #endif
 
@@ -220,17 +221,31 @@ TEST_CASE("one connection too many is told so") {
 }
 
 #if !defined(_WIN32)  // which has no limit to lower
+struct low_descriptor_limit {
+  low_descriptor_limit() {
+    ::getrlimit(RLIMIT_NOFILE, &before);
+    const rlimit low{300, before.rlim_max};
+    ::setrlimit(RLIMIT_NOFILE, &low);
+  }
+  ~low_descriptor_limit() { ::setrlimit(RLIMIT_NOFILE, &before); }
+  rlimit before{};
+};
+
+TEST_CASE("a few clients reach a member whose server uses most descriptors") {
+  raw_cluster c;
+  const low_descriptor_limit limit;
+  std::vector<posix_file_system::file> of_server;
+  do of_server.emplace_back(::open("/dev/null", O_RDONLY | O_CLOEXEC), "");
+  while (of_server.back().descriptor() >= 0 && of_server.back().descriptor() < 240);
+  std::list<raw_client> few;
+  for (int i = 0; i < 5; ++i) CHECK_FALSE(few.emplace_back(c.address()).greet().error);
+  c.map().put("/a", "1");
+  CHECK(c.map().take_snapshot());
+}
+
 TEST_CASE("clients leave the process descriptors of its own") {
   raw_cluster c;
-  struct lowered {
-    lowered() {
-      ::getrlimit(RLIMIT_NOFILE, &before);
-      const rlimit low{300, before.rlim_max};
-      ::setrlimit(RLIMIT_NOFILE, &low);
-    }
-    ~lowered() { ::setrlimit(RLIMIT_NOFILE, &before); }
-    rlimit before{};
-  } const limit;
+  const low_descriptor_limit limit;
   std::list<raw_client> crowd;
   p::answer last;
   while (!last.error) last = crowd.emplace_back(c.address()).greet();

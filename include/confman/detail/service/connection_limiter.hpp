@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -29,8 +30,10 @@ class connection_limiter {
     const std::uint64_t files = detail::descriptor_limit().value_or(~std::uint64_t{0});
     const std::uint64_t reserve = std::min(std::max<std::uint64_t>(files / 4, 128), files / 2);
     const std::uint64_t free = files - std::min<std::uint64_t>(files, descriptor);
+    const bool uses_reserve = free <= reserve;
     connection_ticket given;
-    if (free <= reserve)
+    // If the server itself uses most descriptors, readers and operators must still reach its member.
+    if (uses_reserve && (in_reserve_ >= reserve / 8 || free <= least_free))
       given.refusal = {errc::busy, "this member is short of file descriptors: its limit is " +
                                        std::to_string(files) + " open files, and it reserves the last " +
                                        std::to_string(reserve) +
@@ -40,7 +43,10 @@ class connection_limiter {
       given.refusal = {errc::busy, worded("this member has reached [[options.clients.max_connections]] (") +
                                        std::to_string(max_connections_) +
                                        "): try another member, or raise that limit"};
-    if (!given.refusal)
+    if (!given.refusal && uses_reserve)
+      given.place = std::make_shared<std::array<std::shared_ptr<void>, 2>>(
+          std::array{count(counters_->clients), count(in_reserve_)});
+    else if (!given.refusal)
       given.place = count(counters_->clients);
     else if (turned_away_ < most_turned_away && free > reserve / 2)
       given.place = count(turned_away_);
@@ -51,6 +57,7 @@ class connection_limiter {
 
  private:
   static constexpr std::uint64_t most_turned_away = 32;
+  static constexpr std::uint64_t least_free = 16;
 
   [[nodiscard]] static std::shared_ptr<void> count(std::atomic<std::uint64_t>& number) {
     ++number;
@@ -59,7 +66,7 @@ class connection_limiter {
 
   const std::size_t max_connections_;
   const std::shared_ptr<connection_counters> counters_;
-  std::atomic<std::uint64_t> turned_away_{0};
+  std::atomic<std::uint64_t> turned_away_{0}, in_reserve_{0};
 };
 
 }  // namespace confman::detail::service
