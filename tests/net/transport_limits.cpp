@@ -363,10 +363,16 @@ TEST_CASE("out of memory: a large frame, a directory listing and a write fail wi
 }
 
 #if __GLIBC_PREREQ(2, 34)  // Earlier versions have dlsym() in another library.
-// Two names fail without a question to any name server.
+namespace {
+std::atomic<int> error_of_changing_name{0};
+}  // namespace
+
+// Three names get their answers without a question to any name server.
 extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo* req, addrinfo** pai) {
   static const auto real = reinterpret_cast<decltype(&getaddrinfo)>(::dlsym(RTLD_NEXT, "getaddrinfo"));
   const std::string_view host = name ? name : "";
+  if (host == "changing.invalid")
+    return error_of_changing_name != 0 ? error_of_changing_name.load() : real("127.0.0.1", service, req, pai);
   if (host == "busy.invalid") return EAI_AGAIN;
   if (host != "full.invalid") return real(name, service, req, pai);
   errno = EMFILE;
@@ -379,6 +385,25 @@ TEST_CASE("name lookup: a temporary failure and an error of the system keep thei
   CHECK_HAS(busy.what, "(Temporary failure in name resolution): check its spelling and that a name server");
   CHECK(full.code == std::errc::too_many_files_open);
   CHECK_HAS(full.what, "'full.invalid' can't be looked up (Too many open files)");
+}
+
+TEST_CASE("name lookup: the process remembers a name during an outage, until the name is withdrawn") {
+  const auto known_to_a_new_loop = [](int error) {
+    error_of_changing_name = error;
+    asio::io_context io;
+    const auto waiting = asio::make_work_guard(io);
+    const auto names = std::make_shared<name_lookup>(io.get_executor(), confman::host_lookup());
+    names->ask("changing.invalid", names, [&io](const name_lookup::answer&) { io.stop(); });
+    io.run();
+    const std::size_t known = names->still_good("changing.invalid").size();
+    names->stop();
+    return known;
+  };
+  CHECK(known_to_a_new_loop(0) == 1);
+  (void)known_to_a_new_loop(EAI_SYSTEM);
+  CHECK(known_to_a_new_loop(EAI_AGAIN) == 1);
+  CHECK(known_to_a_new_loop(EAI_NONAME) == 0);
+  CHECK(known_to_a_new_loop(EAI_AGAIN) == 0);
 }
 #endif
 #endif

@@ -44,7 +44,8 @@ class name_lookup : public std::enable_shared_from_this<name_lookup> {
   // The same for a caller that can wait a moment. Nothing: it is still under way.
   [[nodiscard]] CONFMAN_DECL std::optional<answer> ask_briefly(const std::string& host,
                                                                std::chrono::milliseconds timeout);
-  // What the last successful look-up found; empty if there was none.
+  // What the last successful look-up found; empty if there was none. With the system's resolver, a name's
+  // first look-up here inherits the addresses that another object of this process has found.
   [[nodiscard]] CONFMAN_DECL host_addresses last_good(const std::string& host) const;
   // Returns last_good(), unless the name server has since said that the name does not exist. Its address may
   // then belong to somebody else.
@@ -72,11 +73,13 @@ class name_lookup : public std::enable_shared_from_this<name_lookup> {
     std::vector<waiter> waiting;
   };
 
+  name& entry_of(const std::string& host);
   void begin(const std::string& host);
   static void put(const std::shared_ptr<box>& into, const std::weak_ptr<name_lookup>& owner,
                   const std::string& host, answer found);
   void deliver();
 
+  const bool asks_system_;
   host_lookup look_up_;
   std::shared_ptr<box> box_;
   std::map<std::string, name> names_;

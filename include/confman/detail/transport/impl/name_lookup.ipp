@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "confman/detail/platform/detach_thread.hpp"
+#include "confman/detail/platform/lost_threads.hpp"
 #include "confman/detail/platform/remedies.hpp"
 #include "confman/detail/transport/name_lookup.hpp"
 #include "confman/detail/transport/quiet_thread.hpp"
@@ -17,13 +18,54 @@
 
 namespace confman::detail {
 
+// A reader's client, a restarted member and a forked worker may first need a name while no name server
+// answers. They then use the addresses that this process has found earlier.
+class known_names {
+ public:
+  // The object is never destroyed, because a process may fork while it exits.
+  [[nodiscard]] static known_names& get() {
+    static auto* const all = new known_names;
+    constexpr auto unlock = [] { all->mutex_.unlock(); };
+    [[maybe_unused]] static const bool registered =
+        (call_around_forks([] { all->mutex_.lock(); }, unlock, unlock), true);
+    return *all;
+  }
+
+  [[nodiscard]] host_addresses find(const std::string& host) {
+    const std::lock_guard lock(mutex_);
+    const auto found = addresses_.find(host);
+    return found == addresses_.end() ? host_addresses() : found->second;
+  }
+
+  // An empty list withdraws the name.
+  void store(const std::string& host, const host_addresses& found) {
+    const std::lock_guard lock(mutex_);
+    addresses_.erase(host);
+    if (!found.empty() && addresses_.size() < max_names) addresses_.emplace(host, found);
+  }
+
+ private:
+  static constexpr std::size_t max_names = 4096;
+
+  std::mutex mutex_;
+  std::map<std::string, host_addresses> addresses_;
+};
+
 CONFMAN_DECL name_lookup::name_lookup(asio::any_io_executor executor, host_lookup look_up)
-    : look_up_(look_up ? std::move(look_up) : host_lookup(look_up_host)), box_(std::make_shared<box>()) {
+    : asks_system_(!look_up),
+      look_up_(look_up ? std::move(look_up) : host_lookup(look_up_host)),
+      box_(std::make_shared<box>()) {
   box_->executor = std::move(executor);
 }
 
+CONFMAN_DECL name_lookup::name& name_lookup::entry_of(const std::string& host) {
+  const auto [entry, is_new] = names_.try_emplace(host);
+  if (is_new && asks_system_) entry->second.good = known_names::get().find(host);
+  return entry->second;
+}
+
 CONFMAN_DECL void name_lookup::ask(const std::string& host, std::weak_ptr<const void> owner, listener then) {
-  name& asked = names_[host];
+  name& asked = entry_of(host);
   // A look-up that hangs outlives many tries to connect, each of which has asked.
   std::erase_if(asked.waiting, [](const waiter& one) { return one.owner.expired(); });
   asked.waiting.push_back({std::move(owner), std::move(then)});
@@ -32,7 +74,7 @@ CONFMAN_DECL void name_lookup::ask(const std::string& host, std::weak_ptr<const 
 
 CONFMAN_DECL std::optional<name_lookup::answer> name_lookup::ask_briefly(const std::string& host,
                                                                          std::chrono::milliseconds timeout) {
-  if (!std::exchange(names_[host].under_way, true)) begin(host);
+  if (!std::exchange(entry_of(host).under_way, true)) begin(host);
   std::unique_lock lock(box_->mutex);
   const auto arrived = [&] { return box_->answers.count(host) != 0; };
   if (!box_->filled.wait_for(lock, timeout, arrived)) return std::nullopt;
@@ -124,6 +166,9 @@ CONFMAN_DECL void name_lookup::deliver() {
     asked.under_way = false;
     asked.has_ended = true;
     if (found) asked.good = *found;
+    // Other errors, such as a lack of descriptors, say nothing about the name.
+    if (asks_system_ && (found || found.error().code == errc::bad_address))
+      known_names::get().store(host, found ? *found : host_addresses());
     // This code means that no name server has answered. Users get one code for both kinds of failure.
     if (found.error().code == std::errc::resource_unavailable_try_again)
       found = failure(errc::bad_address, found.error().what);

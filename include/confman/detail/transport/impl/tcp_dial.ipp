@@ -54,10 +54,10 @@ CONFMAN_DECL bool tcp_dial::silent(const host_port& address) const {
 // --- names ---
 
 CONFMAN_DECL void tcp_dial::look_up(const host_port& address) {
-  add(context_->names->last_good(address.host), address);
   ++looking_up_;
   context_->names->ask(address.host, weak_from_this(),
                        [this, address](const result<host_addresses>& found) { on_found(address, found); });
+  add(context_->names->last_good(address.host), address);  // ask() may have inherited these addresses.
 }
 
 CONFMAN_DECL void tcp_dial::on_found(const host_port& address, const result<host_addresses>& found) {
