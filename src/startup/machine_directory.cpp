@@ -90,9 +90,14 @@ result<std::optional<readers::saved_state>> machine_directory::load() {
                           !has_listed(contacts.members);
   if (is_foreign)
     saved->reset();
-  else if ((*saved)->cluster.timeline && (*saved)->state.size() != 0)
+  else if (const std::lock_guard lock(mutex_); (*saved)->cluster.timeline && (*saved)->state.size() != 0)
     loaded_ = {(*saved)->cluster.timeline, in(place, readers::state_file_name)};
   return saved;
+}
+
+std::optional<machine_directory::loaded_file> machine_directory::take_loaded() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(loaded_, std::nullopt);
 }
 
 bool machine_directory::holds_lock() {
@@ -116,7 +121,7 @@ failure machine_directory::save(const readers::state_to_save& what) {
 // The file may be the last copy of a cluster whose members were wiped. A new member tolerates no further file
 // beside its own, so the copy goes into the subdirectory.
 void machine_directory::keep_other_history(timeline_id next) {
-  const auto loaded = std::exchange(loaded_, std::nullopt);
+  const std::optional<loaded_file> loaded = take_loaded();
   if (!loaded || !next || loaded->first == next || files_->make_directory(own_)) return;
   (void)files_->rename(loaded->second, in(own_, readers::state_file_name) + ".previous");
 }
@@ -267,6 +272,12 @@ failure machine_directory::move_aside(bool keeps) {
 
 // A mark that survives a crash has no effect on a directory that has joined.
 void machine_directory::on_joined() {
+  // The saved state may be the last copy of a cluster that this new one has replaced.
+  if (const std::optional<loaded_file> loaded = take_loaded()) {
+    const std::string state = in(own_, readers::state_file_name);
+    if (const result<directory_facts> own = inspect(); !own || own->timeline != loaded->first)
+      (void)files_->rename(state, state + ".previous");
+  }
   for (const std::string& path : {own_ + voter_mark, own_ + learner_mark, in(own_, readers::state_file_name)})
     if (is_present(path)) (void)files_->remove(path);
 }

@@ -63,6 +63,10 @@ class machine_directory final : public readers::state_store {
   [[nodiscard]] std::string damaged_path() const { return own_ + "/damaged"; }
 
  private:
+  // load() has found a state of this timeline, at this path.
+  using loaded_file = std::pair<timeline_id, std::string>;
+
+  [[nodiscard]] std::optional<loaded_file> take_loaded();
   [[nodiscard]] start_record read_starts() const;
   void keep_other_history(timeline_id next);
   // The caller holds mutex_ for these three functions.
@@ -76,9 +80,8 @@ class machine_directory final : public readers::state_store {
   const std::string prefix_;
   const std::size_t max_bytes_;
   std::vector<std::string> members_;
-  // load() has found a state of this timeline, at this path.
-  std::optional<std::pair<timeline_id, std::string>> loaded_;
   std::mutex mutex_;  // It guards the fields below.
+  std::optional<loaded_file> loaded_;
   std::optional<readers::saved_state> inherited_;
   std::optional<native_file_system::file> lock_;
   bool shows_ready_ = false;

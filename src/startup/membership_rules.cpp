@@ -60,13 +60,14 @@ void membership_rules::try_start(instant now) {
   // The process that has the lock may be replacing the directory. It may also fail, so nothing is forgotten.
   if (!found->has_data && found->has_lock && status_.state == member_state::standby)
     if (const failure refused = owner_.lock()) return retry(refused, now);
-  // A new directory in its place could bootstrap an empty cluster, or hide a volume that is mounted again.
+  // A member on a new directory could bootstrap an empty cluster, or hide a volume that is mounted again.
   if (had_joined_ && !found->has_data && found->mark == rejoin::no) {
     if (!missing_since_) missing_since_ = unsure_since_ = now;
-    status_ = {now < *missing_since_ + directory_wait ? member_state::retrying : member_state::damaged,
+    status_ = {member_state::retrying,
                {errc::directory_lost, "the data directory " + detail::quoted(options_.directory, 1024) +
                                           " was removed, renamed or emptied. Put it back, but never an "
                                           "older copy"}};
+    if (now >= *missing_since_ + directory_wait) keep_values();
     return;
   }
   missing_since_.reset();
@@ -102,6 +103,20 @@ void membership_rules::try_start(instant now) {
   owner_.start_member(plan(), directory_.mark, claim_);
 }
 
+// The other members may have lost their directories too. The lock lets the reader save its values.
+void membership_rules::keep_values() {
+  status_.state = member_state::damaged;
+  if (const failure refused = owner_.lock(); refused && refused.code != errc::directory_in_use)
+    status_.cause.what +=
+        ". If all members have lost their data, keep this process running, because it cannot save its "
+        "values: " +
+        refused.what;
+  else
+    status_.cause.what +=
+        ". Stop this process first, because it saves its values in a new directory there. If "
+        "all members have lost their data, print those with `confman export --state`";
+}
+
 bool membership_rules::find_place(instant now) {
   placement::decision made = placement_.decide(directory_, owner_.place(), now);
   if (made.original) {
@@ -126,9 +141,7 @@ bool membership_rules::find_place(instant now) {
 bool membership_rules::keeps_place(instant now) {
   if (!claim_) return true;
   if (claim_->has_original) placement_.on_original();
-  // A reader from before this cluster's restore is about to follow.
-  if (const std::optional<held_state> reader = claim_->take_other_history();
-      reader && member_->status.applied.value() < reader->revision + least_restore_skip)
+  if (const std::optional<held_state> reader = claim_->take_other_history())
     placement_.on_other_history(*reader, now);
   claim_->may_bootstrap = placement_.may_bootstrap(now);
   const placement::correction needed =

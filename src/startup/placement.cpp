@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "confman/detail/base/error_text.hpp"
+#include "confman/detail/map/revision_skip.hpp"
 #include "confman/detail/wire/sip_hash.hpp"
 
 namespace confman::detail::startup {
@@ -366,6 +367,9 @@ placement::correction placement::review(const directory_facts& directory, const 
                                         const node_status& own, bool is_ready, instant now) {
   if (list_.entries.empty()) return correction::none;
   if (!listens_since_) listens_since_ = now;
+  // A reader from before this cluster's restore is about to follow.
+  if (other_history_ && own.applied.value() >= other_history_->revision + least_restore_skip)
+    other_history_.reset();
   if (place != place_ || is_refused_) return correction::restart;
   if (own.last && directory.has_joined) latest_ = addresses_of(own.members);
   if (is_ready) {

@@ -113,7 +113,32 @@ def test_a_sole_member_without_its_directory_bootstraps_no_empty_cluster(cluster
     c = cluster(kind=ServerCluster, nodes=(1,)).begin()
     shutil.rmtree(c.data(1))
     shows(c.members[1], "^16 workers, values, ready, damaged")
-    assert not os.path.exists(c.data(1))
+    assert not Path(c.data(1), "identity").exists()
+    eventually(Path(c.data(1), "membership/reader.state").exists, "the saved values")
+    c.restart(1).change(5)  # A member on loopback does not wait for readers before it bootstraps.
+    kept = Path(c.data(1), "membership/reader.state.previous")
+    eventually(kept.exists, "the values of the earlier cluster")
+    c("export", "--state", kept).prints('"16"')
+
+
+def test_the_values_outlast_the_deletion_of_all_directories(machine, cluster):
+    c = cluster(*(machine(f"billing-{i}") for i in range(3)), kind=ServerCluster).begin()
+    for i in c.nodes:
+        shutil.rmtree(c.data(i))
+    for i in c.nodes:
+        shows(c.members[i], "^16 workers, values, ready, damaged")
+        eventually(Path(c.data(i), "membership/reader.state").exists, "the saved values")
+    c.kill(*c.nodes)
+    c.start().members[1].wait_for("does not bootstrap an empty one")
+    shows(c.members[1], "^16 workers, values")
+    for words in ("export",), ("get", "/billing/workers"), ("ls",):
+        c(*words, "--stale", code=3).says("has no data")
+
+    dump = c("export", "--state", c.data(1)).out
+    c.kill(*c.nodes)
+    c.start(cluster="billing2").change(5)
+    c("import", "-", "--yes", stdin=dump)
+    shows(c.members[1], "^16 workers, values, ready, voting")
 
 
 def test_a_failed_sync_is_retried_by_no_process_until_that_one_ends(servers):

@@ -192,10 +192,19 @@ bool cluster::other_space_has(const std::string& name) {
   return !other.list(first, ignored).entries.empty();
 }
 
+// A wiped member answers a stale read too, and its answer must not pass for an empty map.
+void cluster::require_data(std::uint64_t revision) {
+  if (revision != 0 || !state_->stale || on_partitions()) return;
+  throw command_error(exit_code::not_done,
+                      "the member that answered has no data yet. Choose another member with --address, or "
+                      "print the values that a machine has saved with `confman export --state DIRECTORY`");
+}
+
 std::optional<item> cluster::get(const std::string& key) {
   if (!on_partitions() && state_->revision) return get_at(key, *state_->revision);
   std::optional<item> found = item_of(state_->through.get(key, state_->freshness));
   if (found) found->written.partition = partition_of(key);
+  if (!found) require_data(state_->through.seen().index.value());
   return found;
 }
 
@@ -234,6 +243,7 @@ key_list cluster::list(const list_request& what) {
     at_revision(state_->through, *at, read);
   else
     read();
+  require_data(all.revision);
   std::erase_if(all.items, [&](const item& one) { return is_hidden(one.key, what.prefix); });
   if (partitioned) {
     all.position = {std::move(versions), partitioned_client(state_->through).timeline()};
@@ -309,7 +319,7 @@ result<control::answer> cluster::ask_any(const control::request& request, bool n
   if (!state_->early_answers.empty())
     if (auto early = state_->early_answers.extract(control::encode(request)))
       return std::move(early.mapped());
-  return detail::command_line::ask_any(state_->through, request, needs_leader);
+  return detail::command_line::ask_any(state_->through, request, needs_leader && !state_->stale);
 }
 
 void cluster::forget_early_answers() {
@@ -334,6 +344,12 @@ bool cluster::sees_everything() {
 
 std::uint64_t cluster::oldest_revision() {
   return value_of(state_->through.oldest_revision());
+}
+
+std::string cluster::certified_actor() const {
+  const tls_identity own = state_->options.tls ? state_->options.tls->self() : tls_identity();
+  if (own.may_be_member()) return {};
+  return own.name.empty() ? own.role : own.role + '/' + own.name;
 }
 
 std::uint64_t cluster::revision(const std::string& key) {

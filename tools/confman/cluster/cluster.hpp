@@ -121,7 +121,9 @@ class cluster {
   // Returns holds(), which may use is_upgraded() and the catalogs. A member gives those from its own copy, so
   // if the result is false, this asks again after a linearizable read.
   [[nodiscard]] bool holds_now(const std::function<bool()>& holds);
-  // Sends a request about catalogs, the fleet or rollouts.
+  // Returns the actor that the members record for a client certificate, or "" if the command has none.
+  [[nodiscard]] std::string certified_actor() const;
+  // Sends a request about catalogs, the fleet or rollouts. With --stale, any member may answer it.
   template <class Request>
   [[nodiscard]] result<typename Request::answer> ask(Request request, bool needs_leader = true) {
     return control::answer_to<Request>(ask_any(control::request(std::move(request)), needs_leader));
@@ -185,6 +187,7 @@ class cluster {
   [[nodiscard]] result<control::answer> ask_any(const control::request& request, bool needs_leader);
 
   struct state;
+  void require_data(std::uint64_t revision);
   std::unique_ptr<state> state_;
 };
 

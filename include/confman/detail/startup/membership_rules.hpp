@@ -144,6 +144,7 @@ class membership_rules {
 
  private:
   void try_start(instant now);
+  void keep_values();
   [[nodiscard]] bool find_place(instant now);
   void observe(instant now);
   [[nodiscard]] bool keeps_place(instant now);

@@ -175,6 +175,8 @@ def test_members_fail(c):
     c("put", "/f/never", "1", "--timeout", "1s", code=3)
     c.until_it_says(("get", "/f/after", "--timeout", "1s"), "--stale", code=3)
     equal(c("get", "/f/after", "--stale").out, "2")
+    for words in ("export", "/f/"), ("tree", "/f/"), ("tree", "/f/", "--json"):
+        c(*words, "--stale", "--timeout", "5s").prints("after")
     c("leader", code=1)
     c("members").says("out of date")
     c.until_it_says(("backup", "old", "--timeout", "1s"), "could miss recent writes", "--stale", code=3)
