@@ -83,10 +83,11 @@ void become_member(node_config& config, const open_choices& open) {
   config.open = std::make_shared<const open_choices>(open);
 }
 
-// Anyone who reaches such a port can read and change every key.
+// Anyone who reaches such a port can read and change every key. Restricted clients do not prevent that,
+// because any process can pose as a member.
 failure check_port(const node_config& config) {
   const auto check = [&config](const auto& o, const std::string& listen) -> failure {
-    if (!o.process.strict || o.tls || o.clients.plain || config.allow_open_port) return {};
+    if (!o.process.strict || o.tls || config.allow_open_port) return {};
     if (listen.empty() || detail::startup::is_loopback_address(listen)) return {};
     return {errc::bad_option,
             "any machine could read and change all keys at " + listen +

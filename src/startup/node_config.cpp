@@ -322,7 +322,11 @@ node_config read_node(const option_sources& from, const given_options& given, co
   options common;
   common.cluster = given.find("cluster") ? given.text("cluster") : from.process.program;
   common.process = from.process;
-  if (given.find("strict")) common.process.strict = given.is_on("strict");
+  // Several programs may share the variables, so one that is off must not remove another program's guards.
+  common.process.strict = given.is_on("strict") || from.process.strict;
+  if (given.find("strict") && !given.is_on("strict") && from.process.strict)
+    tell(from, given, severity::warning,
+         given.find("strict")->source + " is ignored, because the program's source turns `strict` on");
   if (common.process.strict && !config.stored_timeout) config.stored_timeout = std::chrono::seconds(1);
   if (common.process.name.empty() && !common.process.program.empty())
     common.process.name = given.text("host-name").substr(0, 64);

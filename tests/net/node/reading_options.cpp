@@ -353,6 +353,17 @@ TEST_CASE_FIXTURE(option_reading, "options: relays and development members ignor
   CHECK_FALSE(read({{"CONFMAN_DEV", "1"}, {"CONFMAN_NO_CLIENTS", "1"}})->member.clients.enabled);
 }
 
+TEST_CASE_FIXTURE(option_reading, "options: a variable turns strict on, but never off") {
+  CHECK(read(with(stateful_set, {{"CONFMAN_STRICT", "1"}}))->member.process.strict);
+  option_sources from = sources(with(stateful_set, {{"CONFMAN_STRICT", "0"}}), {});
+  CHECK_FALSE(startup::read_node_config(from, pod)->member.process.strict);
+  std::string logged;
+  from.on_log = [&logged](const event& e) { logged += e.what; };
+  from.process.strict = true;
+  CHECK(startup::read_node_config(from, pod)->member.process.strict);
+  check_says(logged, "CONFMAN_STRICT is ignored");
+}
+
 TEST_CASE("options: a role never gets the rights of the next one") {
   const auto roles_with = [](const std::string& separator) {
     const variables typed{

@@ -101,6 +101,7 @@ def test_a_strict_node_opens_a_port_only_on_request(machine, cluster):
     server = c.start().members[1]
     equal(server.wait(20), 1)
     require("confman secret" in server.output() and "ALLOW_OPEN_PORT" in server.output(), server.output())
+    equal(c.start(plain_clients="none").members[1].wait(20), 1)
     c.start(allow_open_port=1).wait_healthy("disk,spare")
     relay = {"CONFMAN_MEMBERS": "billing-0", "CONFMAN_RELAY": "web:7402"}
     command = (*machine("web").prefix, built(c.build, "billing"))
