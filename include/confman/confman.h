@@ -293,7 +293,8 @@ typedef enum confman_member_state {
 } confman_member_state;
 
 // Gets a confman_member_state. Unless `size` is 0, it also writes why the member does not vote to `cause`,
-// truncated to `size` bytes with the final NUL. Ownership: Unchanged. Threads: Any. Errors: STOPPED.
+// with a final NUL. Any cause fits into 4,097 bytes. From 17 bytes up to that, "..." replaces what does
+// not fit. Ownership: Unchanged. Threads: Any. Errors: STOPPED.
 CONFMAN_API int confman_membership(confman_node* node, int* state, char* cause, size_t size);
 // Waits until the node is ready, for at most `limit_ms` unless that is negative. Ownership: Unchanged.
 // Threads: Any. Errors: TIMED_OUT, WOULD_DEADLOCK, and the error with which the node has failed.

@@ -5,6 +5,7 @@
 #include <functional>
 #include <vector>
 
+#include "confman/detail/base/error_text.hpp"
 #include "confman/prometheus.hpp"
 #include "running_node.hpp"
 
@@ -218,7 +219,9 @@ int confman_membership(confman_node* node, int* state, char* cause, size_t size)
   return attempt_on(__func__, node, [&](running_node& of) {
     const confman::membership_status now = of.membership();
     *required(state, "state") = static_cast<int>(now.state);
-    if (size != 0) cause[now.cause.what.copy(required(cause, "cause"), size - 1)] = '\0';
+    if (size == 0) return;
+    const std::string text = confman::detail::one_line(now.cause.what, std::max<size_t>(size - 1, 16));
+    cause[text.copy(required(cause, "cause"), size - 1)] = '\0';
   });
 }
 

@@ -1,6 +1,7 @@
 // Each function of the C API on each kind of node.
 #include <unistd.h>
 
+#include <array>
 #include <cmath>
 #include <cstdlib>
 #include <cstring>
@@ -398,6 +399,12 @@ TEST_CASE("C API: a write that fails with NO_LEADER was not applied") {
     code = put_text(one.node, key.c_str(), "1");
   }
   fails_with(code, CONFMAN_ERR_NO_LEADER, key);
+  CHECK(eventually([&] {
+    int state = 0;
+    std::array<char, 32> cause{};
+    succeeds(confman_membership(one.node, &state, cause.data(), cause.size()));
+    return state == CONFMAN_MEMBER_JOINING && std::string_view(cause.data()).find("...") != std::string::npos;
+  }));
   start(two, "2");
   CHECK(eventually([&] { return text_of(one.node, key.c_str()) == "(none)"; }, 60s));
 }
