@@ -41,12 +41,12 @@ endif()
 add_executable(confman_cli
   main.cpp
   changes/catalogs.cpp changes/change_commands.cpp changes/gate.cpp changes/rollouts.cpp
-  changes/settings_commands.cpp
+  changes/settings_commands.cpp changes/undone_changes.cpp
   cluster/backup_command.cpp cluster/backup_file.cpp cluster/cluster.cpp cluster/connection.cpp
   cluster/member_commands.cpp cluster/metrics_command.cpp cluster/restore_commands.cpp
   cluster/secret_commands.cpp cluster/surveys.cpp
-  files/file_commands.cpp files/layout_store.cpp files/saved_state.cpp files/sync_command.cpp
-  files/synced_file.cpp
+  files/empty_maps.cpp files/file_commands.cpp files/layout_store.cpp files/saved_state.cpp
+  files/sync_command.cpp files/synced_file.cpp
   hosts/host_commands.cpp hosts/space_hints.cpp
   keys/key_commands.cpp keys/watch_command.cpp keys/writer.cpp
   locks/lease_commands.cpp locks/lock_command.cpp

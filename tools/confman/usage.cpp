@@ -39,7 +39,7 @@ constexpr flag_usage flags[] = {
     {"no-note", 0, "", "", "record no actor or comment, and use no transaction"},
     {"yes", 'y', "", "", "don't ask for confirmation"},
     {"dry-run", 'n', "", "", "show what would change, and change nothing"},
-    {"keep-secrets", 0, "", "", "restore the other keys, and leave the secrets as they are"},
+    {"partial", 0, "", "", "skip secrets, and keys whose earlier values the history lacks"},
     {"revision", 0, "REVISION", "", "read the data as of this revision"},
     {"if-revision", 0, "REVISION", "",
      "only if the key was last written at REVISION; 0 means that the key must not exist"},
@@ -150,7 +150,7 @@ const std::vector<command_usage> commands = {
      "Compares a key, or a directory if KEY ends with /. FROM defaults to the oldest\n"
      "revision in the member's history, and TO to the current revision.",
      "diff /billing/ 1200\ndiff / 1200 1300 --json"},
-    {"rollback", "KEY REVISION", "yes dry-run keep-secrets comment actor",
+    {"rollback", "KEY REVISION", "yes dry-run partial comment actor",
      "restore a key or a directory/ to a revision",
      "Shows what would change, and asks for confirmation. Keys that didn't exist\n"
      "at that revision are erased. Without --stages it implies --now.",

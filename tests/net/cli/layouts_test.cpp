@@ -125,9 +125,11 @@ TEST_CASE("cli: an export of the imported, parent or child directory has the fil
 TEST_CASE("cli: a typed dump carries layouts to another directory") {
   const files::file_document file = yaml_document("a: {'b/c': '1', d: null}", "/from/");
   const std::string text = layouts_to_text(layouts_of(file.tree, file.layout), "/from/");
-  std::optional<std::string> read;
-  CHECK(value_of(from_dump(to_dump(file.tree, text), "f", &read)) == file.tree);
-  CHECK(read == text);
+  const std::vector<std::string> secrets{"a/b/c", " with\nspaces "};
+  dump_details read;
+  CHECK(value_of(from_dump(to_dump(file.tree, {text, secrets}), "f", &read)) == file.tree);
+  CHECK(read.layouts == text);
+  CHECK(read.secrets == secrets);
   CHECK(layouts_from_text(text, "/to/") == layouts_of({{}, "/to/"}, file.layout));
   CHECK_THROWS_AS((void)layouts_from_text(text.substr(0, text.size() - 1), "/to/"), command_error);
 }

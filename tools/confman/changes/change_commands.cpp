@@ -95,10 +95,10 @@ std::optional<plan> plan_listed_rollback(cluster& in, const std::string& key, st
   if (then == past->end()) return std::nullopt;
   if (then->value_lost)
     throw command_error(
-        exit_code::no,
-        fmt::format("the value of {} at revision {} was not kept, because it is a secret or too "
-                    "large: write it again with `confman put`, or take it from a backup",
-                    word(key), revision));
+        failure(errc::compacted,
+                fmt::format("the value of {} at revision {} was not kept, because it is a secret or too "
+                            "large: write it again with `confman put`, or take it from a backup",
+                            word(key), revision)));
   if (!now) return plan_rollback({{key, then->after}});
   return plan_rollback({{key, then->after, now->value, 0, now->written, now->owned}});
 }
@@ -122,15 +122,22 @@ plan plan_rollback_to(cluster& in, const std::string& key, std::uint64_t revisio
   return changes;
 }
 
-// The history has no earlier secrets, so one that has changed keeps a whole directory from being restored.
-// `skipped` gets the secrets that were written or erased after `revision`, or may have been.
-plan plan_without_secrets(cluster& in, const std::string& what, std::uint64_t revision,
-                          std::vector<std::string>& skipped) {
+// These keys were written or erased after the revision of a rollback, or may have been, and stay as they are.
+struct skipped_keys {
+  bool only_secrets = false;  // Any other key whose earlier value is lost is an error.
+  std::vector<std::string> secrets{};
+  std::vector<std::string> lost{};
+};
+
+// The history has no earlier secrets or large values, and only the latest versions of a busy key. One such
+// key would keep a whole directory from being restored.
+plan plan_partial_rollback(cluster& in, const std::string& what, std::uint64_t revision,
+                           skipped_keys& skipped) {
   const secret_keys secrets = read_secrets(in, what);
   result<plan> whole = unless(errc::compacted, [&] { return plan_rollback_to(in, what, revision); });
   if (whole) {
     std::erase_if(*whole, [&](const key_change& c) {
-      return secrets.covers(c.key) && (skipped.push_back(c.key), true);
+      return secrets.covers(c.key) && (skipped.secrets.push_back(c.key), true);
     });
     return *std::move(whole);
   }
@@ -139,22 +146,30 @@ plan plan_without_secrets(cluster& in, const std::string& what, std::uint64_t re
   std::erase_if(keys, [&](const item& one) {
     return one.owned || one.written.revision <= revision || is_hidden(one.key, what);
   });
-  const auto is_secret = [&](const item& one) { return secrets.covers(one.key); };
   result<control::key_names> erased = in.ask(control::list_erased{what});
   if (!erased) throw command_error(whole.error());
   for (std::string& key : erased->keys)
     if (!is_hidden(key, what)) keys.push_back({std::move(key)});
-  if (std::ranges::none_of(keys, is_secret)) throw command_error(whole.error());
+  const auto is_secret = [&](const item& one) { return secrets.covers(one.key); };
+  if (skipped.only_secrets && std::ranges::none_of(keys, is_secret)) throw command_error(whole.error());
   plan changes;
   for (const item& one : keys) {
     if (is_secret(one)) {
-      skipped.push_back(one.key);
+      skipped.secrets.push_back(one.key);
       continue;
     }
-    // The error says that the key existed neither then nor now.
-    if (result<plan> own = unless(errc::bad_option, [&] { return plan_rollback_to(in, one.key, revision); }))
+    result<plan> own = attempt([&] { return plan_rollback_to(in, one.key, revision); });
+    if (own)
       std::ranges::move(*own, std::back_inserter(changes));
+    else if (own.error().code == errc::compacted && !skipped.only_secrets)
+      skipped.lost.push_back(one.key);
+    else if (own.error().code != errc::bad_option)  // That key existed neither then nor now.
+      throw command_error(own.error());
   }
+  if (changes.empty() && (skipped.secrets.empty() || !skipped.lost.empty()))
+    throw command_error(whole.error());
+  if (!skipped.only_secrets)
+    tell("confman: keys that were erased and have left the history are not restored");
   std::ranges::sort(changes, {}, &key_change::key);
   return changes;
 }
@@ -162,11 +177,11 @@ plan plan_without_secrets(cluster& in, const std::string& what, std::uint64_t re
 // Returns what differs between two revisions, from the rollbacks to each of them.
 std::vector<key_change> diff_by_durable_history(cluster& in, const std::string& what, std::uint64_t from,
                                                 std::optional<std::uint64_t> to) {
-  std::vector<std::string> secrets, later_secrets;
+  skipped_keys skipped{.only_secrets = true}, later{.only_secrets = true};
   std::map<std::string, key_change> found;
-  for (key_change& c : plan_without_secrets(in, what, from, secrets))
+  for (key_change& c : plan_partial_rollback(in, what, from, skipped))
     found[c.key] = {c.key, std::move(c.after), std::move(c.before), 0, {c.before_revision}};
-  for (key_change& c : to ? plan_without_secrets(in, what, *to, later_secrets) : plan()) {
+  for (key_change& c : to ? plan_partial_rollback(in, what, *to, later) : plan()) {
     key_change& both = found.try_emplace(c.key, key_change{c.key, c.before}).first->second;
     both.after = std::move(c.after);
     both.made = {};
@@ -179,7 +194,7 @@ std::vector<key_change> diff_by_durable_history(cluster& in, const std::string& 
         c.made = now->written;
     changes.push_back(std::move(c));
   }
-  for (const std::string& key : secrets)
+  for (const std::string& key : skipped.secrets)
     tell(fmt::format("the secret {} has changed after revision {}", word(key), from));
   return changes;
 }
@@ -280,19 +295,21 @@ void run_rollback(const invocation& asked) {
   writer out(in, explained);
   out.checks().guard_against_rollouts(
       [&](const std::string& other) { return key.ends_with('/') ? other.starts_with(key) : other == key; });
-  std::vector<std::string> kept_secrets;
-  result<plan> whole = asked.has("keep-secrets")
-                           ? plan_without_secrets(in, key, revision, kept_secrets)
+  skipped_keys skipped;
+  result<plan> whole = asked.has("partial")
+                           ? plan_partial_rollback(in, key, revision, skipped)
                            : unless(errc::compacted, [&] { return plan_rollback_to(in, key, revision); });
   if (!whole) {
-    const bool has_remedy =
-        key.ends_with('/') && attempt([&] { return plan_without_secrets(in, key, revision, kept_secrets); });
+    const bool has_remedy = key.ends_with('/') && in.is_upgraded();
     throw command_error(
         failure(whole.error().code,
-                whole.error().what + (has_remedy ? ". --keep-secrets restores the other keys" : "")));
+                whole.error().what +
+                    (has_remedy ? ". --partial restores those keys that the history still has" : "")));
   }
-  for (const std::string& secret : kept_secrets)
+  for (const std::string& secret : skipped.secrets)
     tell(fmt::format("confman: the secret {} keeps its present value", word(secret)));
+  for (const std::string& lost : skipped.lost)
+    tell(fmt::format("confman: {} stays as it is, because the history lacks its earlier value", word(lost)));
   plan changes = *std::move(whole);
   if (changes.empty() && !key.ends_with('/') && !in.get(key))
     throw command_error(

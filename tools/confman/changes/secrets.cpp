@@ -14,7 +14,7 @@ bool secret_keys::covers(std::string_view key) const {
 
 std::vector<key_change> secret_keys::marked(std::vector<key_change> changes) const {
   if (!keys_.empty())
-    for (key_change& c : changes) c.secret = covers(c.key);
+    for (key_change& c : changes) c.secret = c.secret || covers(c.key);
   return changes;
 }
 

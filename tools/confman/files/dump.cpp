@@ -5,6 +5,7 @@
 #include <rapidjson/error/en.h>
 
 #include <map>
+#include <sstream>
 
 #include "confman/api/map/limits.hpp"
 #include "confman/detail/base/base64.hpp"
@@ -70,9 +71,7 @@ class dump_reader {
     if (ended_) wrong_usage("more data follows the end of the dump: import one dump at a time");
     if (directory_.empty()) return read_head(line);
     ended_ = line.HasMember("end");
-    if (ended_ && (line.HasMember("layouts") || line.HasMember("layouts_base64")))
-      layouts_ = bytes_in(line, "layouts");
-    if (ended_) return;
+    if (ended_) return read_details(line);
     std::string key = bytes_in(line, "key"), value = bytes_in(line, "value");
     if (line.MemberCount() != 2) wrong_usage("the line has extra fields: keep only one key and its value");
     require_success(validate_key(key));
@@ -83,10 +82,10 @@ class dump_reader {
       wrong_usage(word(key) + " appears twice: remove one");
   }
 
-  files::file_tree finish(std::optional<std::string>* layouts) {
+  files::file_tree finish(dump_details* details) {
     if (!ended_)
       wrong_usage("the dump was cut off: its last line, {\"end\":true}, is missing. Export it again");
-    if (layouts) *layouts = std::move(layouts_);
+    if (details) *details = std::move(details_);
     files::file_tree tree{{}, directory_};
     tree.entries.reserve(entries_.size());
     while (!entries_.empty()) {
@@ -109,21 +108,32 @@ class dump_reader {
     require_success(validate_key(directory_));
   }
 
+  void read_details(const rapidjson::Value& line) {
+    if (line.HasMember("layouts") || line.HasMember("layouts_base64"))
+      details_.layouts = bytes_in(line, "layouts");
+    if (!line.HasMember("secrets") && !line.HasMember("secrets_base64")) return;
+    std::istringstream paths(bytes_in(line, "secrets"));
+    for (std::string path; std::getline(paths, path, '\0');) details_.secrets.push_back(path);
+  }
+
   std::string directory_;
   std::map<std::string, std::string> entries_;
-  std::optional<std::string> layouts_;
+  dump_details details_;
   bool ended_ = false;
 };
 
 }  // namespace
 
-std::string to_dump(const files::file_tree& tree, const std::optional<std::string>& layouts) {
+std::string to_dump(const files::file_tree& tree, const dump_details& details) {
   std::string all = json_line().number("confman_dump", 1).bytes("directory", tree.prefix).finish();
   for (const files::file_entry& entry : tree.entries)
     all += json_line().bytes("key", entry.key).bytes("value", entry.value).finish();
   json_line last;
   last.boolean("end", true);
-  if (layouts) last.bytes("layouts", *layouts);
+  if (details.layouts) last.bytes("layouts", *details.layouts);
+  std::string paths;
+  for (const std::string& path : details.secrets) (paths += path) += '\0';
+  if (!paths.empty()) last.bytes("secrets", paths);
   return all += last.finish();
 }
 
@@ -134,8 +144,7 @@ bool is_dump(std::string_view text) {
   return text.starts_with("\"confman_dump\"");
 }
 
-result<files::file_tree> from_dump(std::string_view text, std::string_view name,
-                                   std::optional<std::string>* layouts) {
+result<files::file_tree> from_dump(std::string_view text, std::string_view name, dump_details* details) {
   // Windows PowerShell decodes a program's output in the console's code page, so converting back is not safe.
   if (is_utf16_dump(text))
     return failure(
@@ -152,7 +161,7 @@ result<files::file_tree> from_dump(std::string_view text, std::string_view name,
       const std::string_view line = take_line(text);
       if (line.find_first_not_of(" \t") != std::string_view::npos) reader.read(line, line.size() == left);
     }
-    return reader.finish(layouts);
+    return reader.finish(details);
   } catch (const command_error& error) {
     return failure(errc::bad_option, fmt::format("{}:{}: {}", name, number, error.what()));
   }

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "changes/secrets.hpp"
 #include "confman/files/file_tree.hpp"
 #include "files/layout_store.hpp"
 
@@ -20,6 +21,7 @@ struct export_source {
   keys_with_layouts read{};  // Its keys have moved to `tree`.
   std::size_t left_out = 0;  // This counts the locks and ephemeral keys.
   bool snapshot = true;      // It is false if the partitions may show different moments.
+  secret_keys secrets{};     // A dump marks these.
 };
 
 // Reads the directory that the command's first argument names.

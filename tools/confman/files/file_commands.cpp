@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "changes/catalogs.hpp"
+#include "changes/undone_changes.hpp"
 #include "commands.hpp"
 #include "confman/detail/platform/path.hpp"
 #include "confman/detail/storage/file_paths.hpp"
@@ -11,6 +13,7 @@
 #include "confman/files/write_file.hpp"
 #include "exit_code.hpp"
 #include "files/dump.hpp"
+#include "files/empty_maps.hpp"
 #include "files/exports.hpp"
 #include "files/layout_store.hpp"
 #include "files/saved_state.hpp"
@@ -80,17 +83,36 @@ struct imported_file {
   files::file_document document{};
   // A folder and a dump without --typed say nothing about types, so their keys keep the stored ones.
   std::optional<layouts> types{};
-  bool blank = false;  // The file has nothing but white space, or is an empty YAML document.
+  bool blank = false;     // The file has nothing but white space, or is an empty YAML document.
+  secret_keys secrets{};  // Only a dump marks its secrets.
 };
 
 imported_file read_dump(const invocation& asked, std::string_view text, const files::read_options& how) {
   for (const std::string_view flag : {"dialect", "document", "root"})
     if (asked.has(flag)) wrong_usage(fmt::format("--{} does not apply to a dump: leave it out", flag));
-  std::optional<std::string> types;
-  files::file_tree tree = value_of(from_dump(text, how.name, &types));
+  dump_details details;
+  files::file_tree tree = value_of(from_dump(text, how.name, &details));
   imported_file read{{asked.arguments.size() == 2 ? moved_to(std::move(tree), how.prefix) : std::move(tree)}};
-  if (types) read.types = layouts_from_text(*types, read.document.tree.prefix);
+  const std::string& directory = read.document.tree.prefix;
+  if (details.layouts) read.types = layouts_from_text(*details.layouts, directory);
+  for (std::string& path : details.secrets) path.insert(0, directory);
+  read.secrets = secret_keys(details.secrets);
   return read;
+}
+
+// Only a program's catalog makes a key secret, and the cluster may not have that catalog yet.
+void hide_secrets(cluster& in, const secret_keys& of_dump, plan& changes) {
+  changes = of_dump.marked(std::move(changes));
+  if (std::ranges::none_of(changes, &key_change::secret)) return;
+  const secret_keys declared = read_secrets(in, "/");
+  const auto exposed = std::ranges::find_if(
+      changes, [&](const key_change& c) { return c.secret && c.after && !declared.covers(c.key); });
+  if (exposed != changes.end())
+    tell(
+        fmt::format("confman: warning: the dump has secrets, such as {}, that no program declares here, so "
+                    "listings and the history will show them. To prevent that, start the program before the "
+                    "import, or run `confman settings add` with its catalog",
+                    word(exposed->key)));
 }
 
 // White space may follow a byte-order mark, and has NUL bytes in UTF-16.
@@ -226,8 +248,9 @@ layout_source source_of(imported_file& file, bool prune) {
 
 std::string typed_text(const files::file_tree& tree, const layouts& live, file_format format,
                        const warning_sink& warn) {
+  const files::file_layout layout = joined(live, tree.prefix, format);
   result<files::exported_document> made =
-      files::export_document(tree, joined(live, tree.prefix, format), format);
+      files::export_document(without_empty_maps(tree, layout), layout, format);
   if (!made) refuse_file(made.error());
   tell_some(made->losses, made->losses.size(), "", "", warn);
   return std::move(made->text);
@@ -307,8 +330,9 @@ void run_import(const invocation& asked) {
   leave_out_records(file.document);
   if (asked.has("no-layout")) file.types = layouts();
   if (is_store(layout.format) && asked.arguments.size() == 1) narrow_to_keys(tree, layout);
-  const std::vector<std::string> nulls = nulls_of(file.document);
+  std::vector<std::string> nulls = nulls_of(file.document);
   const bool prune = asked.has("prune");
+  add_empty_maps(in, file.document, prune);
   out.checks().guard_against_rollouts([&, &wanted = file.document.tree](const std::string& key) {
     return prune ? key.starts_with(wanted.prefix)
                  : std::ranges::binary_search(wanted.entries, key, {}, &files::file_entry::key) ||
@@ -323,15 +347,21 @@ void run_import(const invocation& asked) {
         fmt::format("{} has no values, so --prune would erase all keys below {}. Nothing was changed: "
                     "if that is intended, add --allow-empty",
                     input_name(asked.arguments[0]), word(tree.prefix)));
-  if (!prune) std::ranges::move(notes_on_kept_keys(current, tree, layout), std::back_inserter(notes));
+  std::ranges::move(filled_maps(in, current, tree), std::back_inserter(nulls));
+  std::ranges::sort(nulls);
+  if (!prune) std::ranges::move(notes_on_kept_keys(current, tree, layout, nulls), std::back_inserter(notes));
   tell_some(notes, asked.has("dry-run") ? notes.size() : notes_shown, "note: ", ": --dry-run shows all");
 
   layout_update update(in, source_of(file, prune));
   std::vector<std::string> keys;
   if (asked.has("wait") || prune)
     for (const files::file_entry& entry : tree.entries) keys.push_back(entry.key);
+  const undone_changes undone(current, tree.prefix,
+                              in.certified_actor().empty() ? actor_of(asked) : in.certified_actor());
   plan changes = plan_import(std::move(current), std::move(tree), prune, nulls);
   if (prune) out.checks().refuse_misplaced_file(changes, keys);
+  undone.mention(in, changes);
+  hide_secrets(in, file.secrets, changes);
   const bool unchanged = changes.empty();
   out.propose(std::move(changes), &update, notes);
   if (unchanged) out.checks().report_unchanged(keys);
@@ -402,10 +432,14 @@ std::string export_text(const export_source& source, std::optional<file_format> 
   // Release 0.2.0 had no gflags format, so no script expects its untyped form.
   if (format && (typed || format == file_format::gflags)) return typed_text(tree, live, *format, warn);
   if (format) return untyped_text(tree, live, *format, warn);
-  if (typed) return to_dump(tree, layouts_to_text(live, tree.prefix));
-  if (!live.empty())
+  dump_details details;
+  if (typed)
+    details.layouts = layouts_to_text(live, tree.prefix);
+  else if (!live.empty())
     warn("confman: this dump loses the types and names of imported files: add --typed to keep them");
-  return to_dump(tree);
+  for (const files::file_entry& entry : tree.entries)
+    if (source.secrets.covers(entry.key)) details.secrets.push_back(entry.key.substr(tree.prefix.size()));
+  return to_dump(tree, details);
 }
 
 void run_export(const invocation& asked) {
@@ -414,7 +448,8 @@ void run_export(const invocation& asked) {
   const bool typed = asked.has("typed"), folder = format == file_format::directory;
   std::optional<cluster> in;
   if (!asked.has("state")) in.emplace(asked);
-  const export_source source = in ? read_export(*in, asked, tell) : read_saved_export(asked);
+  export_source source = in ? read_export(*in, asked, tell) : read_saved_export(asked);
+  if (in && !format && !in->on_partitions()) source.secrets = read_strict_secrets(*in, source.tree.prefix);
   const files::file_tree& tree = source.tree;
   const keys_with_layouts& read = source.read;
   warn_of_inexact_export(asked, source);

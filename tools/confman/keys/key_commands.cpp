@@ -1,6 +1,8 @@
 // get, put, erase, ls, tree and txn.
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "changes/catalogs.hpp"
 #include "commands.hpp"
 #include "confman/api/map/limits.hpp"
@@ -130,6 +132,33 @@ void mention_final_newline(const std::string& key, std::string_view value) {
                   word(key), shell_word(key)));
 }
 
+// A script that erases "/$NAME" names the root if the variable is unset.
+void refuse_erase_of_root(cluster& in, const invocation& asked) {
+  if (asked.has("force") || in.on_partitions()) return;
+  const catalog::catalog_set all(read_catalogs(in));
+  for (const auto& [key, declared] : all.keys())
+    if (declared.strict)
+      throw command_error(
+          exit_code::no,
+          fmt::format("erasing / would reset every setting to its default, such as {}. Nothing "
+                      "was changed: name a directory, or add --force",
+                      word(key)));
+}
+
+bool erases_root(const transaction& t) {
+  const std::string items = t.encoded();
+  detail::transaction_reader reader(items);
+  for (detail::transaction_item one; reader.next(one);)
+    if (one.kind == detail::item_kind::erase_below && one.key == "/") return true;
+  return false;
+}
+
+bool is_strict_setting(cluster& in, const std::string& key) {
+  if (in.on_partitions()) return false;
+  const catalog::catalog_set all(read_catalogs(in));
+  return std::ranges::any_of(all.settings_over(key), [](const auto* over) { return over->second.strict; });
+}
+
 // The root is there even if it is empty; other directories are only where keys are.
 key_list list_directory(cluster& in, const invocation& asked, bool values, bool one_level) {
   const std::string directory = asked.directory(0);
@@ -180,6 +209,11 @@ void run_put(const invocation& asked) {
     wrong_usage(fmt::format(
         "VALUE is missing, and standard input is empty. For an empty value write `confman put {} ''`",
         word(key)));
+  if (value->empty() && !given && !asked.has("force") && is_strict_setting(to, key))
+    wrong_usage(
+        fmt::format("{} is empty: the command that should have written it may have failed. For an empty "
+                    "value write `confman put {} ''`",
+                    input_name(asked.has("file") ? asked.text("file") : "-"), shell_word(key)));
   asked.has("dry-run") ? propose_put(to, asked, key, *value) : write_and_print(to, asked, key, value);
   if (!given && (!asked.has("file") || asked.text("file") == "-")) mention_final_newline(key, *value);
 }
@@ -202,6 +236,7 @@ void run_erase(const invocation& asked) {
     found = {*one};
   else
     no_such_key(in, asked, key, "erase");
+  if (directory && key == "/") refuse_erase_of_root(in, asked);
   layout_update update(in, {key, {}, true});
   // A file that has only nulls and empty maps leaves a layout without keys.
   if (found.empty() && !update.plan_after({}).differs)
@@ -241,6 +276,7 @@ void run_txn(const invocation& asked) {
   // An escaped byte takes four.
   txn_text parsed = value_of(parse_txn(read_input(path, 4 * max_transaction_bytes), input_name(path)));
   if (asked.has("dry-run")) return show_txn(asked, parsed.all);
+  if (erases_root(parsed.all)) refuse_erase_of_root(in, asked);
   out.add_note(parsed.all);
   out.checks().check(parsed.all);
   if (out.checks().rolls_out()) return out.checks().roll_out(parsed.all);

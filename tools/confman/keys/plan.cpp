@@ -41,7 +41,8 @@ plan plan_import(std::vector<item> current, files::file_tree wanted, bool prune,
 }
 
 std::vector<std::string> notes_on_kept_keys(const std::vector<item>& current, const files::file_tree& wanted,
-                                            const files::file_layout& layout) {
+                                            const files::file_layout& layout,
+                                            const std::vector<std::string>& nulls) {
   const auto first_from = [&](const std::string& key) {
     return std::ranges::lower_bound(wanted.entries, key, {}, &files::file_entry::key);
   };
@@ -58,7 +59,7 @@ std::vector<std::string> notes_on_kept_keys(const std::vector<item>& current, co
   std::string reported = "\n";  // No key begins with this.
   for (const item& one : current) {
     if (one.owned || one.key.starts_with(reported) || has_value(one.key) ||
-        is_spelled(one.key, files::detail::spelling::null))
+        std::ranges::binary_search(nulls, one.key))
       continue;
     const auto below = first_from(one.key + '/');
     if ((below != wanted.entries.end() && below->key.starts_with(one.key + '/')) ||

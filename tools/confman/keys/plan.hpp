@@ -22,10 +22,11 @@ using plan = std::vector<key_change>;
 [[nodiscard]] plan plan_import(std::vector<item> current, files::file_tree wanted, bool prune,
                                const std::vector<std::string>& nulls = {});
 // Returns a note for each name of the file that is a value there and a map in `current`, or the reverse. An
-// import without --prune keeps the old keys.
+// import without --prune keeps the old keys, except for the sorted `nulls`.
 [[nodiscard]] std::vector<std::string> notes_on_kept_keys(const std::vector<item>& current,
                                                           const files::file_tree& wanted,
-                                                          const files::file_layout& layout);
+                                                          const files::file_layout& layout,
+                                                          const std::vector<std::string>& nulls);
 // `since`: what differs between the revision to go back to and now.
 [[nodiscard]] plan plan_rollback(std::vector<key_change> since);
 // `revert` is the library's transaction that restores the keys `current`.

@@ -29,6 +29,12 @@ def test_settings_are_listed(c):
     c.until_it_prints(("__complete", "put", "/billing/m"), "/billing/mode\n")  # This setting has no key.
 
 
+def test_without_strict_an_empty_file_and_the_root_need_no_force(c):
+    c("put", "/billing/password", "--file", c.file("empty", ""))
+    c("erase", "/", "--yes", "--dry-run").prints("/billing/password")
+    c("erase", "/billing/password")
+
+
 @pytest.mark.usual
 def test_every_writing_command_is_validated(c):
     c.put("/billing/timeout", "400ms")

@@ -1,7 +1,7 @@
 // This strict server has a setting for each kind of rule. SETTINGS adds that many described ones below the
 // directory of PROGRAM. It answers each line of its input, which is a route, a key and a value. The routes
 // are put, commit, check, callback (an async_put from a setting's callback), large (a put in several entries)
-// and client.
+// and client. For the word `routes`, it prints the names in that setting.
 #include <unistd.h>
 
 #include <cereal/cereal.hpp>
@@ -10,6 +10,7 @@
 #include <deque>
 #include <future>
 #include <iostream>
+#include <map>
 #include <string>
 
 #include "confman/client.hpp"
@@ -52,6 +53,8 @@ const confman::setting<std::string> password{
 const confman::setting<int> spare{"/billing/spare", 0, {.check = [](const int& n) -> std::string {
                                     return n <= *workers ? "" : "it exceeds the workers";
                                   }}};
+const confman::setting<std::string> banner{"/billing/banner", "welcome"};
+const confman::setting<std::map<std::string, int>> routes{"/billing/routes", {{"eu", 1}}};
 const confman::setting<int> trigger{"/billing/trigger", 0};
 
 void say(const std::string& line) {
@@ -94,6 +97,12 @@ int main(int argc, char** argv) try {
   say(node.ready() ? "started" : "started, but not ready");
   int answers = 0;
   for (std::string route, key, value; std::cin >> route >> key && std::getline(std::cin >> std::ws, value);) {
+    if (route == "routes") {
+      std::string names;
+      for (const auto& entry : *routes) names += entry.first;
+      say("answer " + std::to_string(++answers) + " routes=" + names + ' ');
+      continue;
+    }
     const confman::failure refused = write(node.map(), route, key, value);
     const char* const verdict = !refused                                   ? "accepted"
                                 : refused.code == confman::errc::bad_value ? "refused"

@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import re
 import subprocess
 import time
 
@@ -33,7 +34,7 @@ class Guarded(Servers):
         process = self.members[i]
         number = process.output().count("answer ") + 1
         process.stdin.write(f"{route} {key} {value}\n".encode())
-        return process.wait_for(rf"answer {number} (accepted|refused|failed.*) ")[1]
+        return process.wait_for(rf"answer {number} (accepted|refused|failed.*|routes=\w*) ")[1]
 
     def become_daemon(self, i):
         """Runs confmand on the directory of member i, and returns its HTTP address."""
@@ -148,12 +149,12 @@ def test_secrets_stay_out_of_listings_and_of_the_way(cluster):
     equal(c.value("/billing/password"), "second secret")
 
     through = ("-a", c.addresses[1], "--yes")
-    c("rollback", "/billing/", before, *through, "--keep-secrets").says("/billing/password keeps")
+    c("rollback", "/billing/", before, *through, "--partial").says("/billing/password keeps")
     equal((c.value("/billing/workers"), c.value("/billing/password")), ("8", "second secret"))
 
     c.put("/billing/workers", "9")
     c("erase", "/billing/password")
-    c("rollback", "/billing/", before, *through, "--keep-secrets").says("/billing/password keeps")
+    c("rollback", "/billing/", before, *through, "--partial").says("/billing/password keeps")
 
     c("put", "/billing/password", "short", "--force")
     with c.turn:
@@ -216,3 +217,88 @@ def test_a_pipeline_works_with_default_options(cluster):
     c("import", c.file("low.yaml", "low: 2\n"), "/billing/range/", "--wait", "--yes", code=1).says("hides it")
     c.put("/big/text", "x" * 100_000)
     c("import", c.file("big.yaml", "text: y\n"), "/big/", "--dry-run").says("unable to undo")
+
+
+def test_a_busy_key_does_not_prevent_a_rollback(cluster):
+    c = cluster(kind=Guarded).begin(3)
+    c.put("/plain/busy", "first")
+    c.put("/plain/large", "x" * 100_000)
+    before = c.put("/plain/calm", "good")
+    for number in range(40):
+        c.put("/plain/busy", str(number))
+    c.put("/plain/large", "small")
+    c.put("/plain/calm", "bad")
+    c("rollback", "/plain/", before, "--yes", code=1).says("/plain/busy", "--partial")
+    equal(c.value("/plain/calm"), "bad")
+    c("rollback", "/plain/", before, "--yes", "--partial").says("/plain/busy stays", "/plain/large stays")
+    equal([c.value(f"/plain/{name}") for name in ("busy", "calm", "large")], ["39", "good", "small"])
+    c("rollback", "/plain/", before, "--yes", "--partial", code=1).says("/plain/busy")
+
+
+def test_an_unset_variable_or_a_failed_command_resets_no_setting(cluster):
+    c = cluster(kind=Guarded).begin(3)
+    c.put("/billing/banner", "hello")
+    c("put", "/billing/banner", "--file", c.file("empty", ""), code=2).says("put /billing/banner ''")
+    c("put", "/billing/banner", "-", code=2).says("is empty")
+    c("erase", "/", "--yes", code=1).says("every setting", "--force")
+    c("txn", stdin="erase-below /\n", code=1).says("every setting")
+    equal((c.value("/billing/banner"), c.value("/billing/workers")), ("hello", "8"))
+    c("put", "/billing/banner", "")
+    c("put", "/undeclared", "--file", "empty")
+    c("erase", "/", "--yes", "--force")
+    equal((c.value("/billing/workers"), c.value("/undeclared")), (None, None))
+
+
+def test_an_empty_map_in_a_file_empties_the_setting(cluster):
+    c = cluster(kind=Guarded).begin(3)
+
+    def routes_after(routes, *flags):
+        text = json.dumps({"routes": routes, "workers": 8})
+        said = c("import", c.file("billing.json", text), "/billing/", "--yes", "--wait", *flags).err
+        assert "old value remains" not in said, said
+        return c.write(1, "routes", "-", "-")
+
+    equal(routes_after({}), "routes=")
+    equal(routes_after({}), "routes=")
+    equal(routes_after({"us": 2}), "routes=us")
+    equal(routes_after({}), "routes=us")  # Without --prune, an import erases nothing.
+    equal(routes_after({}, "--prune"), "routes=")
+    exported = c("export", "/billing/", "--typed", "--format", "json")
+    equal((json.loads(exported.out), exported.err), ({"routes": {}, "workers": 8}, ""))
+    c("import", "-", "--prune", "--yes", stdin=c("export", "/billing/").out).says("nothing to change")
+    c("import", c.file("billing.json", '{"workers": 8}'), "/billing/", "--prune", "--yes", "--wait")
+    equal(c.write(1, "routes", "-", "-"), "routes=eu")
+    c("import", c.file("none.json", "{}"), "/billing/routes/", "--yes").says("put /billing/routes '{}'")
+
+    c.put("/plain/a", "{}")
+    c("import", c.file("plain.json", '{"a": {"b": 1}}'), "/plain/", "--yes").says("old value remains")
+    equal(c.value("/plain/a"), "{}")
+
+
+def test_an_outdated_export_names_the_changes_that_it_undoes(cluster):
+    c = cluster(kind=Guarded).begin(3)
+    for name in "changed", "erased", "edited", "own":
+        c.put(f"/plain/{name}", "1")
+    old = json.loads(c("export", "/plain/", "--format", "json").out)
+    for words in ("put", "/plain/changed", 2), ("erase", "/plain/erased"), ("put", "/plain/added", 2):
+        c(*words, "--actor", "colleague")
+    for name in "changed", "added", "edited":
+        c("put", f"/plain/{name}", 4, "--actor", "colleague")
+    c.put("/plain/own", "2")
+    edited = c.file("plain.json", json.dumps(old | {"edited": "3"}))
+    said = c("import", edited, "/plain/", "--prune", "--yes").err
+    equal(
+        sorted(re.findall(r"overrides the change of /plain/(\w+) by colleague", said)),
+        ["added", "changed", "erased"],
+    )
+    equal(said.count("overrides"), 3)
+
+
+def test_a_dump_marks_its_secrets(cluster):
+    c = cluster(kind=Guarded).begin(3)
+    c.put("/billing/password", "first secret")
+    dump = c("export", "/billing/").out
+    copied = c("import", "-", "/elsewhere/", "--dry-run", stdin=dump).says("such as /elsewhere/password")
+    assert "first secret" not in copied.out + copied.err and "/elsewhere/workers" in copied.out
+    c.put("/billing/password", "second secret")
+    assert "no program declares" not in c("import", "-", "--yes", stdin=dump).err
