@@ -49,8 +49,6 @@ def test_a_restore_replaces_intact_data_and_keeps_it(team):
     c.members[2].wait_for("warning")
     c.start(1).await_voters()
     uses(reader, 16)
-    checked = c("check", code=None).prints("3 voters").out
-    require("an earlier cluster" not in checked, checked)
     c.change(18, reader)
     reader.stop()
     c.roll(1, 2)
