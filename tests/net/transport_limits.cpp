@@ -371,8 +371,10 @@ std::atomic<int> error_of_changing_name{0};
 extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo* req, addrinfo** pai) {
   static const auto real = reinterpret_cast<decltype(&getaddrinfo)>(::dlsym(RTLD_NEXT, "getaddrinfo"));
   const std::string_view host = name ? name : "";
-  if (host == "changing.invalid")
+  if (host == "changing.invalid") {
+    errno = EMFILE;
     return error_of_changing_name != 0 ? error_of_changing_name.load() : real("127.0.0.1", service, req, pai);
+  }
   if (host == "busy.invalid") return EAI_AGAIN;
   if (host != "full.invalid") return real(name, service, req, pai);
   errno = EMFILE;
