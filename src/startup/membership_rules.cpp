@@ -400,7 +400,7 @@ membership_rules::start_verdict membership_rules::verdict(instant now) const noe
   }
   // A deployment may take the next machine down once this server runs, so a member catches up first. On a
   // new disk it also waits for an election: the lost disk may have been the leader's.
-  const bool catches_up = joins && member_ && (member_->status.leader || !directory_.has_joined);
+  const bool catches_up = joins && (!directory_.has_joined || (member_ && member_->status.leader));
   const duration limit =
       reader_.values == value_state::none || catches_up ? options_.ready_timeout : options_.stored_timeout;
   return waited >= limit ? start_verdict::proceed_late : start_verdict::wait;

@@ -30,7 +30,7 @@ def test_a_server_on_a_new_disk_waits_for_a_slow_election(cluster):
     leader, slow = c.leader(), c.followers()[0]
     c.signal(signal.SIGSTOP, slow)
     c.wipe(leader)
-    c.start(leader)
+    c.start(leader, stored_timeout="100ms")  # It ends before the member has started.
     time.sleep(4)
     require("16 workers" not in c.log_of(leader), "the server runs without its vote:", c.log_of(leader))
     c.signal(signal.SIGCONT, slow)
