@@ -29,6 +29,7 @@
 #include "development_place.hpp"
 #include "fork_warning.hpp"
 #include "member_manager.hpp"
+#include "stop_signal.hpp"
 
 namespace confman {
 
@@ -182,8 +183,9 @@ class node::running {
     }
     const bool by_exception = std::uncaught_exceptions() > exceptions_;
     detail::reader_access::settings_of(*map).leave(by_exception);
-    // A short program that was written for release 0.3.0 must not look like a crash loop.
-    if (counted_in_ && !by_exception && !process().strict) counted_in_->uncount_start();
+    // Neither a requested stop nor a short program of release 0.3.0 may look like a crash loop.
+    if (counted_in_ && !by_exception && (!process().strict || detail::startup::has_got_stop_signal()))
+      counted_in_->uncount_start();
     if (member_ && given_.member.snapshot_on_stop) {
       map->stop();
       (void)map->wait();  // A failure is in the log.
@@ -539,6 +541,7 @@ class node::running {
 
 node::node(node_config config, settings& attached) {
   const detail::vocabulary_scope words(detail::startup::host_vocabulary());
+  const detail::startup::stoppable_start while_it_waits;
   running_ = std::make_unique<running>(with_own_place(std::move(config)), attached, std::nullopt);
 }
 

@@ -394,6 +394,7 @@ client_options read_client(const option_sources& from, const given_options& give
 }  // namespace
 
 std::optional<std::string> host_words(std::string_view code) {
+  if (code == "recover") return "`confman recover`";
   const known_option* const known = option_of_field(code, program_kind::host);
   if (known == nullptr) return std::nullopt;
   const given_option* const one = options_in_use != nullptr ? options_in_use->find(known->name) : nullptr;

@@ -1,9 +1,11 @@
+#include "stop_signal.hpp"
+
+#include <atomic>
 #include <csignal>
 
 #include "confman/node.hpp"
 
 #if defined(_WIN32)
-#include <atomic>
 #include <chrono>
 #include <thread>
 #else
@@ -17,6 +19,49 @@
 
 namespace confman {
 
+namespace detail::startup {
+
+namespace {
+
+std::atomic<bool> got_stop_signal{false};
+
+#if defined(__linux__)
+void end_process(int number) {
+  ::_exit(128 + number);
+}
+
+// The application's own handlers stay as they are.
+void replace_handler_of_process_1(void (*expected)(int), void (*wanted)(int)) noexcept {
+  if (::getpid() != 1) return;
+  for (const int number : {SIGTERM, SIGINT}) {
+    struct sigaction action {};
+    if (::sigaction(number, nullptr, &action) != 0 || action.sa_handler != expected) continue;
+    action.sa_handler = wanted;
+    (void)::sigaction(number, &action, nullptr);
+  }
+}
+#endif
+
+}  // namespace
+
+bool has_got_stop_signal() noexcept {
+  return got_stop_signal;
+}
+
+stoppable_start::stoppable_start() noexcept {
+#if defined(__linux__)
+  replace_handler_of_process_1(SIG_DFL, end_process);
+#endif
+}
+
+stoppable_start::~stoppable_start() {
+#if defined(__linux__)
+  replace_handler_of_process_1(end_process, SIG_DFL);
+#endif
+}
+
+}  // namespace detail::startup
+
 #if defined(_WIN32)
 
 int wait_for_stop_signal() {
@@ -27,6 +72,7 @@ int wait_for_stop_signal() {
   while (received == 0) std::this_thread::sleep_for(std::chrono::milliseconds(100));
   (void)std::signal(SIGTERM, before_term);
   (void)std::signal(SIGINT, before_int);
+  detail::startup::got_stop_signal = true;
   return received;
 }
 
@@ -75,6 +121,7 @@ int wait_for_stop_signal() {
   (void)::sigaction(SIGINT, &before_int, nullptr);
   write_end = -1;
   for (const int end : ends) (void)::close(end);
+  detail::startup::got_stop_signal = true;
   return number;
 }
 

@@ -1,5 +1,7 @@
 """The README's program keeps its setting up to date. The packages run their own build as TEST_BILLING."""
 
+import os
+import re
 import signal
 from pathlib import Path
 
@@ -49,3 +51,32 @@ def test_an_error_of_the_disk_thread_names_the_variable(cluster):
     Path(c.data(3), "identity").unlink()
     assert c.start(3, kind="member").members[3].wait(20) == 1
     assert "start it with CONFMAN_JOIN" in c.members[3].output()
+
+
+def test_sigterm_ends_a_container_that_waits_for_its_cluster(machine, cluster):
+    c = cluster(*(machine(f"billing-{i}") for i in range(3)), ready_timeout="10m")
+    c.member_prefix = ["unshare", "--pid", "--fork", "--kill-child"]
+    container = c.start(1).members[1]
+    container.wait_for("can't connect")
+    os.kill(int(Path(f"/proc/{container.pid}/task/{container.pid}/children").read_text()), signal.SIGTERM)
+    assert container.wait(20) == 128 + signal.SIGTERM
+
+
+def test_quick_restarts_after_a_change_are_no_crash_loop(cluster):
+    c = cluster().start().wait_healthy()
+    change(c, 16, c.nodes)
+    for _ in range(5):
+        c.restart(3).members[3].wait_for("16 workers")
+        assert "runs have each ended" not in c.members[3].output()
+        eventually(lambda: handles_sigterm(c.members[3]), "the program waits for its signal")
+
+
+def handles_sigterm(process):
+    caught = re.search(r"SigCgt:\s*(\w+)", Path(f"/proc/{process.pid}/status").read_text())[1]
+    return int(caught, 16) >> (signal.SIGTERM - 1) & 1
+
+
+def test_a_lost_majority_is_explained_with_the_command(cluster):
+    c = cluster(ready_timeout="1s").start().wait_healthy()
+    c.wipe(1, 2)
+    c.start(1).members[3].wait_for("permanently lost, `confman recover` creates")
