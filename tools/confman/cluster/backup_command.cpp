@@ -75,8 +75,10 @@ backup_source up_to_date_member(const invocation& asked) {
 
 void run_backup(const invocation& asked) {
   const std::string& path = asked.arguments[0];
-  if (path == "-")
-    wrong_usage("a backup can't go to standard output, because it is verified after writing: specify a file");
+  if (path == "-" || path == "/dev/stdout" || detail::kind_of_file(path) == detail::file_kind::other)
+    wrong_usage(
+        "a backup can't go to standard output or a pipe, because it is verified after writing: "
+        "specify a file");
   const std::filesystem::path folder = value_of(detail::to_path(path)).parent_path() / ".";
   if (const std::string why = detail::why_not_writable(detail::from_path(folder)); !why.empty())
     wrong_usage(fmt::format("can't write {}: {}", path, why));

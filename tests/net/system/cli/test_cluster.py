@@ -181,6 +181,7 @@ def test_members_fail(c):
     c("members").says("out of date")
     c.until_it_says(("backup", "old", "--timeout", "1s"), "could miss recent writes", "--stale", code=3)
     c("backup", "old", "--stale")
+    c("backup", "/dev/stdout", "--stale", code=2).says("standard output or a pipe")
     c.kill(leader)
     c("status", "--timeout", "1s", code=3).says(c.addresses[1])
     c.start().wait_healthy()
