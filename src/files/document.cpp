@@ -10,9 +10,9 @@ namespace confman::files::detail {
 
 namespace {
 
-void note_duplicate(const source& from, std::size_t at, std::string_view name, std::size_t earlier_line) {
-  from.note(at, fmt::format("{} is also defined in line {}: the last definition counts",
-                            confman::detail::quoted(name), earlier_line));
+std::string duplicate_text(std::string_view name, std::size_t earlier_line) {
+  return fmt::format("{} is also defined in line {}: the last definition counts",
+                     confman::detail::quoted(name), earlier_line);
 }
 
 }  // namespace
@@ -82,7 +82,7 @@ file_tree key_collector::finish() {
         from_.refuse(all_[i].at, fmt::format("{} is already defined in line {}: remove one of them",
                                              tree.entries.back().key, line));
       }
-      note_duplicate(from_, all_[i].at, tree.entries.back().key, line);
+      from_.note(all_[i].at, duplicate_text(tree.entries.back().key, line));
       tree.entries.pop_back();
     }
     tree.entries.push_back(std::move(all_[i].entry));
@@ -113,7 +113,7 @@ void sort_members(const source& from, std::span<node> members) {
             fmt::format("{} is already defined in line {}: remove one of them, or merge their contents",
                         confman::detail::quoted(end->name), line));
       } else {
-        note_duplicate(from, end->name_at, end->name, line);
+        from.note_duplicate(end->name_at, duplicate_text(end->name, line));
       }
     }
     std::reverse(first, end);

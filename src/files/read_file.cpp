@@ -334,6 +334,8 @@ file_document read_text(std::string_view bytes, file_format format, const docume
   if (failed) refuse_problems(found, read ? failure() : read.error());
   file_document document = *std::move(read);
   for (const auto& note : found.notes) document.notes.push_back(note.second);
+  if (options.on_duplicate && (format == file_format::json || format == file_format::yaml))
+    for (const auto& note : found.duplicates) options.on_duplicate(note.second);
   return document;
 }
 

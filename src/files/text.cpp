@@ -93,6 +93,12 @@ void source::note(std::size_t offset, std::string_view what) const {
                         with_position(offset, last ? "further notes are left out" : what));
 }
 
+void source::note_duplicate(std::size_t offset, std::string_view what) const {
+  note(offset, what);
+  if (!strict() && found_->duplicates.size() < max_findings)
+    found_->duplicates.emplace(offset, with_position(offset, what));
+}
+
 void source::refuse_invisible(std::size_t offset, std::string_view plain) const {
   constexpr std::string_view spaces[] = {"\u00a0", "\u200b", "\u202f", "\u2060", "\ufeff"};
   for (const std::string_view space : spaces) {

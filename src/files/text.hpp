@@ -66,6 +66,7 @@ struct findings {
   // Both are sorted by offset. A YAML alias repeats a finding, which is then kept once.
   std::map<std::pair<std::size_t, std::string>, std::errc> problems{};
   std::set<std::pair<std::size_t, std::string>> notes{};
+  std::set<std::pair<std::size_t, std::string>> duplicates{};  // These notes also go to on_duplicate.
 };
 
 // Text with its name. Places are offsets in bytes; people are told lines and columns, which count characters.
@@ -89,6 +90,8 @@ class source {
   void problem(std::size_t offset, std::string_view what, std::errc code = std::errc::bad_message) const;
   // Tells the user of read_document() about a decision.
   void note(std::size_t offset, std::string_view what) const;
+  // Also records the note in findings::duplicates.
+  void note_duplicate(std::size_t offset, std::string_view what) const;
   // Refuses text without quotes that begins or ends with a space that nobody sees as one: a no-break space,
   // or one without width. They come from web pages. Unless the source is strict, it only makes a note.
   void refuse_invisible(std::size_t offset, std::string_view plain) const;

@@ -45,7 +45,7 @@ add_executable(confman_cli
   cluster/backup_command.cpp cluster/backup_file.cpp cluster/cluster.cpp cluster/connection.cpp
   cluster/member_commands.cpp cluster/metrics_command.cpp cluster/restore_commands.cpp
   cluster/secret_commands.cpp cluster/surveys.cpp
-  files/empty_maps.cpp files/file_commands.cpp files/layout_store.cpp files/saved_state.cpp
+  files/file_commands.cpp files/layout_store.cpp files/map_settings.cpp files/saved_state.cpp
   files/sync_command.cpp files/synced_file.cpp
   hosts/host_commands.cpp hosts/space_hints.cpp
   keys/key_commands.cpp keys/watch_command.cpp keys/writer.cpp

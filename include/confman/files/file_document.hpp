@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -23,6 +24,9 @@ struct document_options {
   std::optional<std::size_t> document{};
   // A file that consists of a list or a single value needs this name for its key.
   std::string root{};
+  // If set, it gets the note on each name that a map of a JSON or YAML file has twice, which YAML forbids. It
+  // runs on the calling thread, before a successful read returns.
+  std::function<void(const std::string& note)> on_duplicate{};
 };
 
 // A file_document is the result of reading a file.

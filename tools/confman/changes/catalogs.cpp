@@ -71,6 +71,16 @@ secret_keys read_strict_secrets(cluster& in, const std::string& prefix) {
   return secret_keys(value_of(in.ask(control::list_secrets{prefix})).strict);
 }
 
+std::optional<std::string> find_strict_setting(cluster& in, const std::string& name) {
+  if (in.on_partitions()) return std::nullopt;
+  const catalog::catalog_set all(read_catalogs(in));
+  for (const auto& [key, declared] : all.keys())
+    if (declared.strict && ((name.ends_with('/') && key.starts_with(name)) || name == key ||
+                            (declared.takes_keys && belongs_to(name, key))))
+      return std::string(key);
+  return std::nullopt;
+}
+
 std::vector<catalog::entry> read_live_catalogs(cluster& in, bool pinned) {
   std::set<catalog::catalog_hash> wanted;
   for (const control::catalog_summary& one : catalog_summaries(in))

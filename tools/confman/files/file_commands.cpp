@@ -13,9 +13,9 @@
 #include "confman/files/write_file.hpp"
 #include "exit_code.hpp"
 #include "files/dump.hpp"
-#include "files/empty_maps.hpp"
 #include "files/exports.hpp"
 #include "files/layout_store.hpp"
+#include "files/map_settings.hpp"
 #include "files/saved_state.hpp"
 #include "hosts/space_hints.hpp"
 #include "keys/writer.hpp"
@@ -83,8 +83,9 @@ struct imported_file {
   files::file_document document{};
   // A folder and a dump without --typed say nothing about types, so their keys keep the stored ones.
   std::optional<layouts> types{};
-  bool blank = false;     // The file has nothing but white space, or is an empty YAML document.
-  secret_keys secrets{};  // Only a dump marks its secrets.
+  bool blank = false;       // The file has nothing but white space, or is an empty YAML document.
+  secret_keys secrets{};    // Only a dump marks its secrets.
+  std::string duplicate{};  // This note is about the first name that a map has twice.
 };
 
 imported_file read_dump(const invocation& asked, std::string_view text, const files::read_options& how) {
@@ -193,7 +194,12 @@ imported_file read_import(const invocation& asked) {
         "--prune erases keys that are not in the file: specify the DIRECTORY to prune (/ for the whole map)");
   if (!folder) limit_by_size(how.reading, text.size());
   const bool has_markup = has_more_than_comments(text);
+  std::string duplicate;
+  how.on_duplicate = [&duplicate](const std::string& note) {
+    duplicate = duplicate.empty() ? note : duplicate;
+  };
   imported_file read{read_content(path, std::move(text), stream, how), {}, blank};
+  read.duplicate = duplicate;
   const std::vector<files::detail::layout_entry> of_empty_document{{"", files::detail::spelling::null}};
   if (has_markup && read.document.layout.format == file_format::yaml &&
       read.document.layout.entries == of_empty_document)
@@ -332,6 +338,9 @@ void run_import(const invocation& asked) {
   if (is_store(layout.format) && asked.arguments.size() == 1) narrow_to_keys(tree, layout);
   std::vector<std::string> nulls = nulls_of(file.document);
   const bool prune = asked.has("prune");
+  // A merge can leave a section twice, and the last one would replace all values of the first.
+  if (!file.duplicate.empty() && !asked.has("force") && find_strict_setting(in, tree.prefix))
+    wrong_usage(file.duplicate + ". Nothing was changed: merge the two definitions, or add --force");
   add_empty_maps(in, file.document, prune);
   out.checks().guard_against_rollouts([&, &wanted = file.document.tree](const std::string& key) {
     return prune ? key.starts_with(wanted.prefix)
@@ -349,7 +358,10 @@ void run_import(const invocation& asked) {
                     input_name(asked.arguments[0]), word(tree.prefix)));
   std::ranges::move(filled_maps(in, current, tree), std::back_inserter(nulls));
   std::ranges::sort(nulls);
-  if (!prune) std::ranges::move(notes_on_kept_keys(current, tree, layout, nulls), std::back_inserter(notes));
+  if (!prune) {
+    std::ranges::move(notes_on_kept_keys(current, tree, layout, nulls), std::back_inserter(notes));
+    std::ranges::move(notes_on_kept_entries(in, current, tree, nulls), std::back_inserter(notes));
+  }
   tell_some(notes, asked.has("dry-run") ? notes.size() : notes_shown, "note: ", ": --dry-run shows all");
 
   layout_update update(in, source_of(file, prune));

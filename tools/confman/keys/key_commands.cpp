@@ -1,8 +1,6 @@
 // get, put, erase, ls, tree and txn.
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "changes/catalogs.hpp"
 #include "commands.hpp"
 #include "confman/api/map/limits.hpp"
@@ -134,15 +132,12 @@ void mention_final_newline(const std::string& key, std::string_view value) {
 
 // A script that erases "/$NAME" names the root if the variable is unset.
 void refuse_erase_of_root(cluster& in, const invocation& asked) {
-  if (asked.has("force") || in.on_partitions()) return;
-  const catalog::catalog_set all(read_catalogs(in));
-  for (const auto& [key, declared] : all.keys())
-    if (declared.strict)
-      throw command_error(
-          exit_code::no,
-          fmt::format("erasing / would reset every setting to its default, such as {}. Nothing "
-                      "was changed: name a directory, or add --force",
-                      word(key)));
+  if (asked.has("force")) return;
+  if (const std::optional<std::string> setting = find_strict_setting(in, "/"))
+    throw command_error(exit_code::no,
+                        fmt::format("erasing / would reset every setting to its default, such as {}. Nothing "
+                                    "was changed: name a directory, or add --force",
+                                    word(*setting)));
 }
 
 bool erases_root(const transaction& t) {
@@ -151,12 +146,6 @@ bool erases_root(const transaction& t) {
   for (detail::transaction_item one; reader.next(one);)
     if (one.kind == detail::item_kind::erase_below && one.key == "/") return true;
   return false;
-}
-
-bool is_strict_setting(cluster& in, const std::string& key) {
-  if (in.on_partitions()) return false;
-  const catalog::catalog_set all(read_catalogs(in));
-  return std::ranges::any_of(all.settings_over(key), [](const auto* over) { return over->second.strict; });
 }
 
 // The root is there even if it is empty; other directories are only where keys are.
@@ -209,7 +198,7 @@ void run_put(const invocation& asked) {
     wrong_usage(fmt::format(
         "VALUE is missing, and standard input is empty. For an empty value write `confman put {} ''`",
         word(key)));
-  if (value->empty() && !given && !asked.has("force") && is_strict_setting(to, key))
+  if (value->empty() && !given && !asked.has("force") && find_strict_setting(to, key))
     wrong_usage(
         fmt::format("{} is empty: the command that should have written it may have failed. For an empty "
                     "value write `confman put {} ''`",

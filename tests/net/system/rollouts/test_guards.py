@@ -302,3 +302,16 @@ def test_a_dump_marks_its_secrets(cluster):
     assert "first secret" not in copied.out + copied.err and "/elsewhere/workers" in copied.out
     c.put("/billing/password", "second secret")
     assert "no program declares" not in c("import", "-", "--yes", stdin=dump).err
+
+
+def test_a_merged_file_loses_no_values_unnoticed(cluster):
+    c = cluster(kind=Guarded).begin(3)
+    twice = c.file("twice.yaml", "billing:\n  workers: 9\nbilling:\n  shards: 4\n")
+    c("import", twice, "/", "--prune", "--yes", code=2).says("twice.yaml:3:1", "line 1", "--force")
+    equal(c.value("/billing/workers"), "8")
+    c("import", twice, "/plain/", "--yes").says("the last definition counts")
+
+    c("import", c.file("two.yaml", "routes: {eu: 1, us: 2}\n"), "/billing/", "--yes")
+    fewer = c("import", c.file("one.yaml", "routes: {eu: 1}\n"), "/billing/", "--yes")
+    fewer.says("/billing/routes keeps entries", "/billing/routes/us")
+    assert "keeps entries" not in c("import", c.file("other.yaml", "shards: 4\n"), "/billing/", "--yes").err

@@ -1,8 +1,9 @@
-#include "files/empty_maps.hpp"
+#include "files/map_settings.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <string_view>
 
 #include "changes/catalogs.hpp"
@@ -19,6 +20,11 @@ std::vector<std::string> empty_maps_of(const files::file_layout& layout, const s
   for (const files::detail::layout_entry& entry : layout.entries)
     if (entry.as == files::detail::spelling::empty_map) keys.push_back(directory + entry.path);
   return keys;
+}
+
+bool has_keys_below(const files::file_tree& tree, const std::string& directory) {
+  const auto below = std::ranges::lower_bound(tree.entries, directory, {}, &files::file_entry::key);
+  return below != tree.entries.end() && below->key.starts_with(directory);
 }
 
 // Returns the setting or the struct's field at or above `key` that is a map, or nothing. Catalogs list a map
@@ -66,15 +72,34 @@ void add_empty_maps(cluster& in, files::file_document& file, bool prune) {
 std::vector<std::string> filled_maps(cluster& in, const std::vector<item>& current,
                                      const files::file_tree& wanted) {
   std::vector<std::string> keys;
-  for (const item& one : current) {
-    if (one.value != empty_map) continue;
-    const auto below = std::ranges::lower_bound(wanted.entries, one.key + '/', {}, &files::file_entry::key);
-    if (below != wanted.entries.end() && below->key.starts_with(one.key + '/')) keys.push_back(one.key);
-  }
+  for (const item& one : current)
+    if (one.value == empty_map && has_keys_below(wanted, one.key + '/')) keys.push_back(one.key);
   if (keys.empty() || in.on_partitions()) return {};
   const catalog::catalog_set all(read_catalogs(in));
   std::erase_if(keys, [&all](const std::string& key) { return declared_map_over(all, key).empty(); });
   return keys;
+}
+
+std::vector<std::string> notes_on_kept_entries(cluster& in, const std::vector<item>& current,
+                                               const files::file_tree& wanted,
+                                               const std::vector<std::string>& nulls) {
+  std::vector<std::string> notes;
+  std::optional<catalog::catalog_set> all;
+  std::string reported;
+  for (const item& one : current) {
+    if (one.owned || std::ranges::binary_search(nulls, one.key) ||
+        std::ranges::binary_search(wanted.entries, one.key, {}, &files::file_entry::key))
+      continue;
+    if (!all) all.emplace(in.on_partitions() ? std::vector<catalog::entry>() : read_catalogs(in));
+    const std::string map(declared_map_over(*all, one.key));
+    if (map.empty() || map == one.key || map == reported || !has_keys_below(wanted, map + '/')) continue;
+    reported = map;
+    notes.push_back(
+        fmt::format("the map {} keeps entries that the file lacks, such as {}: add --prune, or erase them "
+                    "with `confman erase`",
+                    word(map), word(one.key)));
+  }
+  return notes;
 }
 
 files::file_tree without_empty_maps(files::file_tree tree, const files::file_layout& layout) {
