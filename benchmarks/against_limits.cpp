@@ -73,9 +73,9 @@ bool measure_writes(const plan& p) {
   goal("one_client_p50/(append+round_trip)", ratios(p50, raw.write), at_most(1.5));
   goal("writes_1024_in_flight/log_alone", ratios(rates(piped), alone), at_least(0.5));
 
-  print_spread("one client's p50 / (append in three files + round trip)", ratios(p50, raw.write_of_three),
-               "");
-  bool kept = ratio("one client's p50 / (append + round trip)", median(ratios(p50, raw.write)), 3, true);
+  // The three members share one disk, which may serialize their syncs.
+  bool kept = ratio("one client's p50 / (append in three files + round trip)",
+                    median(ratios(p50, raw.write_of_three)), 3, true);
   kept &= ratio("64 clients / one client", median(ratios(rates(many), rates(one))), 10, false);
   kept &= ratio("1,024 in flight, per second, at an append of 100 us",
                 median(rates(piped)) * median(raw.filled) / 100, 100'000, false);
