@@ -221,8 +221,11 @@ failure machine_directory::lock() {
   // A member refuses a new directory that holds a reader's files.
   const std::string state = in(path_, readers::state_file_name);
   if (is_present(state + ".new")) (void)files_->remove(state + ".new");
-  if (is_present(state))
-    if (failure refused = files_->rename(state, in(own_, readers::state_file_name))) return refused;
+  if (is_present(state)) {
+    const std::string moved = in(own_, readers::state_file_name);
+    if (failure refused = files_->rename(state, moved)) return refused;
+    if (loaded_) loaded_->second = moved;
+  }
   if (is_present(own_ + moving_name)) return move_aside(true);
   // A process may have ended before the last sync of move_aside(). A power loss would then resume that move
   // with the files of the new directory.

@@ -37,7 +37,10 @@ void replace_handler_of_process_1(void (*expected)(int), void (*wanted)(int)) no
     struct sigaction action {};
     if (::sigaction(number, nullptr, &action) != 0 || action.sa_handler != expected) continue;
     action.sa_handler = wanted;
-    (void)::sigaction(number, &action, nullptr);
+    // Another thread may have installed a handler meanwhile.
+    struct sigaction replaced {};
+    if (::sigaction(number, &action, &replaced) == 0 && replaced.sa_handler != expected)
+      (void)::sigaction(number, &replaced, nullptr);
   }
 }
 #endif
