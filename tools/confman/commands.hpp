@@ -23,7 +23,8 @@ void run_rollback(const invocation& asked);
 void run_import(const invocation& asked);
 void run_export(const invocation& asked);
 // Returns the keys that `import` would write, with these arguments and flags. It needs no cluster.
-[[nodiscard]] files::file_tree keys_of_import(const invocation& asked);
+// `is_strict` says whether the keys are for a strict program.
+[[nodiscard]] files::file_tree keys_of_import(const invocation& asked, bool is_strict);
 // sync_command.cpp
 void run_sync(const invocation& asked);
 // settings_commands.cpp

@@ -28,8 +28,9 @@ void require_upgrade(cluster& in, std::string_view what);
 [[nodiscard]] secret_keys read_secrets(cluster& in, const std::string& prefix);
 // Returns those of them that a strict program declares. JSON listings hide only these.
 [[nodiscard]] secret_keys read_strict_secrets(cluster& in, const std::string& prefix);
-// Returns a setting of a strict program that reads `name`, or lies below it if it ends with a slash.
-[[nodiscard]] std::optional<std::string> find_strict_setting(cluster& in, const std::string& name);
+// Returns a setting of a strict program that reads one of the keys, or lies below one of the directories.
+[[nodiscard]] std::optional<std::string> find_strict_setting(cluster& in,
+                                                             const std::vector<std::string>& names);
 // Returns the binding catalogs that processes run, and with `pinned` also those that were added by hand.
 [[nodiscard]] std::vector<catalog::entry> read_live_catalogs(cluster& in, bool pinned);
 // Returns the stored keys beside the settings of `own` that neither it nor `others` declare or close.

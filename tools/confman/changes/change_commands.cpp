@@ -147,7 +147,12 @@ plan plan_partial_rollback(cluster& in, const std::string& what, std::uint64_t r
     return one.owned || one.written.revision <= revision || is_hidden(one.key, what);
   });
   result<control::key_names> erased = in.ask(control::list_erased{what});
-  if (!erased) throw command_error(whole.error());
+  if (!erased && skipped.only_secrets) throw command_error(whole.error());
+  if (!erased)
+    throw command_error(
+        failure(erased.error().code,
+                "--partial needs the list of erased keys, which members of release 0.3.0 lack: " +
+                    erased.error().what));
   for (std::string& key : erased->keys)
     if (!is_hidden(key, what)) keys.push_back({std::move(key)});
   const auto is_secret = [&](const item& one) { return secrets.covers(one.key); };
@@ -300,7 +305,7 @@ void run_rollback(const invocation& asked) {
                            ? plan_partial_rollback(in, key, revision, skipped)
                            : unless(errc::compacted, [&] { return plan_rollback_to(in, key, revision); });
   if (!whole) {
-    const bool has_remedy = key.ends_with('/') && in.is_upgraded();
+    const bool has_remedy = key.ends_with('/') && in.ask(control::list_erased{key});
     throw command_error(
         failure(whole.error().code,
                 whole.error().what +

@@ -66,7 +66,7 @@ void list_settings(const invocation& asked) {
 catalog::verdict check_file_against(const invocation& asked, catalog::entry build) {
   invocation import = asked;
   import.arguments.erase(import.arguments.begin());
-  const files::file_tree tree = keys_of_import(import);
+  const files::file_tree tree = keys_of_import(import, build.content->strict);
   std::vector<catalog::change> changes;
   changes.reserve(tree.entries.size());
   for (const files::file_entry& entry : tree.entries) changes.push_back({entry.key, entry.value});

@@ -75,7 +75,9 @@ backup_source up_to_date_member(const invocation& asked) {
 
 void run_backup(const invocation& asked) {
   const std::string& path = asked.arguments[0];
-  if (path == "-" || path == "/dev/stdout" || detail::kind_of_file(path) == detail::file_kind::other)
+  const bool names_stream = path == "-" || path.starts_with("/dev/std") || path.starts_with("/dev/fd/") ||
+                            path.starts_with("/proc/self/fd/");
+  if (names_stream || detail::kind_of_file(path) == detail::file_kind::other)
     wrong_usage(
         "a backup can't go to standard output or a pipe, because it is verified after writing: "
         "specify a file");

@@ -101,6 +101,15 @@ imported_file read_dump(const invocation& asked, std::string_view text, const fi
   return read;
 }
 
+// A merge can leave a section twice, and the last one replaces all values of the first. Only programs that
+// are not strict accept that.
+bool changes_strict_settings(cluster& in, const files::file_tree& tree, bool prune) {
+  std::vector<std::string> names;
+  if (prune) names.push_back(tree.prefix);
+  for (const files::file_entry& entry : tree.entries) names.push_back(entry.key);
+  return find_strict_setting(in, names).has_value();
+}
+
 // Only a program's catalog makes a key secret, and the cluster may not have that catalog yet.
 void hide_secrets(cluster& in, const secret_keys& of_dump, plan& changes) {
   changes = of_dump.marked(std::move(changes));
@@ -316,8 +325,9 @@ void print_export(const invocation& asked, const std::string& path, std::size_t 
 
 }  // namespace
 
-files::file_tree keys_of_import(const invocation& asked) {
+files::file_tree keys_of_import(const invocation& asked, bool is_strict) {
   imported_file file = read_import(asked);
+  if (is_strict && !file.duplicate.empty()) wrong_usage(file.duplicate + ". Merge the two definitions");
   leave_out_records(file.document);
   tell_some(file.document.notes, file.document.notes.size(), "note: ");
   return std::move(file.document.tree);
@@ -338,8 +348,7 @@ void run_import(const invocation& asked) {
   if (is_store(layout.format) && asked.arguments.size() == 1) narrow_to_keys(tree, layout);
   std::vector<std::string> nulls = nulls_of(file.document);
   const bool prune = asked.has("prune");
-  // A merge can leave a section twice, and the last one would replace all values of the first.
-  if (!file.duplicate.empty() && !asked.has("force") && find_strict_setting(in, tree.prefix))
+  if (!file.duplicate.empty() && !asked.has("force") && changes_strict_settings(in, tree, prune))
     wrong_usage(file.duplicate + ". Nothing was changed: merge the two definitions, or add --force");
   add_empty_maps(in, file.document, prune);
   out.checks().guard_against_rollouts([&, &wanted = file.document.tree](const std::string& key) {

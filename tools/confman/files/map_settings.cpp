@@ -94,10 +94,10 @@ std::vector<std::string> notes_on_kept_entries(cluster& in, const std::vector<it
     const std::string map(declared_map_over(*all, one.key));
     if (map.empty() || map == one.key || map == reported || !has_keys_below(wanted, map + '/')) continue;
     reported = map;
-    notes.push_back(
-        fmt::format("the map {} keeps entries that the file lacks, such as {}: add --prune, or erase them "
-                    "with `confman erase`",
-                    word(map), word(one.key)));
+    notes.push_back(fmt::format(
+        "{} keeps entries that the file lacks, such as {}: if they are outdated, remove them with "
+        "`confman erase`, or add --prune",
+        word(map), word(one.key)));
   }
   return notes;
 }

@@ -181,7 +181,9 @@ def test_members_fail(c):
     c("members").says("out of date")
     c.until_it_says(("backup", "old", "--timeout", "1s"), "could miss recent writes", "--stale", code=3)
     c("backup", "old", "--stale")
-    c("backup", "/dev/stdout", "--stale", code=2).says("standard output or a pipe")
+    os.mkfifo(c.path("pipe"))
+    for stream in "pipe", "/dev/stdout", "/dev/fd/9":
+        c("backup", stream, "--stale", code=2).says("standard output or a pipe")
     c.kill(leader)
     c("status", "--timeout", "1s", code=3).says(c.addresses[1])
     c.start().wait_healthy()

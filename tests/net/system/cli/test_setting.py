@@ -35,6 +35,14 @@ def test_without_strict_an_empty_file_and_the_root_need_no_force(c):
     c("erase", "/billing/password")
 
 
+def test_a_strict_catalog_refuses_a_file_with_a_duplicate(c):
+    lenient = catalog_file(c, "lenient.json")
+    strict = c.file("strict.json", json.dumps(json.loads(c.read(lenient)) | {"strict": True}))
+    twice = c.file("twice.yaml", "timeout: 1s\ntimeout: 2s\n")
+    c("settings", "check", lenient, twice, "/billing/")
+    c("settings", "check", strict, twice, "/billing/", code=2).says("Merge the two")
+
+
 @pytest.mark.usual
 def test_every_writing_command_is_validated(c):
     c.put("/billing/timeout", "400ms")

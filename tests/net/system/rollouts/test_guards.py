@@ -309,7 +309,9 @@ def test_a_merged_file_loses_no_values_unnoticed(cluster):
     twice = c.file("twice.yaml", "billing:\n  workers: 9\nbilling:\n  shards: 4\n")
     c("import", twice, "/", "--prune", "--yes", code=2).says("twice.yaml:3:1", "line 1", "--force")
     equal(c.value("/billing/workers"), "8")
-    c("import", twice, "/plain/", "--yes").says("the last definition counts")
+    c("import", twice, "/", "--yes", code=2)
+    other = c.file("other.yaml", "plain: {a: 1, a: 2}\n")
+    c("import", other, "/", "--yes").says("the last definition counts")
 
     c("import", c.file("two.yaml", "routes: {eu: 1, us: 2}\n"), "/billing/", "--yes")
     fewer = c("import", c.file("one.yaml", "routes: {eu: 1}\n"), "/billing/", "--yes")
