@@ -19,6 +19,7 @@
 #include <memory>
 
 #include "confman/detail/platform/posix_files.hpp"
+#include "confman/detail/platform/standard_streams.hpp"
 #include "system/system.hpp"
 
 namespace confman::cli {
@@ -64,11 +65,7 @@ bool is_open_at(int descriptor, const std::string& path) {
 }  // namespace
 
 std::vector<std::string> prepare_process(int argc, char** argv) {
-  // A standard descriptor that is closed would go to the first socket, and the output with it. Opened the
-  // wrong way round, it fails like a closed one.
-  for (const int descriptor : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
-    if (::fcntl(descriptor, F_GETFD) < 0)
-      ::open("/dev/null", (descriptor == STDIN_FILENO ? O_WRONLY : O_RDONLY) | O_CLOEXEC);
+  detail::fill_standard_streams();
   // For the widths of characters. The second name is that of macOS.
   if (!std::setlocale(LC_CTYPE, "C.UTF-8")) std::setlocale(LC_CTYPE, "UTF-8");
   std::signal(SIGPIPE, SIG_DFL);  // a closed pipe ends the program quietly, whatever started it

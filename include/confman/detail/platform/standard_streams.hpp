@@ -18,10 +18,11 @@ inline void fill_standard_streams() noexcept {}
 #else
 
 // Opens /dev/null for each closed standard stream. Asio would otherwise take the number for an event loop.
+// The file is opened for the opposite direction, so the stream still fails like a closed one.
 inline void fill_standard_streams() noexcept {
   for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream) {
     if (::fcntl(stream, F_GETFD) >= 0) continue;
-    const int filler = ::open("/dev/null", O_RDWR);
+    const int filler = ::open("/dev/null", (stream == STDIN_FILENO ? O_WRONLY : O_RDONLY) | O_CLOEXEC);
     if (filler > STDERR_FILENO) ::close(filler);  // Another thread has taken the number.
   }
 }
