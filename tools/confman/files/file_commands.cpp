@@ -350,6 +350,7 @@ void run_import(const invocation& asked) {
   const bool prune = asked.has("prune");
   if (!file.duplicate.empty() && !asked.has("force") && changes_strict_settings(in, tree, prune))
     wrong_usage(file.duplicate + ". Nothing was changed: merge the two definitions, or add --force");
+  const bool has_no_values = tree.entries.empty();  // An empty map does not count as a value.
   add_empty_maps(in, file.document, prune);
   out.checks().guard_against_rollouts([&, &wanted = file.document.tree](const std::string& key) {
     return prune ? key.starts_with(wanted.prefix)
@@ -359,7 +360,7 @@ void run_import(const invocation& asked) {
   std::vector<item> current = read_keys(in, tree.prefix).items;
   mention_config_space(in, asked, tree.prefix);
   // A failed command or template leaves such a file. Comments and {} are the ways to say "no keys".
-  if (prune && tree.entries.empty() && (file.blank || !nulls.empty()) && !asked.has("allow-empty") &&
+  if (prune && has_no_values && (file.blank || !nulls.empty()) && !asked.has("allow-empty") &&
       !std::ranges::all_of(current, &item::owned))
     wrong_usage(
         fmt::format("{} has no values, so --prune would erase all keys below {}. Nothing was changed: "

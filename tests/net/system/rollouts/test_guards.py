@@ -240,6 +240,8 @@ def test_an_unset_variable_or_a_failed_command_resets_no_setting(cluster):
     c.put("/billing/banner", "hello")
     c("put", "/billing/banner", "--file", c.file("empty", ""), code=2).says("put /billing/banner ''")
     c("put", "/billing/banner", "-", code=2).says("is empty")
+    template = c.file("template.yaml", "workers:\nroutes: {}\n")
+    c("import", template, "/billing/", "--prune", "--yes", code=2).says("--allow-empty")
     c("erase", "/", "--yes", code=1).says("every setting", "--force")
     c("txn", stdin="erase-below /\n", code=1).says("every setting")
     equal((c.value("/billing/banner"), c.value("/billing/workers")), ("hello", "8"))
