@@ -24,6 +24,7 @@ set_target_properties(confman_cluster_bench PROPERTIES UNITY_BUILD ON UNITY_BUIL
 
 if(TARGET confman::node)
   confman_benchmark(node_bench confman::node node_bench.cpp)
+  confman_benchmark(node_program confman::node ../examples/adopt.cpp)
 endif()
 
 if(TARGET confman::c)

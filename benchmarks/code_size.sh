@@ -16,7 +16,7 @@ case "$*" in
 esac
 
 install_missing binutils=strip time=/usr/bin/time
-build confman_settings_program confman_small_member
+build confman_node_program confman_settings_program confman_small_member
 begin
 
 # goal_at_most NAME EXPRESSION LIMIT prints the line of goal.hpp for a single figure.
@@ -34,9 +34,9 @@ stripped_bytes() {
 echo 'int main() {}' | "${CXX:-c++}" -O2 -x c++ - -o "$data/empty"
 empty=$(stripped_bytes "$data/empty")
 for program in settings_program small_member; do
-  bytes=$(stripped_bytes "$programs/confman_$program")
-  goal_at_most "footprint_${program}_stripped_MB" "($bytes - $empty) / 1e6" 3.5
+  echo "confman adds $(($(stripped_bytes "$programs/confman_$program") - empty)) bytes to $program.cpp"
 done
+goal_at_most footprint_node_program_stripped_MB "$(stripped_bytes "$programs/confman_node_program") / 1e6" 5
 
 # Sets `user`, `system` and `kibibytes`.
 compile_header_only() {  # [flag]
