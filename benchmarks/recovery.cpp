@@ -61,7 +61,11 @@ void measure_failover(const plan& p) {
   }
   for (std::size_t s = 0; s < took.size(); ++s) {
     print_spread("failover, " + p.systems[s].name, took[s], "ms");
-    if (p.systems[s].name.starts_with("nuraft")) over_nuraft = ratios(took[0], took[s]);
+    const std::vector<double> over_this = ratios(took[0], took[s]);
+    // The goal uses the fastest of NuRaft's settings.
+    if (p.systems[s].name.starts_with("nuraft") &&
+        (over_nuraft.empty() || median(over_this) > median(over_nuraft)))
+      over_nuraft = over_this;
   }
   if (!etcds.empty()) print_spread("failover, etcd", etcds, "ms");
   goal("failover ms", took[0], at_most(100));
