@@ -33,6 +33,17 @@ bool shares_address(const member_list& one, const member_list& other) {
   return std::any_of(one.begin(), one.end(), [&](const auto& entry) { return id_at(other, entry.second); });
 }
 
+// Several clusters share the loopback address, so it identifies no machine.
+bool is_same_host(const std::string& one, const std::string& other) {
+  return !is_loopback(one) && one.substr(0, one.rfind(':')) == other.substr(0, other.rfind(':'));
+}
+
+bool has_all_hosts(const member_list& list, const member_list& wanted) {
+  return std::ranges::all_of(wanted, [&](const auto& one) {
+    return std::ranges::any_of(list, [&](const auto& each) { return is_same_host(one.second, each.second); });
+  });
+}
+
 // A client that may not administer the cluster sees no incarnations, and so cannot rule out a match.
 bool has_directory(const configuration& members, node_id id, incarnation_id directory) {
   const member* const found = members.find_member(id);
@@ -197,8 +208,11 @@ member_plan placement::plan_for_data(const directory_facts& directory, const own
   peers.erase(directory.node.value());
   const bool has_moved =
       directory.has_joined && !directory.address.empty() && directory.address != place.address;
-  next.is_moving =
-      directory.is_moving || plan_.is_moving || (has_moved && !shares_address(peers, list_.entries));
+  // While a new port is deployed, the peers that have not restarted yet are only at their stored addresses.
+  const bool has_peers =
+      shares_address(peers, list_.entries) ||
+      (is_same_host(directory.address, place.address) && has_all_hosts(list_.entries, peers));
+  next.is_moving = directory.is_moving || plan_.is_moving || (has_moved && !has_peers);
   if (list_.has_ids) {
     if (!list_.has_own_id && place.is_listed) next.self = node_id(id_at(list_.entries, place.address));
     next.members[next.self.value()] = place.address;

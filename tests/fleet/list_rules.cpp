@@ -118,6 +118,17 @@ TEST_CASE("placement: a disk at a new address is a copy only if its original ans
   }
 }
 
+TEST_CASE("placement: a member with a new port may dial its peers at their old ports") {
+  const auto is_moving = [](const names& list, const std::string& own) {
+    new_start start(list, own);
+    REQUIRE(start.decide(disk_of_b()).next == placement::verdict::start);
+    return start.rules.plan().is_moving;
+  };
+  CHECK_FALSE(is_moving({"a:2", "b:2", "c:2"}, "b:2"));
+  CHECK(is_moving({"a:2", "y:2", "c:2"}, "y:2"));
+  CHECK(is_moving({"a:2", "b:2", "z:2"}, "b:2"));
+}
+
 TEST_CASE("placement: a refused copy from before a move leaves the entry to its original") {
   new_start twin({"a:1", "d:1", "c:1"}, "d:1");
   REQUIRE(twin.decide(disk_of_b()).next == placement::verdict::start);

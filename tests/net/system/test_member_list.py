@@ -200,6 +200,26 @@ def test_all_members_move_under_a_reordered_list(servers):
     moved.await_voters()
 
 
+@pytest.mark.parametrize("one_at_a_time", [True, False])
+def test_a_new_port_is_deployed(servers, machine, one_at_a_time):
+    c = servers().begin()
+    reader = add_reader(c, machine)
+    moved = ",".join(f"{c.machines[i].name}:7500" for i in c.nodes)
+    c.options["members"] = moved
+    c.environment["CONFMAN_ADDRESS"] += "," + moved
+    if one_at_a_time:
+        for workers, i in enumerate(reversed(c.nodes), 17):
+            c.deploy(i)
+            c.change(workers)
+            for each in (*c.nodes, reader):
+                shows(c.members[each], f"{workers} workers, values")
+    else:
+        c.kill(*c.nodes)
+        c.start(*c.nodes).change(17)
+    c.await_voters()
+    eventually(lambda: c("members").out.count(":7500") == 3, "the new addresses")
+
+
 # --- other clusters
 
 
