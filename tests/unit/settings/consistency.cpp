@@ -196,14 +196,14 @@ TEST_CASE_FIXTURE(due_callbacks, "other jobs pass a hung callback, which never o
   CHECK_FALSE(queue.expire(later));
   queue.add(due.at(0));
   queue.add("a problem");
+  const callback_queue::job event = next(later);
+  CHECK(event.problem == "a problem");  // The next callback could hang too.
+  queue.finish(event.id);
   const callback_queue::job other = next(later);
   CHECK(other.call == due.at(1));
-  queue.finish(other.id);
-  const callback_queue::job event = next(later);
-  CHECK(event.problem == "a problem");
   queue.finish(hung.id);
-  CHECK_FALSE(queue.can_start());  // The event is still running.
-  queue.finish(event.id);
+  CHECK_FALSE(queue.can_start());  // The other callback is still running.
+  queue.finish(other.id);
   CHECK(next(later).call == due.at(0));
 }
 

@@ -20,8 +20,9 @@ class followed_call;
 // A callback that has run for this long counts as hung. Neither updates nor other callbacks then wait for it.
 inline constexpr std::chrono::seconds hung_callback_limit{2};
 
-// Jobs run in order and one at a time, except that a hung job no longer counts. A callback is queued at most
-// once, and never overlaps with itself. Thread safety: the caller must serialize all calls.
+// Jobs run in order and one at a time, except that a hung job no longer counts, and problems then come first.
+// A callback is queued at most once, and never overlaps with itself. Thread safety: the caller must serialize
+// all calls.
 class callback_queue {
  public:
   using time_point = std::chrono::steady_clock::time_point;
@@ -86,6 +87,9 @@ class callback_queue {
   };
 
   [[nodiscard]] std::deque<job>::const_iterator first_ready() const noexcept {
+    // The next callbacks may hang for the same reason, and would then keep the report out of the log.
+    if (!hung_.empty() && due_.size() != queued_.size())
+      return std::find_if(due_.begin(), due_.end(), [](const job& next) { return !next.call; });
     return std::find_if(due_.begin(), due_.end(), [this](const job& next) {
       const auto is_same = [&](const running_job& hung) { return hung.call == next.call.get(); };
       return !next.call || std::none_of(hung_.begin(), hung_.end(), is_same);
