@@ -33,7 +33,7 @@ class live_absl_flags {
  public:
   // Declares the settings below `directory`. Call it after absl::ParseCommandLine(). Throws failure_exception
   // with bad_option if `directory` does not begin with '/', or if `options` names an unknown flag.
-  [[nodiscard]] explicit live_absl_flags(std::string_view directory, const flag_options& options = {}) {
+  [[nodiscard]] explicit live_absl_flags(std::string_view directory, const live_flag_options& options = {}) {
     const detail::flag_selection chosen(directory, options, [](const std::string& name) {
       return absl::FindCommandLineFlag(name) != nullptr;
     });

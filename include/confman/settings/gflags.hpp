@@ -38,7 +38,7 @@ class live_gflags {
  public:
   // Declares the settings below `directory`. Throws failure_exception with bad_option if the command line has
   // not been parsed, if `directory` does not begin with '/', or if `options` names an unknown flag.
-  [[nodiscard]] explicit live_gflags(std::string_view directory, const flag_options& options = {}) {
+  [[nodiscard]] explicit live_gflags(std::string_view directory, const live_flag_options& options = {}) {
     if (GFLAGS_NAMESPACE::GetArgvs().empty())
       detail::throw_for_value({errc::bad_option,
                                "live_gflags cannot tell yet which flags the command line sets: construct it "

@@ -13,7 +13,7 @@
 namespace confman {
 
 // These options select flags by their names, without the leading dashes.
-struct flag_options {
+struct live_flag_options {
   std::vector<std::string> only{};    // If it is not empty, only these flags become settings.
   std::vector<std::string> secret{};  // These flags get setting_rules::secret.
 };
@@ -45,7 +45,7 @@ class flag_selection {
  public:
   // exists(name) returns whether the program has that flag. A misspelt name could otherwise reveal a secret.
   template <class Exists>
-  flag_selection(std::string_view directory, const flag_options& options, const Exists& exists)
+  flag_selection(std::string_view directory, const live_flag_options& options, const Exists& exists)
       : directory_(directory), options_(options) {
     if (!directory_.ends_with('/')) directory_ += '/';
     if (!directory.starts_with('/'))
@@ -54,7 +54,7 @@ class flag_selection {
     for (const std::vector<std::string>* const names : {&options.only, &options.secret})
       for (const std::string& name : *names)
         if (!exists(name))
-          throw_for_value({errc::bad_option, "flag_options names the flag " + detail::quoted(name) +
+          throw_for_value({errc::bad_option, "live_flag_options names the flag " + detail::quoted(name) +
                                                  ", which this program lacks: correct the name"});
   }
 
@@ -84,7 +84,7 @@ class flag_selection {
   }
 
   std::string directory_;
-  const flag_options& options_;
+  const live_flag_options& options_;
 };
 
 }  // namespace detail

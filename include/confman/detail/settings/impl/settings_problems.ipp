@@ -109,7 +109,7 @@ CONFMAN_DECL void settings_registry::report_unapplied() {
   source_->tell(
       "the new value of " + detail::quoted(oldest->of()->key->key) +
       " is not applied yet, so later changes do not count as handled either. If the server never calls "
-      "apply(), limit flag_options::only to the flags that it reads with get()");
+      "apply(), limit live_flag_options::only to the flags that it reads with get()");
 }
 
 CONFMAN_DECL void settings_registry::report_all_faults() {
@@ -139,8 +139,8 @@ CONFMAN_DECL std::string settings_registry::hung_message(const followed_call& ca
   return value.place + ": a callback for " + detail::quoted(value.key->key) + " has not returned for " +
          std::to_string(hung_callback_limit.count()) +
          " s, so the settings no longer wait for it. It is called with the newest value after it has "
-         "returned. "
-         "Move work that can block to another thread";
+         "returned. Move work that can block to another thread. If the callback takes a lock, destroy its "
+         "subscription without that lock, because the destructor waits for the callback";
 }
 
 // --- ignored keys and fields ---
