@@ -204,12 +204,13 @@ TEST_CASE("a data directory is its user's alone, the ones above it are not") {
   namespace files = std::filesystem;
   const scratch dir;
   posix_file_system fs;
-  REQUIRE_FALSE(fs.make_directory(dir / "shared/data"));
-  CHECK((files::status(dir / "shared/data").permissions() & files::perms::all) == files::perms::owner_all);
   const mode_t usual = ::umask(0);
+  const failure refused = fs.make_directory(dir / "shared/data");
   ::umask(usual);
+  REQUIRE_FALSE(refused);
+  CHECK((files::status(dir / "shared/data").permissions() & files::perms::all) == files::perms::owner_all);
   const auto shared = files::status(dir / "shared").permissions() & files::perms::all;
-  CHECK(static_cast<mode_t>(shared) == (0777 & ~usual));
+  CHECK(static_cast<mode_t>(shared) == 0775);
 }
 
 TEST_CASE_FIXTURE(real_disk,

@@ -191,8 +191,9 @@ CONFMAN_DECL failure posix_file_system::make_directory(const std::string& path, 
   if (::stat(path.c_str(), &info) == 0)
     return S_ISDIR(info.st_mode) ? failure{} : detail::disk_failure("make directory", path, ENOTDIR);
   const std::string parent = detail::parent_directory(path);
+  // Daemons often have a umask of 0, and whoever may write to a parent can replace the directory.
   if (parent != path && parent != "." && parent != "/")
-    if (failure f = make_directory(parent, 0777)) return f;
+    if (failure f = make_directory(parent, 0775)) return f;
   const bool made = detail::posix_files::make_directory(path.c_str(), static_cast<mode_t>(mode)) == 0;
   if (!made && errno != EEXIST) return detail::disk_failure("make directory", path, errno);
   if (const place where = place_of(path); made && where.directory) {
