@@ -258,7 +258,8 @@ enum confman_node_kind {
 // from `argc` and `argv`, which are optional, as `options` is. It waits until the settings have the cluster's
 // values, or logs a warning after the option ready-timeout. A forked child calls confman_after_fork().
 // Ownership: Free `*node` with confman_free(). Threads: Any, unless another changes the environment.
-// Errors: BAD_OPTION, BAD_ADDRESS, BAD_CERTIFICATE, ADDRESS_IN_USE, and those of the data directory.
+// Errors: BAD_OPTION, BAD_ADDRESS, BAD_CERTIFICATE, ADDRESS_IN_USE, and those of the data directory;
+// TIMED_OUT if a strict reader has no values after that wait, unless the option ready-on-defaults is set.
 CONFMAN_API int confman_start(const char* program, int* argc, char** argv, const confman_options* options,
                               confman_node** node);
 // Starts a client with the same flags, variables and file, and does not wait for the cluster.

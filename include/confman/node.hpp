@@ -38,7 +38,8 @@ inline constexpr strict_t strict{};
 //
 // Errors: The constructors throw failure_exception, and start() returns the same failure: those of
 // read_node_config() and any_config_map::attach(). Those of any_config_map::start() occur if the member has
-// failed and the node has found no values by the end of the wait.
+// failed and the node has found no values by the end of the wait. A strict reader without values then fails
+// with timed_out, unless node_config::ready_on_defaults is set.
 // Thread safety: Any thread may call the const functions. The node's threads block all signals; see
 // node_config::callback_signals.
 // Lifetime: Settings may be destroyed before or after the node, and the process may exit while it runs. After
@@ -56,7 +57,7 @@ class node {
   [[nodiscard]] node(std::string program, int& argc, Char** argv)
       : node(option_sources{.process = {.program = std::move(program)},
                             .flags = take_flags(argc, argv),
-                            .is_cluster_optional = detail::startup::asks_for_help(argc, argv)}) {}
+                            .only_prints_help = detail::startup::asks_for_help(argc, argv)}) {}
   // These two constructors work like the previous ones, and set process_options::strict.
   [[nodiscard]] node(std::string program, strict_t)
       : node(option_sources{.process = {.program = std::move(program), .strict = true}}) {}
@@ -64,7 +65,7 @@ class node {
   [[nodiscard]] node(std::string program, int& argc, Char** argv, strict_t)
       : node(option_sources{.process = {.program = std::move(program), .strict = true},
                             .flags = take_flags(argc, argv),
-                            .is_cluster_optional = detail::startup::asks_for_help(argc, argv)}) {}
+                            .only_prints_help = detail::startup::asks_for_help(argc, argv)}) {}
   // Starts a node with the options that read_node_config() finds in `from`.
   explicit node(const option_sources& from) : node(*read_node_config(from)) {}
   // Starts the node that `config` describes, and attaches the settings in `attached`.

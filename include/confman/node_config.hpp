@@ -44,9 +44,9 @@ struct option_sources {
   // This callback receives all events, as options::on_log does, and also those of reading the options and of
   // starting a node, which it receives on the calling thread. If it is empty, warnings go to stderr.
   std::function<void(const event&)> on_log{};
-  // If this is set, a process without a cluster gets node_kind::none instead of an error. A node that takes
-  // the arguments of main() sets it if they have --help, or end with -h, -? or --version.
-  bool is_cluster_optional = false;
+  // If this is set, a process that is strict or has no cluster gets node_kind::none. A node that takes the
+  // arguments of main() sets it if they have --help, or end with -h, -? or --version.
+  bool only_prints_help = false;
 };
 
 // Removes the flags that begin with --confman- from the arguments of main(), together with their values, and
@@ -78,7 +78,8 @@ struct node_config {
   // If this is set, a node that has stored values waits only this long for current ones.
   std::optional<std::chrono::milliseconds> stored_timeout{};
   // If this is set, node::ready() turns true at the end of the wait even without values, provided that the
-  // member has not failed. A first rolling deployment needs it, because the cluster needs all its members.
+  // member has not failed. A strict reader then starts without values too. A first rolling deployment needs
+  // it, because the cluster needs all its members.
   bool ready_on_defaults = false;
   // If this is set, the node keeps running when its member fails; see node. read_node_config() sets it unless
   // the option `kind` is `member`. It has no effect if the member serves no clients.
@@ -87,7 +88,7 @@ struct node_config {
   // takes ids and the cluster's name from its directory or its cluster, so `kind` and `member` are only
   // provisional. It uses them as they are if you change the kind, id, members, name or listen address.
   std::shared_ptr<const detail::startup::open_choices> open{};
-  // A strict node refuses to listen beyond loopback without TLS, unless this or clients.plain is set.
+  // A strict node refuses to listen beyond loopback without TLS, unless this is set.
   bool allow_open_port = false;
   // If this is set, the callback thread blocks only the signals that the node's creator blocks. A callback
   // can then raise a signal, or start a program that reacts to signals. Signal handlers may run on that

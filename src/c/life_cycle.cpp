@@ -169,7 +169,7 @@ int confman_start(const char* program, int* argc, char** argv, const confman_opt
       fail(CONFMAN_ERR_BAD_OPTION, "`program` is empty: pass the name of your program, such as \"billing\"");
     confman::option_sources from = sources_of(given, argc, argv, gate);
     from.process.program = program;
-    from.is_cluster_optional = argc != nullptr && confman::detail::startup::asks_for_help(*argc, argv);
+    from.only_prints_help = argc != nullptr && confman::detail::startup::asks_for_help(*argc, argv);
     confman::node_config config = *confman::read_node_config(from);
     if (!given.group) process_has_had_node = true;
     return std::make_shared<running_node>(gate, std::move(config),

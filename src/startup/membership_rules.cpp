@@ -46,7 +46,10 @@ void membership_rules::step(const std::optional<member_facts>& member, const rea
     status_.cause = {
         errc::directory_in_use,
         "this process is not ready, because another one has the machine's member, and that member "
-        "does not vote. See that process's log, and end that process if it needs a restart"};
+        "does not vote. See that process's log, and end that process if it needs a restart. If this machine "
+        "has no "
+        "such process, another machine shares " +
+            detail::quoted(options_.directory, 1024) + ": give each its own directory"};
 }
 
 // --- starting and failing

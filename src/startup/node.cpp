@@ -360,6 +360,12 @@ class node::running {
     if (limit.count() <= 0) return detail::control_access::take_stored_settings(*map);
     const failure late = own.wait_until_ready(limit);
     if (late.code != errc::timed_out) return detail::throw_if_failed(late);
+    // A listed machine continues, because a new cluster needs all its members running at once.
+    if (as_reader && !has_late_member_ && process().strict && !config.ready_on_defaults &&
+        map->snapshot().revision() == 0)
+      throw failure_exception(
+          {late.code, late.what + ". A strict reader does not start without values: to let it run "
+                                  "on its defaults, set CONFMAN_READY_ON_DEFAULTS=1"});
     detail::control_access::take_stored_settings(*map);
     warn(late.what + ". The program continues, and its settings keep their stored or default values for now",
          late.code);

@@ -233,6 +233,14 @@ void read_listed_member(const given_options& given, const directory_facts& store
   open.plan = {node_id(o.self), o.members, o.cluster, o.listen};
 }
 
+// A server that ignores its --help must not run on its defaults unnoticed.
+bool skips_cluster(const option_sources& from, const given_options& given) {
+  if (from.only_prints_help && contacts_of(given))
+    tell(from, given, severity::info,
+         "the arguments ask for help or the version, so this process joins no cluster");
+  return from.only_prints_help;
+}
+
 node_kind choose_kind(const option_sources& from, const given_options& given, const host_identity& host,
                       const directory_facts& stored) {
   const std::string kind = given.text("kind"), directory = given.text("directory");
@@ -240,7 +248,7 @@ node_kind choose_kind(const option_sources& from, const given_options& given, co
     given.find("kind")->refuse(kind, "member, reader or auto, nor none");
   if (kind == "none") return node_kind::none;
   if (is_development(given)) return node_kind::development;
-  if (!contacts_of(given) && from.is_cluster_optional) return node_kind::none;
+  if (!contacts_of(given) && from.only_prints_help) return node_kind::none;
   if (!contacts_of(given))
     refuse((from.process.program.empty() ? "this program" : from.process.program) +
            " has no cluster: set CONFMAN_MEMBERS=HOST1,HOST2,HOST3 and CONFMAN_DIRECTORY=PATH to form one, "
@@ -331,8 +339,9 @@ node_config read_node(const option_sources& from, const given_options& given, co
   if (common.process.name.empty() && !common.process.program.empty())
     common.process.name = given.text("host-name").substr(0, 64);
   common.on_log = make_log(from, given, severity::warning);
-  const directory_facts stored = inspect_directory(given);
-  config.kind = choose_kind(from, given, host, stored);
+  const bool stays_alone = common.process.strict && skips_cluster(from, given);
+  const directory_facts stored = stays_alone ? directory_facts() : inspect_directory(given);
+  config.kind = stays_alone ? node_kind::none : choose_kind(from, given, host, stored);
   if (config.kind == node_kind::none) {
     config.member = std::move(common);
     return config;

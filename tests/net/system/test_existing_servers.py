@@ -153,6 +153,9 @@ def test_a_server_runs_without_a_cluster(build, process):
     program = build("server", "-Wl,--gc-sections")
     for word in "--help", "-h", "--version":
         assert run(program, word) == "usage: server [MODULE]\n"
+    absent = "CONFMAN_MEMBERS=127.0.0.1:1", "CONFMAN_SECRET_FILE=/absent"
+    helped = attempt("env", *absent, program, "--help")
+    assert helped.stdout == "usage: server [MODULE]\n" and "joins no cluster" in helped.stderr, helped
     for words in ("-h", "db1"), ("--help=false",):
         assert "has no cluster" in attempt(program, *words).stderr
     options = run(program, "--confman-help")

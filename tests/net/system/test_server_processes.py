@@ -191,3 +191,25 @@ def test_a_first_rolling_deployment_proceeds_on_defaults_only_with_the_option(se
     c.start(3).change(16)
     for i in c.nodes:
         shows(c.members[i], "^16 workers, values, ready, voting")
+
+
+def test_a_strict_reader_starts_on_defaults_only_with_the_option(servers):
+    c = servers
+    c.options |= {"ready_timeout": "1s", "strict": True}
+    refused = c.another_process(9)
+    assert refused.wait(20) != 0 and "CONFMAN_READY_ON_DEFAULTS" in refused.output(), refused.output()
+    shows(c.another_process(9, ready_on_defaults=True), "^4 workers, defaults, ready")
+    shows(c.start(1).members[1], "^4 workers, defaults, unready, joining")
+    c.start(2, 3).change(16)
+    reader = c.another_process(9, ready_timeout="30s")
+    shows(reader, "^16 workers, values")
+    eventually(lambda: c("export", "--state", c.data(9), code=None).code == 0, "the saved state")
+    c.kill(*c.nodes)
+    shows(c.another_process(9), "^16 workers, values")
+
+
+def test_machines_that_share_a_directory_are_told(servers):
+    c = servers
+    shows(c.start(1, ready_timeout="1s").members[1], "joining")
+    second = c.another_process(2, directory=c.data(1), ready_timeout="1s")
+    second.wait_for("another machine shares")

@@ -47,7 +47,8 @@ def test_every_port_refuses_with_the_cause(team):
                     caller.use_secret(secret)
                 caller("get", "/billing/workers", "-a", address, code=5).says(cause)
                 reader = caller.start_reader(members=address, ready_timeout="1s")
-                reader.wait_for(cause), reader.wait_for("4 workers")
+                reader.wait_for(cause)
+                equal(reader.wait(20), 1)
     for secret, cause in ((secret_of("wrong"), "wrong or retired secret"), (None, "plain text")):
         c.stop(3)
         c.start(3, secret=secret).members[3].wait_for(cause)
