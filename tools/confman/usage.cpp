@@ -60,8 +60,7 @@ constexpr flag_usage flags[] = {
     {"document", 0, "NUMBER", "", "which document of a YAML file to import, counted from 1"},
     {"root", 0, "NAME", "", "name of the key for a file that is only a list or a single value"},
     {"allow-empty", 0, "", "",
-     "let import --prune erase all keys if the file is blank or has only nulls; let sync write a file "
-     "without keys"},
+     "let import --prune erase all keys if the file has no values; let sync write a file without keys"},
     {"no-layout", 0, "", "", "don't store the file's types and names below /.confman-layout/"},
     {"typed", 0, "", "", "restore the types, names, nulls and empty maps of the imported files"},
     {"encoding", 0, "NAME", "", "encoding of a file that isn't UTF-8, such as windows-1252"},

@@ -24,8 +24,9 @@ struct export_source {
   secret_keys secrets{};     // A dump marks these.
 };
 
-// Reads the directory that the command's first argument names.
-[[nodiscard]] export_source read_export(cluster& in, const invocation& asked, const warning_sink& warn);
+// Reads what `format` needs of the directory that the command's first argument names.
+[[nodiscard]] export_source read_export(cluster& in, const invocation& asked,
+                                        std::optional<files::file_format> format, const warning_sink& warn);
 // Throws if the format cannot represent a key or value. The text of a folder is empty.
 [[nodiscard]] std::string export_text(const export_source& source, std::optional<files::file_format> format,
                                       bool typed, const warning_sink& warn);

@@ -101,8 +101,7 @@ imported_file read_dump(const invocation& asked, std::string_view text, const fi
   return read;
 }
 
-// A merge can leave a section twice, and the last one replaces all values of the first. Only programs that
-// are not strict accept that.
+// Some files are probably mistakes, and only programs that are not strict accept them.
 bool changes_strict_settings(cluster& in, const files::file_tree& tree, bool prune) {
   std::vector<std::string> names;
   if (prune) names.push_back(tree.prefix);
@@ -165,15 +164,6 @@ files::file_document read_content(const std::string& path, std::string text, boo
   wrong_usage(fmt::format(
       "{} is not a dump, and has no file extension that shows its format: add --format with one of {}",
       how.reading.name, format_names));
-}
-
-// Returns the keys of the names that are null in the file, in ascending order.
-std::vector<std::string> nulls_of(const files::file_document& document) {
-  std::vector<std::string> nulls;
-  for (const files::detail::layout_entry& entry : document.layout.entries)
-    if (entry.as == files::detail::spelling::null && !entry.path.empty())
-      nulls.push_back(document.tree.prefix + entry.path);
-  return nulls;
 }
 
 imported_file read_import(const invocation& asked) {
@@ -264,8 +254,8 @@ layout_source source_of(imported_file& file, bool prune) {
 std::string typed_text(const files::file_tree& tree, const layouts& live, file_format format,
                        const warning_sink& warn) {
   const files::file_layout layout = joined(live, tree.prefix, format);
-  result<files::exported_document> made =
-      files::export_document(without_empty_maps(tree, layout), layout, format);
+  const std::optional<files::file_tree> reduced = without_empty_maps(tree, layout);
+  result<files::exported_document> made = files::export_document(reduced ? *reduced : tree, layout, format);
   if (!made) refuse_file(made.error());
   tell_some(made->losses, made->losses.size(), "", "", warn);
   return std::move(made->text);
@@ -346,12 +336,14 @@ void run_import(const invocation& asked) {
   leave_out_records(file.document);
   if (asked.has("no-layout")) file.types = layouts();
   if (is_store(layout.format) && asked.arguments.size() == 1) narrow_to_keys(tree, layout);
-  std::vector<std::string> nulls = nulls_of(file.document);
+  std::vector<std::string> nulls = keys_spelled(files::detail::spelling::null, layout, tree.prefix);
+  std::erase(nulls, tree.prefix);  // An empty document is no key.
   const bool prune = asked.has("prune");
   if (!file.duplicate.empty() && !asked.has("force") && changes_strict_settings(in, tree, prune))
     wrong_usage(file.duplicate + ". Nothing was changed: merge the two definitions, or add --force");
   const bool has_no_values = tree.entries.empty();  // An empty map does not count as a value.
-  add_empty_maps(in, file.document, prune);
+  declared_maps maps(in);
+  maps.add_empty(file.document, prune);
   out.checks().guard_against_rollouts([&, &wanted = file.document.tree](const std::string& key) {
     return prune ? key.starts_with(wanted.prefix)
                  : std::ranges::binary_search(wanted.entries, key, {}, &files::file_entry::key) ||
@@ -359,18 +351,19 @@ void run_import(const invocation& asked) {
   });
   std::vector<item> current = read_keys(in, tree.prefix).items;
   mention_config_space(in, asked, tree.prefix);
-  // A failed command or template leaves such a file. Comments and {} are the ways to say "no keys".
-  if (prune && has_no_values && (file.blank || !nulls.empty()) && !asked.has("allow-empty") &&
+  // A failed command or template leaves such a file. Without `strict`, comments and {} say "no keys".
+  if (prune && has_no_values && !asked.has("allow-empty") &&
+      (file.blank || !nulls.empty() || changes_strict_settings(in, tree, prune)) &&
       !std::ranges::all_of(current, &item::owned))
     wrong_usage(
         fmt::format("{} has no values, so --prune would erase all keys below {}. Nothing was changed: "
                     "if that is intended, add --allow-empty",
                     input_name(asked.arguments[0]), word(tree.prefix)));
-  std::ranges::move(filled_maps(in, current, tree), std::back_inserter(nulls));
+  std::ranges::move(maps.filled(current, tree), std::back_inserter(nulls));
   std::ranges::sort(nulls);
   if (!prune) {
     std::ranges::move(notes_on_kept_keys(current, tree, layout, nulls), std::back_inserter(notes));
-    std::ranges::move(notes_on_kept_entries(in, current, tree, nulls), std::back_inserter(notes));
+    std::ranges::move(maps.notes_on_kept_entries(current, tree, nulls), std::back_inserter(notes));
   }
   tell_some(notes, asked.has("dry-run") ? notes.size() : notes_shown, "note: ", ": --dry-run shows all");
 
@@ -427,12 +420,14 @@ export_source read_saved_export(const invocation& asked) {
 
 }  // namespace
 
-export_source read_export(cluster& in, const invocation& asked, const warning_sink& warn) {
+export_source read_export(cluster& in, const invocation& asked, std::optional<file_format> format,
+                          const warning_sink& warn) {
   const std::string directory = asked.directory(0);
   export_source source{{{}, directory},
                        read_with_layouts(
                            in, directory, [&] { return read_keys(in, directory); }, warn)};
   source.snapshot = is_snapshot(in, asked, directory, source.read.keys);
+  if (!format && !in.on_partitions()) source.secrets = read_strict_secrets(in, directory);
   move_keys_to_tree(source);
   return source;
 }
@@ -470,8 +465,7 @@ void run_export(const invocation& asked) {
   const bool typed = asked.has("typed"), folder = format == file_format::directory;
   std::optional<cluster> in;
   if (!asked.has("state")) in.emplace(asked);
-  export_source source = in ? read_export(*in, asked, tell) : read_saved_export(asked);
-  if (in && !format && !in->on_partitions()) source.secrets = read_strict_secrets(*in, source.tree.prefix);
+  const export_source source = in ? read_export(*in, asked, format, tell) : read_saved_export(asked);
   const files::file_tree& tree = source.tree;
   const keys_with_layouts& read = source.read;
   warn_of_inexact_export(asked, source);

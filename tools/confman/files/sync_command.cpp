@@ -139,7 +139,8 @@ class sync_source {
   export_source read_one_moment(const warning_sink& warn) {
     constexpr int most_attempts = 3;
     for (int attempt = 0; attempt < most_attempts; ++attempt)
-      if (export_source source = read_export(in_, asked_, warn); source.snapshot && source.read.settled)
+      if (export_source source = read_export(in_, asked_, wanted_.format, warn);
+          source.snapshot && source.read.settled)
         return source;
     throw command_error(exit_code::not_done,
                         fmt::format("the keys below {} keep changing while they are read, so the file could "

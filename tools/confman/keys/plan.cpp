@@ -40,15 +40,24 @@ plan plan_import(std::vector<item> current, files::file_tree wanted, bool prune,
   return changes;
 }
 
+bool has_keys_below(const files::file_tree& tree, const std::string& directory) {
+  const auto below = std::ranges::lower_bound(tree.entries, directory, {}, &files::file_entry::key);
+  return below != tree.entries.end() && below->key.starts_with(directory);
+}
+
+std::vector<std::string> keys_spelled(files::detail::spelling as, const files::file_layout& layout,
+                                      const std::string& directory) {
+  std::vector<std::string> keys;
+  for (const files::detail::layout_entry& entry : layout.entries)
+    if (entry.as == as) keys.push_back(directory + entry.path);
+  return keys;
+}
+
 std::vector<std::string> notes_on_kept_keys(const std::vector<item>& current, const files::file_tree& wanted,
                                             const files::file_layout& layout,
                                             const std::vector<std::string>& nulls) {
-  const auto first_from = [&](const std::string& key) {
-    return std::ranges::lower_bound(wanted.entries, key, {}, &files::file_entry::key);
-  };
   const auto has_value = [&](const std::string& key) {
-    const auto found = first_from(key);
-    return found != wanted.entries.end() && found->key == key;
+    return std::ranges::binary_search(wanted.entries, key, {}, &files::file_entry::key);
   };
   const auto is_spelled = [&](const std::string& key, files::detail::spelling as) {
     const std::string path = key.substr(wanted.prefix.size());
@@ -61,9 +70,7 @@ std::vector<std::string> notes_on_kept_keys(const std::vector<item>& current, co
     if (one.owned || one.key.starts_with(reported) || has_value(one.key) ||
         std::ranges::binary_search(nulls, one.key))
       continue;
-    const auto below = first_from(one.key + '/');
-    if ((below != wanted.entries.end() && below->key.starts_with(one.key + '/')) ||
-        is_spelled(one.key, files::detail::spelling::empty_map))
+    if (has_keys_below(wanted, one.key + '/') || is_spelled(one.key, files::detail::spelling::empty_map))
       notes.push_back(fmt::format(
           "{0} is a map in the file, but its old value remains: add --prune, or run `confman erase {0}`",
           word(one.key)));

@@ -21,6 +21,11 @@ using plan = std::vector<key_change>;
 // `nulls` has the sorted keys for which the file says that they have no value; they are erased.
 [[nodiscard]] plan plan_import(std::vector<item> current, files::file_tree wanted, bool prune,
                                const std::vector<std::string>& nulls = {});
+[[nodiscard]] bool has_keys_below(const files::file_tree& tree, const std::string& directory);
+// Returns the keys of the names that `layout` spells in that way, in ascending order.
+[[nodiscard]] std::vector<std::string> keys_spelled(files::detail::spelling as,
+                                                    const files::file_layout& layout,
+                                                    const std::string& directory);
 // Returns a note for each name of the file that is a value there and a map in `current`, or the reverse. An
 // import without --prune keeps the old keys, except for the sorted `nulls`.
 [[nodiscard]] std::vector<std::string> notes_on_kept_keys(const std::vector<item>& current,

@@ -1,7 +1,7 @@
 // This strict server has a setting for each kind of rule. SETTINGS adds that many described ones below the
 // directory of PROGRAM. It answers each line of its input, which is a route, a key and a value. The routes
 // are put, commit, check, callback (an async_put from a setting's callback), large (a put in several entries)
-// and client. For the word `routes`, it prints the names in that setting.
+// and client. For the word `routes`, it prints the names in the settings that are maps.
 #include <unistd.h>
 
 #include <cereal/cereal.hpp>
@@ -55,6 +55,7 @@ const confman::setting<int> spare{"/billing/spare", 0, {.check = [](const int& n
                                   }}};
 const confman::setting<std::string> banner{"/billing/banner", "welcome"};
 const confman::setting<std::map<std::string, int>> routes{"/billing/routes", {{"eu", 1}}};
+const confman::setting<std::map<std::string, std::map<std::string, int>>> zones{"/billing/zones", {}};
 const confman::setting<int> trigger{"/billing/trigger", 0};
 
 void say(const std::string& line) {
@@ -100,6 +101,7 @@ int main(int argc, char** argv) try {
     if (route == "routes") {
       std::string names;
       for (const auto& entry : *routes) names += entry.first;
+      for (const auto& [zone, hosts] : *zones) names += '_' + zone + std::to_string(hosts.size());
       say("answer " + std::to_string(++answers) + " routes=" + names + ' ');
       continue;
     }

@@ -242,6 +242,8 @@ def test_an_unset_variable_or_a_failed_command_resets_no_setting(cluster):
     c("put", "/billing/banner", "-", code=2).says("is empty")
     template = c.file("template.yaml", "workers:\nroutes: {}\n")
     c("import", template, "/billing/", "--prune", "--yes", code=2).says("--allow-empty")
+    header = c.file("header.yaml", "# This file is generated.\n")
+    c("import", header, "/billing/", "--prune", "--yes", code=2).says("--allow-empty")
     c("erase", "/", "--yes", code=1).says("every setting", "--force")
     c("txn", stdin="erase-below /\n", code=1).says("every setting")
     equal((c.value("/billing/banner"), c.value("/billing/workers")), ("hello", "8"))
@@ -277,6 +279,20 @@ def test_an_empty_map_in_a_file_empties_the_setting(cluster):
     equal(c.value("/plain/a"), "{}")
 
 
+def test_an_empty_map_inside_a_setting_is_an_entry(cluster):
+    c = cluster(kind=Guarded).begin(3)
+
+    def zones_after(zones, *flags):
+        text = json.dumps({"zones": zones, "workers": 8})
+        c("import", c.file("billing.json", text), "/billing/", "--yes", "--wait", *flags)
+        equal(json.loads(c("export", "/billing/", "--typed", "--format", "json").out), json.loads(text))
+        return c.write(1, "routes", "-", "-")
+
+    equal(zones_after({"a": {}, "b": {"x": 1}}), "routes=eu_a0_b1")
+    equal(zones_after({"a": {"y": 2}, "b": {"x": 1}}), "routes=eu_a1_b1")
+    equal(zones_after({"b": {}}, "--prune"), "routes=eu_b0")
+
+
 def test_an_outdated_export_names_the_changes_that_it_undoes(cluster):
     c = cluster(kind=Guarded).begin(3)
     for name in "changed", "erased", "edited", "own":
@@ -302,6 +318,9 @@ def test_a_dump_marks_its_secrets(cluster):
     dump = c("export", "/billing/").out
     copied = c("import", "-", "/elsewhere/", "--dry-run", stdin=dump).says("such as /elsewhere/password")
     assert "first secret" not in copied.out + copied.err and "/elsewhere/workers" in copied.out
+    synced = c.file("synced.dump", "")
+    c("sync", "/billing/", synced, "--once")
+    c("import", synced, "/elsewhere/", "--dry-run").says("such as /elsewhere/password")
     c.put("/billing/password", "second secret")
     assert "no program declares" not in c("import", "-", "--yes", stdin=dump).err
 
