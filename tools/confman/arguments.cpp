@@ -37,7 +37,8 @@ std::string see_help(const command_usage& command) {
 [[noreturn]] void refuse_flag(const command_usage& command, const std::string& spelled) {
   const std::string flag = spelled.substr(0, spelled.find('='));
   std::vector<std::string_view> names;
-  for (const flag_usage* f : command.all_flags()) names.push_back(f->name);
+  for (const flag_usage* f : command.all_flags())
+    if (f->name != "force") names.push_back(f->name);  // A guess must not lead anyone to skip the checks.
   const std::string_view bare =
       std::string_view(flag).substr(std::min(flag.find_first_not_of('-'), flag.size()));
   std::string_view meant = bare.size() > 1 ? nearest(bare, names) : "";
@@ -88,6 +89,12 @@ void check_count(const command_usage& command, const std::vector<std::string>& a
   if (command.name == "export" && arguments.size() == 2)
     wrong_usage(fmt::format("unexpected extra argument {}: to write a file, put --output before its name. {}",
                             excerpt(arguments[1]), usage));
+  if (command.name == "import" && arguments.size() > 2 && arguments[1].find('.') != std::string::npos)
+    wrong_usage(
+        fmt::format("import takes one file. If {} overrides {}, merge them first: with one import each, the "
+                    "servers would "
+                    "use the first file's values for a moment. {}",
+                    excerpt(arguments[1]), excerpt(arguments[0]), usage));
   if (arguments.size() > command.most_arguments())
     wrong_usage(fmt::format("unexpected extra argument {}; quote arguments that contain spaces. {}",
                             excerpt(arguments[command.most_arguments()]), usage));

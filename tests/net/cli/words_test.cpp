@@ -148,6 +148,8 @@ TEST_CASE("cli: a mistake gets a sentence that says what to type") {
   check_has(refusal_of({"--endpoints", "a:1", "ls"}), "Did you mean --address?");
   check_has(refusal_of({"--json", "frobnicate"}), "no command `frobnicate`");
   check_has(refusal_of({"ls", "-json"}), "Did you mean --json?");
+  CHECK(refusal_of({"put", "/a", "1", "--for", "5s"}).find("--force") == std::string::npos);
+  check_has(refusal_of({"import", "base.yaml", "prod.yaml", "/billing/"}), "merge them first");
   check_has(refusal_of({"put", "/a", "-x"}), "put `--` before it");
   check_has(refusal_of({"put", "/a", "two", "words"}), "quote arguments");
   check_has(refusal_of({"rollback", "/a"}), "REVISION is missing");
