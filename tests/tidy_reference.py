@@ -10,6 +10,7 @@ Value = int | str
 INCLUDE = 'include/confman/'
 OPTIONS, LIMITS = 'docs/reference/options.md', 'docs/reference/limits.md'
 COMMAND_LINE = 'docs/reference/command-line.md'
+CONTENTS = 'docs/reference/contents.txt'
 OPTION_NAMES = INCLUDE + 'detail/startup/option_table.hpp'
 
 # (header, struct, the section of the options page that lists its fields)
@@ -115,6 +116,8 @@ def check_options(read: Read, constants: str) -> Iterator[Check]:
         line, text = section(read(OPTIONS), title)
         rows = dict(re.findall(r'^\| `(\w+)` \| (.*?) \|', text, re.MULTILINE))
         fields = fields_of(source, struct, constants) if source else {}
+        for internal in re.findall(rf' -{struct}::(\w+)', read(CONTENTS)):
+            fields.pop(internal, None)
         for name in sorted({*fields, *rows}):
             good = name in rows and documented(rows[name]) == fields.get(name)
             yield (

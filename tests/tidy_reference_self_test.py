@@ -40,6 +40,7 @@ CASES = [
     (lock_options('bool a = true;\nbool b{};', '| `a` | true | |'), 'b is missing here'),
     (lock_options('', '| `a` | true | |'), 'a is true here, but missing'),
     (lock_options('char* a[2];', ''), 'not parsed'),
+    (lock_options('bool a{};', '') | {tidy_reference.CONTENTS: 'x.hpp -lock_options::a'}, None),
     (option_names('| `id` | |'), None),
     (option_names(''), 'the name id is missing here'),
     (option_names('| `id`, `di` | |'), 'the name di is missing in'),
