@@ -114,9 +114,10 @@ class node {
 };
 
 // Blocks until the process gets SIGTERM or SIGINT, and returns that signal's number. main() can then return,
-// and a rollout sees an orderly end instead of a crash. The handlers exist only during the call, so a second
-// signal has its earlier effect. Threads: One thread may wait at a time. Errors: It throws std::system_error
-// if the process has no file descriptor left.
+// and a rollout sees an orderly end instead of a crash. The call replaces the program's handlers of both
+// signals until it returns, so only a second signal has its earlier effect.
+// Threads: Several threads may wait, and all return. On Windows only one may wait at a time.
+// Errors: It throws std::system_error if the process has no file descriptor left.
 int wait_for_stop_signal();
 
 }  // namespace confman

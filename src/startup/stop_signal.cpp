@@ -1,14 +1,14 @@
 #include "stop_signal.hpp"
 
 #include <atomic>
+#include <chrono>
 #include <csignal>
+#include <memory>
+#include <thread>
 
 #include "confman/node.hpp"
 
-#if defined(_WIN32)
-#include <chrono>
-#include <thread>
-#else
+#if !defined(_WIN32)
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -81,8 +81,11 @@ int wait_for_stop_signal() {
 
 #else
 
-// sigwait() would need the signals to be blocked in all of the application's threads.
-int wait_for_stop_signal() {
+namespace {
+
+// sigwait() would need the signals to be blocked in all of the application's threads. Only one thread may
+// call this at a time.
+int catch_stop_signal() {
   static volatile std::sig_atomic_t write_end = -1;
   std::array<int, 2> ends{};
   if (::pipe(ends.data()) != 0)
@@ -126,6 +129,24 @@ int wait_for_stop_signal() {
   for (const int end : ends) (void)::close(end);
   detail::startup::got_stop_signal = true;
   return number;
+}
+
+}  // namespace
+
+// A mutex would stay locked in a child that is forked during a wait.
+int wait_for_stop_signal() {
+  static std::atomic<pid_t> catcher{0};
+  static std::atomic<int> count{0}, last{0};
+  const int earlier = count;
+  while (catcher.exchange(::getpid()) == ::getpid())
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  const auto release = [](std::atomic<pid_t>* held) { *held = 0; };
+  const std::unique_ptr<std::atomic<pid_t>, decltype(release)> turn(&catcher, release);
+  if (count == earlier) {
+    last = catch_stop_signal();
+    ++count;
+  }
+  return last;
 }
 
 #endif

@@ -18,6 +18,8 @@
 #include <span>
 #include <stdexcept>
 #include <string>
+#include <thread>
+#include <vector>
 
 #include "confman/config_map.hpp"
 #include "confman/node.hpp"
@@ -72,6 +74,7 @@ std::string fork_workers(int count) {
 int main(int argc, char** argv) try {
   (void)std::signal(SIGTERM, [](int) { ending = 1; });
   std::optional<confman::node> node;
+  std::vector<std::jthread> waiters;
   std::string name = "server";
   bool lingers = false;
   const int output = ::dup(STDOUT_FILENO);
@@ -94,6 +97,8 @@ int main(int argc, char** argv) try {
       for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream) ::close(stream);
     } else if (step == "reopen-streams") {
       reopen_streams(output);
+    } else if (step == "wait") {
+      waiters.emplace_back([] { ending = confman::wait_for_stop_signal() != 0 ? 1 : 0; });
     } else if (step == "linger") {
       lingers = true;
     } else if (step == "return") {

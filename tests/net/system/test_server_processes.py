@@ -213,3 +213,11 @@ def test_machines_that_share_a_directory_are_told(servers):
     shows(c.start(1, ready_timeout="1s").members[1], "joining")
     second = c.another_process(2, directory=c.data(1), ready_timeout="1s")
     second.wait_for("another machine shares")
+
+
+def test_one_stop_signal_reaches_all_waiting_threads(servers):
+    c = servers.begin()
+    server = c.another_process(9, steps="wait wait start")
+    shows(server, "^16 workers")
+    os.kill(server.pid, signal.SIGTERM)
+    equal(server.wait(20), 0)
