@@ -65,25 +65,6 @@ void listen_at(options& member, const std::string& listen) {
   member.members = {{member.self, to_string(*place)}};
 }
 
-// Returns whether another process of this machine has the member's port, with a directory of its own.
-bool is_served_by_another(const detail::startup::own_place& place, const std::string& directory) {
-  std::error_code unknown;
-  if (std::filesystem::exists(*detail::to_path(directory) / detail::log_format::membership_name, unknown))
-    return false;
-  return detail::try_to_listen(place.listen.empty() ? place.address : place.listen) == errc::address_in_use;
-}
-
-// Gives a reader's configuration the member for which an alias has turned out to stand.
-void become_member(node_config& config, const open_choices& open) {
-  config.kind = node_kind::member;
-  config.background_member = true;
-  for (const auto& [id, address] : config.member.members)
-    if (address == open.place.address) config.member.self = id;
-  config.member.on_log = config.reader.on_log;
-  config.member.process = config.reader.process;
-  config.open = std::make_shared<const open_choices>(open);
-}
-
 // Anyone who reaches such a port can read and change every key. Restricted clients do not prevent that,
 // because any process can pose as a member.
 failure check_port(const node_config& config) {
@@ -100,33 +81,6 @@ failure check_port(const node_config& config) {
   const options& member = config.member;
   const auto own = member.members.find(member.self);
   return check(member, member.listen.empty() && own != member.members.end() ? own->second : member.listen);
-}
-
-// Makes the choices that need a name server, unless the program has made them.
-node_config with_own_place(node_config config) {
-  if (!config.open) return config;
-  open_choices open = *config.open;
-  const options& member = config.member;
-  const bool is_member = config.kind == node_kind::member;
-  const detail::startup::member_plan plan{node_id(member.self), member.members, member.cluster,
-                                          member.listen};
-  if (config.kind != open.kind || (is_member && (plan != open.plan || !config.background_member))) {
-    config.open.reset();
-    return config;
-  }
-  if (!is_member) {
-    // The program's name is only the default for a new cluster. Other programs may read that cluster too.
-    if (!open.list.has_cluster && config.reader.cluster == open.list.cluster) config.reader.cluster.clear();
-    open.needs_alias = open.needs_alias && config.reader.directory == member.directory;
-  }
-  if (is_member || open.needs_alias) open.place = look_up_place(open, std::chrono::seconds(1));
-  if (!is_member && open.place.is_listed && is_served_by_another(open.place, member.directory)) {
-    open.place = {};
-    open.needs_alias = false;
-  }
-  config.open = std::make_shared<const open_choices>(open);
-  if (!is_member && open.place.is_listed) become_member(config, open);
-  return config;
 }
 
 }  // namespace
@@ -298,6 +252,11 @@ class node::running {
     const auto directory = std::make_shared<detail::startup::machine_directory>(
         o.directory, false, o.prefix, o.max_state_bytes, std::move(inherited));
     if (config.open) directory->expect_members(detail::startup::sorted_addresses(config.open->list.entries));
+    if (config.open && config.open->place.is_shared)
+      warn(
+          "the only entry of CONFMAN_MEMBERS leads to several machines, so this one runs no member: list "
+          "each member under a name of its own",
+          errc::bad_address);
     const auto start = [&] {
       map = &as_reader.emplace(o).as_map();
       own_reader().use_store(directory);
@@ -548,7 +507,8 @@ class node::running {
 node::node(node_config config, settings& attached) {
   const detail::vocabulary_scope words(detail::startup::host_vocabulary());
   const detail::startup::stoppable_start while_it_waits;
-  running_ = std::make_unique<running>(with_own_place(std::move(config)), attached, std::nullopt);
+  running_ =
+      std::make_unique<running>(detail::startup::with_own_place(std::move(config)), attached, std::nullopt);
 }
 
 result<node> node::start(result<node_config> config, settings& attached) {

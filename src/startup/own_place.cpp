@@ -1,13 +1,16 @@
 #include "own_place.hpp"
 
 #include <algorithm>
+#include <filesystem>
 #include <map>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "confman/detail/async/caught.hpp"
+#include "confman/detail/platform/path.hpp"
 #include "confman/detail/platform/this_thread.hpp"
+#include "confman/detail/storage/log_format.hpp"
 #include "confman/detail/transport/own_addresses.hpp"
 #include "confman/detail/transport/quiet_thread.hpp"
 #include "confman/transport/address.hpp"
@@ -19,22 +22,46 @@ namespace {
 // The order is that of the evidence for this machine. Debian maps a machine's own name to 127.0.1.1.
 enum class locality : std::uint8_t { unknown, elsewhere, loopback, here };
 using localities = std::map<std::string, locality>;
+using answers_by_address = std::map<std::string, host_addresses>;
 
-localities look_up(const std::vector<std::string>& addresses, const host_identity& host,
-                   std::chrono::milliseconds limit) {
+answers_by_address look_up(const std::vector<std::string>& addresses, std::chrono::milliseconds limit) {
   std::map<std::string, std::string> name_of;
   std::set<std::string> names;
   for (const std::string& address : addresses)
     if (const result<host_port> parsed = parse_address(address); parsed && !numeric_address(parsed->host))
       names.insert(name_of[address] = parsed->host);
   std::map<std::string, host_addresses> answers = look_up_hosts(names, limit);
+  answers_by_address found;
+  for (const auto& [address, name] : name_of) found[address] = answers[name];
+  return found;
+}
+
+localities locate(const answers_by_address& answers, const host_identity& host) {
   localities found;
-  for (const auto& [address, name] : name_of)
-    for (const auto& ip : answers[name])
+  for (const auto& [address, ips] : answers)
+    for (const auto& ip : ips)
       found[address] = std::max(found[address], has_address(host, ip.to_string()) ? locality::here
                                                 : ip.is_loopback()                ? locality::loopback
                                                                                   : locality::elsewhere);
   return found;
+}
+
+// One machine may lack the address of a name in one family, but hardly a second address of the same family.
+bool leads_to_several_machines(const host_addresses& ips, const host_identity& host) {
+  const auto is_own = [&host](const auto& ip) { return has_address(host, ip.to_string()); };
+  return std::ranges::any_of(ips, [&](const auto& own) {
+    return is_own(own) && std::ranges::any_of(ips, [&](const auto& other) {
+             return other.is_v6() == own.is_v6() && !other.is_loopback() && !is_own(other);
+           });
+  });
+}
+
+bool has_both_families(const host_addresses& ips, const host_identity& host) {
+  const auto has_own = [&](bool is_v6) {
+    return std::ranges::any_of(
+        ips, [&](const auto& ip) { return ip.is_v6() == is_v6 && has_address(host, ip.to_string()); });
+  };
+  return has_own(true) && has_own(false);
 }
 
 // Returns the only entry that leads here, or "". Among several, the directory's address decides.
@@ -60,14 +87,19 @@ own_place look_up_place(const open_choices& open, std::chrono::milliseconds limi
   } else if (place.listen.empty() && !open.has_listen && !place.address.starts_with("localhost:")) {
     addresses.push_back(place.address);
   }
-  localities found = look_up(addresses, open.host, limit);
+  answers_by_address answers = look_up(addresses, limit);
+  localities found = locate(answers, open.host);
 
   if (open.needs_alias) {
     for (const std::string& address : addresses)
       if (const result<host_port> parsed = parse_address(address);
           parsed && has_address(open.host, parsed->host))
         found[address] = locality::here;
-    const std::string entry = choose_entry(open, found);
+    std::string entry = choose_entry(open, found);
+    // Each of those machines would bootstrap a cluster of its own.
+    place.is_shared = !place.is_listed && open.list.entries.size() == 1 && entry != open.stored &&
+                      leads_to_several_machines(answers[entry], open.host);
+    if (place.is_shared) entry.clear();
     const bool stays = !place.address.empty() &&
                        (place.is_listed ? found[place.address] != locality::elsewhere : entry.empty());
     if (stays && place.is_listed) return place;
@@ -83,9 +115,53 @@ own_place look_up_place(const open_choices& open, std::chrono::milliseconds limi
   // The other machines cannot reach a loopback address, and this one cannot bind a translated address.
   const locality own = found[place.address];
   const bool has_network = !open.host.addresses.empty() || open.host.hides_addresses;
-  if (place.listen.empty() && has_network && (own == locality::loopback || own == locality::elsewhere))
+  // A socket at a name has only one of its addresses. With a secret, further networks gain no access.
+  const bool is_dual = open.needs_secret && has_both_families(answers[place.address], open.host);
+  if (place.listen.empty() && has_network &&
+      (own == locality::loopback || own == locality::elsewhere || is_dual))
     place.listen = wildcard_for(place.address, open.host);
   return place;
+}
+
+bool is_served_by_another(const own_place& place, const std::string& directory) {
+  std::error_code unknown;
+  if (std::filesystem::exists(*to_path(directory) / log_format::membership_name, unknown)) return false;
+  return try_to_listen(place.listen.empty() ? place.address : place.listen) == errc::address_in_use;
+}
+
+void become_member(node_config& config, const open_choices& open) {
+  config.kind = node_kind::member;
+  config.background_member = true;
+  for (const auto& [id, address] : config.member.members)
+    if (address == open.place.address) config.member.self = id;
+  config.member.on_log = config.reader.on_log;
+  config.member.process = config.reader.process;
+  config.open = std::make_shared<const open_choices>(open);
+}
+
+node_config with_own_place(node_config config) {
+  if (!config.open) return config;
+  open_choices open = *config.open;
+  const options& member = config.member;
+  const bool is_member = config.kind == node_kind::member;
+  const member_plan plan{node_id(member.self), member.members, member.cluster, member.listen};
+  if (config.kind != open.kind || (is_member && (plan != open.plan || !config.background_member))) {
+    config.open.reset();
+    return config;
+  }
+  if (!is_member) {
+    // The program's name is only the default for a new cluster. Other programs may read that cluster too.
+    if (!open.list.has_cluster && config.reader.cluster == open.list.cluster) config.reader.cluster.clear();
+    open.needs_alias = open.needs_alias && config.reader.directory == member.directory;
+  }
+  if (is_member || open.needs_alias) open.place = look_up_place(open, std::chrono::seconds(1));
+  if (!is_member && open.place.is_listed && is_served_by_another(open.place, member.directory)) {
+    open.place = {};
+    open.needs_alias = false;
+  }
+  config.open = std::make_shared<const open_choices>(open);
+  if (!is_member && open.place.is_listed) become_member(config, open);
+  return config;
 }
 
 place_watch::place_watch(open_choices open, listener then) : then_(std::move(then)), open_(std::move(open)) {

@@ -22,15 +22,23 @@ struct open_choices {
 
   list_options list{};
   own_place place{};
-  bool needs_alias = false;  // An entry may still lead here, through a name server or a new address.
-  bool has_listen = false;   // An option gives the listen address.
-  std::string stored{};      // The directory's member has had this address.
+  bool needs_alias = false;   // An entry may still lead here, through a name server or a new address.
+  bool has_listen = false;    // An option gives the listen address.
+  bool needs_secret = false;  // The port admits only those who have the cluster's secret.
+  std::string stored{};       // The directory's member has had this address.
   host_identity host{};
 };
 
 // Looks up the names that can change `open.place`, and blocks for at most `limit`. A name without an answer
 // changes nothing.
 [[nodiscard]] own_place look_up_place(const open_choices& open, std::chrono::milliseconds limit);
+
+// Returns whether another process of this machine has the member's port, with a directory of its own.
+[[nodiscard]] bool is_served_by_another(const own_place& place, const std::string& directory);
+// Gives a reader's configuration the member for which an alias has turned out to stand.
+void become_member(node_config& config, const open_choices& open);
+// Makes the choices that need a name server, unless the program has made them.
+[[nodiscard]] node_config with_own_place(node_config config);
 
 // Repeats look_up_place() on a thread of its own, because an alias may be created or moved at any time.
 // Thread safety: any thread may call current().

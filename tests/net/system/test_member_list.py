@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 import pytest
-from harness import equal, eventually
+from harness import equal, eventually, secret_of
 from harness.servers import ServerCluster, shows, states
 
 VOTES = "16 workers, values, ready, voting"
@@ -87,6 +87,27 @@ def test_machines_with_only_ipv6(servers, network):
         network.resolve(each.name, each.address)
     c.prefix = c.machines[1].prefix
     c.begin(listen="0.0.0.0:7401")
+
+
+def test_a_member_with_a_secret_listens_in_both_families(servers, network):
+    c = servers().use_secret(secret_of("a"))
+    for i, each in c.machines.items():
+        each.run("ip", "address", "add", f"fd00::{i}/64", "dev", "eth0", "nodad")
+        network.resolve(each.name, f"{each.address} fd00::{i}")
+    c.begin()
+    for address in c.machines[1].address, "[fd00::1]":
+        c.prefix = c.machines[2].prefix
+        c("get", "/billing/workers", "--address", f"{address}:7401", "--timeout", "5s").prints("16")
+
+
+def test_one_name_for_all_machines_founds_no_cluster(servers, network):
+    c = servers()
+    network.resolve("billing", " ".join(each.address for each in c.machines.values()))
+    for member in c.start(members="billing", ready_timeout="1s").members.values():
+        member.wait_for("leads to several machines")
+        shows(member, "defaults, unready, unlisted")
+    c.kill(*c.nodes)
+    c.begin(members=c.list_of(c.nodes))
 
 
 def test_an_address_that_comes_up_late(servers):

@@ -50,8 +50,12 @@ struct own_place {
   std::string address{};  // This is its entry, or else the directory's address if that leads here.
   bool is_listed = false;
   std::string listen{};
+  bool is_shared = false;  // The only entry leads to other machines too, and so does not count.
 
-  friend bool operator==(const own_place&, const own_place&) = default;
+  // A failed lookup changes is_shared, which must not restart a member.
+  friend bool operator==(const own_place& one, const own_place& other) {
+    return one.address == other.address && one.is_listed == other.is_listed && one.listen == other.listen;
+  }
 };
 
 struct member_plan {

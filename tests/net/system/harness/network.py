@@ -110,13 +110,14 @@ class Network(Processes):
         return self.machines[-1]
 
     def resolve(self, name, address):
-        """Changes a name everywhere. With None, the name does not resolve."""
+        """Changes a name everywhere. Spaces separate several addresses. With None, it does not resolve."""
         self.names[name] = address
         self.publish_names()
 
     def publish_names(self):
         for hosts, own in [("hosts", {}), *((machine.hosts, machine.names) for machine in self.machines)]:
-            text = "".join(f"{address} {name}\n" for name, address in (self.names | own).items() if address)
+            names = (self.names | own).items()
+            text = "".join(f"{one} {name}\n" for name, found in names for one in (found or "").split())
             with open(self.path(hosts), "r+") as file:  # Truncating it would hide all names for a moment.
                 file.write(text.ljust(4096, "\n"))
 
