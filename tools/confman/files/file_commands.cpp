@@ -124,6 +124,20 @@ void hide_secrets(cluster& in, const secret_keys& of_dump, plan& changes) {
                     word(exposed->key)));
 }
 
+// A pipeline that skips its template step leaves such values. The message omits them, as they may be secret.
+void refuse_placeholders(cluster& in, const plan& changes) {
+  std::vector<std::string> keys;
+  for (const key_change& c : changes)
+    if (c.after && ((c.after->starts_with("${") && c.after->find('}') == c.after->size() - 1) ||
+                    (c.after->starts_with("{{") && c.after->find("}}") == c.after->size() - 2)))
+      keys.push_back(c.key);
+  if (const std::optional<std::string> setting = keys.empty() ? std::nullopt : find_strict_setting(in, keys))
+    wrong_usage(fmt::format(
+        "the file gives {} a placeholder such as ${{NAME}}, which confman does not expand. Nothing was "
+        "changed: render the file first, or add --force",
+        word(*setting)));
+}
+
 // White space may follow a byte-order mark, and has NUL bytes in UTF-16.
 bool is_blank_text(std::string_view text) {
   using namespace std::string_view_literals;
@@ -375,6 +389,7 @@ void run_import(const invocation& asked) {
                               in.certified_actor().empty() ? actor_of(asked) : in.certified_actor());
   plan changes = plan_import(std::move(current), std::move(tree), prune, nulls);
   if (prune) out.checks().refuse_misplaced_file(changes, keys);
+  if (!asked.has("force")) refuse_placeholders(in, changes);
   undone.mention(in, changes);
   hide_secrets(in, file.secrets, changes);
   const bool unchanged = changes.empty();

@@ -253,6 +253,18 @@ def test_an_unset_variable_or_a_failed_command_resets_no_setting(cluster):
     equal((c.value("/billing/workers"), c.value("/undeclared")), (None, None))
 
 
+def test_an_unrendered_template_changes_no_setting(cluster):
+    c = cluster(kind=Guarded).begin(3)
+    for value in "${BANNER}", "{{ banner }}":
+        template = c.file("billing.json", json.dumps({"banner": value}))
+        c("import", template, "/billing/", "--yes", code=2).says("/billing/banner", "placeholder")
+    equal(c.value("/billing/banner"), None)
+    c("import", template, "/plain/", "--yes")
+    c("import", template, "/billing/", "--yes", "--force")
+    c("import", template, "/billing/", "--yes").says("nothing to change")
+    c("import", c.file("billing.json", '{"banner": "${USER} at ${HOST}"}'), "/billing/", "--yes")
+
+
 def test_an_empty_map_in_a_file_empties_the_setting(cluster):
     c = cluster(kind=Guarded).begin(3)
 
