@@ -22,7 +22,7 @@ class fleet_examination {
 
   std::vector<finding> run() {
     check("values", &fleet_examination::values, "no process refuses a value");
-    check("splits", &fleet_examination::splits, "the processes agree on each setting");
+    check("splits", &fleet_examination::splits, "the processes use the same revision of each setting");
     check("strays", &fleet_examination::strays, "no stray key or field is stored");
     check("rollouts", &fleet_examination::rollouts, "no rollout is holding");
     check("limits", &fleet_examination::limits, "catalogs and processes are within their limits");

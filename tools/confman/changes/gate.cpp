@@ -490,10 +490,11 @@ void gate::judge_uptake(const result<control::fleet_summary>& fleet, std::uint64
   if (!asked_.has("json")) print(uptake_text(*fleet, revision));
   const uptake reached = uptake_of(*fleet);
   if (reached == uptake::refused)
-    throw command_error(exit_code::no,
-                        written +
-                            " not every process can use it: see `confman fleet`, and correct the value "
-                            "or use `confman rollback`");
+    throw command_error(
+        exit_code::no,
+        written +
+            " not every process can use it: see `confman fleet`, and correct the value "
+            "or use `confman rollback`. If a callback has failed, only another value runs it again");
   if (reached == uptake::pending)
     throw command_error(exit_code::unknown,
                         fmt::format("{} not every process has handled it within {}: see `confman fleet`",
