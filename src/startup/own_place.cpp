@@ -46,7 +46,8 @@ localities locate(const answers_by_address& answers, const host_identity& host) 
   return found;
 }
 
-// One machine may lack the address of a name in one family, but hardly a second address of the same family.
+// Returns whether the name has an address of this machine, and another machine's address of the same family.
+// The other family proves nothing, because this machine may not have configured its address there.
 bool leads_to_several_machines(const host_addresses& ips, const host_identity& host) {
   const auto is_own = [&host](const auto& ip) { return has_address(host, ip.to_string()); };
   return std::ranges::any_of(ips, [&](const auto& own) {
@@ -96,7 +97,7 @@ own_place look_up_place(const open_choices& open, std::chrono::milliseconds limi
           parsed && has_address(open.host, parsed->host))
         found[address] = locality::here;
     std::string entry = choose_entry(open, found);
-    // Each of those machines would bootstrap a cluster of its own.
+    // If several machines took the list's only entry, each would bootstrap a cluster of its own.
     place.is_shared = !place.is_listed && open.list.entries.size() == 1 && entry != open.stored &&
                       leads_to_several_machines(answers[entry], open.host);
     if (place.is_shared) entry.clear();
@@ -115,7 +116,7 @@ own_place look_up_place(const open_choices& open, std::chrono::milliseconds limi
   // The other machines cannot reach a loopback address, and this one cannot bind a translated address.
   const locality own = found[place.address];
   const bool has_network = !open.host.addresses.empty() || open.host.hides_addresses;
-  // A socket at a name has only one of its addresses. With a secret, further networks gain no access.
+  // Binding a name binds only one of its addresses. The wildcard is safe if the port requires the secret.
   const bool is_dual = open.needs_secret && has_both_families(answers[place.address], open.host);
   if (place.listen.empty() && has_network &&
       (own == locality::loopback || own == locality::elsewhere || is_dual))

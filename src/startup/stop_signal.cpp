@@ -133,7 +133,8 @@ int catch_stop_signal() {
 
 }  // namespace
 
-// A mutex would stay locked in a child that is forked during a wait.
+// One thread catches the signal, and the others poll until it has returned. They use no mutex, because that
+// would stay locked in a child that is forked during a wait.
 int wait_for_stop_signal() {
   static std::atomic<pid_t> catcher{0};
   static std::atomic<int> count{0}, last{0};
