@@ -15,6 +15,7 @@ const std::string directory = "snapshots";  // fake_storage keeps its files ther
 // This volume refuses a write that makes its files larger than its capacity.
 struct volume : memory_file_system {
   std::uint64_t capacity = 1000 * mebibyte;
+  std::uint64_t zeroed = 0;
 
   std::uint64_t used() {
     std::uint64_t bytes = 0;
@@ -36,6 +37,7 @@ struct volume : memory_file_system {
     return memory_file_system::write(f, offset, pieces);
   }
   failure zero_fill(file& f, std::uint64_t offset, std::uint64_t bytes) {
+    zeroed += bytes;
     const std::string zeros(bytes, '\0');
     return write(f, offset, std::array{std::string_view(zeros)});
   }
@@ -172,6 +174,27 @@ TEST_CASE("upkeep: disk and memory follow a small state, under steady writes and
   CHECK(m.disk->used() > 60 * mebibyte);
   CHECK(m.node->g->core().log().bytes() <= small_log_bytes);
   m.wait(8);
+  CHECK(m.disk->used() < 20 * mebibyte);
+  CHECK(m.findings == 0);
+  REQUIRE_FALSE(m.restart());
+  CHECK(m.node->value("/k") == value);
+}
+
+TEST_CASE("upkeep: recurring bursts reuse their segments, and the space returns after the last one") {
+  stored_member m;
+  const std::string value(100'000, 'v');
+  const auto bursts = [&](int count, int writes) {
+    for (int i = 1; i <= count * writes; ++i) {
+      m.put(value);
+      if (i % writes == 0) m.wait(4);
+    }
+  };
+  bursts(20, 30);
+  m.disk->zeroed = 0;
+  bursts(20, 30);
+  CHECK(m.disk->zeroed < 20 * mebibyte);
+  bursts(2, 200);  // The log outgrows its spare files.
+  m.wait(40);
   CHECK(m.disk->used() < 20 * mebibyte);
   CHECK(m.findings == 0);
   REQUIRE_FALSE(m.restart());

@@ -14,6 +14,34 @@
 
 namespace confman::detail {
 
+// Estimates the bytes that a log must expect in one step. The estimate falls within seconds after a burst. If
+// bursts recur, it stays for a minute, because each regrowth costs a snapshot and doubles the disk's writes.
+class expected_load {
+ public:
+  // All loads from `full` bytes on get segments of the same size.
+  void add(std::uint64_t written, std::uint64_t full) noexcept {
+    const std::uint64_t bytes = std::min(written, full);
+    if (++steps_since_burst_ > memory_steps || bytes > similar * burst_) {
+      burst_ = 0;
+      recurs_ = false;
+    }
+    if (bytes >= burst_ / similar) {
+      recurs_ = recurs_ || (burst_ != 0 && steps_since_burst_ > 1);
+      burst_ = std::max(burst_, bytes);
+      steps_since_burst_ = 0;
+    }
+    bytes_ = std::max({written, bytes_ / 4, recurs_ ? burst_ : 0});
+  }
+  [[nodiscard]] std::uint64_t bytes() const noexcept { return bytes_; }
+
+ private:
+  static constexpr std::uint64_t memory_steps = 30;
+  static constexpr std::uint64_t similar = 8;  // Bursts count as alike up to this factor.
+
+  std::uint64_t bytes_ = 0, burst_ = 0, steps_since_burst_ = 0;
+  bool recurs_ = false;
+};
+
 // The class has no thread and no clock. Its limits assume a step about every two seconds, which consists of
 // verify() and then maintain(). Only verify() may run concurrently with the log's functions. The log must
 // outlive this object.
@@ -92,14 +120,14 @@ class log_upkeep {
   // A segment lasts for a few steps of the recent load, and takes a small part of the volume at most.
   void size_segments(std::optional<std::uint64_t> free) {
     spare_segments<FileSystem>& spares = log_.directory_.spares();
-    load_ = std::max(std::exchange(log_.recent_bytes_, 0), load_ / 4);
+    load_.add(std::exchange(log_.recent_bytes_, 0), spares.largest_bytes() / 4);
     const std::uint64_t most = free ? std::bit_floor((*free + log_.stored_bytes()) / 16) : ~std::uint64_t{0};
-    spares.adapt(load_, most);
+    spares.adapt(load_.bytes(), most);
     if (free) spares.follow_space(*free);
   }
 
   [[nodiscard]] bool is_oversized(std::uint64_t capacity) const noexcept {
-    return capacity >= 4 * segment_bytes(log_) && capacity > 4 * load_;
+    return capacity >= 4 * segment_bytes(log_) && capacity > 4 * load_.bytes();
   }
 
   // Compaction frees only the segments before one at which a replay can begin.
@@ -149,7 +177,7 @@ class log_upkeep {
   scrubber<FileSystem> scrubber_;
   log_extent extent_;
   std::optional<typename scrubber<FileSystem>::finding> finding_;
-  std::uint64_t load_ = 0;  // This is the decaying peak of the bytes that were written in a step.
+  expected_load load_;
   std::uint64_t seen_frame_ = 0;
 };
 

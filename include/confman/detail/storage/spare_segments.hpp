@@ -54,9 +54,10 @@ class spare_segments {
 
   // Returns the size of the next segment, unless a batch needs a larger one. All spare files have this size.
   [[nodiscard]] std::uint64_t next_bytes() const noexcept { return next_bytes_.load(); }
+  [[nodiscard]] std::uint64_t largest_bytes() const noexcept { return options_.segment_bytes; }
 
   // Declares that the active segment has `capacity` bytes. Precondition: the log does not grow any more, or
-  // no spare file exists or is being made.
+  // the caller gives up the complete spare files.
   void continue_after(std::uint64_t capacity) noexcept {
     active_bytes_ = capacity;
     if (grows()) next_bytes_ = std::max(next_bytes(), std::min(2 * capacity, limit_));
@@ -120,11 +121,10 @@ class spare_segments {
   // Takes a file that is no segment any more, or removes it. Its old frames never pass for new ones, see
   // docs/format/log.md, so that nothing is filled again.
   [[nodiscard]] failure keep_or_remove(const std::string& segment, std::uint64_t capacity) {
-    const bool fits = capacity == options_.segment_bytes && capacity == next_bytes();
-    if (!fits || count_ready() >= options_.recycled_segments) return discard(segment);
+    if (capacity != next_bytes() || count_ready() >= most_ready()) return discard(segment);
     const std::uint64_t number = next_++;
     if (failure f = fs_->rename(segment, path(number))) return f;
-    add_ready(number);
+    add_ready(number, capacity);
     return {};
   }
 
@@ -183,6 +183,13 @@ class spare_segments {
     return options_.first_segment_bytes != 0 && options_.first_segment_bytes < options_.segment_bytes;
   }
 
+  // A log of the smallest segments has too little load to gain from reuse, and should take little space.
+  [[nodiscard]] std::size_t most_ready() const noexcept {
+    if (next_bytes() == options_.segment_bytes) return options_.recycled_segments;
+    if (next_bytes() <= options_.first_segment_bytes || lacks_space_) return 0;
+    return std::min<std::size_t>(options_.recycled_segments, 2);
+  }
+
   // Of one fill, each followed by a sync: measured, appends beside it hardly notice.
   [[nodiscard]] std::uint64_t step_bytes() const noexcept {
     return std::clamp<std::uint64_t>(options_.segment_bytes / 64, 512, std::uint64_t{256} << 10);
@@ -198,8 +205,12 @@ class spare_segments {
     return ready_.size();
   }
   [[nodiscard]] bool any_ready() { return count_ready() != 0; }
-  void add_ready(std::uint64_t number) {
-    const std::lock_guard lock(ready_mutex_);
+  void add_ready(std::uint64_t number, std::uint64_t bytes) {
+    std::unique_lock lock(ready_mutex_);
+    if (bytes != next_bytes()) {  // The log has grown meanwhile.
+      lock.unlock();
+      return add_surplus(number);
+    }
     ready_.push_back(number);
     wanted_ = false;
   }
@@ -208,7 +219,13 @@ class spare_segments {
     if (ready_.empty()) return std::nullopt;
     const std::uint64_t number = ready_.back();
     ready_.pop_back();
-    continue_after(next_bytes());  // This comes first, because wanted_ lets another thread begin a file.
+    const std::uint64_t bytes = next_bytes();
+    continue_after(bytes);  // This comes first, because wanted_ lets another thread begin a file.
+    if (next_bytes() != bytes && !ready_.empty()) {
+      surplus_.insert(surplus_.end(), ready_.begin(), ready_.end());
+      ready_.clear();
+      has_surplus_ = true;
+    }
     wanted_ = prepares() && ready_.empty();
     return number;
   }
@@ -262,7 +279,7 @@ class spare_segments {
     if (failure f = fs_->zero_fill(*filling_, filled_, bytes)) return f;
     if (failure f = fs_->sync(*filling_)) return f;
     filled_ += bytes;
-    if (filled_ == next_bytes()) finish();
+    if (const std::uint64_t size = filled_; size == next_bytes()) add_ready(end_filling(), size);
     return {};
   }
 
@@ -270,11 +287,9 @@ class spare_segments {
   [[nodiscard]] failure extend() {
     if (failure f = open_filling()) return f;
     if (failure f = fs_->resize(*filling_, next_bytes())) return f;
-    finish();
+    add_ready(end_filling(), next_bytes());
     return {};
   }
-
-  void finish() { add_ready(end_filling()); }
 
   // Returns the number of the file.
   [[nodiscard]] std::uint64_t end_filling() {
