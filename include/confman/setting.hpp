@@ -64,7 +64,7 @@ template <template <class> class Setting, class T, class F>
 template <class T>
 class pinned {
  public:
-  explicit pinned(const detail::typed_value<T>& value) noexcept : pin_(value.place()) {}
+  explicit pinned(const detail::typed_value<T>& value) noexcept : pin_(value.exposed_place()) {}
   [[nodiscard]] const T* operator->() const noexcept {
     return &detail::typed_value<T>::value_of(*pin_.get());
   }
@@ -120,19 +120,20 @@ class setting {
   // Returns a copy of the value. It throws only if copying a T throws.
   [[nodiscard]] T operator*() const noexcept(detail::is_atomic<T>) {
     if constexpr (detail::is_atomic<T>)
-      return value().load();
+      return read().load();
     else
-      return *pinned<T>(value()).operator->();
+      return detail::typed_value<T>::value_of(*detail::pin(read().place()).get());
   }
-  // Accesses a member of the value without a copy: `quota->rate`. Do not keep a reference beyond the
-  // expression, and do not loop over a member this way; write `for (auto& h : (*quota).hosts)` instead.
-  [[nodiscard]] pinned<T> operator->() const noexcept { return pinned<T>(value()); }
+  // Accesses a member of the value without a copy: `quota->rate`, or `for (auto& h : quota->hosts)`. After a
+  // change, the earlier value stays valid for 1,024 changes or 1 MiB of text, and at least until the next
+  // change. A small value lasts only for the expression. Use share() to keep a reference for longer.
+  [[nodiscard]] pinned<T> operator->() const noexcept { return pinned<T>(read()); }
   // Returns the current value in a pointer that you may keep indefinitely. Only a small value is copied.
   [[nodiscard]] std::shared_ptr<const T> share() const {
     if constexpr (detail::is_atomic<T>) {
-      return std::make_shared<const T>(value().load());
+      return std::make_shared<const T>(read().load());
     } else {
-      return value().share();
+      return read().share();
     }
   }
 
@@ -168,6 +169,9 @@ class setting {
   [[nodiscard]] detail::typed_value<T>& value() const noexcept {
     return static_cast<detail::typed_value<T>&>(handle_.get());
   }
+  [[nodiscard]] const detail::typed_value<T>& read() const noexcept {
+    return static_cast<const detail::typed_value<T>&>(handle_.read());
+  }
 
   detail::setting_handle handle_;
 };
@@ -186,7 +190,7 @@ setting(settings&, const setting_key&, const char*, const setting_rules<std::str
 // it takes a lock that all settings share. Throws std::bad_alloc, or what copying a value throws.
 template <class... Values>
 [[nodiscard]] std::tuple<Values...> read_together(const setting<Values>&... which) {
-  const std::array<const detail::setting_value*, sizeof...(Values)> values{&which.value()...};
+  const std::array<const detail::setting_value*, sizeof...(Values)> values{&which.read()...};
   std::array<detail::setting_value::content, sizeof...(Values)> read;
   detail::read_together(values, read);
   return std::apply(

@@ -32,6 +32,8 @@ class setting_follower {
 // Calls the deferred followers whose settings have changed. No setting changes meanwhile. Without such
 // followers it costs two atomic loads.
 CONFMAN_DECL void run_deferred(settings& in);
+// Logs the settings that the program read before a map was first attached, if that map has changed them.
+CONFMAN_DECL void report_early_reads(settings& in);
 // Declares that the program reads this setting directly, so its values are in use before run_deferred().
 CONFMAN_DECL void count_as_used(const subscription& deferred);
 

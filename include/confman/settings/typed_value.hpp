@@ -108,6 +108,11 @@ class typed_value final : public setting_value {
     return std::bit_cast<T>(now_.load(std::memory_order_acquire));
   }
   [[nodiscard]] const pin_slot& place() const noexcept requires(!is_small) { return now_; }
+  // Use this form if the application gets a reference to the pinned value.
+  [[nodiscard]] const pin_slot& exposed_place() const noexcept requires(!is_small) {
+    replaced_.expose();
+    return now_;
+  }
   [[nodiscard]] std::shared_ptr<const T> share() const noexcept requires(!is_small) {
     const pin now(now_);
     return {now.get()->shared_from_this(), &value_of(*now.get())};
@@ -127,14 +132,17 @@ class typed_value final : public setting_value {
   [[nodiscard]] content initial() const noexcept override { return initial_; }
   using setting_value::read;
   [[nodiscard]] content read(std::string_view text, std::string& why, text_origin origin) const override {
-    return parse(why, [&](T& value) { return read_text(text, value, why, origin); });
+    return parse(text.size(), why, [&](T& value) { return read_text(text, value, why, origin); });
   }
   [[nodiscard]] bool takes_keys() const noexcept override { return detail::takes_keys<T>(); }
   [[nodiscard]] content read_keys(std::span<const field_key> keys, std::string& why) const override {
-    if constexpr (detail::takes_keys<T>())
-      return parse(why, [&](T& value) { return detail::read_keys(keys, value, why); });
-    else
+    if constexpr (detail::takes_keys<T>()) {
+      std::size_t size = 0;
+      for (const field_key& key : keys) size += key.path.size() + key.text.size();
+      return parse(size, why, [&](T& value) { return detail::read_keys(keys, value, why); });
+    } else {
       return initial_;
+    }
   }
   [[nodiscard]] std::vector<unknown_field> unknown_fields(const pinnable& value,
                                                           std::string_view given) const override {
@@ -174,7 +182,7 @@ class typed_value final : public setting_value {
   }
   void give_up(content old) noexcept override {
     if constexpr (!is_small)
-      if (old) retire(std::move(old));
+      if (old) replaced_.add(std::move(old));
   }
 
  private:
@@ -200,10 +208,11 @@ class typed_value final : public setting_value {
 
   // Calls fill(T&) with a copy of the default, and applies the rules to the result.
   template <class Fill>
-  [[nodiscard]] content parse(std::string& why, const Fill& fill) const {
+  [[nodiscard]] content parse(std::size_t text_bytes, std::string& why, const Fill& fill) const {
     std::shared_ptr<setting_content<T>> fresh;
     const auto make = [&] {
       fresh = make_content(value_of(*initial_));
+      fresh->text_bytes = text_bytes;
       return fill(fresh->value) && (why = refuse(*fresh)).empty();
     };
     return run_user_code(visitor_ref<>(make), "parsing the value failed: ", why) ? fresh : nullptr;
@@ -227,6 +236,7 @@ class typed_value final : public setting_value {
   }
 
   place_type now_{};  // Reading threads load this field, so it comes first.
+  replaced_values replaced_;
   content initial_;
   const setting_rules<T> rules_;  // It omits `environment`, because that pointer may dangle.
 };

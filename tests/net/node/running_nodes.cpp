@@ -61,6 +61,28 @@ TEST_CASE("node: both forms report a failure in the terms of the options") {
   check_says(refused.what, "Correct CONFMAN_CLUSTER");
 }
 
+TEST_CASE("node: it names the settings whose defaults the program has read instead of the cluster's values") {
+  node_log log;
+  const temporary_directory place;
+  const variables alone{{"CONFMAN_MEMBERS", free_address()}, {"CONFMAN_DIRECTORY", place / "data"}};
+  settings none, own;
+  {
+    const node first(*read_node_config(log.sources(alone)), none);
+    for (const char* const key : {"/early", "/equal", "/followed", "/late"})
+      put_surely(first.map(), key, "8");
+  }
+  const setting<int> early{own, "/early", 4}, equal{own, "/equal", 8}, followed{own, "/followed", 4},
+      late{own, "/late", 4}, unset{own, "/unset", 4};
+  const subscription follows = followed.follow([](int) {});
+  CHECK(*early + *equal + *followed + *unset == 20);
+  CHECK(late.explain().value == "4");
+  const node second(*read_node_config(log.sources(alone)), own);
+  CHECK(*late == 8);
+  CHECK(eventually([&] { return log.text().find("read the setting '/early' before") != std::string::npos; }));
+  for (const std::string key : {"/equal", "/followed", "/late", "/unset"})
+    CHECK(log.text().find(key) == std::string::npos);
+}
+
 #if CONFMAN_THREADS_AFTER_FORK
 TEST_CASE("node: a forked child can read and destroy it, and the parent continues") {
   node_log log;

@@ -217,6 +217,32 @@ TEST_CASE("what a change replaces is freed") {
   CHECK(old.expired());
 }
 
+TEST_CASE("a reference from -> outlasts changes, up to a limit") {
+  settings s;
+  auto text = std::make_optional<setting<std::string>>(s, "/text", "");
+  const auto replace = [&](const std::string& value) {
+    std::weak_ptr<const std::string> old = text->share();
+    REQUIRE_FALSE(s.set("/text", value));
+    return old;
+  };
+  (void)replace("a text that needs memory of its own");
+  const char* const characters = (*text)->c_str();
+  const std::weak_ptr<const std::string> first = replace("1");
+  for (int i = 2; i <= 1024; ++i) (void)replace(std::to_string(i));
+  REQUIRE_FALSE(first.expired());
+  CHECK(std::string_view(characters) == "a text that needs memory of its own");
+  const std::weak_ptr<const std::string> small = replace(std::string(std::size_t{2} << 20, 'x'));
+  CHECK(first.expired());
+
+  const std::weak_ptr<const std::string> large = replace("a");
+  CHECK(small.expired());
+  CHECK_FALSE(large.expired());
+  const std::weak_ptr<const std::string> last = replace("b");
+  CHECK(large.expired());
+  text.reset();
+  CHECK(last.expired());
+}
+
 TEST_CASE("a serialize() that throws ends neither the host nor an override") {
   settings s;
   const setting<range> r{s, "/range", {}, {.check = [](const range& v) -> std::string {

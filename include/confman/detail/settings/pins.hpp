@@ -21,8 +21,11 @@ class pinnable : public std::enable_shared_from_this<pinnable> {
  public:
   virtual ~pinnable() = default;
 
+  std::size_t text_bytes = 0;  // The value was parsed from a text of this size.
+
  private:
   friend struct pin_domain;
+  friend class replaced_values;
   std::atomic<std::uint32_t> holds_{0};      // readers for whom there was no slot
   std::shared_ptr<const pinnable> retired_;  // itself, from retire() until no reader is left
   pinnable* next_ = nullptr;                 // of those retired
@@ -91,6 +94,34 @@ class pin {
 
  private:
   const pinned_value own_;
+};
+
+// A reference from `setting->` easily outlives its pin, as in a range-based for loop before C++23. Such a
+// setting therefore keeps the values that changes have replaced, up to a limit, and always the latest one.
+// Thread safety: any thread may call expose(), and one at a time the other functions.
+class replaced_values {
+ public:
+  static constexpr std::size_t max_bytes = std::size_t{1} << 20, least_bytes_of_value = 1024;
+
+  replaced_values() = default;
+  replaced_values(const replaced_values&) = delete;
+  replaced_values& operator=(const replaced_values&) = delete;
+  CONFMAN_DECL ~replaced_values();
+
+  // Call it before the pin is taken. Either that pin gets the next value, or add() sees the flag.
+  void expose() const noexcept {
+    if (!is_exposed_.load(std::memory_order_seq_cst)) [[unlikely]]
+      is_exposed_.store(true, std::memory_order_seq_cst);
+  }
+  // Calls retire(), now or later, and has the same precondition.
+  CONFMAN_DECL void add(std::shared_ptr<const pinnable> old) noexcept;
+
+ private:
+  CONFMAN_DECL void retire_oldest() noexcept;
+
+  mutable std::atomic<bool> is_exposed_{false};
+  pinnable *oldest_ = nullptr, *newest_ = nullptr;
+  std::size_t bytes_ = 0;
 };
 
 }  // namespace confman::detail

@@ -104,6 +104,7 @@ class setting_value {
 
   // The registry's record of this value, which owns this object.
   struct kept_value* kept = nullptr;
+  std::atomic<bool> was_read{false};  // Any thread may set it.
 
   [[nodiscard]] virtual bool has_check() const noexcept = 0;
 
@@ -142,8 +143,12 @@ CONFMAN_DECL void release(setting_value& value) noexcept;
 CONFMAN_DECL void begin_override(setting_value& value, const void* id, setting_value::content with);
 CONFMAN_DECL void end_override(setting_value& value, const void* id) noexcept;
 
-// A setting reaches its value through this object. One test of a pointer finds both a setting that is not
-// constructed yet and the first read after divert_reads(). Thread safety: any thread may call get().
+// Ends the process with a message, because a setting was used before its constructor ran.
+[[noreturn, gnu::cold]] CONFMAN_DECL void read_too_early() noexcept;
+
+// A setting reaches its value through this object. One test of a pointer finds a setting that is not
+// constructed yet, its first read, and the first read after divert_reads(). Thread safety: any thread may
+// call get() and read().
 class setting_handle {
  public:
   CONFMAN_DECL explicit setting_handle(setting_value& value);
@@ -153,9 +158,14 @@ class setting_handle {
   CONFMAN_DECL ~setting_handle();
 
   [[nodiscard]] setting_value& get() const noexcept {
+    if (value_ == nullptr) read_too_early();
+    return *value_;
+  }
+  // Use this form if the application gets the current value.
+  [[nodiscard]] setting_value& read() const noexcept {
     setting_value* const found = current_.load(std::memory_order_relaxed);
     if (found == nullptr) [[unlikely]]
-      return get_slowly();
+      return read_slowly();
     return *found;
   }
   // The next read of any setting calls `tell`, once. Precondition: The process has one thread, as after
@@ -163,18 +173,15 @@ class setting_handle {
   CONFMAN_DECL static void divert_reads(void (*tell)() noexcept) noexcept;
 
  private:
-  [[nodiscard, gnu::cold]] CONFMAN_DECL setting_value& get_slowly() const noexcept;
+  [[nodiscard, gnu::cold]] CONFMAN_DECL setting_value& read_slowly() const noexcept;
 
   [[CONFMAN_SHARED]] static inline constinit setting_handle* first_ =
       nullptr;  // registry_mutex() guards the list.
   [[CONFMAN_SHARED]] static inline constinit std::atomic<void (*)() noexcept> on_read_{nullptr};
-  mutable std::atomic<setting_value*> current_;
-  setting_value* const value_;  // Both are null until the constructor of a global setting has run.
+  mutable std::atomic<setting_value*> current_{nullptr};
+  setting_value* const value_;  // It is null until the constructor of a global setting has run.
   mutable setting_handle *previous_ = nullptr, *next_ = nullptr;
 };
-
-// Ends the process with a sentence: a setting was read before its constructor ran.
-[[noreturn, gnu::cold]] CONFMAN_DECL void read_too_early() noexcept;
 
 }  // namespace detail
 

@@ -91,6 +91,7 @@ struct kept_value : std::enable_shared_from_this<kept_value> {
   bool outdated = false;                // The key changed while the value had no user.
   bool dynamic = false;                 // The first declaration used setting_key::dynamic().
   bool literal = false;                 // A declaration has had a literal key.
+  bool read_early = false;              // The program read the default before a map was first attached.
   content environment, replicated;
   candidate_layer candidate;
   std::vector<std::pair<const void*, content>> overrides;  // The last one wins.
@@ -290,6 +291,7 @@ class settings_registry : public std::enable_shared_from_this<settings_registry>
   CONFMAN_DECL void run(const calls& to_call);
   // See the functions of the same names in subscription.hpp.
   CONFMAN_DECL void run_deferred();
+  CONFMAN_DECL void report_early_reads();
   CONFMAN_DECL void count_as_used(followed_call& call);
   // Tells the source, now or when there is one, about a mistake that concerns no single setting.
   CONFMAN_DECL void warn(std::string what);

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <algorithm>
 #include <mutex>
 #include <new>
+#include <utility>
 
 #include "confman/detail/platform/host_sanitizer.hpp"
 #include "confman/detail/platform/lost_threads.hpp"
@@ -144,6 +146,26 @@ CONFMAN_DECL void unpin_counted(const pinnable* value) noexcept {
 
 CONFMAN_DECL void retire(std::shared_ptr<const pinnable> old) noexcept {
   pin_domain::get().retire(std::move(old));
+}
+
+CONFMAN_DECL replaced_values::~replaced_values() {
+  while (oldest_ != nullptr) retire_oldest();
+}
+
+CONFMAN_DECL void replaced_values::add(std::shared_ptr<const pinnable> old) noexcept {
+  if (!is_exposed_.load(std::memory_order_seq_cst)) return retire(std::move(old));
+  auto* const value = const_cast<pinnable*>(old.get());
+  value->retired_ = std::move(old);
+  (oldest_ != nullptr ? newest_->next_ : oldest_) = value;
+  newest_ = value;
+  bytes_ += std::max(value->text_bytes, least_bytes_of_value);
+  while (bytes_ > max_bytes && oldest_ != newest_) retire_oldest();
+}
+
+CONFMAN_DECL void replaced_values::retire_oldest() noexcept {
+  pinnable* const value = std::exchange(oldest_, oldest_->next_);
+  bytes_ -= std::max(value->text_bytes, least_bytes_of_value);
+  retire(std::move(value->retired_));
 }
 
 }  // namespace confman::detail

@@ -259,7 +259,7 @@ CONFMAN_DECL void settings_registry::end_override(kept_value& value, const void*
       show(value, to_call);
     } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): readers have the value, followers wait
     }
-    value.value->give_up(std::move(old));
+    retire(std::move(old));  // It must not stay, because its code may be in a plugin that is about to go.
   }
   run(to_call);
 }
@@ -406,11 +406,15 @@ CONFMAN_DECL void run_deferred(settings& in) {
   settings_binding::registry_of(in).run_deferred();
 }
 
+CONFMAN_DECL void report_early_reads(settings& in) {
+  settings_binding::registry_of(in).report_early_reads();
+}
+
 CONFMAN_DECL void count_as_used(const subscription& deferred) {
   deferred.call_->of()->registry->count_as_used(*deferred.call_);
 }
 
-CONFMAN_DECL setting_handle::setting_handle(setting_value& value) : current_(&value), value_(&value) {
+CONFMAN_DECL setting_handle::setting_handle(setting_value& value) : value_(&value) {
   const std::lock_guard lock(registry_mutex());
   next_ = std::exchange(first_, this);
   if (next_ != nullptr) next_->previous_ = this;
@@ -430,10 +434,12 @@ CONFMAN_DECL void setting_handle::divert_reads(void (*tell)() noexcept) noexcept
   for (const setting_handle* each = first_; each != nullptr; each = each->next_) each->current_ = nullptr;
 }
 
-CONFMAN_DECL setting_value& setting_handle::get_slowly() const noexcept {
-  if (value_ == nullptr) read_too_early();
+CONFMAN_DECL setting_value& setting_handle::read_slowly() const noexcept {
+  if (!get().was_read.load(std::memory_order_relaxed)) value_->was_read = true;
   current_.store(value_, std::memory_order_relaxed);
-  if (const auto tell = on_read_.exchange(nullptr)) tell();
+  // Each dynamic setting takes this path, so its threads must not write to a shared cache line.
+  if (on_read_.load(std::memory_order_relaxed) != nullptr)
+    if (const auto tell = on_read_.exchange(nullptr)) tell();
   return *value_;
 }
 

@@ -221,6 +221,17 @@ CONFMAN_DECL std::string settings_registry::unattached_message(const kept_value&
                    : worded("[[attach_group|map.attach() with its `settings` object]]"));
 }
 
+CONFMAN_DECL void settings_registry::report_early_reads() {
+  const lock guard(mutex_);
+  for (const std::shared_ptr<kept_value>& value : in_use())
+    if (std::exchange(value->read_early, false) && value->followers.empty() &&
+        value->layer() == setting_layer::replicated &&
+        !value->value->same(*value->best(), *value->value->initial()))
+      warn(value->place + ": the program read the setting " + detail::quoted(value->key->key) +
+           " before its node had started, and got the default instead of the cluster's value. Read it after "
+           "the node's constructor, or use follow()");
+}
+
 CONFMAN_DECL std::string settings_registry::unattached_warning(bool of_any_object) {
   const lock guard(registry_mutex());
   std::string warning;

@@ -227,7 +227,9 @@ CONFMAN_DECL failure settings_registry::attach(const settings_source& source) {
         errc::bad_option,
         worded("these settings are already attached to [[attached_twice|a map: destroy that map first]]")};
   source_ = &source;
-  was_attached_ = true;
+  if (!std::exchange(was_attached_, true))
+    for (const auto& [key, record] : records_)
+      for (const auto& value : record->values) value->read_early = value->value->was_read;
   return {};
 }
 
