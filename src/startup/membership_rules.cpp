@@ -46,9 +46,8 @@ void membership_rules::step(const std::optional<member_facts>& member, const rea
     status_.cause = {
         errc::directory_in_use,
         "this process is not ready, because another one has the machine's member, and that member "
-        "does not vote. See that process's log, and end that process if it needs a restart. If this machine "
-        "has no "
-        "such process, another machine shares " +
+        "does not vote, or this process cannot write to the data directory. See that process's log, and end "
+        "that process if it needs a restart. If this machine has no such process, another machine shares " +
             detail::quoted(options_.directory, 1024) + ": give each its own directory"};
 }
 
@@ -146,6 +145,7 @@ bool membership_rules::keeps_place(instant now) {
   if (claim_->has_original) placement_.on_original();
   if (const std::optional<held_state> reader = claim_->take_other_history())
     placement_.on_other_history(*reader, now);
+  if (std::optional<std::string> caller = claim_->take_caller()) placement_.on_caller(*std::move(caller));
   claim_->may_bootstrap = placement_.may_bootstrap(now);
   const placement::correction needed =
       placement_.review(directory_, owner_.place(), member_->status, member_->is_ready, now);

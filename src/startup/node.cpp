@@ -122,6 +122,7 @@ class node::running {
     (void)lacks_a_value();
     if (given_.ready_timeout.count() > 0 && process().strict)
       detail::reader_access::settings_of(*map).await_start_test(std::chrono::seconds(2));
+    detail::report_early_reads(attached_);
     detail::run_deferred(attached_);
   }
   running(const running&) = delete;
@@ -252,7 +253,7 @@ class node::running {
     const auto directory = std::make_shared<detail::startup::machine_directory>(
         o.directory, false, o.prefix, o.max_state_bytes, std::move(inherited));
     if (config.open) directory->expect_members(detail::startup::sorted_addresses(config.open->list.entries));
-    if (config.open && config.open->place.is_shared)
+    if (config.open && config.open->is_shared)
       warn(
           "the only entry of CONFMAN_MEMBERS leads to several machines, so this one runs no member: list "
           "each member under a name of its own",

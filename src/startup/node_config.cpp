@@ -196,7 +196,6 @@ open_choices read_choices(const given_options& given, const host_identity& host,
   const certified_facts certified = facts_of_certificate(given);
   list.has_own_id = id != 0 || certified.has_id;
   list.has_cluster = given.find("cluster") || certified.has_cluster;
-  open.needs_secret = find_secret(given) && (!given.find("tls-stage") || given.text("tls-stage") == "only");
   open.has_listen = id != 0 || !given.text("listen").empty();
 
   const auto own = list.entries.find(id != 0 ? id : own_entry(list.entries, given, host));

@@ -57,14 +57,6 @@ bool leads_to_several_machines(const host_addresses& ips, const host_identity& h
   });
 }
 
-bool has_both_families(const host_addresses& ips, const host_identity& host) {
-  const auto has_own = [&](bool is_v6) {
-    return std::ranges::any_of(
-        ips, [&](const auto& ip) { return ip.is_v6() == is_v6 && has_address(host, ip.to_string()); });
-  };
-  return has_own(true) && has_own(false);
-}
-
 // Returns the only entry that leads here, or "". Among several, the directory's address decides.
 std::string choose_entry(const open_choices& open, localities& found) {
   for (const locality evidence : {locality::here, locality::loopback}) {
@@ -79,8 +71,9 @@ std::string choose_entry(const open_choices& open, localities& found) {
 
 }  // namespace
 
-own_place look_up_place(const open_choices& open, std::chrono::milliseconds limit) {
-  own_place place = open.place;
+void look_up_place(open_choices& open, std::chrono::milliseconds limit) {
+  own_place& place = open.place;
+  const std::string before = place.address;
   std::vector<std::string> addresses;
   if (open.needs_alias) {
     for (const auto& [position, address] : open.list.entries) addresses.push_back(address);
@@ -98,12 +91,12 @@ own_place look_up_place(const open_choices& open, std::chrono::milliseconds limi
         found[address] = locality::here;
     std::string entry = choose_entry(open, found);
     // If several machines took the list's only entry, each would bootstrap a cluster of its own.
-    place.is_shared = !place.is_listed && open.list.entries.size() == 1 && entry != open.stored &&
-                      leads_to_several_machines(answers[entry], open.host);
-    if (place.is_shared) entry.clear();
+    open.is_shared = !place.is_listed && open.list.entries.size() == 1 && entry != open.stored &&
+                     leads_to_several_machines(answers[entry], open.host);
+    if (open.is_shared) entry.clear();
     const bool stays = !place.address.empty() &&
                        (place.is_listed ? found[place.address] != locality::elsewhere : entry.empty());
-    if (stays && place.is_listed) return place;
+    if (stays && place.is_listed) return;
     if (!stays) {
       place.is_listed = !entry.empty();
       place.address = place.is_listed                        ? entry
@@ -111,17 +104,13 @@ own_place look_up_place(const open_choices& open, std::chrono::milliseconds limi
                                                              : std::string();
     }
   }
-  if (open.has_listen || place.address.empty()) return place;
-  if (place.address != open.place.address) place.listen = default_listen(place.address, open.host);
+  if (open.has_listen || place.address.empty()) return;
+  if (place.address != before) place.listen = default_listen(place.address, open.host);
   // The other machines cannot reach a loopback address, and this one cannot bind a translated address.
   const locality own = found[place.address];
   const bool has_network = !open.host.addresses.empty() || open.host.hides_addresses;
-  // Binding a name binds only one of its addresses. The wildcard is safe if the port requires the secret.
-  const bool is_dual = open.needs_secret && has_both_families(answers[place.address], open.host);
-  if (place.listen.empty() && has_network &&
-      (own == locality::loopback || own == locality::elsewhere || is_dual))
+  if (place.listen.empty() && has_network && (own == locality::loopback || own == locality::elsewhere))
     place.listen = wildcard_for(place.address, open.host);
-  return place;
 }
 
 bool is_served_by_another(const own_place& place, const std::string& directory) {
@@ -155,7 +144,7 @@ node_config with_own_place(node_config config) {
     if (!open.list.has_cluster && config.reader.cluster == open.list.cluster) config.reader.cluster.clear();
     open.needs_alias = open.needs_alias && config.reader.directory == member.directory;
   }
-  if (is_member || open.needs_alias) open.place = look_up_place(open, std::chrono::seconds(1));
+  if (is_member || open.needs_alias) look_up_place(open, std::chrono::seconds(1));
   if (!is_member && open.place.is_listed && is_served_by_another(open.place, member.directory)) {
     open.place = {};
     open.needs_alias = false;
@@ -196,13 +185,13 @@ void place_watch::run() noexcept {
     lock.unlock();
     try {
       // A new DHCP lease changes the addresses.
-      open_.host = identify_this_host();
-      const own_place found =
-          look_up_place(open_, std::chrono::seconds(6));  // The resolver retries after 5 s.
+      open_choices found = open_;
+      found.host = identify_this_host();
+      look_up_place(found, std::chrono::seconds(6));  // The resolver retries after 5 s.
       lock.lock();
-      open_.place = found;
+      open_.place = found.place;
       lock.unlock();
-      pause = then_(found);
+      pause = then_(found.place);
     } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): the next lookup may have memory again
     }
   }

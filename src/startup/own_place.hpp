@@ -22,16 +22,16 @@ struct open_choices {
 
   list_options list{};
   own_place place{};
-  bool needs_alias = false;   // An entry may still lead here, through a name server or a new address.
-  bool has_listen = false;    // An option gives the listen address.
-  bool needs_secret = false;  // The port admits only those who have the cluster's secret.
-  std::string stored{};       // The directory's member has had this address.
+  bool needs_alias = false;  // An entry may still lead here, through a name server or a new address.
+  bool has_listen = false;   // An option gives the listen address.
+  bool is_shared = false;    // The only entry leads to other machines too, and so does not count.
+  std::string stored{};      // The directory's member has had this address.
   host_identity host{};
 };
 
-// Looks up the names that can change `open.place`, and blocks for at most `limit`. A name without an answer
-// changes nothing.
-[[nodiscard]] own_place look_up_place(const open_choices& open, std::chrono::milliseconds limit);
+// Updates `open.place` by name lookups, and blocks for at most `limit`. A name without an answer changes
+// nothing.
+void look_up_place(open_choices& open, std::chrono::milliseconds limit);
 
 // Returns whether another process of this machine has the member's port, with a directory of its own.
 [[nodiscard]] bool is_served_by_another(const own_place& place, const std::string& directory);

@@ -339,7 +339,24 @@ placement::decision placement::on_copy(const directory_facts& directory, const o
           is_new ? std::optional(original) : std::nullopt};
 }
 
-// --- readers with another history
+// --- signs of an existing cluster
+
+// A longer list leads the member to that cluster, or makes it wait for its peers.
+void placement::on_caller(std::string address) {
+  constexpr std::size_t max_callers = 8;
+  if (list_.entries.size() == 1 && callers_.size() < max_callers) callers_.insert(std::move(address));
+}
+
+// A new machine calls too, if its list is longer. Only its answer tells it from a former peer.
+void placement::ask_callers(instant now) {
+  for (const std::string& address : callers_) {
+    (void)ask(address, now);
+    const probe_answer* const there = answer_at(address);
+    if (!there || !there->node.last || (list_.has_cluster && there->cluster != plan_.cluster)) continue;
+    if (now >= former_peer_until_) former_peer_ = address;
+    former_peer_until_ = now + veto_time;
+  }
+}
 
 // A new name declares a new cluster. Only the program's default name may differ by accident.
 void placement::on_other_history(const held_state& reader, instant now) {
@@ -350,6 +367,12 @@ void placement::on_other_history(const held_state& reader, instant now) {
 
 failure placement::objection(timeline_id own, instant now) const {
   const bool has_log = static_cast<bool>(own);
+  if (!has_log && now < former_peer_until_)
+    return {
+        errc::history_lost,
+        "CONFMAN_MEMBERS lists only this machine, but the member at " + detail::quoted(former_peer_, 300) +
+            " counts it in a running cluster, so it does not bootstrap a second one. List all members. To "
+            "create a separate cluster, set another CONFMAN_CLUSTER"};
   // A member that joins has no timeline at first, and so hears its own cluster's readers too.
   if (other_history_ && (has_log ? other_history_->timeline == own : cluster_.has_value())) return {};
   if (!other_history_ || now >= other_history_at_ + (has_log ? warning_time : veto_time)) return {};
@@ -372,6 +395,7 @@ bool placement::may_bootstrap(instant now) const {
   const auto is_local = [](const auto& entry) { return is_loopback(entry.second); };
   const bool has_listened = std::all_of(list_.entries.begin(), list_.entries.end(), is_local) ||
                             (listens_since_ && now >= *listens_since_ + listening_time);
+  if (now < former_peer_until_) return false;
   return has_listened && !(other_history_ && now < other_history_at_ + veto_time);
 }
 
@@ -381,6 +405,7 @@ placement::correction placement::review(const directory_facts& directory, const 
                                         const node_status& own, bool is_ready, instant now) {
   if (list_.entries.empty()) return correction::none;
   if (!listens_since_) listens_since_ = now;
+  if (!own.last) ask_callers(now);
   // A reader from before this cluster's restore is about to follow.
   if (other_history_ && own.applied.value() >= other_history_->revision + least_restore_skip)
     other_history_.reset();

@@ -1,4 +1,4 @@
-// A member judges the readers that have the values of another history.
+// A member judges the readers and peers that know of another history.
 #include "confman/detail/startup/placement.hpp"
 
 #include "confman/detail/map/revision_skip.hpp"
@@ -7,10 +7,34 @@
 namespace confman::testing {
 namespace {
 
+struct no_prober final : startup::placement::prober {
+  void probe(const std::string&) override {}
+};
+
+TEST_CASE("placement: a list of one bootstraps no cluster while a former peer answers") {
+  no_prober asks;
+  startup::placement rules({.entries = {{1, "a:7401"}}, .cluster = "billing", .has_cluster = true},
+                           {.cluster = "billing"}, "data", asks);
+  const auto may_bootstrap = [&](std::chrono::seconds now, const result<startup::probe_answer>& answer) {
+    rules.on_answer("b:7401", answer);
+    (void)rules.review({}, {}, {}, false, now);
+    return rules.may_bootstrap(now);
+  };
+  node_status with_data;
+  with_data.last = log_index(7);
+  rules.on_caller("b:7401");
+  CHECK_FALSE(may_bootstrap(0s, startup::probe_answer{{}, "billing"}));
+  CHECK(may_bootstrap(5s, startup::probe_answer{{}, "billing"}));
+  CHECK(may_bootstrap(6s, startup::probe_answer{with_data, "shop"}));
+  CHECK_FALSE(may_bootstrap(7s, startup::probe_answer{with_data, "billing"}));
+  check_says(rules.objection({}, 7s).what, "'b:7401' counts it in a running cluster");
+  CHECK_FALSE(rules.objection(timeline_id(1), 7s));
+  CHECK_FALSE(may_bootstrap(66s, failure(errc::unreachable)));
+  CHECK(may_bootstrap(67s, failure(errc::unreachable)));
+}
+
 TEST_CASE("placement: a member that has joined a restored cluster forgets a reader from before the restore") {
-  struct no_prober final : startup::placement::prober {
-    void probe(const std::string&) override {}
-  } asks;
+  no_prober asks;
   const timeline_id earlier(1), restored(2);
   const startup::placement::instant now(0);
   startup::placement rules({.entries = {{1, "a:7401"}}}, {.cluster = "billing"}, "data", asks);

@@ -89,8 +89,8 @@ def test_machines_with_only_ipv6(servers, network):
     c.begin(listen="0.0.0.0:7401")
 
 
-def test_a_member_with_a_secret_listens_in_both_families(servers, network):
-    c = servers().use_secret(secret_of("a"))
+def test_a_member_listens_at_all_addresses_of_its_name(servers, network):
+    c = servers()
     for i, each in c.machines.items():
         each.run("ip", "address", "add", f"fd00::{i}/64", "dev", "eth0", "nodad")
         network.resolve(each.name, f"{each.address} fd00::{i}")
@@ -98,6 +98,11 @@ def test_a_member_with_a_secret_listens_in_both_families(servers, network):
     for address in c.machines[1].address, "[fd00::1]":
         c.prefix = c.machines[2].prefix
         c("get", "/billing/workers", "--address", f"{address}:7401", "--timeout", "5s").prints("16")
+    moved = c.machines[1]
+    moved.move("10.0.0.77")
+    moved.run("ip", "address", "replace", "fd00::1/64", "dev", "eth0", "nodad")
+    network.resolve(moved.name, f"{moved.address} fd00::1")
+    c("get", "/billing/workers", "--address", f"{moved.address}:7401", "--timeout", "20s").prints("16")
 
 
 def test_one_name_for_all_machines_founds_no_cluster(servers, network):
@@ -272,6 +277,23 @@ def test_wiped_members_wait_for_the_operator(servers, machine):
     c.start(cluster="billing2").change(4)
     c("import", "-", "--yes", stdin=dump)
     shows(c.members[1], VOTES)
+
+
+@pytest.mark.parametrize(("i", "has_leader"), [(1, True), (3, False)])
+def test_a_wiped_machine_with_a_list_of_itself_founds_no_second_cluster(servers, i, has_leader):
+    c = servers().use_secret(secret_of("a")).begin()
+    c.wipe(i)
+    if not has_leader:
+        c.kill(2)
+        time.sleep(3)  # The survivor then connects like a new machine.
+    c.start(i, members=c.list_of([i]), ready_timeout="1s")
+    c.members[i].wait_for("counts it in a running cluster")
+    time.sleep(6)
+    shows(c.members[i], "defaults, unready, joining")
+    c.stop(i)
+    if not has_leader:
+        c.start(2)
+    shows(c.start(i).members[i], VOTES)
 
 
 def test_a_reader_that_comes_too_late_keeps_its_values(servers, machine):

@@ -73,12 +73,22 @@ class machine_claim {
     const std::lock_guard lock(mutex_);
     return std::exchange(other_history_, std::nullopt);
   }
+  // Records the address of a member that has connected, even if it is refused.
+  void hear_caller(std::string address) {
+    const std::lock_guard lock(mutex_);
+    caller_ = std::move(address);
+  }
+  [[nodiscard]] std::optional<std::string> take_caller() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(caller_, std::nullopt);
+  }
 
  private:
   const std::vector<std::string> listed_;
   mutable std::mutex mutex_;  // It guards the fields below.
   std::vector<std::string> dropped_;
   std::optional<held_state> other_history_;
+  std::optional<std::string> caller_;
 };
 
 }  // namespace confman::detail

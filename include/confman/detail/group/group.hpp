@@ -280,6 +280,7 @@ class group {
   // Reports changes of the configuration and of the metadata, and also the first ones.
   void notice_members();
   void record_listed();
+  [[nodiscard]] bool holds_election() const noexcept;
 
   void end_cluster_operations();
 

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -50,12 +51,8 @@ struct own_place {
   std::string address{};  // This is its entry, or else the directory's address if that leads here.
   bool is_listed = false;
   std::string listen{};
-  bool is_shared = false;  // The only entry leads to other machines too, and so does not count.
 
-  // A failed lookup changes is_shared, which must not restart a member.
-  friend bool operator==(const own_place& one, const own_place& other) {
-    return one.address == other.address && one.is_listed == other.is_listed && one.listen == other.listen;
-  }
+  friend bool operator==(const own_place&, const own_place&) = default;
 };
 
 struct member_plan {
@@ -136,7 +133,9 @@ class placement {
 
   // Records a reader with this list and another history than the member's.
   void on_other_history(const held_state& reader, instant now);
-  // Returns why readers contradict the member, or no failure. `own` is 0 before the bootstrap.
+  // Records that the member at `address` has connected to this one.
+  void on_caller(std::string address);
+  // Returns why others contradict the member, or no failure. `own` is 0 before the bootstrap.
   [[nodiscard]] failure objection(timeline_id own, instant now) const;
   // Returns whether a member without data may take part in a first election.
   [[nodiscard]] bool may_bootstrap(instant now) const;
@@ -167,6 +166,7 @@ class placement {
   [[nodiscard]] decision decide_for_unlisted(const directory_facts& directory, const own_place& place,
                                              instant now);
   [[nodiscard]] decision on_copy(const directory_facts& directory, const own_place& place, bool is_new);
+  void ask_callers(instant now);
   [[nodiscard]] bool has_original(const directory_facts& directory) const;
   [[nodiscard]] bool is_listed_cluster(const probe_answer& answer, const own_place& place) const;
   [[nodiscard]] member_plan plan_for_new(const own_place& place) const;
@@ -190,6 +190,9 @@ class placement {
   std::optional<instant> listens_since_;  // Readers could have reached a member since then.
   std::optional<held_state> other_history_;
   instant other_history_at_{0};
+  std::set<std::string> callers_;
+  std::string former_peer_;  // This caller has data, so the member must not bootstrap until that time.
+  instant former_peer_until_ = instant::min();
 };
 
 }  // namespace confman::detail::startup

@@ -63,7 +63,7 @@ class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
   [[nodiscard]] failure make_tcp_acceptor();
   [[nodiscard]] failure begin();
   [[nodiscard]] failure open_any(const host_addresses& found);
-  [[nodiscard]] failure open_at(const asio::ip::tcp::endpoint& endpoint);
+  [[nodiscard]] failure open_at(const asio::ip::tcp::endpoint& endpoint, bool is_first = true);
   [[nodiscard]] bool own_name() const;
   [[nodiscard]] bool is_local(const asio::ip::address& ip) const;
   void follow_name();
@@ -82,6 +82,7 @@ class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
   std::optional<asio::any_io_executor> expecting_;
   std::list<tcp_acceptor::gate> unopened_;  // listening sockets that the tcp_acceptor does not have yet
   std::vector<asio::ip::tcp::endpoint> places_;
+  std::size_t most_local_ = 1;  // The name is looked up again while fewer places are this machine's.
   bool started_ = false;
   bool listening_ = false;
   bool stopped_ = false;

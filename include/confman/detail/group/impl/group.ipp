@@ -62,7 +62,7 @@ CONFMAN_DECL tick_count group::quiet_ticks() const {
   if (core_.role() == role::leader &&
       (write_in_flight_ || snapshots_.sending() || moved_.due(core_) || formats_.waits(map_.format())))
     return 1;
-  if (founding_.holds_votes() || sole_voter_.waits()) return 1;
+  if (founding_.holds_votes() || holds_election()) return 1;
   tick_count quiet =
       std::min<tick_count>({core_.quiet_ticks(), early_.next_in(now_), failover_.next_in(now_)});
   if (writes_.waiting() + reads_.size() + cluster_operations() != 0)
@@ -306,7 +306,7 @@ CONFMAN_DECL void group::cancel(std::uint64_t id, std::error_code code) {
 }
 
 CONFMAN_DECL bool group::pump() {
-  if (running() && !sole_voter_.waits()) {
+  if (running() && !holds_election()) {
     early_.proceed(core_, now_);
     failover_.proceed(core_, now_);
   }
@@ -336,7 +336,7 @@ CONFMAN_DECL void group::tick_once() {
   hosts_.tick(now_);
   if (!running()) return;
   for (message& vote : founding_.release(now_)) (void)core_.step(std::move(vote));
-  if (!sole_voter_.waits()) core_.tick();
+  if (!holds_election()) core_.tick();
   formats_.raise(core_, map_.format(), now_);
   writes_.raise_first();
   if (const failure f = gate_.notice()) owner_.on_event(f);

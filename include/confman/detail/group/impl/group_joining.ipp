@@ -45,6 +45,13 @@ CONFMAN_DECL void group::record_listed() {
   if (const auto ids = sole_voter_.record(options_.listed)) metadata_.set_listed(*ids);
 }
 
+// A sole voter needs no vote, so auto_join::admit() cannot delay its bootstrap.
+CONFMAN_DECL bool group::holds_election() const noexcept {
+  const auto& claim = options_.join.claim;
+  return sole_voter_.waits() || (claim && !core_.log().last_index() && !claim->may_bootstrap &&
+                                 core_.members().incoming.size() == 1);
+}
+
 CONFMAN_DECL failure group::problem() const {
   if (core_.leader() && has_joined()) return {};
   if (sole_voter_.waits()) return sole_voter_.explain();

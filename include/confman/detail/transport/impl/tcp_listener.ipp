@@ -104,29 +104,34 @@ CONFMAN_DECL failure tcp_listener::begin() {
               ". Alternatively, write an IP address of this machine (0.0.0.0 means all interfaces)"};
 }
 
-// The first address that is this machine's; loopback ones last, since no other machine gets there. Where
-// another process listens at one, there is no next: some peers would talk to that process.
+// A peer may reach only one of a name's addresses, so this listens at all that are this machine's. A loopback
+// address is the last resort. If another process has the first one, some peers would talk to that process.
 CONFMAN_DECL failure tcp_listener::open_any(const host_addresses& found) {
   host_addresses sorted = found;
   std::stable_partition(sorted.begin(), sorted.end(),
                         [](const asio::ip::address& ip) { return !ip.is_loopback(); });
   failure first;
+  bool is_open = false;
   for (const asio::ip::address& ip : sorted) {
-    failure error = open_at({ip, wanted_.port});
-    if (!error || error.code == errc::address_in_use) return error;
+    if (is_open && ip.is_loopback()) break;
+    const asio::ip::tcp::endpoint place(ip, wanted_.port);
+    const bool has_it = std::find(places_.begin(), places_.end(), place) != places_.end() && is_local(ip);
+    failure error = has_it ? failure() : open_at(place, !is_open);
+    is_open = is_open || !error;
+    if (!is_open && error.code == errc::address_in_use) return error;
     if (!first) first = std::move(error);
   }
-  return first;
+  return is_open ? failure() : first;
 }
 
-CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoint) {
+CONFMAN_DECL failure tcp_listener::open_at(const asio::ip::tcp::endpoint& endpoint, bool is_first) {
   const std::string where = "listen address " + endpoint_text(endpoint) + ": ";
   listening_socket place(port_acceptor_->executor());
   std::error_code error = listen_at(place, endpoint);
   if (!error) {
     const auto bound = place.local_endpoint(error);
     wanted_.port = bound.port();
-    if (context_->options.advertise.empty()) context_->advertised = endpoint_text(bound);
+    if (is_first && context_->options.advertise.empty()) context_->advertised = endpoint_text(bound);
     places_.push_back(bound);
     unopened_.emplace_back(std::move(place), endpoint.protocol());
     if (started_) open_tcp_acceptor();
@@ -185,13 +190,15 @@ CONFMAN_DECL void tcp_listener::stop() {
   expecting_.reset();
 }
 
-// The machine may lose its address while the member runs, for example to a new DHCP lease.
+// The machine may lose an address while the member runs, for example to a new DHCP lease.
 CONFMAN_DECL void tcp_listener::follow_name() {
+  std::size_t local = 0;
   for (const asio::ip::tcp::endpoint& place : places_) {
     if (place.address().is_loopback()) return;
-    if (is_local(place.address())) return follow_name_after(std::chrono::seconds(2));
+    local += is_local(place.address()) ? 1u : 0u;
   }
-  look_up();
+  most_local_ = std::max(most_local_, local);
+  local < most_local_ ? look_up() : follow_name_after(std::chrono::seconds(2));
 }
 
 CONFMAN_DECL void tcp_listener::follow_name_after(std::chrono::milliseconds pause) {

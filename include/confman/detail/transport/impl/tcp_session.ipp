@@ -74,6 +74,7 @@ CONFMAN_DECL void tcp_session::on_hello(const frame& f) {
   result<hello> theirs = decode_hello(f.body);
   if (!theirs) return refuse(theirs.error());
   if (failure other = check_certified(wire_->peer(), *theirs, where_)) return refuse(other);
+  if (context_->options.claim) context_->options.claim->hear_caller(theirs->address);
   if (asks_for_cluster(*theirs)) return send_cluster(*theirs);
   hello_expectation ours;
   ours.cluster = context_->cluster;
