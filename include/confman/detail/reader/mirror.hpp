@@ -80,8 +80,9 @@ class mirror {
   [[nodiscard]] CONFMAN_DECL std::uint32_t next_page() const noexcept;
 
   // Page 0 begins a delivery. After an error nothing of the delivery is kept. Errors: bad_frame; state_full;
-  // history_lost (the source's past isn't this mirror's, or a successor reuses this mirror's revisions). A
-  // new state belongs to `timeline`.
+  // history_lost (the source's past isn't this mirror's, or a successor reuses this mirror's revisions);
+  // std::errc::not_enough_memory. It throws std::bad_alloc only if the map is left half changed. A new state
+  // belongs to `timeline`.
   [[nodiscard]] CONFMAN_DECL failure take(const feed_page& page, timeline_id timeline = {});
   // Gives up the delivery under way.
   CONFMAN_DECL void abandon() noexcept;
@@ -129,7 +130,8 @@ class mirror {
   std::uint64_t bytes_ = 0;  // of the records
   std::uint64_t system_hash_ = 0, last_good_hash_ = 0;
   bool has_system_keys_ = false;
-  bool replaced_ = false;  // The mirror waits for a successor's state.
+  bool replaced_ = false;     // The mirror waits for a successor's state.
+  bool is_changing_ = false;  // The current take() has begun to change the map.
   std::unique_ptr<delivery> delivery_;
   std::uint64_t followed_ = 0;                 // The mirror has last matched its member at this revision.
   std::optional<std::string> unshared_after_;  // The records of later keys may not be the member's.

@@ -109,6 +109,12 @@ class frame_reader {
 CONFMAN_DECL void append_message_frame(const message& m, gather_buffer& out,
                                        format_number format = detail::format_not_given);
 
+// The receiver closes the connection with this failure, and the sender repeats the message on the next one.
+[[nodiscard]] inline failure no_memory_for_message(std::size_t bytes) {
+  return {errc::bad_frame,
+          "this process has no memory left to receive a message of " + std::to_string(bytes) + " bytes"};
+}
+
 // What each side says of itself before the first message.
 struct hello {
   std::uint16_t newest_version = protocol_version;  // the newest format that the sender reads

@@ -290,7 +290,7 @@ CONFMAN_DECL result<request> decode_request(const frame& from) {
   return asked;
 }
 
-CONFMAN_DECL result<answer> decode_answer(const frame& from) {
+CONFMAN_DECL result<answer> decode_answer(const frame& from) try {
   answer got;
   if (from.kind == frame_kind::refusal) {
     const result<refusal> why = decode_refusal(from.body);
@@ -309,6 +309,8 @@ CONFMAN_DECL result<answer> decode_answer(const frame& from) {
   if (auto* const committed = std::get_if<commit_answer>(&got.body)) committed->result.what = got.error.what;
   if (auto* const watched = std::get_if<watch_answer>(&got.body)) watched->batch.error = got.error;
   return got;
+} catch (const std::bad_alloc&) {
+  return no_memory_for_message(from.body.size());
 }
 
 }  // namespace confman::detail::protocol

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <new>
 #include <unordered_set>
 #include <utility>
 
@@ -82,11 +83,18 @@ CONFMAN_DECL void mirror::abandon() noexcept {
   delivery_.reset();
 }
 
-CONFMAN_DECL failure mirror::take(const feed_page& page, timeline_id timeline) {
+CONFMAN_DECL failure mirror::take(const feed_page& page, timeline_id timeline) try {
   if (page.number == 0) abandon();
+  is_changing_ = false;
   failure failed = take_items(page, timeline);
   if (failed || page.last) abandon();
   return failed;
+} catch (const std::bad_alloc&) {
+  if (is_changing_) throw;
+  abandon();
+  return {std::make_error_code(std::errc::not_enough_memory),
+          "this process has no memory left for the new values. It keeps the current ones, and retries; raise "
+          "its memory limit, or erase large keys"};
 }
 
 CONFMAN_DECL void mirror::begin(const feed_page& page) {
@@ -119,6 +127,7 @@ CONFMAN_DECL failure mirror::take_items(const feed_page& page, timeline_id timel
   if (page.number == 0 && page.last && one_by_one && page.items.empty() && system_sum == system_hash_) {
     if (page.hash != hash_) return refusals::other_past(page.after);
     has_system_keys_ = page.system.has_value();
+    is_changing_ = true;
     state_.reach(page.through);
     state_.publish();
     return {};
@@ -207,6 +216,7 @@ CONFMAN_DECL failure mirror::finish_state(delivery& d, const std::vector<change>
   });
   for (const change& c : system)
     if (c.kind == change_kind::put) d.built->add(*c.entry);
+  is_changing_ = true;
   replaced_ = false;
   hash_ = d.next.hash;
   bytes_ = d.built->bytes();
@@ -236,6 +246,7 @@ CONFMAN_DECL failure mirror::finish_changes(std::vector<change>& changes, const 
   }
   if (hash != head.hash) return refusals::other_past(head.after);
   if (bytes > max_bytes_) return too_many_keys();
+  is_changing_ = true;
   for (change& c : system) state_.take(std::move(c));
   for (change& c : changes) state_.take(std::move(c));
   state_.reach(head.through);

@@ -300,7 +300,8 @@ CONFMAN_DECL void reader_core::note(const failure& why, remedy how) {
   const auto weight = [](const failure& f) {
     if (f.code == errc::history_lost || f.code == errc::wrong_cluster) return 3;
     if (f.code == errc::not_allowed || f.code == errc::bad_certificate || f.code == errc::tls_mismatch ||
-        f.code == errc::state_full || f.code == errc::protocol_mismatch)
+        f.code == errc::state_full || f.code == errc::protocol_mismatch ||
+        f.code == std::errc::not_enough_memory)
       return 2;
     return f && f.code != errc::busy ? 1 : 0;
   };

@@ -145,8 +145,7 @@ CONFMAN_DECL void frame_reader::begin_large(const header& head) {
   try {
     large_.emplace(large_body{head, shared_bytes::builder(head.length), 0, head.seed});
   } catch (const std::bad_alloc&) {
-    error_ = failure(errc::bad_frame, "this process has no memory left to receive a message of " +
-                                          std::to_string(head.length) + " bytes");
+    error_ = no_memory_for_message(head.length);
     return;
   }
   begin_ += frame_header_bytes;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <new>
 #include <utility>
 #include <variant>
 
@@ -27,6 +28,12 @@ class security_of_reader final : public security_view {
     return security_view::make_channel(which == side::dials ? side::dials_source : which);
   }
 };
+
+[[nodiscard]] inline result<readers::feed_answer> decode_feed(std::string_view bytes) try {
+  return readers::decode_answer(bytes);
+} catch (const std::bad_alloc&) {
+  return no_memory_for_message(bytes.size());
+}
 
 CONFMAN_DECL reader_links::reader_links(event_loop& on, const reader_options& o, receiver& to)
     : loop_(on),
@@ -129,7 +136,7 @@ CONFMAN_DECL void reader_links::on_answer(member_link& from, protocol::answer&& 
                "it sent a response that matches no request: check which program listens at that address"});
   from.forget(answer.id);
   if (there.source != 0) {
-    const result<readers::feed_answer> fed = readers::decode_answer(carried->bytes);
+    const result<readers::feed_answer> fed = decode_feed(carried->bytes);
     return fed ? to_->on_feed(there.source, *fed) : on_lost(from, fed.error());
   }
   if (carried->bytes.empty()) return to_->on_gossip_answer(nullptr);
