@@ -121,6 +121,13 @@ void check_link(const fs::path& link, uid_t owner, const fs::path& target) {
                     place.string() + ": too many levels of symbolic links");
     fs::path target = resolved(place.parent_path() / fs::read_symlink(place), links);
     check_link(place, found->st_uid, target);
+    // The kernel does not follow the text of a link such as /proc/PID/root.
+    if (std::error_code missing;
+        fs::exists(target, missing) && !fs::equivalent(place, target, missing) && !missing)
+      throw refusal(std::errc::not_supported,
+                    place.string() +
+                        " leads into another file system tree: run the command inside that "
+                        "tree, or specify the path of its mount");
     place = std::move(target);
   }
   return place;

@@ -5,7 +5,7 @@
 #include "commands.hpp"
 #include "confman/detail/map/transaction_items.hpp"
 #include "confman/detail/platform/path.hpp"
-#include "confman/detail/storage/replace_file.hpp"
+#include "confman/files/write_file.hpp"
 #include "exit_code.hpp"
 #include "system/terminal.hpp"
 #include "text/amounts.hpp"
@@ -45,8 +45,7 @@ void run_certificate(const invocation& asked) {
 
   const std::string text = value_of(detail::tls::issue_certificate(
       {.secret = asked.secret, .secret_file = secret_file}, who, lifetime, asked.has("relay")));
-  native_file_system files;
-  require_success(detail::replace_file(files, path, text));
+  require_success(files::replace_file(path, text));
   print(asked.has("json")
             ? json_line().text("file", path).text("role", who.role).text("name", who.name).finish()
             : fmt::format("{}: a certificate with the role {}, valid for {}\n", phrase(path), word(who.role),

@@ -26,12 +26,7 @@ result<bool> has_content(const std::string& path, std::string_view text) {
 
 }  // namespace
 
-synced_file::synced_file(std::string path)
-    : path_(std::move(path)),
-      target_(link_target(path_)),
-      marker_(beside(".", ".confman-reload")),
-      candidate_(beside(".confman-check.", "")),
-      lock_(beside(".", ".confman-lock")) {
+synced_file::synced_file(std::string path) : path_(std::move(path)) {
   keep_locked();
   detail::remove_tree(candidate_);  // A process that was killed may have left it.
   (void)was_edited();
@@ -43,7 +38,13 @@ std::string synced_file::beside(std::string_view before, std::string_view after)
 }
 
 void synced_file::keep_locked() {
-  const std::error_code error = lock_.take();
+  if (std::filesystem::path target = link_target(path_); target != target_) {
+    target_ = std::move(target);
+    marker_ = beside(".", ".confman-reload");
+    candidate_ = beside(".confman-check.", "");
+    lock_.emplace(beside(".", ".confman-lock"));
+  }
+  const std::error_code error = lock_->take();
   if (!error) return;
   if (error == std::errc::device_or_resource_busy)
     throw command_error(exit_code::no, fmt::format("another `confman sync` keeps {} up to date: stop that "
@@ -53,7 +54,7 @@ void synced_file::keep_locked() {
     wrong_usage(
         fmt::format("the directory {} does not exist: create it", detail::from_path(target_.parent_path())));
   throw command_error(failure(error, fmt::format("can't lock {}: {}. Make sure that this user can create it",
-                                                 lock_.path(), detail::reason_of(error))));
+                                                 lock_->path(), detail::reason_of(error))));
 }
 
 bool synced_file::holds(std::string_view text) {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -23,7 +24,8 @@ class synced_file {
   // It fails if another process keeps the file up to date.
   explicit synced_file(std::string path);
 
-  // Locks the file again if its directory was replaced, or if somebody has removed the lock file.
+  // Locks the file again if its directory was replaced, if a link leads elsewhere, or if somebody has removed
+  // the lock file.
   void keep_locked();
   // Returns whether the file has exactly this content.
   [[nodiscard]] bool holds(std::string_view text);
@@ -44,11 +46,11 @@ class synced_file {
   [[nodiscard]] std::string beside(std::string_view before, std::string_view after) const;
 
   const std::string path_;
-  const std::filesystem::path target_;  // All links to a file lead to the same lock.
-  const std::string marker_;
+  std::filesystem::path target_;  // All links to a file lead to the same lock.
+  std::string marker_;
   // It keeps the extension, by which a check command may choose the format.
-  const std::string candidate_;
-  file_lock lock_;
+  std::string candidate_;
+  std::optional<file_lock> lock_;
   stamp seen_{};
 };
 

@@ -154,6 +154,28 @@ def test_sync_looks_after_its_file(c):
     equal((os.path.islink(c.path("link.json")), hidden_files(c, "real")), (True, []))
 
 
+def test_sync_follows_a_link_to_a_new_release(c):
+    c.put("/f/a", "1")
+    for release in "v1", "v2":
+        os.mkdir(c.path(release))
+        os.symlink(release, c.path(f"to-{release}"))
+    sync = Sync(c, "/f/", "to-v1/f.json").shows({"a": "1"})
+    os.rename(c.path("to-v2"), c.path("to-v1"))
+    shutil.rmtree(c.path("v1"))
+    c.put("/f/a", "2")
+    sync.shows({"a": "2"})
+    c("sync", "/f/", "v2/f.json", "--once", code=1).says("another `confman sync`")
+
+
+def test_a_path_into_a_container_is_not_written_on_the_host(c):
+    c.put("/f/a", "1")
+    script = f"mount -t tmpfs none {c.directory} && cd {c.directory} && echo inside && exec sleep 600"
+    inside = c.launch(*unshared("--mount"), "sh", "-c", script)
+    inside.wait_for("inside")
+    c("sync", "/f/", f"/proc/{inside.pid}/cwd/g.json", "--once", code=None).says("another file system tree")
+    require(not os.path.exists(c.path("g.json")), "the host's file was written")
+
+
 def test_sync_survives_a_full_disk(c):
     os.mkdir(c.path("small"))
     mount = 'mount -t tmpfs -o size=64k none "$0" && exec "$@"'
