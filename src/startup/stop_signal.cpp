@@ -6,6 +6,7 @@
 #include <memory>
 #include <thread>
 
+#include "confman/detail/platform/standard_streams.hpp"
 #include "confman/node.hpp"
 
 #if !defined(_WIN32)
@@ -88,6 +89,7 @@ namespace {
 int catch_stop_signal() {
   static volatile std::sig_atomic_t write_end = -1;
   std::array<int, 2> ends{};
+  detail::fill_standard_streams();
   if (::pipe(ends.data()) != 0)
     throw std::system_error(errno, std::generic_category(),
                             "wait_for_stop_signal() cannot create a pipe; raise the limit of open files");

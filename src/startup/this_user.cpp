@@ -27,9 +27,10 @@ void give_to_owner_of(const std::string&, const std::string&) {}
 
 // A missing path is no error here, because a member keeps its directory open across chroot().
 std::string user_without_access(const std::string& directory) {
-  if (::faccessat(AT_FDCWD, directory.c_str(), R_OK | W_OK | X_OK, AT_EACCESS) == 0 || errno != EACCES)
-    return {};
-  return "user " + std::to_string(::geteuid());
+  if (::faccessat(AT_FDCWD, directory.c_str(), R_OK | W_OK | X_OK, AT_EACCESS) == 0) return {};
+  const int error = errno;
+  if (error != EACCES && error != EROFS) return {};
+  return "user " + std::to_string(::geteuid()) + (error == EROFS ? ", on a read-only file system," : "");
 }
 
 bool is_own_directory(const std::string& path) {

@@ -135,6 +135,7 @@ class file_security final : public security {
   [[nodiscard]] std::uint64_t authority_id() const override { return current_->get()->own.root; }
 
   failure reload() override {
+    const openssl_use no_fork;  // A child would inherit the locked mutex.
     const std::lock_guard lock(loading_);
     complained_of_.clear();
     failure error = take(read_files(options_));
@@ -143,6 +144,7 @@ class file_security final : public security {
   }
 
   std::shared_ptr<void> observe(std::function<void(const event&)> observer) override {
+    const openssl_use no_fork;
     watch_files();
     const std::lock_guard loading(loading_);
     if (const std::optional<event> warning = expiry_warning()) {

@@ -99,6 +99,8 @@ int main(int argc, char** argv) try {
       reopen_streams(output);
     } else if (step == "wait") {
       waiters.emplace_back([] { ending = confman::wait_for_stop_signal() != 0 ? 1 : 0; });
+    } else if (step == "sleep") {
+      ::usleep(300'000);
     } else if (step == "linger") {
       lingers = true;
     } else if (step == "return") {

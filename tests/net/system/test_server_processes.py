@@ -2,11 +2,12 @@
 
 import os
 import re
+import resource
 import signal
 from pathlib import Path
 
 import pytest
-from harness import Unavailable, equal, eventually, free_address
+from harness import Unavailable, equal, eventually, free_address, unshared
 from harness.servers import ServerCluster, shows, states
 
 WORKERS = ("worker1", "worker2", "worker3")
@@ -152,6 +153,14 @@ def test_lost_access_to_the_directory_is_reported(servers):
     eventually(lambda: "user 65534 has no permission" in c("check", code=None).out, "the cause in check")
 
 
+def test_a_standby_on_a_read_only_file_system_is_not_ready(servers):
+    c = servers.begin()
+    script = 'mount --bind -o ro "$0" "$0" && exec "$@"'
+    standby = c.launch(*unshared("--mount"), "sh", "-c", script, c.data(1), *c.command(1, **c.options))
+    standby.wait_for("cannot write to the data directory")
+    shows(standby, "^16 workers, values, unready, standby")
+
+
 def test_workers_share_one_development_member_and_leave_nothing(servers):
     c = servers
     address, temporary = free_address(), Path(c.path("temporary"))
@@ -208,11 +217,33 @@ def test_a_strict_reader_starts_on_defaults_only_with_the_option(servers):
     shows(c.another_process(9), "^16 workers, values")
 
 
+def test_a_reader_without_memory_for_a_value_catches_up_later(servers, monkeypatch):
+    c = servers.begin()
+    monkeypatch.setenv("MALLOC_ARENA_MAX", "1")  # A thread's own arena has address space in reserve.
+    shows(reader := c.another_process(4), "16 workers, values, ready")
+    used = int(Path(f"/proc/{reader.pid}/statm").read_text().split()[0]) * resource.getpagesize()
+    before = resource.prlimit(reader.pid, resource.RLIMIT_AS)
+    resource.prlimit(reader.pid, resource.RLIMIT_AS, (used + (12 << 20), before[1]))
+    (large := Path(c.path("large"))).write_bytes(b"x" * (24 << 20))
+    c("put", "/large", "--file", large, "--timeout", "60s")
+    reader.wait_for("no memory left for the new values")
+    c("erase", "/large")
+    c.change(17)
+    resource.prlimit(reader.pid, resource.RLIMIT_AS, before)
+    shows(reader, "17 workers, values, ready")
+
+
 def test_machines_that_share_a_directory_are_told(servers):
     c = servers
     shows(c.start(1, ready_timeout="1s").members[1], "joining")
     second = c.another_process(2, directory=c.data(1), ready_timeout="1s")
     second.wait_for("another machine shares")
+
+
+def test_output_to_a_closed_stream_is_no_stop_signal(servers):
+    server = servers.another_process(9, steps="close-streams wait sleep reopen-streams")
+    shows(server, ".", seconds=20)
+    equal(server.stop(), 0, "the exit status")
 
 
 def test_one_stop_signal_reaches_all_waiting_threads(servers):

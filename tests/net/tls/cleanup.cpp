@@ -1,10 +1,14 @@
-// exit() runs OPENSSL_cleanup() under confman's threads if the application has used OpenSSL first.
+// exit() runs OPENSSL_cleanup() under confman's threads if the application has used OpenSSL first. A fork()
+// interrupts those threads too.
 #include "certificates.hpp"
 
 #if !defined(_WIN32) && OPENSSL_VERSION_MAJOR < 4
 
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include <atomic>
+#include <thread>
 
 namespace confman::testing {
 namespace {
@@ -52,6 +56,27 @@ TEST_CASE("after OpenSSL's cleanup, connections and reloads fail without calling
   REQUIRE(::waitpid(child, &status, 0) == child);
   REQUIRE(WIFEXITED(status));
   CHECK(WEXITSTATUS(status) == 0);
+}
+
+TEST_CASE("a child that is forked during a reload can reload") {
+  const authority ca("1");
+  const std::shared_ptr<security> tls = *load_tls(ca.files("member-1"));
+  std::atomic<bool> ends{false};
+  std::thread reloads([&] {
+    while (!ends) (void)tls->reload();
+  });
+  int status = 0;
+  for (int i = 0; i < 20 && status == 0; ++i) {
+    const pid_t child = ::fork();
+    if (child == 0) {
+      ::alarm(20);
+      ::_exit(tls->reload() ? 1 : 0);
+    }
+    if (child < 0 || ::waitpid(child, &status, 0) != child) status = -1;
+  }
+  ends = true;
+  reloads.join();
+  CHECK(status == 0);
 }
 
 }  // namespace confman::testing

@@ -64,7 +64,9 @@ class marked_descriptors {
     for (auto& [descriptor, file] : files_) {
       if (file.second == 0 || file_of(descriptor) != std::exchange(file, {})) continue;
       ::close(descriptor);
-      const int harmless = ::open("/", O_RDONLY | O_CLOEXEC);
+      // A directory would lead out of a later chroot(), so it serves only where the device is missing.
+      int harmless = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
+      if (harmless < 0) harmless = ::open("/", O_RDONLY | O_CLOEXEC);
       if (harmless < 0 || harmless == descriptor) continue;
       (void)::fcntl(harmless, F_DUPFD_CLOEXEC, descriptor);
       ::close(harmless);
