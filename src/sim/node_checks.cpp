@@ -182,8 +182,9 @@ void node::check_fetched(const fetch_job& done) {
     world_.log.fail(invariant::harness,
                     "node " + std::to_string(id_.value()) + " can't read a good disk: " + why.what);
   if (why.code != errc::log_damaged)
-    world_.log.fail(invariant::harness, "node " + std::to_string(id_.value()) +
-                                            " calls damaged entries something else: " + why.what);
+    world_.log.fail(invariant::harness,
+                    "node " + std::to_string(id_.value()) +
+                        " reports damaged entries with another error than log_damaged: " + why.what);
   world_.counts.add(counted::damaged_entries);
 }
 

@@ -41,7 +41,7 @@ class linked_node final : public reader_node, private state_follower, private wr
 
   // --- the member
 
-  // Offers the status, history and member-only calls of a member that has opened its directory.
+  // Attaches the member that serves status, history and member-only calls. It has opened its directory.
   void set_member(std::shared_ptr<any_config_map> member, std::string cluster);
   // Lets the reader follow the member's state. Call it again until is_in_step().
   void link();

@@ -122,7 +122,7 @@ class member_manager::signal final : public read_operation {
   bool is_owner_ = false;
 };
 
-// A member that is started again and again would repeat its first events.
+// Suppresses repeated startup events when the member restarts. Once it is ready, all events are reported.
 struct member_manager::member_log {
   [[nodiscard]] bool is_new(const std::string& text) {
     const std::lock_guard lock(mutex);

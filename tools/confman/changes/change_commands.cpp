@@ -150,9 +150,8 @@ plan plan_partial_rollback(cluster& in, const std::string& what, std::uint64_t r
   if (!erased && skipped.only_secrets) throw command_error(whole.error());
   if (!erased)
     throw command_error(
-        failure(erased.error().code,
-                "--partial needs the list of erased keys, which members of release 0.3.0 lack: " +
-                    erased.error().what));
+        failure(erased.error().code, "--partial can't get the list of erased keys: " + erased.error().what +
+                                         ". If a member runs release 0.3.0, upgrade it and retry"));
   for (std::string& key : erased->keys)
     if (!is_hidden(key, what)) keys.push_back({std::move(key)});
   const auto is_secret = [&](const item& one) { return secrets.covers(one.key); };

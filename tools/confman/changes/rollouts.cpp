@@ -72,7 +72,8 @@ result<rollout::status> start_rollout(cluster& in, const transaction& t, const r
   result<rollout::status> started = only_rollout(in.ask(control::start_rollout{t.encoded(), planned, token}));
   if (!started.error().what.starts_with("a stage has a label without a name")) return started;
   return failure(errc::format_unsupported,
-                 "the member runs release 0.3.0, which has no pause: upgrade all members first");
+                 "the member runs release 0.3.0, which has no pause in --stages: upgrade all members, or "
+                 "remove that stage");
 }
 
 rollout::status run_trial(cluster& in, const invocation& asked, const transaction& t) {

@@ -57,7 +57,9 @@ Result interruptibly(client& through, const Start& start, const std::function<vo
 // Other members don't forward these requests, which matters behind a port-forward.
 void require_leaders_success(failure why) {
   if (why.code == errc::unreachable || why.code == errc::not_leader || why.code == errc::no_leader)
-    why.what += ". Only the leader accepts this request. If there is one, --address must reach it";
+    why.what +=
+        ". Only the leader accepts this request: check that the cluster has one, and that --address reaches "
+        "it";
   require_success(why);
 }
 

@@ -40,7 +40,7 @@ enum option_trait : unsigned {
 struct known_option {
   std::string_view name;
   unsigned traits = 0;
-  std::string_view fields{};  // The library's messages use these terms for it. Spaces separate them.
+  std::string_view fields{};  // These are its names in messages, separated by spaces.
   std::string_view value{};   // --help shows this placeholder.
   std::string_view help{};
   std::uint64_t least = 0, most = 0;  // These limit a number.

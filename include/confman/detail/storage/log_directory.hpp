@@ -18,7 +18,7 @@
 
 namespace confman::detail {
 
-// A log that all groups of a process share has this for its group: see detail/partition/log/shared_log.hpp.
+// This is the group id of a log that all groups of a process share; see detail/partition/log/shared_log.hpp.
 inline constexpr group_id all_groups{~std::uint64_t{0}};
 
 // Used by log<FileSystem> only. One thread at a time, but for spares().prepare().

@@ -93,8 +93,9 @@ class snapshot_receiver {
                          " bytes was offered by a peer, but snapshot_options.max_receive_bytes is " +
                          std::to_string(store.options_.max_receive_bytes));
     if (key.bytes < snapshot_format::preamble_bytes + snapshot_format::footer_bytes)
-      return failure(errc::bad_frame, "a snapshot of " + std::to_string(key.bytes) +
-                                          " bytes was offered by a peer, but is too short to be valid");
+      return failure(errc::bad_frame,
+                     "a snapshot of " + std::to_string(key.bytes) +
+                         " bytes was offered by a peer, but is too short to be valid: check that peer's log");
     snapshot_receiver made(store, key);
     if (failure f = made.remove_others()) return f;
     result<file> f = store.fs_->open_file(made.path_, open_mode::create);

@@ -174,7 +174,7 @@ CONFMAN_DECL failure shared_log_index::add(const replica_write& step) {
     return {};
   }
   if (failure f = add_batch(id, *replica, step.batch)) return f;
-  // A replica without entries then needs no older block, not even for the hash of its base.
+  // A replica without entries gets a new `begin` record, so that it depends on no older block.
   if (const shared_log_format::summary& now = replica->about;
       step.released && step.released->at.index == now.last)
     put_summary(kind::begin, id.group, {id.generation, now.state, *step.released, true, now.last});
