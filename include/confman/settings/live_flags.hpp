@@ -58,12 +58,14 @@ class flag_selection {
                                                  ", which this program lacks: correct the name"});
   }
 
-  // The flags that control the parser itself are no settings.
+  // The flags that control the parser itself are no settings. Nor are those with which glog runs a program
+  // or chooses its files, because the permission to change a setting must not extend to that.
   [[nodiscard]] bool includes(const std::string& name) const {
     if (!options_.only.empty()) return has(options_.only, name);
     return !is_one_of_words(name,
                             "flagfile fromenv tryfromenv undefok version help helpfull helpshort helpon "
-                            "helpmatch helppackage helpxml tab_completion_columns tab_completion_word");
+                            "helpmatch helppackage helpxml tab_completion_columns tab_completion_word "
+                            "logmailer alsologtoemail logemaillevel log_dir log_link logfile_mode");
   }
 
   // Messages name `file` as the place of the declaration.

@@ -54,7 +54,7 @@ def test_gflags_flags_are_settings_that_count_only_when_applied(serve, build, di
     program = build("gflags_server", "-fno-exceptions", packages="gflags")
     c = serve(program, "--port=81", str(safe_point))
     listed = c("settings").prints("/billing/workers", "int32", "Worker threads", "/billing/password").out
-    assert not any(word in listed for word in ("flagfile", "/billing/port", "default-password"))
+    assert not any(word in listed for word in ("flagfile", "logmailer", "/billing/port", "default-password"))
     c("put", "/billing/workers", "5oo", code=1)
     c("put", "/billing/workers", "5", code=1).says("the validator of --workers")
     c("put", "/billing/ratio", "0.5", "--wait").prints("1 process uses it")

@@ -11,6 +11,7 @@ DEFINE_validator(workers, [](const char*, gflags::int32 n) { return n % 2 == 0; 
 DEFINE_string(banner, "hello", "The greeting");
 DEFINE_double(ratio, 0.1, "The sampled share");
 DEFINE_uint64(port, 80, "The port");
+DEFINE_string(logmailer, "/bin/mail", "glog runs this program");
 DEFINE_string(password, "default-password", "The password");
 
 int main(int argc, char** argv) {
