@@ -49,6 +49,7 @@ struct openssl_free {
   static void destroy(SSL_CTX* p) noexcept { SSL_CTX_free(p); }
   static void destroy(X509* p) noexcept { X509_free(p); }
   static void destroy(X509_EXTENSION* p) noexcept { X509_EXTENSION_free(p); }
+  static void destroy(X509_NAME* p) noexcept { X509_NAME_free(p); }
   static void destroy(X509_STORE_CTX* p) noexcept { X509_STORE_CTX_free(p); }
 };
 template <class T>

@@ -129,13 +129,15 @@ key_holder begin_certificate(owned<EVP_PKEY> key, std::string_view name) {
   const std::string subject = std::string(name) + hex_of(std::span(digest).first(8));
   std::uint64_t serial = 1;
   for (const unsigned char byte : std::span(digest).first(7)) serial = serial << 8 | byte;
-  require_openssl(X509_set_version(c, X509_VERSION_3) == 1 &&
+  const owned<X509_NAME> common_name(X509_NAME_new());
+  require_openssl(common_name && X509_set_version(c, X509_VERSION_3) == 1 &&
                   ASN1_INTEGER_set_uint64(X509_get_serialNumber(c), serial) == 1 &&
                   ASN1_TIME_set_string_X509(X509_getm_notBefore(c), "20000101000000Z") == 1 &&
                   ASN1_TIME_set_string_X509(X509_getm_notAfter(c), "99991231235959Z") == 1 &&
-                  X509_NAME_add_entry_by_txt(X509_get_subject_name(c), "CN", MBSTRING_ASC,
+                  X509_NAME_add_entry_by_txt(common_name.get(), "CN", MBSTRING_ASC,
                                              reinterpret_cast<const unsigned char*>(subject.c_str()), -1, -1,
-                                             0) == 1);
+                                             0) == 1 &&
+                  X509_set_subject_name(c, common_name.get()) == 1);
   return {std::move(key), std::move(certificate)};
 }
 
