@@ -121,13 +121,6 @@ void check_link(const fs::path& link, uid_t owner, const fs::path& target) {
                     place.string() + ": too many levels of symbolic links");
     fs::path target = resolved(place.parent_path() / fs::read_symlink(place), links);
     check_link(place, found->st_uid, target);
-    // The kernel does not follow the text of a link such as /proc/PID/root.
-    if (std::error_code missing;
-        fs::exists(target, missing) && !fs::equivalent(place, target, missing) && !missing)
-      throw refusal(std::errc::not_supported,
-                    place.string() +
-                        " leads into another file system tree: run the command inside that "
-                        "tree, or specify the path of its mount");
     place = std::move(target);
   }
   return place;
@@ -228,7 +221,17 @@ std::string_view problem_of_file_name(std::string_view /*name*/) {
 
 fs::path place_of(const std::string& path) {
   int links = 0;
-  return resolved(fs::absolute(path), links);
+  const fs::path given = fs::absolute(path);
+  fs::path place = resolved(given, links);
+  // The kernel does not follow the text of a link such as /proc/PID/root.
+  const fs::path directory = given.parent_path();
+  if (std::error_code missing; links != 0 && fs::is_directory(directory, missing) &&
+                               !fs::equivalent(directory, resolved(directory, links = 0), missing))
+    throw refusal(std::errc::not_supported,
+                  path +
+                      " leads into another file system tree: run the command inside that tree, or specify "
+                      "the path of its mount");
+  return place;
 }
 
 void replace_file(const fs::path& path, std::string_view bytes) {

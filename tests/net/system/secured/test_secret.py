@@ -82,7 +82,7 @@ def test_a_certificate_has_a_role_and_expires(cluster):
     c("certificate", "web/web-7", "web.pem")
     c("certificate", "web", "short.pem", "--valid", "1s")
     equal(os.stat(c.path("web.pem")).st_mode & 0o777, 0o600)
-    os.chmod(c.path("web.pem"), 0o640)
+    os.chmod(c.path("web.pem"), 0o644)
     c("certificate", "web/web-7", "web.pem")
     equal(os.stat(c.path("web.pem")).st_mode & 0o777, 0o640, "the mode after a renewal")
     require(c.options["secret"][9:].encode() not in c.read("web.pem"), "the file has the secret")
