@@ -20,4 +20,5 @@ services:
   worker: {<<: *billing, volumes: [/data], deploy: {replicas: 2}}
 
 volumes: {billing-0: {}, billing-1: {}, billing-2: {}}
-secrets: {confman: {file: billing.secret}}  # Create it with `confman secret`.
+# Create the file with `confman secret`. Recreate the containers after a change.
+secrets: {confman: {file: billing.secret}}

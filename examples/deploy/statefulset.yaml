@@ -22,7 +22,7 @@ spec:
       terminationGracePeriodSeconds: 30
       securityContext: {runAsNonRoot: true, runAsUser: 10000, fsGroup: 10000}
       affinity:
-        podAntiAffinity:  # The loss of one machine must not cost two members.
+        podAntiAffinity:  # The loss of one machine must not cost two members. Each pod needs a machine.
           requiredDuringSchedulingIgnoredDuringExecution:
             - labelSelector: {matchLabels: {app: billing}}
               topologyKey: kubernetes.io/hostname
