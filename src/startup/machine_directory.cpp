@@ -354,7 +354,7 @@ failure machine_directory::check_access() const {
   return {errc::storage_failed,
           who + " has no permission to write to the data directory " + detail::quoted(path_, 1024) +
               ", so the member will stop when it needs a new file. Give that directory and its files to this "
-              "user, or change the user before you start the node"};
+              "user on a writable volume, or change the user before you start the node"};
 }
 
 }  // namespace confman::detail::startup

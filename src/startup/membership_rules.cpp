@@ -145,10 +145,10 @@ bool membership_rules::keeps_place(instant now) {
   if (claim_->has_original) placement_.on_original();
   if (const std::optional<held_state> reader = claim_->take_other_history())
     placement_.on_other_history(*reader, now);
-  if (std::optional<std::string> caller = claim_->take_caller()) placement_.on_caller(*std::move(caller));
-  claim_->may_bootstrap = placement_.may_bootstrap(now);
+  if (const std::optional<std::string> caller = claim_->take_caller()) placement_.on_caller(*caller, now);
   const placement::correction needed =
       placement_.review(directory_, owner_.place(), member_->status, member_->is_ready, now);
+  claim_->may_bootstrap = placement_.may_bootstrap(now);
   if (needed == placement::correction::none) return true;
   stop(now);
   status_ = {member_state::joining};

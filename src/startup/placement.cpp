@@ -342,17 +342,23 @@ placement::decision placement::on_copy(const directory_facts& directory, const o
 // --- signs of an existing cluster
 
 // A longer list leads the member to that cluster, or makes it wait for its peers.
-void placement::on_caller(std::string address) {
+void placement::on_caller(const std::string& address, instant now) {
   constexpr std::size_t max_callers = 8;
-  if (list_.entries.size() == 1 && callers_.size() < max_callers) callers_.insert(std::move(address));
+  if (list_.entries.size() == 1 && (callers_.size() < max_callers || callers_.contains(address)))
+    callers_[address] = now;
 }
 
 // A new machine calls too, if its list is longer. Only its answer tells it from a former peer.
 void placement::ask_callers(instant now) {
-  for (const std::string& address : callers_) {
-    (void)ask(address, now);
+  awaits_caller_ = false;
+  for (const auto& [address, called_at] : callers_) {
+    awaits_caller_ = !ask(address, now) || awaits_caller_;
     const probe_answer* const there = answer_at(address);
     if (!there || !there->node.last || (list_.has_cluster && there->cluster != plan_.cluster)) continue;
+    // A peer that stays connected calls only once, and one that calls may spell this address differently.
+    if (now >= called_at + listening_time &&
+        !shares_address(addresses_of(there->node.members), list_.entries))
+      continue;
     if (now >= former_peer_until_) former_peer_ = address;
     former_peer_until_ = now + veto_time;
   }
@@ -395,7 +401,7 @@ bool placement::may_bootstrap(instant now) const {
   const auto is_local = [](const auto& entry) { return is_loopback(entry.second); };
   const bool has_listened = std::all_of(list_.entries.begin(), list_.entries.end(), is_local) ||
                             (listens_since_ && now >= *listens_since_ + listening_time);
-  if (now < former_peer_until_) return false;
+  if (awaits_caller_ || now < former_peer_until_) return false;
   return has_listened && !(other_history_ && now < other_history_at_ + veto_time);
 }
 

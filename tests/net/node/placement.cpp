@@ -22,15 +22,17 @@ TEST_CASE("placement: a list of one bootstraps no cluster while a former peer an
   };
   node_status with_data;
   with_data.last = log_index(7);
-  rules.on_caller("b:7401");
-  CHECK_FALSE(may_bootstrap(0s, startup::probe_answer{{}, "billing"}));
+  (void)rules.review({}, {}, {}, false, 0s);
+  rules.on_caller("b:7401", 4s);
+  (void)rules.review({}, {}, {}, false, 5s);
+  CHECK_FALSE(rules.may_bootstrap(5s));  // The caller has not answered yet.
   CHECK(may_bootstrap(5s, startup::probe_answer{{}, "billing"}));
   CHECK(may_bootstrap(6s, startup::probe_answer{with_data, "shop"}));
   CHECK_FALSE(may_bootstrap(7s, startup::probe_answer{with_data, "billing"}));
   check_says(rules.objection({}, 7s).what, "'b:7401' counts it in a running cluster");
   CHECK_FALSE(rules.objection(timeline_id(1), 7s));
   CHECK_FALSE(may_bootstrap(66s, failure(errc::unreachable)));
-  CHECK(may_bootstrap(67s, failure(errc::unreachable)));
+  CHECK(may_bootstrap(67s, startup::probe_answer{with_data, "billing"}));  // It has no member here any more.
 }
 
 TEST_CASE("placement: a member that has joined a restored cluster forgets a reader from before the restore") {

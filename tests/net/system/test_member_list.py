@@ -100,9 +100,10 @@ def test_a_member_listens_at_all_addresses_of_its_name(servers, network):
         c("get", "/billing/workers", "--address", f"{address}:7401", "--timeout", "5s").prints("16")
     moved = c.machines[1]
     moved.move("10.0.0.77")
-    moved.run("ip", "address", "replace", "fd00::1/64", "dev", "eth0", "nodad")
-    network.resolve(moved.name, f"{moved.address} fd00::1")
+    network.resolve(moved.name, f"{moved.address} fd00::9")
     c("get", "/billing/workers", "--address", f"{moved.address}:7401", "--timeout", "20s").prints("16")
+    moved.run("ip", "address", "add", "fd00::9/64", "dev", "eth0", "nodad")
+    c("get", "/billing/workers", "--address", "[fd00::9]:7401", "--timeout", "20s").prints("16")
 
 
 def test_one_name_for_all_machines_founds_no_cluster(servers, network):

@@ -219,7 +219,7 @@ TEST_CASE("what a change replaces is freed") {
 
 TEST_CASE("a reference from -> outlasts changes, up to a limit") {
   settings s;
-  auto text = std::make_optional<setting<std::string>>(s, "/text", "");
+  auto text = std::make_optional<setting<std::string>>(s, confman::setting_key("/text"), "");
   const auto replace = [&](const std::string& value) {
     std::weak_ptr<const std::string> old = text->share();
     REQUIRE_FALSE(s.set("/text", value));

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -134,7 +133,7 @@ class placement {
   // Records a reader with this list and another history than the member's.
   void on_other_history(const held_state& reader, instant now);
   // Records that the member at `address` has connected to this one.
-  void on_caller(std::string address);
+  void on_caller(const std::string& address, instant now);
   // Returns why others contradict the member, or no failure. `own` is 0 before the bootstrap.
   [[nodiscard]] failure objection(timeline_id own, instant now) const;
   // Returns whether a member without data may take part in a first election.
@@ -190,7 +189,8 @@ class placement {
   std::optional<instant> listens_since_;  // Readers could have reached a member since then.
   std::optional<held_state> other_history_;
   instant other_history_at_{0};
-  std::set<std::string> callers_;
+  std::map<std::string, instant> callers_;  // Each has connected last at that time.
+  bool awaits_caller_ = false;
   std::string former_peer_;  // This caller has data, so the member must not bootstrap until that time.
   instant former_peer_until_ = instant::min();
 };

@@ -66,6 +66,7 @@ class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
   [[nodiscard]] failure open_at(const asio::ip::tcp::endpoint& endpoint, bool is_first = true);
   [[nodiscard]] bool own_name() const;
   [[nodiscard]] bool is_local(const asio::ip::address& ip) const;
+  [[nodiscard]] std::size_t count_local_places() const;
   void follow_name();
   void follow_name_after(std::chrono::milliseconds pause);
   void look_up();
@@ -82,6 +83,7 @@ class tcp_listener : public std::enable_shared_from_this<tcp_listener> {
   std::optional<asio::any_io_executor> expecting_;
   std::list<tcp_acceptor::gate> unopened_;  // listening sockets that the tcp_acceptor does not have yet
   std::vector<asio::ip::tcp::endpoint> places_;
+  host_addresses absent_;       // The name has these addresses, but the machine lacked them.
   std::size_t most_local_ = 1;  // The name is looked up again while fewer places are this machine's.
   bool started_ = false;
   bool listening_ = false;

@@ -172,7 +172,7 @@ CONFMAN_DECL void name_lookup::deliver() {
     // This code means that no name server has answered. Users get one code for both kinds of failure.
     if (found.error().code == std::errc::resource_unavailable_try_again)
       found = failure(errc::bad_address, found.error().what);
-    else
+    else if (found || found.error().code == errc::bad_address)
       asked.withdrawn = !found;
     for (const waiter& one : std::exchange(asked.waiting, {}))
       if (const auto alive = one.owner.lock()) one.then(found);

@@ -112,11 +112,13 @@ CONFMAN_DECL failure tcp_listener::open_any(const host_addresses& found) {
                         [](const asio::ip::address& ip) { return !ip.is_loopback(); });
   failure first;
   bool is_open = false;
+  absent_.clear();
   for (const asio::ip::address& ip : sorted) {
     if (is_open && ip.is_loopback()) break;
     const asio::ip::tcp::endpoint place(ip, wanted_.port);
     const bool has_it = std::find(places_.begin(), places_.end(), place) != places_.end() && is_local(ip);
     failure error = has_it ? failure() : open_at(place, !is_open);
+    if (error && !is_local(ip)) absent_.push_back(ip);
     is_open = is_open || !error;
     if (!is_open && error.code == errc::address_in_use) return error;
     if (!first) first = std::move(error);
@@ -190,15 +192,19 @@ CONFMAN_DECL void tcp_listener::stop() {
   expecting_.reset();
 }
 
-// The machine may lose an address while the member runs, for example to a new DHCP lease.
+CONFMAN_DECL std::size_t tcp_listener::count_local_places() const {
+  return static_cast<std::size_t>(std::count_if(
+      places_.begin(), places_.end(), [this](const auto& place) { return is_local(place.address()); }));
+}
+
+// The machine may lose or gain an address while the member runs, for example with a DHCP lease.
 CONFMAN_DECL void tcp_listener::follow_name() {
-  std::size_t local = 0;
-  for (const asio::ip::tcp::endpoint& place : places_) {
-    if (place.address().is_loopback()) return;
-    local += is_local(place.address()) ? 1u : 0u;
-  }
+  if (!places_.empty() && places_.front().address().is_loopback()) return;
+  const std::size_t local = count_local_places();
   most_local_ = std::max(most_local_, local);
-  local < most_local_ ? look_up() : follow_name_after(std::chrono::seconds(2));
+  const bool has_gained =
+      std::any_of(absent_.begin(), absent_.end(), [this](const auto& ip) { return is_local(ip); });
+  local < most_local_ || has_gained ? look_up() : follow_name_after(std::chrono::seconds(2));
 }
 
 CONFMAN_DECL void tcp_listener::follow_name_after(std::chrono::milliseconds pause) {
@@ -211,7 +217,8 @@ CONFMAN_DECL void tcp_listener::follow_name_after(std::chrono::milliseconds paus
 CONFMAN_DECL void tcp_listener::look_up() {
   context_->names->ask(wanted_.host, weak_from_this(), [this](const result<host_addresses>& found) {
     if (stopped_) return;
-    if (const failure error = found ? open_any(*found) : found.error()) return look_up_later(error);
+    const failure error = found ? open_any(*found) : found.error();
+    if (error && count_local_places() == 0) return look_up_later(error);
     follow_name_after(std::chrono::seconds(2));
   });
 }
