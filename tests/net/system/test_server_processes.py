@@ -220,7 +220,9 @@ def test_a_strict_reader_starts_on_defaults_only_with_the_option(servers):
 def test_a_reader_without_memory_for_a_value_catches_up_later(servers):
     c = servers.begin()
     # A thread's own arena would have address space in reserve.
-    reader = c.launch(*c.command(4, **c.options, host_name="elsewhere"), environment={"MALLOC_ARENA_MAX": "1"})
+    reader = c.launch(
+        *c.command(4, **c.options, host_name="elsewhere"), environment={"MALLOC_ARENA_MAX": "1"}
+    )
     shows(reader, "16 workers, values, ready")
     used = int(Path(f"/proc/{reader.pid}/statm").read_text().split()[0]) * resource.getpagesize()
     before = resource.prlimit(reader.pid, resource.RLIMIT_AS)
