@@ -220,13 +220,13 @@ std::string_view problem_of_file_name(std::string_view /*name*/) {
 }
 
 fs::path place_of(const std::string& path) {
-  int links = 0;
+  int links = 0, directory_links = 0;
   const fs::path given = fs::absolute(path);
   fs::path place = resolved(given, links);
   // The kernel does not follow the text of a link such as /proc/PID/root.
   const fs::path directory = given.parent_path();
   if (std::error_code missing; links != 0 && fs::is_directory(directory, missing) &&
-                               !fs::equivalent(directory, resolved(directory, links = 0), missing))
+                               !fs::equivalent(directory, resolved(directory, directory_links), missing))
     throw refusal(std::errc::not_supported,
                   path +
                       " leads into another file system tree: run the command inside that tree, or specify "
