@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <limits>
 #include <map>
 #include <tuple>
 
@@ -157,8 +158,12 @@ class ini_exporter {
         first = name.order;
       all.push_back({&name, std::move(heading), name.order});
     }
-    for (placed& line : all)
+    for (placed& line : all) {
       if (line.order == 0) line.order = first_order[line.heading];
+      // A new repetition of a section must follow the imported ones.
+      if (line.order == 0 && numbered_section(line.heading).second != 1)
+        line.order = std::numeric_limits<std::size_t>::max();
+    }
     std::ranges::stable_sort(all, {}, [this](const placed& line) {
       return std::tuple(!line.heading.empty(), line.order, numbered_section(line.heading), line.name->order);
     });
@@ -168,6 +173,11 @@ class ini_exporter {
   void write_key(const exported_name& name, const std::string& heading) {
     std::optional<std::vector<line_value>> values;
     if (name.as == spelling::repeated) values = repeated_values(name);
+    const bool has_lists =
+        dialect_ == ini_dialect::systemd || dialect_ == ini_dialect::mysql || dialect_ == ini_dialect::git;
+    if (!values && has_lists && name.as == spelling::inferred && name.key->value.starts_with("[\"") &&
+        parse_list(name.key->value, false))
+      out_.lose(name, "is written as one JSON value, because the imported file did not repeat the name");
     if (!values) return write_line(name, heading, {name.key->value, name.as});
     if (values->size() < 2) out_.lose(name, "is a list of fewer than two items, and is written as one value");
     if (values->empty()) values->emplace_back();

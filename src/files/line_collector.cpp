@@ -80,6 +80,10 @@ void line_collector::repeat(record& earlier, line_definition later, repeating ru
                   ? worded(". To use only the last one, set [[file.dialect|the option `dialect`]] to python")
                   : ""));
     }
+    if (all_ordered_ && count_ != earlier.order + earlier.more.size() + 1)
+      note_once(later.at,
+                "an export writes a repeated name's values together, in the place of the first: check "
+                "that they do not depend on the lines between them");
     earlier.more.push_back(std::move(later.value));
   }
 }

@@ -42,7 +42,8 @@ void check_dialect_of_lines(const std::string& dialect, file_format format) {
   const auto ends_with = [&](std::initializer_list<std::string_view> endings) {
     return std::ranges::any_of(endings, [&](std::string_view ending) { return name.ends_with(ending); });
   };
-  if (ends_with({".service", ".socket", ".timer", ".mount", ".target", ".network", ".netdev"}))
+  if (ends_with({".service", ".socket", ".timer", ".mount", ".target", ".network", ".netdev", ".path",
+                 ".slice", ".link"}))
     return "systemd";
   if (ends_with({".gitconfig", ".gitmodules"})) return "git";
   if (ends_with({"setup.cfg"})) return "python";

@@ -37,10 +37,11 @@ std::optional<file_format> format_of_name(const std::string& path) {
                                 {".ini", ini},   {".env", env}};
   // A name such as .env.cfg is a .env file.
   constexpr ending weaker_endings[] = {
-      {".json5", json},       {".cnf", ini},      {".cfg", ini},       {".service", ini},
-      {".socket", ini},       {".timer", ini},    {".mount", ini},     {".target", ini},
-      {".network", ini},      {".netdev", ini},   {".gitconfig", ini}, {".gitmodules", ini},
-      {".editorconfig", ini}, {".flags", gflags}, {".gflags", gflags}, {".flagfile", gflags}};
+      {".json5", json},   {".cnf", ini},       {".cfg", ini},        {".service", ini},
+      {".socket", ini},   {".timer", ini},     {".mount", ini},      {".target", ini},
+      {".network", ini},  {".netdev", ini},    {".gitconfig", ini},  {".gitmodules", ini},
+      {".path", ini},     {".slice", ini},     {".link", ini},       {".editorconfig", ini},
+      {".flags", gflags}, {".gflags", gflags}, {".flagfile", gflags}};
   for (bool shortened = false;; shortened = true) {
     for (const auto& [text, format] : endings)
       if (name.ends_with(text)) return format;

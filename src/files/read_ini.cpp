@@ -137,8 +137,8 @@ class ini_reader {
         strict_(from, keys) {}
 
   void read() {
-    // These programs read several sections for one setting, and the last value counts.
-    if (dialect_ == ini_dialect::mysql || dialect_ == ini_dialect::git) lines_.keep_order();
+    // Many programs depend on the order: a later line overrides, resets or refers to an earlier one.
+    lines_.keep_order();
     for (; at_ < text_.size(); ++at_) {
       const std::string_view whole = rest_of_line(text_, at_);
       const std::string_view line = trimmed(whole);
@@ -188,7 +188,10 @@ class ini_reader {
     if (from_.strict()) return strict_.begin_section(section_.emplace(trimmed(name)), at);
     if (trimmed(name) == "DEFAULT")
       from_.note(at, "[DEFAULT] is an ordinary directory: its keys are not copied into the other sections");
-    if (name.find('*') != name.npos || name.starts_with("include")) lines_.keep_order();
+    if (name == "PHP" && dialect_ == ini_dialect::common)
+      from_.note(at,
+                 worded("this looks like a file of PHP: set [[file.dialect|the option `dialect`]] to php, so "
+                        "that an export quotes changed values as PHP requires"));
     begin_section(name, at);
     if (more && (dialect_ == ini_dialect::git || dialect_ == ini_dialect::php))
       assignment(rest, at + line.size() - rest.size(), 0);
@@ -274,7 +277,6 @@ class ini_reader {
     const std::string_view name = line.substr(0, line.find_first_of(" \t"));
     if (!is_ini_include(name) || name == line || line.find('=') != line.npos) return false;
     from_.note(at, fmt::format("{} is stored as a key, and the files that it names are not read", name));
-    lines_.keep_order();
     define(name, {std::string(trimmed(line.substr(name.size())))}, at);
     return true;
   }
@@ -336,7 +338,6 @@ class ini_reader {
           "the backslash at the end of this line continues the value only in some dialects: set "
           "[[file.dialect|the option `dialect`]] to systemd or git to join the lines, or to python to keep "
           "the backslash");
-      lines_.keep_order();
       if (fragment)
         from_.problem(at, advice);
       else
@@ -356,8 +357,9 @@ class ini_reader {
       std::string option(name.substr(name.starts_with("loose") && name.size() > 6 ? 6 : 0));
       std::ranges::replace(option, '_', '-');
       list = option.starts_with("replicate-") || option == "binlog-do-db" || option == "binlog-ignore-db" ||
-             option == "plugin-load-add" || option == "ignore-db-dir" || option == "ignore-table" ||
-             option == "init-command" || option == "performance-schema-instrument";
+             option == "plugin-load-add" || option == "ignore-db-dir" || option.starts_with("ignore-table") ||
+             option == "ignore-database" || option == "init-command" ||
+             option == "performance-schema-instrument";
     }
     return list || is_ini_include(name) ? repeating::adds_item : repeating::replaces;
   }
@@ -371,9 +373,6 @@ class ini_reader {
       check_reopened_section(definition.names, at);
       if (text.find("%(") != text.npos || text.find("${") != text.npos || text.find("%%") != text.npos)
         lines_.note_once(at, "%(name)s, ${name} and %% are stored as they are written, and never expanded");
-      // PHP and OpenSSL resolve references to earlier lines, and many parsers ignore the case of names.
-      const auto [other, fresh] = spellings_.try_emplace(lower_case(name), name);
-      if (text.find('$') != text.npos || other->second != name) lines_.keep_order();
     }
     lines_.add(std::move(definition), rule_for(name));
   }
@@ -388,8 +387,7 @@ class ini_reader {
   std::map<std::string_view, std::size_t> section_counts_;
   bool reopened_ = false;  // No dialect is chosen, and an earlier section has the name of the current one.
   std::set<std::string> names_since_reopening_;
-  std::map<std::string, std::string_view> spellings_;  // It maps a name in lower case to its first spelling.
-  std::size_t at_ = 0;                                 // This is the end of the last line that was read.
+  std::size_t at_ = 0;  // This is the end of the last line that was read.
 };
 
 }  // namespace

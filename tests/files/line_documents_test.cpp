@@ -182,7 +182,7 @@ TEST_CASE("INI document: an export follows changes of the keys") {
   put(read, "/empty/k", " x");
   erase(read, "/%2Fsrv/gone");
   CHECK(exported(read, ini) ==
-        "[/srv]\nbare=1\nnew=a\n    b\nq=\"x\"\nr=3\nr=4\nr=5\n\n[empty]\nk=\" x\"\n\n[still empty]\n"
+        "[/srv]\nnew=a\n    b\nbare=1\nq=\"x\"\nr=3\nr=4\nr=5\n\n[empty]\nk=\" x\"\n\n[still empty]\n"
         "'/empty/k' needs quotes, which Python's configparser keeps in the value\n");
   put(read, "/a=b", "1");
   says(exported(read, ini), "can't hold the key '/a=b'");
@@ -190,7 +190,23 @@ TEST_CASE("INI document: an export follows changes of the keys") {
   read = document(ini, "[s]\na=1", "php");
   put(read, "/s/a", "x;y");
   put(read, "/s/b", "${HOME}");
-  CHECK(exported(read, ini) == "[s]\na=\"x;y\"\nb='${HOME}'\n");
+  CHECK(exported(read, ini) == "[s]\nb='${HOME}'\na=\"x;y\"\n");
+}
+
+TEST_CASE("INI document: an export keeps the order of the lines, or the import says that it cannot") {
+  const std::string timer = "[Timer]\nOnCalendar=\nOnBootSec=5min\n", subject = "[dn]\nC=US\nO=Acme\nCN=x\n";
+  CHECK(again(ini, timer, "systemd") == timer);
+  CHECK(again(ini, subject) == subject);
+  says(notes(ini, "[s]\na=1\nb=2\na=3\n"), "x:4:1: an export writes a repeated name's values together");
+  CHECK(notes(ini, "[s]\na=1\na=2\na=3\n").find("together") == std::string::npos);
+}
+
+TEST_CASE("INI document: lists and quotes that the file's program needs") {
+  CHECK(keys(ini, "[d]\nignore-database=a\nignore-database=b", "mysql") == R"(d/ignore-database=["a","b"])");
+  says(notes(ini, "[PHP]\na=1"), "x:1:1: this looks like a file of PHP");
+  file_document read = document(ini, "[Service]\nEnvironment=A=1\n", "systemd");
+  put(read, "/Service/Environment", R"(["A=1","B=2"])");
+  says(exported(read, ini), "is written as one JSON value");
 }
 
 TEST_CASE("line formats: the spaces in an INI heading are no part of a name in another format") {
