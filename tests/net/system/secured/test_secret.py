@@ -55,6 +55,17 @@ def test_every_port_refuses_with_the_cause(team):
     c.members[1].wait_for("wrong or retired secret"), c.members[1].wait_for("plain text")
 
 
+def test_a_watch_says_that_its_secret_was_retired(cluster):
+    c = cluster(kind=Team, nodes=(1,)).use_secret(secret_of("old"))
+    c.start().change(16)
+    watch = c.launch(c.program, "watch", "/billing/", "--timeout", "1s", environment=c.environment)
+    eventually(lambda: c("put", "/billing/workers", "17") and "17" in watch.output(), "the watch runs")
+    with watch.paused():  # It must not report the restart as an outage.
+        c.stop(1)
+        c.use_secret(secret_of("new")).start(1).change(18)
+    watch.wait_for("receiving no changes.*retired secret")
+
+
 def test_the_secret_is_turned_on_in_stages(cluster):
     c = cluster(kind=Team)
     c.environment["CONFMAN_ADDRESS"] = c.environment["CONFMAN_MEMBERS"]

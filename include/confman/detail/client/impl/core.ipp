@@ -44,8 +44,10 @@ CONFMAN_DECL void client_core::release(client_call& call) noexcept {
 }
 
 CONFMAN_DECL void client_core::log(severity how, const failure& what, event_kind kind) {
+  // A watch that is not served keeps its kind whatever the cause, because callers wait for that kind.
   const bool of_security =
-      what.code == errc::bad_certificate || what.code == errc::tls_mismatch || what.code == errc::not_allowed;
+      kind == event_kind::client && (what.code == errc::bad_certificate || what.code == errc::tls_mismatch ||
+                                     what.code == errc::not_allowed);
   owner_.on_event({how, of_security ? event_kind::security : kind, what.code, one_line(what.what)});
 }
 
