@@ -79,7 +79,7 @@ std::uint64_t digest_of(std::vector<std::string> addresses) {
   std::sort(addresses.begin(), addresses.end());
   std::string text;
   for (const std::string& address : addresses) text += address + ',';
-  return std::max<std::uint64_t>(sip_hash(0, 0, text), 1);
+  return std::max<std::uint64_t>(sip_hash(0, 0, text), held_state::no_list + 1);
 }
 
 member_list number_entries(const member_list& entries, const member_list& known, const std::string& own,

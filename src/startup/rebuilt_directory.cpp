@@ -66,6 +66,7 @@ result<std::uint64_t> rebuilt_directory::listen_for_readers(options member) cons
   const std::vector<std::string> listed = sorted_addresses(member.members);
   const auto claim = std::make_shared<machine_claim>(1, digest_of(listed), listed);
   claim->may_bootstrap = false;
+  claim->restored_cluster = member.cluster;
   member.claim = claim;
   member.auto_join = true;
   member.directory = draft();

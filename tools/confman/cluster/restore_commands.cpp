@@ -140,6 +140,7 @@ class rebuild {
     settle_name(survivor.cluster, survivor.is_host);
     require_stopped_cluster();
     options o = new_member(/*founds_alone=*/true);
+    if (place_ && !asked_.has("copy") && !asked_.has("dry-run")) listen_for_readers();
     tell(fmt::format("confman: reading a copy of {}", phrase(survivors.front())));
     std::optional<written_bytes_bar> bar(std::in_place, "copying", o.directory + ".recovery");
     // The library describes the loss just before it writes anything.
@@ -291,8 +292,10 @@ class rebuild {
     if (is_new_)
       tell("The directory is new. If the server runs as another user, `chown -R` it to that user.");
     const char* const others = o.members.size() > 1 ? "Run this command on the other listed machines too. "
-                               : listed_.size() > 1 ? "The other listed machines join if they have no data. "
-                                                    : "";
+                               : listed_.size() > 1
+                                   ? "The other listed machines join if they have no data. Writes need a "
+                                     "majority of the list, so shorten it if too few will start. "
+                                   : "";
     tell(fmt::format("{}Start the servers {}.", others, is_renamed() ? "with the new name" : "as usual"));
   }
 

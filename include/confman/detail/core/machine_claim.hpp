@@ -14,9 +14,12 @@
 
 namespace confman::detail {
 
-// A reader that was configured with a member list says what it has, so that wiped members notice the loss.
+// A reader says what it has, so that wiped members notice the loss, and a restore skips past its revision.
 struct held_state {
-  std::uint64_t list = 0;  // This is the digest of the list, or 0 if the reader has no list.
+  static constexpr std::uint64_t no_list = 1;
+
+  std::uint64_t list =
+      0;  // This is the digest of the reader's list, or no_list. It is 0 if nothing was said.
   timeline_id timeline{};  // It is 0 unless the reader has keys, in memory or on disk.
   std::uint64_t revision = 0;
   std::string cluster{};
@@ -42,6 +45,7 @@ class machine_claim {
   // A new directory takes this id unless it is 0. A restored cluster's id does not follow from its name. It
   // is set before the member starts.
   cluster_id joins{};
+  std::string restored_cluster{};  // hear() accepts this cluster's readers with any list, or none.
   std::atomic<bool> may_bootstrap{true};
   // The directory may be a copy, whose stored addresses lead to the original's cluster.
   std::atomic<bool> is_moving{false};
@@ -65,7 +69,8 @@ class machine_claim {
   std::atomic<bool> has_original{false};
   // Records a reader with the same list and another timeline than `own`.
   void hear(const held_state& reader, timeline_id own) {
-    if (reader.list != list || !reader.timeline || reader.timeline == own) return;
+    const bool is_awaited = !restored_cluster.empty() && reader.cluster == restored_cluster;
+    if ((reader.list != list && !is_awaited) || !reader.timeline || reader.timeline == own) return;
     const std::lock_guard lock(mutex_);
     other_history_ = reader;
   }

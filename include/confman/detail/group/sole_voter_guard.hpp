@@ -69,8 +69,8 @@ class sole_voter_guard {
         worded("no leader: this data directory has only one voter, but [[options.members]] also contains ") +
             names +
             ". The directory may be an old copy, so this member waits for a majority of the listed members. "
-            "Start them; after a restore, they need empty directories. List only this member if the cluster "
-            "has never had other voters. If they have a "
+            "Start them; after a restore, they need empty directories. List only this member if it is "
+            "recovered, or if the cluster has never had other voters. If they have a "
             "leader, and you have restored nothing, remove this member from their cluster, and let it join "
             "with an empty directory"};
   }

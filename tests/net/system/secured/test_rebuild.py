@@ -55,6 +55,26 @@ def test_a_restore_replaces_intact_data_and_keeps_it(team):
     c.change(19, c.start_reader())
 
 
+def test_a_reader_without_a_list_follows_a_second_restore_and_its_undoing(team):
+    c = team
+    reader = c.start_reader(members=None, address=",".join(c.addresses.values()))
+    c("backup", "b")
+    c.change(17, reader)
+
+    def rebuild(*words):
+        c.lose_disks(2, 3)
+        done = c.on(1, *words, "--yes", "--json").json()
+        c.start().await_voters()
+        return done["previous"]
+
+    original = rebuild("restore", "b", "--revisions-above", 1 << 46)
+    c.change(18, reader)
+    rebuild("restore", "b")
+    c.change(19, reader)
+    rebuild("recover", original)
+    c.change(20, reader)
+
+
 def test_a_server_with_old_data_does_not_harm_a_recovered_cluster(team):
     c = team
     c.lose_disks(1)

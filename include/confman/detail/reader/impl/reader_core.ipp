@@ -109,7 +109,8 @@ CONFMAN_DECL void reader_core::ask(link& to, bool first, instant now) {
   if (relay_) request.offer = offer();
   request.system_hash = to.system_hash = mirror_.system_hash();
   if (!first) add_rows(request, now);
-  if (first && list_ != 0) request.held = held();
+  if (first) request.held = held();
+  if (list_ == 0 && request.held.timeline) request.held.list = held_state::no_list;
   request.demand = to.demand = first ? feed_demand() : demand();
   to.amendments = 0;
   if (!first && now >= next_sample_) {
