@@ -32,7 +32,7 @@ void replace_directory(const std::filesystem::path& path, const written_tree& tr
 
 // The reasons for refusals that both bodies have.
 inline constexpr std::string_view no_regular_file =
-    ": not a regular file, so it can't be replaced: for a pipe or device, write the result of to_text() "
+    ": not a regular file, so it can't be replaced: name a file, or write the text to the pipe or device "
     "yourself";
 inline constexpr std::string_view needs_its_directory =
     ": its directory has to be writable, because a temporary file is created there first";

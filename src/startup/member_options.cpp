@@ -277,6 +277,9 @@ std::uint64_t own_entry(const std::map<std::uint64_t, std::string>& members, con
   std::uint64_t own = 0;
   for (const auto& [id, address] : members) {
     if (!is_this_machine(address, given, host)) continue;
+    if (own != 0 && members.at(own) == address)
+      refuse(given.find("members")->source + ": " + shown_address(address) +
+             " is listed twice: list it once");
     if (own != 0)
       refuse(given.find("members")->source + ": both " + shown_address(members.at(own)) + " and " +
              shown_address(address) + " are this machine: choose one with " + given.spelled("id") +

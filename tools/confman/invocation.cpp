@@ -64,8 +64,9 @@ std::optional<std::chrono::milliseconds> invocation::time(std::string_view flag)
   if (!has(flag)) return std::nullopt;
   const auto parsed = parse_time(text(flag));
   if (!parsed)
-    wrong_usage(fmt::format("--{} needs a time with its unit, such as 500ms, 10s or 2m, not {}", flag,
-                            excerpt(text(flag))));
+    wrong_usage(
+        fmt::format("--{} needs a time with its unit, such as 500ms, 10s or 2m, and of at most 366d, not {}",
+                    flag, excerpt(text(flag))));
   return parsed;
 }
 

@@ -11,7 +11,8 @@ namespace confman::detail {
       "remove this member from the cluster (confman members remove ID, or confman hosts remove ID), move its "
       "directory away, and start it with [[options.join]]. If the other members have no majority, keep the "
       "directory, and start those that are stopped. If a majority is permanently lost, recover the cluster "
-      "from an intact member (confmand --recover-from, or confman hosts recover). If no member is intact, "
+      "from an intact member (confman recover, confmand --recover-from, or confman hosts recover). If no "
+      "member is intact, "
       "restore a backup into a new directory with a new cluster name, which loses the later writes");
 }
 
