@@ -1,4 +1,5 @@
 // Other messages carry these as bytes: control requests, the feed of readers, and the services of hosts.
+// The greetings of members are here too, because the public codec does not cover them.
 #pragma once
 
 #include <confman/api/core/chain.hpp>
@@ -11,6 +12,8 @@
 #include <confman/detail/partition/watch_messages.hpp>
 #include <confman/detail/reader/feed_items.hpp>
 #include <confman/detail/reader/feed_messages.hpp>
+#include <confman/detail/rollout/plan.hpp>
+#include <confman/detail/transport/framing.hpp>
 
 #include "samples.hpp"
 
@@ -59,6 +62,10 @@ inline std::vector<sample> control_requests() {
       one("upgrade", upgrade{}),
       one("purge_history", control::purge_history{"/a"}),
       one("list_secrets", list_secrets{"/a/"}),
+      one("list_erased", list_erased{"/a/"}),
+      one("try_change", try_change{"items"}),
+      one("continue_rollout", continue_rollout{57, 2}),
+      one("start_rollout.pause", start_rollout{"items", {{rollout::stage::pause()}, 11, 12}, 13, false}),
   };
 }
 
@@ -93,6 +100,10 @@ inline std::vector<sample> control_answers() {
   for (const phase state : {phase::running, phase::promoted, phase::accepted, phase::refused,
                             phase::unanswered, phase::rolled_back, phase::aborted})
     rollouts.rollouts.push_back({.state = state});
+  // A client recognizes a paused rollout by the text of its reason.
+  const rollout::status paused{.planned = {{rollout::stage::pause()}, 11, 12},
+                               .state = phase::running,
+                               .reason = std::string(rollout::paused_text)};
   return {
       one("done", done{18}),
       one("catalog_list", catalog_list{true, false, {{52, "billing", "2.4.1", true, false, 19}}}),
@@ -105,6 +116,9 @@ inline std::vector<sample> control_answers() {
                        false}),
       one("rollout_list", rollouts),
       one("key_names", key_names{{"/a", "/b"}}),
+      one("key_names.strict", key_names{{"/a", "/b"}, {"/b"}}),
+      one("fleet_summary.remarks", fleet_summary{.remarks = {"a remark"}, .violations = {"a violation"}}),
+      one("rollout_list.paused", rollout_list{{paused}}),
   };
 }
 
@@ -132,6 +146,7 @@ inline std::vector<sample> feed_messages() {
   const auto answer = [&](const std::string& name, const feed_answer& m) {
     return sample_of("feed.answer." + name, m, encoded, readers::decode_answer, growth::at_the_end);
   };
+  const std::uint64_t digest = 0x0102030405060708;
   const gossip::source relay{"10.0.0.9:7401", "/app/", 2, 11};
   const feed_request plain{6,   {"shop", cluster_id(17)}, "/app/", 18, 3,
                            200, urgency::insisting,       true,    19, relay};
@@ -143,6 +158,8 @@ inline std::vector<sample> feed_messages() {
   full.amends = true;
   closing.need = urgency::last_resort;
   closing.closing = true;
+  feed_request listing = plain;
+  listing.held = {digest, timeline, 27, "shop"};
 
   const feed_page page{delivery_kind::changes, 18, position, 23, 3, true, 24, "items"};
   const feed_answer simple{6, verdict::feeding, plain.cluster, 25, 40, 26, true, false, {19}, {relay}, page};
@@ -156,9 +173,14 @@ inline std::vector<sample> feed_messages() {
   complete.has_system_keys = true;
   waiting.page.kind = delivery_kind::everything;
   waiting.awaits_upgrade = true;
+  feed_answer listed = simple;
+  listed.list = digest;
+  listed.is_empty = true;
   std::vector<sample> all{request("plain", plain),
                           request("full", full),
                           request("closing", closing),
+                          request("list", listing),
+                          answer("list", listed),
                           answer("plain", simple),
                           answer("full", complete),
                           answer("awaits_upgrade", waiting),
@@ -197,7 +219,55 @@ inline std::vector<sample> fleet_messages() {
                               .urgent = true,
                               .confirmed_epoch = 85,
                               .confirmed = fleet_receipt()};
-  return {sample_of("fleet.peer_message", m, encode_peer_message, decode_peer_message, growth::at_the_end)};
+  const auto one = [](const std::string& name, const fleet::peer_message& message) {
+    return sample_of("fleet." + name, message, encode_peer_message, decode_peer_message, growth::at_the_end);
+  };
+  const auto with_row = [](const fleet::process_row& row) {
+    return fleet::peer_message{.epoch = 84, .sent = {70, fleet::batch{.rows = {{.row = row}}}}};
+  };
+  // Departures and member reports travel as candidates, so the library's own functions must build them.
+  fleet::process_row row{.id = 50, .sequence = 51, .labels = {{fleet::pid_label, "86"}}};
+  std::vector<sample> all{one("peer_message", m)};
+  for (const auto& [name, how] : {std::pair("stop", fleet::ending::stop),
+                                  {"exit", fleet::ending::exit},
+                                  {"exception", fleet::ending::exception}}) {
+    const fleet::departure end{how, std::chrono::microseconds(87), true, false};
+    all.push_back(one(std::string("departure.") + name, with_row(fleet::last_row(row, end))));
+  }
+  fleet::add_member_report(row, {88, true, "a cause"});
+  all.push_back(one("member_report", with_row(row)));
+  return all;
+}
+
+// --- docs/format/protocol.md
+
+inline std::string encode_hello(const detail::hello& h) {
+  gather_buffer frame;
+  append_hello_frame(frame_kind::hello, h, frame);
+  return frame.str().substr(frame_header_bytes);
+}
+
+inline std::string encode_refusal(const detail::refusal& r) {
+  gather_buffer frame;
+  append_refusal_frame({r.code, r.text}, frame);
+  return frame.str().substr(frame_header_bytes);
+}
+
+inline std::vector<sample> member_greetings() {
+  const detail::hello of_node{4,
+                              3,
+                              cluster_id(17),
+                              group_id(1),
+                              node_id(2),
+                              node_id(3),
+                              incarnation_id(102),
+                              "10.0.0.2:7401",
+                              false,
+                              18,
+                              true};
+  return {sample_of("members.hello.token", of_node, encode_hello, decode_hello, growth::at_the_end),
+          sample_of("members.refusal.same_directory", detail::refusal{errc::already_a_member, "a reason"},
+                    encode_refusal, decode_refusal, growth::none)};
 }
 
 // --- docs/format/routes.md and partition_watches.md

@@ -238,6 +238,16 @@ inline protocol::status_answer full_status_answer() {
           .health = "health"};
 }
 
+inline protocol::status_answer status_with_disk(std::vector<std::string> dropped) {
+  protocol::status_answer status = full_status_answer();
+  status.metrics.disk_free_bytes = 23;
+  status.metrics.disk_is_low = dropped.empty();
+  status.metrics.disk_is_damaged = !dropped.empty();
+  status.metrics.damaged_files = 24;
+  status.dropped = std::move(dropped);
+  return status;
+}
+
 inline std::vector<sample> key_answers() {
   using namespace protocol;
   const placement placed{3, hybrid_time(1'700'000'000'000'019), two_versions(), timeline};
@@ -283,6 +293,8 @@ inline std::vector<sample> other_answers() {
       client_answer("lock", lock_answer{25, "/lock/place", 18, 23}),
       client_answer("lock_lease", lease_answer{23}),
       client_answer("status", full_status_answer()),
+      client_answer("status.disk", status_with_disk({})),
+      client_answer("status.dropped", status_with_disk({"10.0.0.4:7401"})),
       client_answer("cluster", cluster_answer{position, node_id(2), "10.0.0.2:7401"}),
       client_answer("backup_piece", backup_piece{position, 18, 9, "bytes"}),
       client_answer("carried", carried_answer{"bytes"}),

@@ -34,7 +34,7 @@ static std::vector<sample> all_samples() {
   for (const std::vector<sample>& some :
        {key_requests(), other_requests(), key_answers(), other_answers(), control_requests(),
         control_answers(), feed_messages(), host_messages(), fleet_messages(), route_messages(),
-        partition_watch_messages()})
+        partition_watch_messages(), member_greetings()})
     all.insert(all.end(), some.begin(), some.end());
   return all;
 }
