@@ -6,9 +6,10 @@ set -u
 [ $# -eq 1 ] && [ -d "$1" ] || die "usage: $0 CHECKOUT"
 checkout=$(cd "$1" && pwd)
 # libzstd-dev for compressed snapshots, rapidjson-dev for histories in files and, with the two behind it, for confman::files,
-# nlohmann-json3-dev for settings of its types, the others for this script.
+# nlohmann-json3-dev for settings of its types, libgflags-dev and libabsl-dev for flags, the others for this script.
 need_packages "$checkout" g++ cmake ninja-build libasio-dev libfmt-dev libcereal-dev libzstd-dev rapidjson-dev \
-  libtomlplusplus-dev libyaml-dev nlohmann-json3-dev pkg-config xz-utils libssl-dev openssl libcli11-dev
+  libtomlplusplus-dev libyaml-dev nlohmann-json3-dev pkg-config xz-utils libssl-dev openssl libcli11-dev \
+  libgflags-dev libabsl-dev
 make_work
 launcher=$(command -v ccache) || launcher=
 
