@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <limits>
 #include <map>
 #include <tuple>
 
@@ -143,7 +142,16 @@ class ini_exporter {
     return line.heading;
   }
 
-  // A new key goes to the start of its section, so that it precedes an !include at the section's end.
+  // Returns whether the position of a line matters across sections, which may then be opened repeatedly.
+  [[nodiscard]] bool is_layered(const std::vector<placed>& all) const {
+    return dialect_ == ini_dialect::mysql || dialect_ == ini_dialect::git ||
+           std::ranges::any_of(all, [](const placed& line) {
+             return line.heading.find('*') != std::string::npos || line.heading.starts_with("[include") ||
+                    is_ini_include(line.name->names.back());
+           });
+  }
+
+  // A new key ends its section. In a layered file it starts the section, so that it precedes an !include.
   [[nodiscard]] std::vector<placed> in_file_order() {
     std::vector<placed> all;
     std::map<std::string, std::size_t> first_order;
@@ -158,14 +166,18 @@ class ini_exporter {
         first = name.order;
       all.push_back({&name, std::move(heading), name.order});
     }
-    for (placed& line : all) {
-      if (line.order == 0) line.order = first_order[line.heading];
-      // A new repetition of a section must follow the imported ones.
-      if (line.order == 0 && numbered_section(line.heading).second != 1)
-        line.order = std::numeric_limits<std::size_t>::max();
-    }
-    std::ranges::stable_sort(all, {}, [this](const placed& line) {
-      return std::tuple(!line.heading.empty(), line.order, numbered_section(line.heading), line.name->order);
+    // The repetitions of a section must stay in sequence, even if one of them is new.
+    std::map<std::pair<std::string_view, std::size_t>, std::size_t*> sections;
+    for (auto& [heading, order] : first_order) sections[numbered_section(heading)] = &order;
+    std::size_t previous = 0;
+    for (const auto& [section, order] : sections)
+      previous = *order = std::max(*order, section.second == 1 ? 0 : previous);
+    const bool layered = is_layered(all);
+    for (placed& line : all)
+      if (line.order == 0 || !layered) line.order = first_order[line.heading];
+    std::ranges::stable_sort(all, {}, [this, layered](const placed& line) {
+      return std::tuple(!line.heading.empty(), line.order, numbered_section(line.heading),
+                        !layered && line.name->order == 0, line.name->order);
     });
     return all;
   }

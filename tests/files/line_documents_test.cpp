@@ -182,7 +182,7 @@ TEST_CASE("INI document: an export follows changes of the keys") {
   put(read, "/empty/k", " x");
   erase(read, "/%2Fsrv/gone");
   CHECK(exported(read, ini) ==
-        "[/srv]\nnew=a\n    b\nbare=1\nq=\"x\"\nr=3\nr=4\nr=5\n\n[empty]\nk=\" x\"\n\n[still empty]\n"
+        "[/srv]\nbare=1\nq=\"x\"\nr=3\nr=4\nr=5\nnew=a\n    b\n\n[empty]\nk=\" x\"\n\n[still empty]\n"
         "'/empty/k' needs quotes, which Python's configparser keeps in the value\n");
   put(read, "/a=b", "1");
   says(exported(read, ini), "can't hold the key '/a=b'");
@@ -190,7 +190,7 @@ TEST_CASE("INI document: an export follows changes of the keys") {
   read = document(ini, "[s]\na=1", "php");
   put(read, "/s/a", "x;y");
   put(read, "/s/b", "${HOME}");
-  CHECK(exported(read, ini) == "[s]\nb='${HOME}'\na=\"x;y\"\n");
+  CHECK(exported(read, ini) == "[s]\na=\"x;y\"\nb='${HOME}'\n");
 }
 
 TEST_CASE("INI document: an export keeps the order of the lines, or the import says that it cannot") {
@@ -199,6 +199,19 @@ TEST_CASE("INI document: an export keeps the order of the lines, or the import s
   CHECK(again(ini, subject) == subject);
   says(notes(ini, "[s]\na=1\nb=2\na=3\n"), "x:4:1: an export writes a repeated name's values together");
   CHECK(notes(ini, "[s]\na=1\na=2\na=3\n").find("together") == std::string::npos);
+}
+
+TEST_CASE("INI document: new keys and a second import keep each section whole and in sequence") {
+  file_document read = document(ini, "[R]\nG=1\n[R]\nG=2\n[R]\nG=3\n", "systemd");
+  erase(read, "/R~2/G");
+  put(read, "/R~2/D", "2");
+  put(read, "/R/A", "1");
+  CHECK(exported(read, ini) == "[R]\nG=1\nA=1\n\n[R]\nD=2\n\n[R]\nG=3\n");
+
+  read = document(ini, "[a]\nx=1\ny=2\n[b]\nz=3\nw=4\n");
+  for (auto& entry : read.layout.entries)
+    if (entry.path == "b/z") entry.order = 2;  // An import of only this key gives it that order.
+  CHECK(exported(read, ini) == "[a]\nx=1\ny=2\n\n[b]\nz=3\nw=4\n");
 }
 
 TEST_CASE("INI document: lists and quotes that the file's program needs") {
