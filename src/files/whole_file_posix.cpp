@@ -109,19 +109,32 @@ void check_link(const fs::path& link, uid_t owner, const fs::path& target) {
                             link.string(), owner));
 }
 
+// The kernel does not follow the text of a link such as /proc/PID/root.
+void check_tree(const fs::path& given, const fs::path& place) {
+  std::error_code missing;
+  if (!fs::is_directory(given, missing) && !fs::is_directory(place, missing)) return;
+  if (fs::equivalent(given, place, missing)) return;
+  throw refusal(std::errc::not_supported,
+                given.string() +
+                    " leads into another file system tree: run the command inside that tree, or "
+                    "specify the path of its mount");
+}
+
 [[nodiscard]] fs::path resolved(const fs::path& absolute, int& links) {
-  fs::path place = absolute.root_path();
+  fs::path place = absolute.root_path(), given = place;
   for (const fs::path& part : absolute.relative_path()) {
     if (part.empty() || part == ".") continue;
+    given /= part;
     place = part == ".." && fs::is_directory(place) ? place.parent_path() : place / part;
-    const std::optional<struct stat> found = status_of(place);
-    if (!found || !S_ISLNK(found->st_mode)) continue;
-    if (++links > 40)
-      throw refusal(std::errc::too_many_symbolic_link_levels,
-                    place.string() + ": too many levels of symbolic links");
-    fs::path target = resolved(place.parent_path() / fs::read_symlink(place), links);
-    check_link(place, found->st_uid, target);
-    place = std::move(target);
+    if (const std::optional<struct stat> found = status_of(place); found && S_ISLNK(found->st_mode)) {
+      if (++links > 40)
+        throw refusal(std::errc::too_many_symbolic_link_levels,
+                      place.string() + ": too many levels of symbolic links");
+      fs::path target = resolved(place.parent_path() / fs::read_symlink(place), links);
+      check_link(place, found->st_uid, target);
+      place = std::move(target);
+    }
+    if (links != 0) check_tree(given, place);
   }
   return place;
 }
@@ -220,18 +233,8 @@ std::string_view problem_of_file_name(std::string_view /*name*/) {
 }
 
 fs::path place_of(const std::string& path) {
-  int links = 0, directory_links = 0;
-  const fs::path given = fs::absolute(path);
-  fs::path place = resolved(given, links);
-  // The kernel does not follow the text of a link such as /proc/PID/root.
-  const fs::path directory = given.parent_path();
-  if (std::error_code missing; links != 0 && fs::is_directory(directory, missing) &&
-                               !fs::equivalent(directory, resolved(directory, directory_links), missing))
-    throw refusal(std::errc::not_supported,
-                  path +
-                      " leads into another file system tree: run the command inside that tree, or specify "
-                      "the path of its mount");
-  return place;
+  int links = 0;
+  return resolved(fs::absolute(path), links);
 }
 
 void replace_file(const fs::path& path, std::string_view bytes) {

@@ -46,7 +46,7 @@ void run_certificate(const invocation& asked) {
   const std::string text = value_of(detail::tls::issue_certificate(
       {.secret = asked.secret, .secret_file = secret_file}, who, lifetime, asked.has("relay")));
   // A renewal keeps the file's owner and group, but the private key must not become public.
-  const std::filesystem::path file = value_of(detail::to_path(path));
+  const std::filesystem::path file = value_of(detail::to_path(value_of(files::detail::written_path(path))));
   if (std::error_code missing; std::filesystem::is_regular_file(file, missing))
     std::filesystem::permissions(file, std::filesystem::perms::others_all,
                                  std::filesystem::perm_options::remove, missing);

@@ -172,8 +172,8 @@ def test_a_path_into_a_container_is_not_written_on_the_host(c):
     script = f"mount -t tmpfs none {c.directory} && cd {c.directory} && echo inside && exec sleep 600"
     inside = c.launch(*unshared("--mount"), "sh", "-c", script)
     inside.wait_for("inside")
-    for directory in "cwd", f"root{c.directory}":
-        path = f"/proc/{inside.pid}/{directory}/g.json"
+    os.symlink(f"/proc/{inside.pid}/cwd/g.json", c.path("inside.json"))
+    for path in f"/proc/{inside.pid}/root{c.directory}/g.json", "inside.json":
         c("sync", "/f/", path, "--once", code=None).says("another file system tree")
     require(not os.path.exists(c.path("g.json")), "the host's file was written")
 
