@@ -3,12 +3,12 @@
 #
 #   benchmarks/compile_times.sh [ROUNDS]
 #
-# Each file is compiled ROUNDS times, by default 3, taking turns, with -O2 and the macros of confman::confman.
+# Each file is compiled ROUNDS times, by default 7, taking turns, with -O2 and the macros of confman::confman.
 # What counts is the least processor time. CXX names the compiler. Exit code 1: a bound is not kept.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-rounds=${1:-3}
+rounds=${1:-7}
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 

@@ -6,7 +6,7 @@
 #   benchmarks/run.sh [--quick] [--goals] [--no-etcd] [--state] [--soak] [--peer NAME=PROGRAM]...
 #                     [--directory DIR]
 #
-# --quick runs fewer and shorter rounds.
+# --quick runs fewer and shorter rounds, and 3,000 idle lease holders instead of 10,000.
 # --goals measures only speed and footprint. It omits history, leases, TLS, floods, readers and safe changes.
 # --peer measures another system beside confman: see deployments.sh.
 # --no-etcd leaves out against_etcd.sh, which installs etcd and needs Go.
@@ -76,7 +76,7 @@ if [ -n "$others" ]; then
   bench tls "$data/tls" "${in_turn[@]}" || status=$?
   bench clients "$data/clients" "${in_turn[@]}" || status=$?
   bench holders "$data" faults || status=$?
-  bench holders "$data" idle || status=$?
+  bench holders "$data" idle ${quick:+3000} || status=$?
   bench readers || status=$?
   bench changes "$data" writes ${quick:+4} || status=$?
   bench changes "$data" wait || status=$?
