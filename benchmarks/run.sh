@@ -6,7 +6,7 @@
 #   benchmarks/run.sh [--quick] [--goals] [--no-etcd] [--state] [--soak] [--peer NAME=PROGRAM]...
 #                     [--directory DIR]
 #
-# --quick runs fewer and shorter rounds, and 3,000 idle lease holders instead of 10,000.
+# --quick runs fewer and shorter rounds, with 500 and 3,000 lease holders instead of 1,000 and 10,000.
 # --goals measures only speed and footprint. It omits history, leases, TLS, floods, readers and safe changes.
 # --peer measures another system beside confman: see deployments.sh.
 # --no-etcd leaves out against_etcd.sh, which installs etcd and needs Go.
@@ -75,7 +75,7 @@ if [ -n "$others" ]; then
   bench live "$data/live" "$live_seconds" ${etcd:+benchmarks/etcd_leases.py} || status=$?
   bench tls "$data/tls" "${in_turn[@]}" || status=$?
   bench clients "$data/clients" "${in_turn[@]}" || status=$?
-  bench holders "$data" faults || status=$?
+  bench holders "$data" faults ${quick:+500} || status=$?
   bench holders "$data" idle ${quick:+3000} || status=$?
   bench readers || status=$?
   bench changes "$data" writes ${quick:+4} || status=$?
