@@ -4,7 +4,8 @@
 #   benchmarks/compile_times.sh [ROUNDS]
 #
 # Each file is compiled ROUNDS times, by default 7, taking turns, with -O2 and the macros of confman::confman.
-# What counts is the least processor time. CXX names the compiler. Exit code 1: a bound is not kept.
+# The mean processor times are compared, because the least one would favour the shortest compilation on a
+# machine whose speed varies. CXX names the compiler. Exit code 1: a bound is not kept.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -44,19 +45,20 @@ compile() {
     { cat "$folder/errors" >&2 && return 1; }
 }
 
-declare -A least
+# The baseline is the shortest, so it runs three times in each round.
 for ((round = 0; round < rounds; ++round)); do
-  for file in asio setting map blocking coroutines; do
-    seconds=$(compile "$file")
-    least[$file]=$(printf '%s\n' "$seconds" "${least[$file]:-$seconds}" | sort -g | head -n 1)
+  for file in asio setting asio map asio blocking coroutines; do
+    compile "$file" >>"$folder/$file.times"
   done
 done
+
+mean() { awk '{ sum += $1 } END { print sum / NR }' "$folder/$1.times"; }
 
 status=0
 # ratio NAME FILE [bound|goal LIMIT]
 ratio() {
   local value
-  value=$(awk "BEGIN { print ${least[$2]} / ${least[asio]} }")
+  value=$(awk "BEGIN { print $(mean "$2") / $(mean asio) }")
   awk -v name="$1" -v value="$value" -v kind="${3:-}" -v limit="${4:-0}" 'BEGIN {
     kept = value <= limit
     if (kind == "bound") note = sprintf(" <= %.2f%s", limit, kept ? "" : "   NOT KEPT")
@@ -65,7 +67,7 @@ ratio() {
     exit kind == "bound" && !kept
   }' || status=1
 }
-printf '%-52s %12.2f s\n' "compile: <asio.hpp> alone" "${least[asio]}"
+printf '%-52s %12.2f s\n' "compile: <asio.hpp> alone" "$(mean asio)"
 # The bounds are those of release 0.3.0, plus a tenth for noise. The standard headers of a setting's
 # declaration alone take 0.42.
 ratio "compile: <confman/setting.hpp> / <asio.hpp>" setting bound 0.64
