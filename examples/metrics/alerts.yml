@@ -17,7 +17,7 @@ groups:
 
       # The sum keeps the alert pending while the member alternates between these states.
       - alert: ConfmanMachineDoesNotVote
-        expr: sum without (state) (confman_member_state{state=~"joining|retrying|damaged|suspended"}) > 0
+        expr: sum without (kind) (confman_member_state{kind=~"joining|retrying|damaged|suspended"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -41,11 +41,11 @@ tests:
   # The member of `bad` alternates between two states. In `good`, one member joins, and one process waits.
   - interval: 1m
     input_series:
-      - {series: 'confman_member_state{job="bad",instance="a",state="retrying"}', values: 1 1 0 1 0 1 1}
-      - {series: 'confman_member_state{job="bad",instance="a",state="joining"}', values: 0 0 1 0 1 0 0}
-      - {series: 'confman_member_state{job="good",instance="a",state="joining"}', values: 1 1 0x4}
-      - {series: 'confman_member_state{job="good",instance="a",state="voting"}', values: 0 0 1x4}
-      - {series: 'confman_member_state{job="good",instance="b",state="standby"}', values: 1x6}
+      - {series: 'confman_member_state{job="bad",instance="a",kind="retrying"}', values: 1 1 0 1 0 1 1}
+      - {series: 'confman_member_state{job="bad",instance="a",kind="joining"}', values: 0 0 1 0 1 0 0}
+      - {series: 'confman_member_state{job="good",instance="a",kind="joining"}', values: 1 1 0x4}
+      - {series: 'confman_member_state{job="good",instance="a",kind="voting"}', values: 0 0 1x4}
+      - {series: 'confman_member_state{job="good",instance="b",kind="standby"}', values: 1x6}
     alert_rule_test:
       - {eval_time: 4m, alertname: ConfmanMachineDoesNotVote}
       - eval_time: 5m

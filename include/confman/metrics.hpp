@@ -190,7 +190,7 @@ struct metrics {
   std::uint64_t sessions = 0;
   std::uint64_t live_sessions = 0;
   std::uint64_t watches = 0;
-  std::uint64_t watches_lagged = 0;  // This many watches have ended with errc::watch_lagged.
+  std::uint64_t watches_lagged = 0;  // A watch's buffer has overflowed this many times.
 
   // --- memory, in bytes; the histories share values with the map and with each other ---
   std::uint64_t map_bytes = 0;            // options.max_state_bytes limits this size.

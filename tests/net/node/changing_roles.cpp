@@ -86,7 +86,7 @@ TEST_CASE("node: the calls of a member work only while it runs, and the node say
   fleet_with_failures fleet;
   any_config_map& map = fleet[3].map();
   const auto exports = [&](const std::string& state) {
-    check_says(to_prometheus(map.metrics()), "confman_member_state{state=\"" + state + "\"} 1");
+    check_says(to_prometheus(map.metrics()), "confman_member_state{kind=\"" + state + "\"} 1");
   };
   const auto opens_session = [&] {
     std::error_code error;

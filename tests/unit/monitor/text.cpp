@@ -177,7 +177,10 @@ TEST_CASE("metrics: no constant label spoils a scrape") {
         R"({exported___name__="n",a="1",exported_a="2"} 1)");
 
   std::set<std::string> own{"le"};
-  for (const metric_family& family : metric_families(of_a_leader()))
+  metrics of_a_node = of_a_leader();
+  of_a_node.is_reader = true;
+  of_a_node.membership = member_state::voting;
+  for (const metric_family& family : metric_families(of_a_node))
     for (const metric_series& series : family.series)
       for (const auto& label : series.labels) own.insert(label.first);
   for (const std::string& name : own) CHECK(running({{name, "v"}}) == "{exported_" + name + "=\"v\"} 1");

@@ -172,7 +172,7 @@ inline void add_state_families(family_list& f, const metrics& m) {
       .add(m.sessions, {{"kind", "client"}})
       .add(m.live_sessions, {{"kind", "live"}});
   f.gauge("confman_watches", "Watches on this member.").add(m.watches);
-  f.counter("confman_watches_lagged_total", "Watches that ended because they fell behind.")
+  f.counter("confman_watches_lagged_total", "Times that a watch fell behind and overflowed its buffer.")
       .add(m.watches_lagged);
 }
 
@@ -288,7 +288,7 @@ inline void add_reader_families(family_list& f, const metrics& m) {
   f.gauge("confman_member_state", "1 for the state of this node's member, and 0 for the other states.");
   for (std::size_t i = 0; m.membership && i < member_state_count; ++i) {
     const auto state = static_cast<member_state>(i);
-    f.add(std::uint64_t{state == m.membership}, {{"state", std::string(to_string(state))}});
+    f.add(std::uint64_t{state == m.membership}, {{"kind", std::string(to_string(state))}});
   }
 }
 
