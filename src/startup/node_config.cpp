@@ -311,6 +311,15 @@ reader_options read_reader(const given_options& given, options common) {
   return validated(std::move(o));
 }
 
+std::string read_settings_prefix(const given_options& given) {
+  const std::string text = given.text("settings-prefix");
+  std::string prefix = text.ends_with('/') ? text : text + '/';
+  if (!text.starts_with('/') || !is_valid_key(prefix))
+    refuse(given.find("settings-prefix")->source + " needs a directory of keys, such as /prod/, not " +
+           quoted(text));
+  return prefix;
+}
+
 node_config read_node(const option_sources& from, const given_options& given, const host_identity& host) {
   // Ignoring these would bootstrap an empty cluster in place of the restored one.
   for (const char* const name : {"restore", "recover-from"})
@@ -320,7 +329,7 @@ node_config read_node(const option_sources& from, const given_options& given, co
           " works only in confmand: run `confman restore` or `confman recover` with this server's variables, "
           "then remove this option");
   node_config config;
-  if (given.find("settings-prefix")) config.settings_prefix = given.text("settings-prefix");
+  if (given.find("settings-prefix")) config.settings_prefix = read_settings_prefix(given);
   given.read_duration("ready-timeout", {}, config.ready_timeout);
   if (given.find("stored-timeout"))
     given.read_duration("stored-timeout", {}, config.stored_timeout.emplace());

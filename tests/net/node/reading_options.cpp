@@ -143,6 +143,7 @@ TEST_CASE_FIXTURE(option_reading, "options: an error names its source, its cause
   check_says(read({}).error().what, "billing has no cluster: set CONFMAN_MEMBERS=");
   check_says(refusal({{"CONFMAN_DIRECTORY", ""}}), "CONFMAN_DIRECTORY is missing");
   check_says(refusal({{"CONFMAN_ID", "two"}}), "CONFMAN_ID: 'two' is not a number from 1");
+  check_says(refusal({{"CONFMAN_SETTINGS_PREFIX", "prod"}}), "CONFMAN_SETTINGS_PREFIX needs a directory");
   check_says(refusal({}, {"--confman-id=0"}), "--confman-id: '0' is not a number from 1");
   check_says(refusal({}, {"--confman-memebrs"}), "did you mean --confman-members?");
   check_says(refusal({}, {"--confman-http=a:1"}), "there is no flag '--confman-http'");

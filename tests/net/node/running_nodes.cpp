@@ -14,7 +14,7 @@ TEST_CASE("node: in development it logs an address at which a client changes its
   node_log log;
   settings own;
   auto workers = std::make_optional<setting<int>>(own, setting_key("/workers"), 4);
-  option_sources from = log.sources(development, {"--confman-settings-prefix=/prod/"});
+  option_sources from = log.sources(development, {"--confman-settings-prefix=/prod"});
   from.process.closed = {"/prod/"};
   const node dev(*read_node_config(from), own);
   CHECK(dev.kind() == node_kind::development);
