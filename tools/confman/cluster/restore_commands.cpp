@@ -74,7 +74,8 @@ struct dry_run_ends {};
 // A rebuild creates this machine's directory of the new cluster.
 class rebuild {
  public:
-  explicit rebuild(const invocation& asked) : asked_(asked) {
+  explicit rebuild(const invocation& asked)
+      : asked_(asked), revisions_above_(asked.number("revisions-above").value_or(0)) {
     const detail::startup::given_options given = server_options(asked);
     listed_ = detail::startup::read_addresses(given, "members");
     directory_ = given.text("directory");
@@ -86,6 +87,10 @@ class rebuild {
     before_ = detail::startup::inspect_stored_member(directory_);
     const detail::startup::host_identity host = detail::startup::identify_this_host();
     given.read("id", self_);
+    if (given.find("id") && !listed_.contains(self_))
+      wrong_usage(
+          fmt::format("{} is {}, but {} has no such entry: use the position or id of this machine's entry",
+                      given.find("id")->source, self_, given.spelled("members")));
     if (self_ == 0) self_ = detail::startup::own_entry(listed_, given, host);
     for (const auto& [id, address] : listed_)
       if (self_ == 0 && address == before_.address) self_ = id;
@@ -256,15 +261,14 @@ class rebuild {
       if (!o.tls) o.tls = options_of(asked_).tls;
       return value_of(place_->listen_for_readers(std::move(o)));
     });
-    if (heard) readers_revision_ = *heard;
+    if (heard) revisions_above_ = std::max(revisions_above_, *heard);
     if (!heard)
       tell(fmt::format("confman: warning: {}. Readers of an earlier restore may need a restart",
                        heard.error().what));
   }
 
   [[nodiscard]] restore_options successor() const {
-    return {.replaces = asked_.has("copy") ? "" : name_,
-            .revisions_above = std::max(asked_.number("revisions-above").value_or(0), readers_revision_)};
+    return {.replaces = asked_.has("copy") ? "" : name_, .revisions_above = revisions_above_};
   }
 
   [[nodiscard]] partitioning with_flags(partitioning shape) const {
@@ -301,7 +305,7 @@ class rebuild {
 
   const invocation& asked_;
   std::map<std::uint64_t, std::string> listed_;
-  std::uint64_t self_ = 0, readers_revision_ = 0;
+  std::uint64_t self_ = 0, revisions_above_;
   std::string directory_, name_;  // The name is that of the old cluster.
   stored_member before_;
   bool is_new_ = false;  // The directory did not exist.
