@@ -71,14 +71,17 @@ secret_keys read_strict_secrets(cluster& in, const std::string& prefix) {
   return secret_keys(value_of(in.ask(control::list_secrets{prefix})).strict);
 }
 
-std::optional<std::string> find_strict_setting(cluster& in, const std::vector<std::string>& names) {
-  if (in.on_partitions()) return std::nullopt;
-  const catalog::catalog_set all(read_catalogs(in));
+const catalog::catalog_set& declared_settings::all() {
+  if (!all_) all_.emplace(in_.on_partitions() ? std::vector<catalog::entry>() : read_catalogs(in_));
+  return *all_;
+}
+
+std::optional<std::string> declared_settings::find_strict(const std::vector<std::string>& names) {
   for (const std::string& name : names) {
-    for (const auto* const over : all.settings_over(name))
+    for (const auto* const over : all().settings_over(name))
       if (over->second.strict) return std::string(over->first);
     if (!name.ends_with('/')) continue;
-    for (const auto& [key, declared] : all.keys())
+    for (const auto& [key, declared] : all().keys())
       if (declared.strict && key.starts_with(name)) return std::string(key);
   }
   return std::nullopt;

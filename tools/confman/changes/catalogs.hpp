@@ -28,14 +28,25 @@ void require_upgrade(cluster& in, std::string_view what);
 [[nodiscard]] secret_keys read_secrets(cluster& in, const std::string& prefix);
 // Returns those of them that a strict program declares. JSON listings hide only these.
 [[nodiscard]] secret_keys read_strict_secrets(cluster& in, const std::string& prefix);
-// Returns a setting of a strict program that reads one of the keys, or lies below one of the directories.
-[[nodiscard]] std::optional<std::string> find_strict_setting(cluster& in,
-                                                             const std::vector<std::string>& names);
 // Returns the binding catalogs that processes run, and with `pinned` also those that were added by hand.
 [[nodiscard]] std::vector<catalog::entry> read_live_catalogs(cluster& in, bool pinned);
 // Returns the stored keys beside the settings of `own` that neither it nor `others` declare or close.
 [[nodiscard]] std::vector<std::string> unread_keys(cluster& in, const std::vector<catalog::entry>& own,
                                                    std::vector<catalog::entry> others = {});
+
+// It reads the cluster's catalogs once, when a command first needs them. A partitioned cluster has none.
+class declared_settings {
+ public:
+  explicit declared_settings(cluster& in) : in_(in) {}
+
+  [[nodiscard]] const catalog::catalog_set& all();
+  // Returns a setting of a strict program that reads one of the keys, or lies below one of the directories.
+  [[nodiscard]] std::optional<std::string> find_strict(const std::vector<std::string>& names);
+
+ private:
+  cluster& in_;
+  std::optional<catalog::catalog_set> all_;
+};
 
 // Returns the keys of these settings and the keys of their fields, and all keys in the directories `whole`.
 [[nodiscard]] catalog::value_map read_stored(cluster& in, const std::vector<setting_row>& settings,

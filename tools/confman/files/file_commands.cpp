@@ -102,11 +102,11 @@ imported_file read_dump(const invocation& asked, std::string_view text, const fi
 }
 
 // Some files are probably mistakes, and only programs that are not strict accept them.
-bool changes_strict_settings(cluster& in, const files::file_tree& tree, bool prune) {
+bool changes_strict_settings(declared_settings& declared, const files::file_tree& tree, bool prune) {
   std::vector<std::string> names;
   if (prune) names.push_back(tree.prefix);
   for (const files::file_entry& entry : tree.entries) names.push_back(entry.key);
-  return find_strict_setting(in, names).has_value();
+  return declared.find_strict(names).has_value();
 }
 
 // Only a program's catalog makes a key secret, and the cluster may not have that catalog yet.
@@ -125,13 +125,13 @@ void hide_secrets(cluster& in, const secret_keys& of_dump, plan& changes) {
 }
 
 // A pipeline that skips its template step leaves such values. The message omits them, as they may be secret.
-void refuse_placeholders(cluster& in, const plan& changes) {
+void refuse_placeholders(declared_settings& declared, const plan& changes) {
   std::vector<std::string> keys;
   for (const key_change& c : changes)
     if (c.after && ((c.after->starts_with("${") && c.after->find('}') == c.after->size() - 1) ||
                     (c.after->starts_with("{{") && c.after->find("}}") == c.after->size() - 2)))
       keys.push_back(c.key);
-  if (const std::optional<std::string> setting = keys.empty() ? std::nullopt : find_strict_setting(in, keys))
+  if (const std::optional<std::string> setting = declared.find_strict(keys))
     wrong_usage(fmt::format(
         "the file gives {} a placeholder such as ${{NAME}}, which confman does not expand. Nothing was "
         "changed: render the file first, or add --force",
@@ -353,10 +353,11 @@ void run_import(const invocation& asked) {
   std::vector<std::string> nulls = keys_spelled(files::detail::spelling::null, layout, tree.prefix);
   std::erase(nulls, tree.prefix);  // An empty document is no key.
   const bool prune = asked.has("prune");
-  if (!file.duplicate.empty() && !asked.has("force") && changes_strict_settings(in, tree, prune))
+  declared_settings declared(in);
+  if (!file.duplicate.empty() && !asked.has("force") && changes_strict_settings(declared, tree, prune))
     wrong_usage(file.duplicate + ". Nothing was changed: merge the two definitions, or add --force");
   const bool has_no_values = tree.entries.empty();  // An empty map does not count as a value.
-  declared_maps maps(in);
+  declared_maps maps(in, declared);
   maps.add_empty(file.document, prune);
   out.checks().guard_against_rollouts([&, &wanted = file.document.tree](const std::string& key) {
     return prune ? key.starts_with(wanted.prefix)
@@ -367,7 +368,7 @@ void run_import(const invocation& asked) {
   mention_config_space(in, asked, tree.prefix);
   // A failed command or template leaves such a file. Without `strict`, comments and {} say "no keys".
   if (prune && has_no_values && !asked.has("allow-empty") &&
-      (file.blank || !nulls.empty() || changes_strict_settings(in, tree, prune)) &&
+      (file.blank || !nulls.empty() || changes_strict_settings(declared, tree, prune)) &&
       !std::ranges::all_of(current, &item::owned))
     wrong_usage(
         fmt::format("{} has no values, so --prune would erase all keys below {}. Nothing was changed: "
@@ -389,7 +390,7 @@ void run_import(const invocation& asked) {
                               in.certified_actor().empty() ? actor_of(asked) : in.certified_actor());
   plan changes = plan_import(std::move(current), std::move(tree), prune, nulls);
   if (prune) out.checks().refuse_misplaced_file(changes, keys);
-  if (!asked.has("force")) refuse_placeholders(in, changes);
+  if (!asked.has("force")) refuse_placeholders(declared, changes);
   undone.mention(in, changes);
   hide_secrets(in, file.secrets, changes);
   const bool unchanged = changes.empty();

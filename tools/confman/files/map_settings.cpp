@@ -19,9 +19,7 @@ constexpr std::string_view empty_map = "{}";
 // Returns the setting or the struct's field at or above `key` that is a map, or nothing. Catalogs list a map
 // as an opaque type, so the types of its entries are unknown.
 std::string_view declared_maps::map_over(std::string_view key) {
-  if (in_.on_partitions()) return {};
-  if (!catalogs_) catalogs_.emplace(read_catalogs(in_));
-  for (const auto* const over : catalogs_->settings_over(key)) {
+  for (const auto* const over : declared_.all().settings_over(key)) {
     const detail::type_description* type = &over->second.by.front().setting->type;
     for (std::size_t end = over->first.size(); type != nullptr;) {
       if (type->shape.kind == detail::type_kind::opaque) return key.substr(0, end);

@@ -13,10 +13,9 @@
 
 namespace confman::cli {
 
-// It reads the cluster's catalogs when an import first needs them.
 class declared_maps {
  public:
-  explicit declared_maps(cluster& in) : in_(in) {}
+  declared_maps(cluster& in, declared_settings& declared) : in_(in), declared_(declared) {}
 
   // Adds a key for each empty map of the file that is a declared map, or lies inside one. Without `prune`,
   // stored entries remain. It adds a note if a setting cannot get its empty map in that way.
@@ -34,7 +33,7 @@ class declared_maps {
   [[nodiscard]] std::string_view map_over(std::string_view key);
 
   cluster& in_;
-  std::optional<catalog::catalog_set> catalogs_;
+  declared_settings& declared_;
 };
 
 // Removes the keys that add_empty() has added, because `layout` already describes them. Returns nothing if

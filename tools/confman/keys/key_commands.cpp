@@ -133,7 +133,7 @@ void mention_final_newline(const std::string& key, std::string_view value) {
 // A script that erases "/$NAME" names the root if the variable is unset.
 void refuse_erase_of_root(cluster& in, const invocation& asked) {
   if (asked.has("force")) return;
-  if (const std::optional<std::string> setting = find_strict_setting(in, {"/"}))
+  if (const std::optional<std::string> setting = declared_settings(in).find_strict({"/"}))
     throw command_error(exit_code::no,
                         fmt::format("erasing / would reset every setting to its default, such as {}. Nothing "
                                     "was changed: name a directory, or add --force",
@@ -198,7 +198,7 @@ void run_put(const invocation& asked) {
     wrong_usage(fmt::format(
         "VALUE is missing, and standard input is empty. For an empty value write `confman put {} ''`",
         word(key)));
-  if (value->empty() && !given && !asked.has("force") && find_strict_setting(to, {key}))
+  if (value->empty() && !given && !asked.has("force") && declared_settings(to).find_strict({key}))
     wrong_usage(
         fmt::format("{} is empty: the command that should have written it may have failed. For an empty "
                     "value write `confman put {} ''`",
