@@ -126,7 +126,7 @@ class nested_exporter {
       add(key.path, typed.is == node::kind::text ? "is text, but is written as a list"
                     : plain.is == node::kind::list
                         ? "has list items or names that are written as text, but are not"
-                        : "is not text, but is written as text");
+                        : "reads as a number, boolean, date or null, but is written as text");
     }
     for (const auto& [path, entry] : index_.entries()) {
       if (is_without_key(*entry))

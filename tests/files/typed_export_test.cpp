@@ -87,7 +87,7 @@ TEST_CASE("losses_of_text() names each key that to_text() changes") {
   const file_document document =
       document_of(json, R"({"a":1,"b":"1","c":"[1]","d":[1],"e/f":"x","g":null,"h":{},"i":[NaN]})");
   CHECK(joined(losses_of_text(document.tree, document.layout, json)) ==
-        "'/a' is not text, but is written as text\n"
+        "'/a' reads as a number, boolean, date or null, but is written as text\n"
         "'/c' is text, but is written as a list\n"
         "'/e/f' is written under the parts of its key, which differ from the names in the imported file\n"
         "'/g' is null, and is left out\n"
