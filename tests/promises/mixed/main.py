@@ -45,13 +45,15 @@ BEFORE_LEASES = (
 # These start with release 0.3.0 or later, which has all three.
 SINCE_LEASES = (
     node_fleet.rolling_upgrade_and_downgrade,
+    node_fleet.locks_and_rollout_survive_a_rolling_restart,
     node_fleet.list_is_followed_after_an_upgrade,
     node_fleet.rollout_survives_upgrade_and_downgrade,
-    node_fleet.pause_needs_every_member,
     leases.rolling_upgrade_and_downgrade,
     config_space.rolling_upgrade_and_downgrade,
     leases.users_follow_a_restore,
 )
+# These start with release 0.3.0, which has no format 4.
+BEFORE_PAUSES = (node_fleet.pause_needs_every_member,)
 # These run twice, and the versions swap their roles.
 PAIRINGS = (
     members.leader_and_follower,
@@ -99,6 +101,10 @@ def main():
     old, new = Build("old", *given.old), Build("new", *given.new)
     before_0_3 = not leases.with_leases(old)
     plan = [(scenario, (old, new)) for scenario in UPGRADES + (BEFORE_LEASES if before_0_3 else SINCE_LEASES)]
+    if not before_0_3 and not os.path.exists(
+        os.path.join(given.old[0], "include/confman/settings/gflags.hpp")
+    ):
+        plan += [(scenario, (old, new)) for scenario in BEFORE_PAUSES]  # That header came with 0.4.0.
     if given.confmand:
         daemons = tuple(
             map(auto_join.Release, ("old", "new"), given.confmand, (before_0_3, False), strict=True)

@@ -3,6 +3,8 @@
 import contextlib
 import shutil
 
+from leases import check_held, take
+from members import TTL_MS
 from peers import Wrong, equal, eventually, lead, require, there_and_back
 from safe_changes import shop
 
@@ -123,6 +125,28 @@ def rollout_survives_upgrade_and_downgrade(site, old, new):
         fleet.all_report()
         fleet.shells[second.name]("rollout", "promote", rollout)
         fleet.all_use(mode)
+
+
+def locks_and_rollout_survive_a_rolling_restart(site, old, new):
+    """Each process is upgraded in turn. Only that one loses its lock, and the rollout continues."""
+    fleet = Fleet(site, old, new)
+    rival, canaries = fleet.readers[new.name], list(fleet.readers.values())
+    holders = [*fleet.members.values(), fleet.readers[old.name]]
+    tokens = {holder: take(holder, 2 * TTL_MS) for holder in holders}
+    rollout = fleet.stage(old.name, "staged", "2,100%")
+    eventually(lambda: fleet.users_of("staged") == canaries, "the readers take the candidate")
+    for holder in holders:
+        before = int(tokens[holder][0])
+        holder.restart(shop(new))
+        tokens[holder] = take(holder, 2 * TTL_MS)
+        require(int(tokens[holder][0]) > before, "the token did not grow")
+        check_held(tokens, rival)
+        fleet.reaches(rollout, "running")
+        eventually(lambda: fleet.users_of("staged") == canaries, "only the readers have the candidate")
+    fleet.all_report()
+    fleet.shells[new.name]("rollout", "promote", rollout)
+    fleet.all_use("staged")
+    check_held(tokens, rival)
 
 
 def pause_needs_every_member(site, old, new):

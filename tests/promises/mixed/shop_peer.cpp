@@ -4,6 +4,7 @@
 //   shop_peer member|reader NAME=VALUE...       a reader with `listen` is a relay
 //   shop_peer node NAME=VALUE...                a confman::node of 0.3.0, with its own option names
 #include <confman/config_map.hpp>
+#include <confman/lock.hpp>
 #include <confman/reader.hpp>
 #include <confman/setting.hpp>
 #ifdef SHOP_HAS_NODE
@@ -36,6 +37,12 @@ constexpr auto patience = 30s;
 std::string check(const confman::failure& failed) {
   if (failed) throw confman::failure_exception(failed);
   return {};
+}
+
+std::string name_of(std::error_code code) {
+  if (code == confman::errc::bad_value) return "bad_value";
+  if (code == confman::errc::lock_taken) return "lock_taken";
+  return std::to_string(code.value());
 }
 
 words split(const std::string& line) {
@@ -108,9 +115,7 @@ int serve(shop_settings& shop, Map& map, confman::any_config_map& data, commands
     try {
       std::cout << "ok " + known.at(given.at(0))({given.begin() + 1, given.end()}) + "\n";
     } catch (const std::system_error& failed) {
-      const bool refused = failed.code() == confman::errc::bad_value;
-      std::cout << fmt::format("error {} {}\n", refused ? "bad_value" : std::to_string(failed.code().value()),
-                               failed.what());
+      std::cout << fmt::format("error {} {}\n", name_of(failed.code()), failed.what());
     }
   }
   return 0;
@@ -168,7 +173,25 @@ int run_node(shop_settings& shop, arguments& given) {
         return shop.harmed ? "the mode does harm" : "";
       }};
   const confman::node node(confman::option_sources{.process = process, .defaults = given});
-  return serve(shop, node.map(), node.map(), member_commands(node.map()));
+  confman::any_config_map& map = node.map();
+  std::map<std::string, confman::held_lock> locks;
+  commands known = member_commands(map);
+  // These work as in lease_peer.cpp.
+  known["lock"] = [&](const words& w) {
+    const std::chrono::milliseconds time_to_live(std::stoi(w.at(1))), wait(std::stoi(w.at(2)));
+    auto lock = map.lock(w.at(0), {.time_to_live = time_to_live, .wait = wait});
+    return std::to_string((locks[w[0]] = std::move(lock)).fence());
+  };
+  known["held"] = [&](const words& w) {
+    const confman::held_lock& lock = locks.at(w.at(0));
+    return lock.still_held() ? std::to_string(lock.fence()) : "no";
+  };
+  known["guarded"] = [&](const words& w) {
+    confman::transaction t;
+    t.expect(locks.at(w.at(0))).put("/guarded", w[0]);
+    return std::to_string(map.commit(t).revision);
+  };
+  return serve(shop, map, map, known);
 }
 #endif
 

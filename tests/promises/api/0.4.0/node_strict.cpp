@@ -23,7 +23,11 @@ int main() {
   job::expect(static_cast<bool>(node), "a strict node starts");
   std::error_code refused;
   for (const auto& [key, value] : {std::pair("/billing/shards", "3"), std::pair("/billing/shrads", "4")}) {
-    node->map().put(key, value, refused);
+    const std::string name = key, text = value;  // clang 14 cannot capture a structured binding.
+    job::wait_for("the write is stored or refused", [&] {
+      node->map().put(name, text, refused);
+      return !refused || refused == confman::errc::bad_value;
+    });
     job::expect(refused == confman::errc::bad_value, "its own bad write is refused");
   }
   node->map().put("/billing/shards", "4");
