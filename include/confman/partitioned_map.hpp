@@ -98,7 +98,7 @@ class partitioned_map {
 
   // Creates a host, but starts and opens nothing. Callbacks run on the executor, and the host on its own
   // threads. `o.members` lists the hosts that bootstrap the cluster, and `o.cluster` must name the cluster.
-  // Memory and log limits apply to all partitions together. docs/develop/partitions.md lists the options that
+  // Memory and log limits apply to all partitions together. docs/reference/options.md lists the options that
   // don't apply.
   CONFMAN_DECL partitioned_map(executor_type executor, options o, partitioning how = {});
   template <std::derived_from<asio::execution_context> ExecutionContext>
