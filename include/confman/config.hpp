@@ -23,9 +23,9 @@
 #endif
 
 #define CONFMAN_VERSION_MAJOR 0
-#define CONFMAN_VERSION_MINOR 3
+#define CONFMAN_VERSION_MINOR 4
 #define CONFMAN_VERSION_PATCH 0
-#define CONFMAN_VERSION_STRING "0.3.0"
+#define CONFMAN_VERSION_STRING "0.4.0"
 
 // The library is header-only unless CONFMAN_COMPILED is defined, as it is by the CMake target
 // confman::confman. In that case the definitions in impl/*.ipp are compiled once, by the library or by

@@ -124,7 +124,7 @@ enum confman_error {
 CONFMAN_API const char* confman_last_error(void);
 // Returns the general description of a code. Ownership: It is static. Threads: Any. Errors: None.
 CONFMAN_API const char* confman_error_text(int code);
-// Returns the library's version, such as "0.3.0". Ownership: It is static. Threads: Any. Errors: None.
+// Returns the library's version, such as "0.4.0". Ownership: It is static. Threads: Any. Errors: None.
 CONFMAN_API const char* confman_version(void);
 // Permanently ends all callbacks of the process, and waits for those that are running. A language runtime
 // calls this before it shuts down. Except on Windows, exit() does the same, but waits for at most 1 s.
@@ -361,7 +361,7 @@ CONFMAN_API void confman_entries_free(confman_entries* entries);
 // These functions set a key, or erase it if it exists. They block until the write is durable, and store its
 // revision in the optional `revision`. Ownership: They copy the arguments. Threads: Any.
 // Errors: OUTCOME_UNKNOWN; VALUE_TOO_LARGE, STATE_FULL, KEY_OWNED, cluster errors; BAD_VALUE if a catalog
-// refuses the write of a reader or client.
+// refuses the write of a reader, a client or a strict member.
 CONFMAN_API int confman_put(confman_node* node, const char* key, const void* value, size_t size,
                             uint64_t* revision);
 CONFMAN_API int confman_erase(confman_node* node, const char* key, uint64_t* revision);
