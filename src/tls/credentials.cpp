@@ -2,11 +2,13 @@
 
 #include <openssl/pem.h>
 #if !defined(_WIN32)
+#include <sys/statvfs.h>
 #include <unistd.h>
 #endif
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
 #include <string_view>
 #include <system_error>
 #include <vector>
@@ -252,6 +254,30 @@ std::string file_contents::digest() const {
 std::string secret_source(const tls_options& options) {
   return options.secret_file.empty() ? "CONFMAN_SECRET (tls_options.secret)"
                                      : "the secret file '" + options.secret_file + "'";
+}
+
+std::string exposure_of([[maybe_unused]] const tls_options& options) {
+#if defined(_WIN32)
+  return {};
+#else
+  namespace fs = std::filesystem;
+  const bool is_secret = !options.secret_file.empty();
+  const std::string& given = is_secret ? options.secret_file : options.key;
+  if (given.empty()) return {};
+  std::error_code unknown;
+  const auto grants = [&unknown](const fs::path& path, fs::perms wanted) {
+    return (fs::status(path, unknown).permissions() & wanted) != fs::perms::none && !unknown;
+  };
+  fs::path path = fs::canonical(given, unknown);
+  if (unknown || !grants(path, fs::perms::others_read)) return {};
+  // Kubernetes and Compose mount a container's secrets read-only, and readable for all of its users.
+  struct statvfs mount {};
+  if (::statvfs(path.c_str(), &mount) != 0 || (mount.f_flag & ST_RDONLY) != 0) return {};
+  while (path.has_relative_path())
+    if (!grants(path = path.parent_path(), fs::perms::others_exec)) return {};
+  return std::string("every user of this machine can read the ") + (is_secret ? "secret" : "key") +
+         " file '" + given + "', and so act as this process: run `chmod o-r` on it";
+#endif
 }
 
 result<file_contents> read_files(const tls_options& paths) {

@@ -33,6 +33,9 @@ struct file_contents {
 // Returns how messages call the secret of these options.
 [[nodiscard]] std::string secret_source(const tls_options& options);
 
+// Returns a warning if every user of this machine can read the secret or the key, and otherwise nothing.
+[[nodiscard]] std::string exposure_of(const tls_options& options);
+
 // Errors: bad_certificate.
 [[nodiscard]] result<file_contents> read_files(const tls_options& paths);
 

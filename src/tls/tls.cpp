@@ -151,6 +151,9 @@ class file_security final : public security {
       observer(*warning);
       note_warning(*warning);
     }
+    if (!std::exchange(was_observed_, true))
+      if (std::string exposure = exposure_of(options_); !exposure.empty())
+        observer({severity::warning, event_kind::security, {}, std::move(exposure)});
     std::unique_lock lock(observers_->mutex);
     const auto place = observers_->all.emplace(observers_->all.end(), fork_mark(), std::move(observer));
     lock.unlock();
@@ -269,11 +272,12 @@ class file_security final : public security {
   const std::shared_ptr<current_credentials> current_;
   const std::shared_ptr<observer_list> observers_ = std::make_shared<observer_list>();
 
-  std::mutex loading_;         // held while files are read; guards the next four
+  std::mutex loading_;         // held while files are read; guards the next five
   std::string last_seen_;      // the files' digest at the last look, or why there was none
   std::string complained_of_;  // is not said again
   std::int64_t warned_at_ = 0;
   severity warned_of_ = severity::info;
+  bool was_observed_ = false;
 
   std::mutex starting_;                        // guards the next
   std::unique_ptr<repeating_thread> watcher_;  // the last, so that it ends first

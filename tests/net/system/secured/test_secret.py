@@ -1,7 +1,9 @@
 """One secret secures every port, and issues certificates for less trusted machines."""
 
 import os
+import tempfile
 import time
+from pathlib import Path
 
 import pytest
 from harness import built, equal, eventually, free_address, require, secret_of
@@ -34,6 +36,23 @@ def test_a_secret_is_no_argument(cluster):
     misplaced += [c(*words, secret, code=2).err for words in ((), ("check",), ("get",), ("put",))]
     for said in (server.output(), *misplaced):
         require(secret[9:] not in said, said)
+
+
+@pytest.mark.parametrize(
+    ("folder_mode", "file_mode", "is_exposed"),
+    ((0o755, 0o644, True), (0o755, 0o640, False), (0o700, 0o644, False)),
+)
+def test_a_secret_that_every_user_can_read_is_reported(cluster, folder_mode, file_mode, is_exposed):
+    with tempfile.TemporaryDirectory(dir="/tmp") as folder:
+        secret = Path(folder, "secret")
+        secret.write_text(secret_of("a"))
+        secret.chmod(file_mode)
+        secret.parent.chmod(folder_mode)
+        server = cluster(nodes=(1,)).start(secret_file=secret).members[1]
+        server.wait_for("4 workers")
+        server.terminate()
+        equal(server.wait(20), 0)
+        equal(server.output().count(f"can read the secret file '{secret}'"), int(is_exposed))
 
 
 def test_every_port_refuses_with_the_cause(team):
