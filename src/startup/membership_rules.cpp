@@ -42,7 +42,14 @@ void membership_rules::step(const std::optional<member_facts>& member, const rea
   const bool may_proceed = machine_is_ready(now);
   owner_.show_readiness(may_proceed);
   ready_ = ready_ || (may_proceed && (reader_.values != value_state::none || accepts_defaults(now)));
-  if (status_.state == member_state::standby && !ready_ && !may_proceed && now >= started_ + seconds(5))
+  if (status_.state == member_state::standby && options_.list.has_own_id && directory_.node &&
+      directory_.node != options_.plan.self)
+    status_.cause = {errc::directory_in_use,
+                     "this process should be node " + std::to_string(options_.plan.self.value()) +
+                         ", but its data directory " + detail::quoted(options_.directory, 1024) +
+                         " belongs to node " + std::to_string(directory_.node.value()) +
+                         ", and another process uses it: give each member its own directory"};
+  else if (status_.state == member_state::standby && !ready_ && !may_proceed && now >= started_ + seconds(5))
     status_.cause = {
         errc::directory_in_use,
         "this process is not ready, because another one has the machine's member, and that member "

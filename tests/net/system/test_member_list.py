@@ -73,6 +73,12 @@ def test_stopping_the_map_stops_the_member_of_a_late_alias(servers, network):
     c.require_running(3)
 
 
+def test_the_directory_of_another_running_member_is_reported(cluster):
+    c = cluster().start().wait_healthy()
+    c.stop(1)
+    c.start(1, directory=c.data(2)).members[1].wait_for("should be node 1, .* belongs to node 2")
+
+
 def test_the_probes_of_a_start_leave_no_thread(cluster):
     for member in cluster(kind=ServerCluster).begin().members.values():
         tasks = Path(f"/proc/{member.pid}/task")
