@@ -316,8 +316,44 @@ std::string read_settings_prefix(const given_options& given) {
   std::string prefix = text.ends_with('/') ? text : text + '/';
   if (!text.starts_with('/') || !is_valid_key(prefix))
     refuse(given.find("settings-prefix")->source + " needs a directory of keys, such as /prod/, not " +
-           quoted(text));
+           detail::quoted(text));
   return prefix;
+}
+
+// The command line does not see the server's flags. A single loopback address probably means this process.
+void warn_of_overridden_cluster(const option_sources& from, const given_options& given) {
+  const given_option* const contacts = contacts_of(given);
+  if (contacts && contacts->layer == option_layer::environment &&
+      contacts->layer < given.find("dev")->layer && !is_loopback_address(contacts->value))
+    tell(from, given, severity::warning,
+         "this process ignores " + contacts->source +
+             ", but `confman` in the same shell still changes that cluster. To reach this process, unset the "
+             "CONFMAN_ variables first");
+}
+
+// A mistyped path or a missing volume would otherwise look like lost data.
+void mention_empty_directory(const option_sources& from, const given_options& given) {
+  const std::string directory = given.text("directory");
+  if (!directory.empty() && !holds_member_data(directory))
+    tell(from, given, severity::info,
+         "the data directory " + detail::quoted(from_here(directory), 1024) +
+             " has no data yet, so this member joins its cluster, or bootstraps an empty one");
+}
+
+// Reads the options that all kinds of node share.
+options read_common(const option_sources& from, const given_options& given) {
+  options common;
+  common.cluster = given.find("cluster") ? given.text("cluster") : from.process.program;
+  common.process = from.process;
+  // Several programs may share the variables, so one that is off must not remove another program's guards.
+  common.process.strict = given.is_on("strict") || from.process.strict;
+  if (given.find("strict") && !given.is_on("strict") && from.process.strict)
+    tell(from, given, severity::warning,
+         given.find("strict")->source + " is ignored, because the program's source turns `strict` on");
+  if (common.process.name.empty() && !common.process.program.empty())
+    common.process.name = given.text("host-name").substr(0, 64);
+  common.on_log = make_log(from, given, severity::warning);
+  return common;
 }
 
 node_config read_node(const option_sources& from, const given_options& given, const host_identity& host) {
@@ -336,18 +372,8 @@ node_config read_node(const option_sources& from, const given_options& given, co
   config.allow_open_port = given.is_on("allow-open-port");
   config.ready_on_defaults = given.is_on("ready-on-defaults");
   config.callback_signals = given.is_on("callback-signals");
-  options common;
-  common.cluster = given.find("cluster") ? given.text("cluster") : from.process.program;
-  common.process = from.process;
-  // Several programs may share the variables, so one that is off must not remove another program's guards.
-  common.process.strict = given.is_on("strict") || from.process.strict;
-  if (given.find("strict") && !given.is_on("strict") && from.process.strict)
-    tell(from, given, severity::warning,
-         given.find("strict")->source + " is ignored, because the program's source turns `strict` on");
+  options common = read_common(from, given);
   if (common.process.strict && !config.stored_timeout) config.stored_timeout = std::chrono::seconds(1);
-  if (common.process.name.empty() && !common.process.program.empty())
-    common.process.name = given.text("host-name").substr(0, 64);
-  common.on_log = make_log(from, given, severity::warning);
   const bool stays_alone = common.process.strict && skips_cluster(from, given);
   const directory_facts stored = stays_alone ? directory_facts() : inspect_directory(given);
   config.kind = stays_alone ? node_kind::none : choose_kind(from, given, host, stored);
@@ -360,8 +386,10 @@ node_config read_node(const option_sources& from, const given_options& given, co
     read_tuning(given, config.member);
     config.member.listen = development_listen(given);
     read_development_access(given, config.member.clients);
+    warn_of_overridden_cluster(from, given);
     return config;
   }
+  if (config.kind == node_kind::member && common.process.strict) mention_empty_directory(from, given);
 
   open_choices open = is_open_to_list(given) ? read_choices(given, host, stored) : open_choices();
   open.kind = config.kind;

@@ -58,6 +58,11 @@ TEST_CASE_FIXTURE(option_reading,
   check_says(text(), "'billing-10' or an IP address of this machine, so this process is a reader");
 }
 
+TEST_CASE_FIXTURE(option_reading, "options: a strict member names a data directory that has no data") {
+  CHECK(read(with(stateful_set, {{"CONFMAN_STRICT", "1"}})));
+  check_says(text(), "'/nonexistent/data' has no data yet");
+}
+
 TEST_CASE_FIXTURE(option_reading, "options: the own entry has the host's name or one of its addresses") {
   CHECK(id_on({"B", {}}, "a b.Example.com. c") == 2);
   CHECK(id_on({"b.billing.default.svc", {}}, "a.billing,\n b.billing,\n") == 2);
@@ -144,6 +149,7 @@ TEST_CASE_FIXTURE(option_reading, "options: an error names its source, its cause
   check_says(refusal({{"CONFMAN_DIRECTORY", ""}}), "CONFMAN_DIRECTORY is missing");
   check_says(refusal({{"CONFMAN_ID", "two"}}), "CONFMAN_ID: 'two' is not a number from 1");
   check_says(refusal({{"CONFMAN_SETTINGS_PREFIX", "prod"}}), "CONFMAN_SETTINGS_PREFIX needs a directory");
+  check_says(refusal({{"CONFMAN_SECRETFILE", "/etc/a"}}), "did you mean CONFMAN_SECRET_FILE?");
   check_says(refusal({}, {"--confman-id=0"}), "--confman-id: '0' is not a number from 1");
   check_says(refusal({}, {"--confman-memebrs"}), "did you mean --confman-members?");
   check_says(refusal({}, {"--confman-http=a:1"}), "there is no flag '--confman-http'");
@@ -384,9 +390,12 @@ TEST_CASE("options: a role never gets the rights of the next one") {
 }
 
 TEST_CASE_FIXTURE(option_reading, "options: the higher layer decides between development and a cluster") {
+  CHECK(read({{"CONFMAN_ADDRESS", "127.0.0.1:7401"}}, {"--confman-dev"}));
+  CHECK(text().empty());
   const node_config dev = *read(with(stateful_set, {{"CONFMAN_LISTEN", "0.0.0.0:1"}}), {"--confman-dev"});
   CHECK(dev.kind == node_kind::development);
   CHECK(dev.member.listen.empty());
+  check_says(text(), "ignores CONFMAN_MEMBERS, but `confman` in the same shell still changes that cluster");
   CHECK(read({{"CONFMAN_DEV", "1"}, {"CONFMAN_ADDRESS", "a"}})->kind == node_kind::development);
   CHECK(read({{"CONFMAN_DEV", "1"}}, {"--confman-address=a"})->kind == node_kind::reader);
   check_says(refusal({{"CONFMAN_DEV", "1"}}), "remove one of them");
