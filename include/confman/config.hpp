@@ -6,7 +6,7 @@
 
 // Visual C++ reports its standard in _MSVC_LANG. It updates __cplusplus only with /Zc:__cplusplus.
 #if defined(_MSVC_LANG) ? _MSVC_LANG < 202002L : __cplusplus < 202002L
-#error "confman needs C++20: add -std=c++20, or link confman::confman in CMake (g++ 12, clang 14 or later)"
+#error "confman needs C++20: add -std=c++20, or link a confman target in CMake (g++ 12, clang 14 or later)"
 #include CONFMAN_ENDS_HERE
 #endif
 

@@ -289,6 +289,11 @@ void given_options::add_flags(const std::vector<std::string>& words) {
   }
 }
 
+void given_options::drop_flag_prefix() {
+  for (given_option& one : options_)
+    if (one.layer == option_layer::flags) one.source = "--" + one.name;
+}
+
 std::vector<given_option> given_options::add_environment(
     const std::map<std::string, std::string>& variables) {
   const auto is_set = [&variables](const char* variable) {
@@ -390,8 +395,9 @@ void given_options::report_unknown(const given_option& variable) {
   const bool has_tls = find("tls-certificate") || find("cert") || find("secret") || find("secret-file");
   if (asked == protection::tls && !has_tls)
     refuse(subject +
-           " seems to ask for TLS, but is not an option: set CONFMAN_TLS_CERTIFICATE, "
-           "CONFMAN_TLS_KEY and CONFMAN_TLS_CA, or unset it to use plain text");
+           " seems to ask for TLS, but is not an option: " + (similar ? hint + " For TLS, set" : "set") +
+           " CONFMAN_SECRET_FILE, or CONFMAN_TLS_CERTIFICATE, CONFMAN_TLS_KEY and CONFMAN_TLS_CA. To use "
+           "plain text, unset the unknown variable");
   // A script may have passed the variable's value to an option.
   const auto has_its_value = [&variable](const given_option& one) {
     const known_option& known = *find_known(one.name);

@@ -100,7 +100,9 @@ startup::given_options server_options(const invocation& asked) {
   option_sources from;
   for (const char* const name : {"config", "members", "directory", "id"})
     if (asked.has(name)) from.flags.push_back(fmt::format("--confman-{}={}", name, asked.text(name)));
-  return {from, startup::program_kind::host};
+  startup::given_options given(from, startup::program_kind::host);
+  given.drop_flag_prefix();
+  return given;
 }
 
 void use_environment(invocation& asked) {

@@ -78,6 +78,9 @@ class given_options {
                      std::chrono::milliseconds& out) const;
   [[nodiscard]] bool is_on(std::string_view name) const;
 
+  // Makes messages say --id instead of --confman-id, for a program that has passed its own flags on.
+  void drop_flag_prefix();
+
   [[nodiscard]] program_kind program() const noexcept { return program_; }
   [[nodiscard]] std::string spelled(std::string_view name) const { return startup::spelled(name, program_); }
   // Returns a message for each variable or option that is ignored.

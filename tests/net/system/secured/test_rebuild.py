@@ -23,8 +23,8 @@ def test_nothing_changes_without_consent_or_beside_a_running_member(team):
         c.on(1, *words, "--dry-run").says("nothing was changed")
         c.on(1, *words, code=2).says("--yes")
         c.on(1, *words, "--dry-run", "--revisions-above=-1", code=2).says("--revisions-above")
-        for absent in (0, 9):
-            c.on(1, *words, "--id", absent, "--yes", code=2).says(f"--id is {absent}")
+        c.on(1, *words, "--id", 0, "--yes", code=2).says("--id: '0' is not")
+        c.on(1, *words, "--id", 9, "--yes", code=2).says("--id is 9")
     c.file("short", c.read("b")[:-5])
     require(c.on(1, "restore", "short", "--yes", code=None).code != 0, "a damaged backup was restored")
     c.on(1, "restore", "b", "--copy", "--members", "127.0.0.1:9", "--yes", code=2).says("its own directory")

@@ -225,7 +225,7 @@ CONFMAN_DECL failure settings_registry::attach(const settings_source& source) {
   if (source_ != nullptr)
     return {
         errc::bad_option,
-        worded("these settings are already attached to [[attached_twice|a map: destroy that map first]]")};
+        worded("these settings are already attached to [[attached_twice|a map or node: destroy it first]]")};
   source_ = &source;
   if (!std::exchange(was_attached_, true))
     for (const auto& [key, record] : records_)
