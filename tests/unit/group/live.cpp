@@ -241,6 +241,21 @@ TEST_CASE("frequent failovers end a dead session, but no live one, and never ear
   }
 }
 
+TEST_CASE("a session that only another leader has heard is not ended while its holder trusts it") {
+  live_cluster c;
+  const auto o = c.open(3, 3s);
+  c.lost = [](const message& m) { return m.from.value() + m.to.value() == 1 + 3; };
+  std::uint64_t leader = 1;
+  for (int term = 0; term < 40; ++term) {
+    for (std::chrono::milliseconds passed{}; passed < 1s; passed += one_tick) {
+      c.pass(one_tick);
+      REQUIRE((c.in_state(1, *o) || !c.holds(3, *o)));
+    }
+    if (term == 9) CHECK(c.holds(3, *o));  // Only member 2 has renewed it.
+    c.elect(leader = 3 - leader);
+  }
+}
+
 TEST_CASE("a process that stands still again and again speaks as soon as it goes on") {
   live_cluster c;
   const auto o = c.open(3);
