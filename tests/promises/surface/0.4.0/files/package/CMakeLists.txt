@@ -1,0 +1,6 @@
+cmake_minimum_required(VERSION 3.25)
+project(user CXX)
+find_package(confman 0.4 REQUIRED COMPONENTS isolated)
+if(TARGET confman::isolated)
+  message(STATUS "target confman::isolated")
+endif()
