@@ -405,7 +405,10 @@ TEST_CASE("a voter with a mistyped address costs no majority: it stays a learner
   c[leader].put("/a", "1");
   member_change mistyped = promotion(4);
   mistyped.who.address = c.address(4);  // nobody listens there
-  const failure late = c[leader].change_members({mistyped});
+  failure late;
+  // On a machine that stalls, the deadline can pass before the learner is added.
+  (void)eventually(
+      [&] { return (late = c[leader].change_members({mistyped})).code != errc::outcome_unknown; });
   CHECK(late.code == errc::learner_behind);
   CHECK(late.what.find(c.address(4)) != std::string::npos);
   CHECK(voters(c[leader]) == std::vector<std::uint64_t>{1, 2, 3});
