@@ -142,7 +142,9 @@ def locks_and_rollout_survive_a_rolling_restart(site, old, new):
         require(int(tokens[holder][0]) > before, "the token did not grow")
         check_held(tokens, rival)
         fleet.reaches(rollout, "running")
-        eventually(lambda: fleet.users_of("staged") == canaries, "only the readers have the candidate")
+        if holder in canaries:  # Its successor gets the candidate only after the stage's bake.
+            canaries.remove(holder)
+        eventually(lambda: fleet.users_of("staged") == canaries, "only the canaries have the candidate")
     fleet.all_report()
     fleet.shells[new.name]("rollout", "promote", rollout)
     fleet.all_use("staged")
