@@ -115,11 +115,15 @@ def test_a_write_ends_a_crash_loop_within_the_limits_of_systemd(cluster):
 
 def test_members_with_a_long_back_off_meet_with_a_longer_wait(cluster):
     c = cluster(kind=Servers).begin(3)
+    c.supervises = True  # A member that has missed the commit crashes only after another one has returned.
     c("put", "/billing/mode", "abort now", "--timeout", "8s", code=None)
-    for _ in range(3):
-        eventually(lambda: not c.watched, "all members have crashed")
-        c.run(*c.nodes)
-    eventually(lambda: not c.watched, "all members have crashed")
+    eventually(
+        lambda: all("runs have each ended" in c.members[i].output() for i in c.nodes), "three crash loops"
+    )
+    with c.turn:
+        c.supervises = False
+        c.watched.clear()
+    c.kill(*c.nodes)
     c.run(1, ready_timeout="10m")
     time.sleep(12)
     c.run(2, ready_timeout="10m")
