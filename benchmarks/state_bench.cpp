@@ -190,7 +190,7 @@ bool same_term(members& c, std::uint64_t term, const std::string& what) {
   return ratio("elections " + what, static_cast<double>(more), 0, true);
 }
 
-bool snapshots_beside_writes(members& c) {
+bool snapshots_beside_writes(members& c, std::size_t megabytes) {
   const std::uint64_t term = term_of(c);
   // A member removes the older snapshot and log files after it has answered.
   const auto await_removals = [] { std::this_thread::sleep_for(5s); };
@@ -203,16 +203,22 @@ bool snapshots_beside_writes(members& c) {
     await_removals();
   });
   const latencies quiet = under_load(c, "no snapshot", 5, [] {});
+  double snapshot_us = 0;
   const latencies one = under_load(c, "snapshot on the leader", 5, [&] {
     const auto begin = bench::clock::now();
     // The blocking snapshot command runs beside the writers' threads.
     c.leader().demand("snapshot");
-    figure("snapshot of the leader", seconds_since(begin), "s");
+    snapshot_us = bench::microseconds_since(begin);
+    figure("snapshot of the leader", snapshot_us / 1e6, "s");
     await_removals();
   });
   bool kept = same_term(c, term, "during snapshots");
-  kept &= ratio("p99 with a snapshot / without", one.p99 / quiet.p99, 2.5, true);
-  ratio("p99 with three at once / without (one disk; no bound)", all.p99 / quiet.p99, 1e9, true);
+  // A snapshot is synced in steps of 1 MiB, and a write should wait for at most one of them. A step's time
+  // depends on the disk's bandwidth, and the quiet p99 on its latency, so the ratios of p99 have no bound.
+  const double step_us = snapshot_us / static_cast<double>(megabytes);
+  kept &= ratio("p99 with a snapshot - without, in steps of 1 MiB", (one.p99 - quiet.p99) / step_us, 1, true);
+  figure("p99 with a snapshot / without", one.p99 / quiet.p99, "times");
+  figure("p99 with three at once on one disk / without", all.p99 / quiet.p99, "times");
   return kept;
 }
 
@@ -284,12 +290,14 @@ bool memory(members& c) {
 bool measure(const std::string& directory, std::size_t megabytes, bool patient) {
   members c(directory, 3, {patient ? "patient" : "usual"});
   const std::size_t keys = megabytes >= 1024 ? 1'000'000 : megabytes * 900;
+  const std::uint64_t term = std::stoull(c.leader().ask("term"));
   const auto begin = bench::clock::now();
   c.leader().demand(fmt::format("fill {} 300 {}", keys, megabytes * mebibyte));
   figure(fmt::format("filled: {} keys, {} MiB", keys, megabytes), seconds_since(begin), "s");
   for (const auto& member : c.all())
     wait_until_applied(c, *member, "a member has not caught up with the fill");
-  bool kept = snapshots_beside_writes(c);
+  bool kept = same_term(c, term, "during the fill");
+  kept &= snapshots_beside_writes(c, megabytes);
   kept &= large_value_beside_writes(c);
   kept &= wiped_member(c);
   restart(c);
