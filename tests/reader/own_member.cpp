@@ -107,5 +107,33 @@ TEST_CASE("own member: an outdated state precedes a later one only if writes lea
   CHECK(may_precede(earlier, later) == precedes);
 }
 
+TEST_CASE("own member: a reader follows no member of another cluster or timeline") {
+  world w;
+  const cluster_identity shop{"shop", cluster_id(1), timeline_id(11)};
+  w.put("/a", "1");
+  w.add_member("m", {}, {}, shop);
+  process& reader = w.add_reader("r", from({"m"}));
+  REQUIRE(w.within(5s, [&] { return reader.value("/a") == "1"; }));
+
+  cluster_identity theirs = shop;
+  bool is_ours = false;
+  SUBCASE("the same history") {
+    is_ours = true;
+  }
+  SUBCASE("another cluster") {
+    theirs.id = cluster_id(2);
+  }
+  SUBCASE("another timeline") {
+    theirs.timeline = timeline_id(12);
+  }
+  map_state member;
+  member.set_timeline(theirs.timeline);
+  for (const char* const value : {"1", "2"}) put(member, "/a", value);
+  member.publish();
+  reader.core->follow_member(member, {theirs.name, theirs.id}, member.revision(), {}, reader.now());
+  CHECK(reader.core->follows_member() == is_ours);
+  CHECK(reader.value("/a") == (is_ours ? "2" : "1"));
+}
+
 }  // namespace
 }  // namespace feed_test

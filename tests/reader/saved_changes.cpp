@@ -4,6 +4,7 @@
 #include "confman/storage/memory_file_system.hpp"
 #include "reader/feed_world.hpp"
 #include "reader/state_bytes.hpp"
+#include "unit/map/system.hpp"
 
 namespace feed_test {
 namespace {
@@ -118,6 +119,18 @@ TEST_CASE("saved changes: processes that share a file never append to a state th
   CHECK(s.save(s.previous) == 0);
   CHECK(s.save(s.previous, true) > large_state::few_bytes);
   CHECK((*load_state(s.disk, "/d", "/", 1 << 24)).value().obsolete);
+}
+
+TEST_CASE("saved changes: an append has the last known good values") {
+  large_state s;
+  map_test::declare_key(s.map, "/limit");
+  for (const char* const value : {"good", "bad"}) write_key(s.map, "/limit", value);
+  REQUIRE(s.save(s.previous) < large_state::few_bytes);
+  auto found = load_state(s.disk, "/d", "/", 1 << 24);
+  REQUIRE(found);
+  map_state loaded;
+  loaded.adopt(std::move((*found).value().state));
+  CHECK(map_test::kept_text(last_good(loaded.snapshot(), "/limit")) == "good");
 }
 
 }  // namespace feed_test

@@ -272,6 +272,19 @@ TEST_CASE("rollout pause: each restarted canary passes the value on, and harm st
   CHECK(w.of(id).state == phase::rolled_back);
 }
 
+TEST_CASE("rollout pause: a restarted canary's successor must bake, although the others have passed") {
+  supervised_world w(8, true);
+  const std::uint64_t id = w.begin("/a", "1", plan_of("3,pause"));
+  REQUIRE(is_paused(w.settle(id)));
+  process& canary = *w.users(id).front();
+  w.end(canary);
+  const process& next = w.succeed(canary);
+  w.run(1s);
+  CHECK_FALSE(is_paused(w.of(id)));
+  CHECK(is_paused(w.settle(id)));
+  CHECK(next.uses.contains(id));
+}
+
 TEST_CASE("rollout pause: a canary that retires causes no further writes, and force skips no pause") {
   supervised_world w(8, true);
   w.supervises = false;
