@@ -90,5 +90,25 @@ TEST_CASE("host: an old image of the first host's disk forms no second cluster")
   CHECK(std::ranges::any_of(c[1].events, [](const failure& f) { return f.code == errc::no_leader; }));
 }
 
+TEST_CASE("host: a host on an old image that lacks no write counts as running") {
+  // The image repeats the last boot number, or has a lower one.
+  for (const int restarts : {0, 2}) {
+    CAPTURE(restarts);
+    calm_cluster c({.hosts = 3, .partitions = 2});
+    c.crash(3);
+    const auto image = image_of(c[3]);
+    c.start(3);
+    for (int i = 0; i < restarts; ++i) c.restart(3);
+    c.step(5000);
+    c.crash(3);
+    c[3].files = image;
+    c.start(3);
+    c.step(1000);
+    CHECK_FALSE(c.at(1).silent(node_id(3)));
+    CHECK(c.all_rest());
+    CHECK_FALSE(c.await(c.put(3, 0)));
+  }
+}
+
 }  // namespace
 }  // namespace confman::testing

@@ -70,8 +70,10 @@ CONFMAN_DECL std::error_code host_groups::receive_beat(const message& m, std::st
 
 CONFMAN_DECL void host_groups::hear(node_id id, host_peer& p, const message& m, coalesced_heartbeat& beat) {
   const bool same = p.speaks == m.incarnation;
-  if (same && std::pair(beat.mine.boot, beat.sequence) <= std::pair(p.boot, p.sequence)) return;  // stale
-  const bool restarted = !same || beat.mine.boot != p.boot;
+  // A host that starts on an old image of its disk repeats numbers, so silence ends their order.
+  const bool repeats = same && std::pair(beat.mine.boot, beat.sequence) <= std::pair(p.boot, p.sequence);
+  if (repeats && !p.silent) return;
+  const bool restarted = !same || repeats || beat.mine.boot != p.boot;
   if (restarted) {
     take_list(id, p, {});
     p.theirs_id = {};
