@@ -1,9 +1,12 @@
 // check_transport(): what confman ships passes it.
 #include <doctest/doctest.h>
 
+#include <chrono>
 #include <memory>
 #include <string>
+#include <thread>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "confman/conformance/transport.hpp"
@@ -42,7 +45,32 @@ class byte_transport {
   loopback_transport inner_;
 };
 
+// This receiver takes six seconds for the full queue that the check of a hung member leaves.
+class slow_transport : public loopback_transport {
+ public:
+  using loopback_transport::loopback_transport;
+  void start(transport_handlers handlers) {
+    handlers.on_message = [deliver = std::move(handlers.on_message)](message&& m) {
+      const auto* const numbered = std::get_if<forward_request>(&m.body);
+      if (numbered && numbered->request > 2000 && numbered->request < 14000 && numbered->request % 10 == 0)
+        std::this_thread::sleep_for(std::chrono::milliseconds(5));
+      deliver(std::move(m));
+    };
+    loopback_transport::start(std::move(handlers));
+  }
+};
+
 }  // namespace
+
+TEST_CASE("a transport that is slow to empty its queue passes the checks") {
+  loopback_network network;
+  transport_under_test<slow_transport> subject;
+  subject.make = [&network](node_id self, asio::any_io_executor executor) {
+    return std::make_unique<slow_transport>(network, self, std::move(executor));
+  };
+  subject.patience = std::chrono::seconds(4);
+  CHECK(texts(check_transport(subject)) == "");
+}
 
 TEST_CASE("loopback_transport does what a transport must") {
   loopback_network network;

@@ -128,13 +128,26 @@ class transport_checks {
     return witness_->now([&](transport_witness& w) { return w.times_unreachable(from.self(), to.self()); });
   }
 
-  // Sends messages until one of the newly sent ones arrives.
+  // Sends messages until any message arrives.
   void meet(member& from, const member& to, lane l = lane::urgent) {
     const std::uint64_t before = arrived(from, to, l);
     repeat(
         from, to, l, [&](transport_witness& w) { return w.count(from.self(), to.self(), l) > before; },
         "a message reaches member " + std::to_string(to.self().value()) + " from member " +
             std::to_string(from.self().value()) + " while both are running");
+  }
+  // Sends messages until one arrives that follows all queued ones. Each arrival renews the time limit.
+  void drain(member& from, const member& to, lane l) {
+    const auto last = [&](transport_witness& w) { return w.last_arrived(from.self(), to.self(), l); };
+    const std::uint64_t queued =
+        witness_->now([&](transport_witness& w) { return w.last_sent(from.self(), to.self(), l); });
+    do {
+      const std::uint64_t before = witness_->now(last);
+      repeat(
+          from, to, l, [&](transport_witness& w) { return last(w) > before; },
+          "messages reach a member again after it has hung");
+    } while (!witness_->wait(std::chrono::milliseconds(20),
+                             [&](transport_witness& w) { return last(w) > queued; }));
   }
   void expect_unreachable(member& from, const member& to, const std::string& when) {
     const std::uint64_t before = reports(from, to);
@@ -250,7 +263,7 @@ class transport_checks {
       meet(*a, *c);
       thaw.set_value();
     }
-    meet(*a, *b, lane::ordinary);  // This message follows all queued ones.
+    drain(*a, *b, lane::ordinary);
     require(arrived(*a, *b, lane::ordinary) - arrived_before < subject_.too_many,
             "the send queue has a size limit, and messages beyond it are dropped",
             "all of " + std::to_string(subject_.too_many) +

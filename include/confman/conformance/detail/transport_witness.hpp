@@ -96,6 +96,13 @@ class transport_witness {
   [[nodiscard]] std::uint64_t count(node_id from, node_id to, lane l) {
     return streams_[{from, to, l}].count;
   }
+  // Returns the numbers of the stream's last message that was sent, and of the last one that arrived intact.
+  [[nodiscard]] std::uint64_t last_sent(node_id from, node_id to, lane l) {
+    return streams_[{from, to, l}].sent;
+  }
+  [[nodiscard]] std::uint64_t last_arrived(node_id from, node_id to, lane l) {
+    return streams_[{from, to, l}].last;
+  }
   [[nodiscard]] std::uint64_t times_unreachable(node_id self, node_id peer) {
     return unreachable_[{self, peer}];
   }
