@@ -101,7 +101,8 @@ class log_directory {
   [[nodiscard]] bool lacks_segment(std::uint64_t first, std::uint64_t last) {
     const auto present = segments();
     const auto is_wanted = [=](std::uint64_t sequence) { return sequence >= first && sequence <= last; };
-    return present && std::cmp_less_equal(std::ranges::count_if(*present, is_wanted), last - first);
+    return present &&
+           std::cmp_less_equal(std::count_if(present->begin(), present->end(), is_wanted), last - first);
   }
 
   // Removes what earlier runs left behind: segments up to `last`, and spares, which may exist in the page

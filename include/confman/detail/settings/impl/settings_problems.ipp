@@ -99,7 +99,7 @@ CONFMAN_DECL void settings_registry::warn(std::string what) {
 // A row has one revision for all keys, so one unapplied flag makes every later change look unhandled.
 CONFMAN_DECL void settings_registry::report_unapplied() {
   if (!awaits_application_.load(std::memory_order_relaxed) || told_unapplied_) return;
-  const auto overdue = std::ranges::find_if(deferred_, [this](const std::weak_ptr<followed_call>& each) {
+  const auto overdue = std::find_if(deferred_.begin(), deferred_.end(), [this](const auto& each) {
     const std::shared_ptr<followed_call> call = each.lock();
     return call && call->due_after && *call->due_after < taken_at_;
   });
