@@ -258,7 +258,7 @@ void given_options::add_unrepeatable(const given_option& one) {
 void given_options::add_flags(const std::vector<std::string>& words) {
   const bool is_host = program_ == program_kind::host;
   const std::string prefix(is_host ? host_prefix : "--");
-  if (std::ranges::any_of(words, contains_secret)) refuse_secret_in("the command line");
+  if (std::any_of(words.begin(), words.end(), contains_secret)) refuse_secret_in("the command line");
   for (std::size_t i = 0; i < words.size(); ++i) {
     const std::size_t equals = words[i].find('=');
     const std::string flag = words[i].substr(0, equals);
@@ -404,7 +404,8 @@ void given_options::report_unknown(const given_option& variable) {
     return known.has(restricts) && !known.has(is_switch) && one.value == variable.value;
   };
   const bool is_set = similar && similar->has(restricts) && similar->has(is_switch) && is_on(similar->name);
-  if (asked == protection::restriction && !is_set && std::ranges::none_of(options_, has_its_value))
+  if (asked == protection::restriction && !is_set &&
+      std::none_of(options_.begin(), options_.end(), has_its_value))
     refuse(subject + " seems to restrict access, but is not an option: " +
            (similar ? hint : "use CONFMAN_ROLE, CONFMAN_PLAIN_CLIENTS or CONFMAN_NO_CLIENTS instead"));
   warnings_.push_back(subject + " is ignored: " + hint);

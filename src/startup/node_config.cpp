@@ -51,8 +51,8 @@ void tell(const option_sources& from, const given_options& given, severity how, 
 thread_local const given_options* options_in_use = nullptr;
 
 void answer_help(const option_sources& from) {
-  if (std::ranges::none_of(from.flags,
-                           [](const auto& word) { return with_dashes(word) == "--confman-help"; }))
+  if (std::none_of(from.flags.begin(), from.flags.end(),
+                   [](const auto& word) { return with_dashes(word) == "--confman-help"; }))
     return;
   const std::string text =
       "These options configure confman in this program. Each is also a variable, such as\n"

@@ -50,8 +50,8 @@ localities locate(const answers_by_address& answers, const host_identity& host) 
 // The other family proves nothing, because this machine may not have configured its address there.
 bool leads_to_several_machines(const host_addresses& ips, const host_identity& host) {
   const auto is_own = [&host](const auto& ip) { return has_address(host, ip.to_string()); };
-  return std::ranges::any_of(ips, [&](const auto& own) {
-    return is_own(own) && std::ranges::any_of(ips, [&](const auto& other) {
+  return std::any_of(ips.begin(), ips.end(), [&](const auto& own) {
+    return is_own(own) && std::any_of(ips.begin(), ips.end(), [&](const auto& other) {
              return other.is_v6() == own.is_v6() && !other.is_loopback() && !is_own(other);
            });
   });

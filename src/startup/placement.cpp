@@ -39,8 +39,9 @@ bool is_same_host(const std::string& one, const std::string& other) {
 }
 
 bool has_all_hosts(const member_list& list, const member_list& wanted) {
-  return std::ranges::all_of(wanted, [&](const auto& one) {
-    return std::ranges::any_of(list, [&](const auto& each) { return is_same_host(one.second, each.second); });
+  return std::all_of(wanted.begin(), wanted.end(), [&](const auto& one) {
+    return std::any_of(list.begin(), list.end(),
+                       [&](const auto& each) { return is_same_host(one.second, each.second); });
   });
 }
 

@@ -60,8 +60,8 @@ bool means_off(std::string_view value) {
 protection protection_asked_by(std::string_view name, std::string_view value) {
   const std::vector<std::string_view> words = words_of_name(name);
   const auto count = [&words](std::string_view list) {
-    return std::ranges::count_if(words,
-                                 [list](std::string_view text) { return is_one_of_words(text, list); });
+    return std::count_if(words.begin(), words.end(),
+                         [list](std::string_view text) { return is_one_of_words(text, list); });
   };
   // "no-tls" permits something and "no-clients" forbids something, so two such words cancel each other.
   const bool permits = (count(negating_words) != 0) != (count(permissive_words) != 0);

@@ -51,7 +51,8 @@ std::optional<std::string> decode_part(std::string_view text) {
 // A mistyped id, such as "0" or "1x", must not become a host.
 bool is_host_name(const std::string& text) {
   return text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") == std::string::npos &&
-         ((text[0] >= 'a' && text[0] <= 'z') || (std::ranges::count(text, '.') > 1 && text[0] != '.'));
+         ((text[0] >= 'a' && text[0] <= 'z') ||
+          (std::count(text.begin(), text.end(), '.') > 1 && text[0] != '.'));
 }
 
 // `path`: what follows the scheme. Only the CA of a secret may name a holder of that secret.

@@ -61,7 +61,8 @@ bool is_file_content(std::string_view text) {
   constexpr std::string_view base64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/\\=";
   if (text.find("-----") != std::string_view::npos) return true;
   // Base64 of PEM, and of the ASN.1 sequences of keys, begins in these ways.
-  return std::ranges::any_of(std::array{"LS0t", "MI", "MH", "ME", "MC4"}, [&](const char* start) {
+  const std::array starts{"LS0t", "MI", "MH", "ME", "MC4"};
+  return std::any_of(starts.begin(), starts.end(), [&](const char* start) {
     for (std::size_t at = 0; (at = text.find(start, at)) != std::string_view::npos; ++at)
       if (std::min(text.find_first_not_of(base64, at), text.size()) - at >= 60) return true;
     return false;
