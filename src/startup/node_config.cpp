@@ -16,6 +16,7 @@
 #include "confman/reader.hpp"
 #include "confman/transport/address.hpp"
 #include "confman/transport/host_addresses.hpp"
+#include "confman/transport/security.hpp"
 #include "machine_directory.hpp"
 #include "own_place.hpp"
 
