@@ -11,6 +11,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 BASE = 'e6218851'  # This is release 0.2.0.
+# The changes of a whole release take clang-tidy over 20 minutes on two cores, which CI does not have.
+MAX_NEW_COMMITS = 200
 
 
 @dataclass
@@ -39,6 +41,14 @@ def last_release(root):
     """Returns the commit of the newest release that tests/promises records."""
     records = (root / 'tests/promises/data').glob('*/commit')
     return max(records, key=lambda path: [*map(int, path.parent.name.split('.'))]).read_text().strip()
+
+
+def base_of_new_code(root, max_commits=MAX_NEW_COMMITS):
+    """Returns the last release, or the commit `max_commits` before HEAD if that is later."""
+    release = last_release(root)
+    require_history(root, release)
+    options = ['--first-parent', f'--skip={max_commits}', '--max-count=1']
+    return git(root, 'rev-list', *options, f'{release}..HEAD').strip() or release
 
 
 def current_files(root, suffixes):

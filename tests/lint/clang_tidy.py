@@ -20,7 +20,7 @@ from fnmatch import fnmatch
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from changes import BASE, ROOT, changes_since, current_files, last_release
+from changes import BASE, MAX_NEW_COMMITS, ROOT, base_of_new_code, changes_since, current_files
 from units import Database, Unit, plan_units
 
 CLANG_TIDY, CLANG = 'clang-tidy-22', 'clang++-22'
@@ -245,11 +245,13 @@ def main():
     parser.add_argument('build', metavar='BUILD', type=Path, help='the directory of compile_commands.json')
     parser.add_argument('paths', metavar='PATH', nargs='*', type=Path, help='check only files at these paths')
     parser.add_argument('--deep', action='store_true', help='let the static analyzer follow longer paths')
-    parser.add_argument('--new', action='store_true', help='check only the changes since the last release')
+    parser.add_argument(
+        '--new', action='store_true', help=f'check only the last {MAX_NEW_COMMITS} commits since the release'
+    )
     parser.add_argument('--since', metavar='COMMIT', help='compare with this commit instead')
     arguments = parser.parse_intermixed_args()
     if arguments.new:
-        selected = select_new(ROOT, arguments.since or last_release(ROOT))
+        selected = select_new(ROOT, arguments.since or base_of_new_code(ROOT))
     else:
         selected = select(ROOT, arguments.since or BASE)
     for tool in (CLANG_TIDY, CLANG):

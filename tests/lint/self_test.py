@@ -14,7 +14,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 import clang_tidy
 import python
-from changes import ROOT, git
+from changes import ROOT, base_of_new_code, git
 
 TEN_LINES = ''.join(f'int variable_{number};\n' for number in range(10))
 REDUNDANT = 'inline bool {}(int a) {{ return a == a; }}\n'
@@ -61,6 +61,13 @@ class Selection(Repository):
         self.write({'src/b.cpp': TEN_LINES + 'int b;\n', 'tests/a.cpp': 'long a;\nlong b;\n'})
         self.write({'src/list.cpp': '// A list.\n\n#include "a.ipp"\n'})
         self.assertEqual(clang_tidy.select_new(self.root, base), {'src/b.cpp': None, 'tests/a.cpp': {2}})
+
+    def test_new_code_starts_at_the_release_or_at_the_limit_of_commits(self):
+        release = self.commit({})
+        first = self.commit({'tests/promises/data/0.1.0/commit': release})
+        second, _ = self.commit({'src/a.cpp': 'int a;\n'}), self.commit({'src/b.cpp': 'int b;\n'})
+        bases = [base_of_new_code(self.root, limit) for limit in (1, 2, 3, 4)]
+        self.assertEqual(bases, [second, first, release, release])
 
     def test_a_moved_file_has_only_its_changed_lines(self):
         base = self.commit({'tests/a.cpp': TEN_LINES, 'tests/b.cpp': 'long b;\n'})
