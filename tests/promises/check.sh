@@ -82,7 +82,7 @@ if quietly "$work/pkg-config.log" pkg_config; then pass pkg-config; else fail pk
 export TMPDIR=$work/tmp
 rm -rf "$TMPDIR" "$work/results" && mkdir -p "$TMPDIR" "$work/results"
 quietly "$work/programs.log" cmake -G Ninja -S "$kit" -B "$work/programs" -DCMAKE_PREFIX_PATH="$prefix" \
-  -DPROMISES_PCH="${PROMISES_PCH:-OFF}" \
+  -DPROMISES_PCH="${PROMISES_PCH:-OFF}" -DPROMISES_OMIT="${PROMISES_OMIT:-}" \
   -DCMAKE_CXX_COMPILER_LAUNCHER="$launcher" || { fail "the kit's programs can't be configured"; finish; exit 1; }
 rm -f "$work"/programs/ran.*
 GLIBC_TUNABLES=${COMPUTE_TUNABLES:-} cmake --build "$work/programs" -- -k 0 > "$work/programs.log" 2>&1
@@ -133,7 +133,8 @@ one() {
 export -f run program data one
 export work kit
 
-all=("$kit"/api/*.cpp "$kit"/api/*/*.cpp "$kit"/api/*/*.c "$kit"/wire/*.txt "$kit"/data/*/*/)
+mapfile -t all < <(printf '%s\n' "$kit"/api/*.cpp "$kit"/api/*/*.cpp "$kit"/api/*/*.c "$kit"/wire/*.txt "$kit"/data/*/*/ |
+  grep -vxF "$kit/api/${PROMISES_OMIT:-}")
 printf '%s\n' "${all[@]}" | sed 's|/$||' | xargs -P "${PROMISES_JOBS:-4}" -I{} bash -c 'one "$1"' one {}
 
 passed=$((passed + $(cat "$work"/results/*.line | grep -c ^PASS)))
