@@ -1,5 +1,5 @@
 # The feature set: the files of each suite that test what the README describes. tests/run.sh builds only
-# these, and CI also runs them under the sanitizers. The whole suites contain them too.
+# these, and CI also runs them under ASan and UBSan. The whole suites contain them too.
 
 add_custom_target(confman_features)
 

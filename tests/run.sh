@@ -2,8 +2,8 @@
 # Tests confman. It installs missing packages on Debian 12, builds in build/, and leaves the sources alone.
 #
 #   tests/run.sh               each feature of the README, with real processes, a failover and simulated seeds
-#   tests/run.sh --ci          adds all other suites, linters, compatibility, and sanitizers on the features
-#   tests/run.sh --deep        adds all suites under sanitizers, the older releases, and other long checks
+#   tests/run.sh --ci          adds all other suites, linters, compatibility, and ASan on the features
+#   tests/run.sh --deep        adds all suites under sanitizers, mixed releases, and other long checks
 #   tests/run.sh --all         adds what a release must pass: other compilers and platforms, packages, fuzzers
 #   tests/run.sh --quick       only the library and the unit tests
 #   tests/run.sh --only STAGE  one stage and the builds that it needs; the option may be repeated

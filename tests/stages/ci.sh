@@ -13,9 +13,7 @@ build_sanitized_features() {  # preset
 }
 
 stage_build_asan_features() { build_sanitized_features asan; }
-stage_build_tsan_features() { build_sanitized_features tsan; }
 stage_asan_features() { run_features asan; }
-stage_tsan_features() { run_features tsan; }
 
 # --- linters and documents ---
 
@@ -158,36 +156,9 @@ check_promises() {
 # clang takes half of g++'s time here. The stage `release_promises` uses g++.
 check_promises_with_clang() { CXX=clang++ CXXFLAGS=-DASIO_HAS_CO_AWAIT check_promises; }
 
-stage_promises() { PROMISES_PCH=ON check_promises_with_clang; }
+# The omitted program compiles the whole library, which takes minutes. `promises_without_pch` has it.
+stage_promises() { PROMISES_PCH=ON PROMISES_OMIT=0.2.0/headers_alone.cpp check_promises_with_clang; }
 
 stage_surface() {
   tests/promises/surface/check.py "$prefix" "$build/test/tools/confmand/confmand"
-}
-
-mapfile -t releases < <(cd tests/promises/data && dirname -- */commit | sort -rV)  # The newest comes first.
-
-build_releases() {  # version...
-  link_quickly
-  install_missing git=git
-  CXX=clang++ ./tests/promises/releases.sh build "$build/releases" "$@"
-}
-
-run_releases() {  # version...
-  link_quickly
-  CXX=clang++ ./tests/promises/releases.sh run "$build/releases" "$prefix" \
-    "$build/test/tools/confmand/confmand" "$@"
-}
-
-stage_build_releases() { build_releases "${releases[0]}"; }
-
-# The runbook's machines need root. For other users, pytest reports the test as skipped and says why.
-run_upgrade_runbook() {  # version
-  OLD_CONFMAND=$PWD/$build/releases/$1/confmand run_pytest test runbooks -k upgrade
-}
-
-stage_releases() {
-  local status=0
-  run_releases "${releases[0]}" || status=1
-  run_upgrade_runbook "${releases[0]}" || status=1
-  return "$status"
 }

@@ -17,6 +17,9 @@ stage_asan() {
 
 stage_asan_network() { run_ctest asan -L network; }
 
+stage_build_tsan_features() { build_sanitized_features tsan; }
+stage_tsan_features() { run_features tsan; }
+
 # confman_threads has the other tests that start threads.
 stage_build_tsan() {
   configure tsan
@@ -36,12 +39,21 @@ stage_clang_tidy() { run_clang_tidy; }
 # A precompiled header would hide a declaration that a public header no longer provides.
 stage_promises_without_pch() { check_promises_with_clang; }
 
-stage_build_older_releases() { build_releases "${releases[@]:1}"; }
+stage_build_releases() {
+  link_quickly
+  install_missing git=git
+  CXX=clang++ ./tests/promises/releases.sh build "$build/releases"
+}
 
-stage_older_releases() {
-  local status=0
-  run_releases "${releases[@]:1}" || status=1
-  run_upgrade_runbook 0.2.0 || status=1
+stage_releases() {
+  local version status=0
+  link_quickly
+  CXX=clang++ ./tests/promises/releases.sh run "$build/releases" "$prefix" \
+    "$build/test/tools/confmand/confmand" || status=1
+  # The runbook's machines need root. For other users, pytest reports the test as skipped and says why.
+  for version in 0.2.0 newest; do
+    OLD_CONFMAND=$PWD/$build/releases/$version/confmand run_pytest test runbooks -k upgrade || status=1
+  done
   return "$status"
 }
 
