@@ -110,5 +110,41 @@ TEST_CASE("host: a host on an old image that lacks no write counts as running") 
   }
 }
 
+TEST_CASE("host: the leader accepts the forwarded writes of a host on an old image") {
+  calm_cluster c({.hosts = 3, .partitions = 1, .tune = short_logs});
+  const node_id leader = c.leader(group_of(0));
+  const std::uint64_t follower = leader.value() % 3 + 1;
+  c.crash(follower);
+  const auto image = image_of(c[follower]);
+  c.start(follower);
+  c.calm_down();
+  for (int i = 0; i < 10; ++i) REQUIRE_FALSE(c.await(c.put(follower, 0)));
+  c.crash(follower);
+  c.step(2000);
+  for (int i = 0; i < 100; ++i, c.step(10)) REQUIRE_FALSE(c.await(c.put(leader.value(), 0)));
+
+  // A heartbeat would expose the image, so a snapshot that is already on its way must arrive first.
+  bool is_sent = false;
+  c.delay = [&is_sent](const message& m) {
+    const bool is_piece = std::holds_alternative<snapshot_piece>(m.body);
+    is_sent = is_sent || is_piece;
+    return is_piece ? 3U : 0U;
+  };
+  c.start(follower);
+  REQUIRE(c.run_until([&is_sent] { return is_sent; }));
+  c.crash(follower);
+  c[follower].files = image;
+  c.start(follower);
+  c.loses = [follower](const message& m) {
+    return m.to == node_id(follower) &&
+           (std::holds_alternative<host_message>(m.body) || std::holds_alternative<heartbeat>(m.body));
+  };
+  REQUIRE(c.run_until([&] { return c[follower]->find(group_of(0))->core().applied() > log_index(50); }));
+  c.loses = {};
+  c.step(1000);
+  REQUIRE(c.leader(group_of(0)) == leader);
+  CHECK_FALSE(c.await(c.put(follower, 0)));
+}
+
 }  // namespace
 }  // namespace confman::testing

@@ -15,4 +15,10 @@ namespace confman::detail {
   return (((incarnation.value() * 0x9E3779B97F4A7C15u) >> 2) & upper) + (boot << 32);
 }
 
+// An old image of a directory repeats a boot count, and the leader would drop its requests as duplicates. The
+// result differs for any 1,024 successive counts, and for equal ones but for one chance in a million.
+[[nodiscard]] constexpr std::uint64_t unique_boot(std::uint64_t counted, std::uint64_t random) noexcept {
+  return (random % (1U << 20)) << 10 | counted % (1U << 10);
+}
+
 }  // namespace confman::detail

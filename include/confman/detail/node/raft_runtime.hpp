@@ -35,12 +35,6 @@ namespace confman::detail {
   return {std::move(callbacks), o.own_callbacks, o.invalid, o.on_event, o.on_log, "confman queue", threads};
 }
 
-// An old image of a directory repeats a boot count, and the leader would drop its requests as duplicates. The
-// result differs for any 1,024 successive counts, and for equal ones but for one chance in a million.
-[[nodiscard]] constexpr std::uint64_t unique_boot(std::uint64_t counted, std::uint64_t random) noexcept {
-  return (random % (1U << 20)) << 10 | counted % (1U << 10);
-}
-
 // Gives Raft the identity of the data directory, and a seed that differs between nodes and between restarts.
 inline void set_identity(raft_options& raft, incarnation_id incarnation, std::uint64_t boot) {
   raft.incarnation = incarnation;

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "confman/detail/async/caught.hpp"
+#include "confman/detail/core/request_numbers.hpp"
 #include "confman/detail/disk/disk_queue.hpp"
 #include "confman/detail/disk/replay_committed.hpp"
 #include "confman/detail/disk/snapshot_worker.hpp"

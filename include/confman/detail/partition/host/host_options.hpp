@@ -15,7 +15,8 @@ namespace confman::detail {
 
 struct host_options {
   // These options and limits apply to each group. In `raft`, cluster, self, incarnation, boot and seed are
-  // the host's. `join` is for the directory group: a joining host gets its partitions from the shard map.
+  // the host's. The seed must be new at each start, because request numbers depend on it. `join` is for the
+  // directory group: a joining host gets its partitions from the shard map.
   group_options group;
   // The directory group's first configuration lists the founders with their addresses. A joining host gets
   // the same configuration as a joining group.

@@ -180,6 +180,7 @@ CONFMAN_DECL result<std::unique_ptr<host_node::disk>> host_node::recover() {
 CONFMAN_DECL void host_node::create_host() {
   host_options o = host_options_;
   identify(o.group, recovered_.incarnation, recovered_.boot, std::move(recovered_metadata_));
+  o.group.raft.seed ^= router_options_.seed;  // An old image of the directory would repeat the seed.
   runtime_.transport().require_format(2);
   host_.emplace(o, std::exchange(recovered_.replicas, {}), static_cast<host_owner&>(*this));
   router_.emplace(router_options_, *host_, clock_);

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "confman/detail/core/request_numbers.hpp"
 #include "confman/detail/map/content_hash.hpp"
 #include "confman/detail/partition/host/host_groups.hpp"
 #include "confman/detail/partition/watch_messages.hpp"
@@ -33,6 +34,8 @@ CONFMAN_DECL hosted_replica& host_groups::start(recovered_replica&& found, confi
   own.raft.group = id.group;
   own.raft.incarnation = raft().incarnation + id.generation;
   own.raft.seed = hash_numbers(raft().seed, id.group.value(), raft().self.value());
+  // The host keeps the counted number, because it orders the host's beats.
+  own.raft.boot = unique_boot(raft().boot, raft().seed);
   own.raft.priority_check_ticks = 0;  // the shard map says who should lead
   own.assured_format = 2;             // the first that has hosts
   if (id.group == meta_group) own.state_limit = {"partitioning.max_config_bytes", reserved_config_key};
