@@ -7,6 +7,7 @@
 #include <mutex>
 
 #include "confman/config.hpp"
+#include "confman/detail/settings/shared.hpp"
 
 #if defined(__linux__) && defined(CONFMAN_COMPILED)
 #define CONFMAN_FINDS_PROGRAM 1
@@ -18,7 +19,7 @@ class settings;
 
 namespace confman::detail {
 
-struct pin_domain;
+struct [[CONFMAN_SHARED]] pin_domain;
 struct process_settings;
 
 // These are the objects of one copy that a process needs only once.
