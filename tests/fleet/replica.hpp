@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "confman/api/group/consistency.hpp"
+#include "confman/api/monitor/node_status.hpp"
 #include "confman/detail/disk/snapshot_worker.hpp"
 #include "confman/detail/group/group.hpp"
 #include "confman/detail/node/control_bridge.hpp"
