@@ -32,6 +32,6 @@ mkdir -p "$build/logs"
 rm -f "$stem.passed"
 # The stage is not a condition, because that would disable `set -e` in it.
 trap '[ -e "$stem.passed" ] || show_failure' EXIT
-TIMEFORMAT="$1 took %0R s, and used %0U s (user) and %0S s (system) of processor time"
+TIMEFORMAT="$1 took %0R s, and used %0U s (user) and %0S s (system) of CPU time"
 { time ("stage_$1"); } >"$stem.log" 2>&1 </dev/null
 echo "${SOURCES_CHECKSUM:-}" >"$stem.passed"
