@@ -12,6 +12,7 @@
 #include "confman/detail/map/record_cache.hpp"
 #include "confman/detail/map/trie_editor.hpp"
 #include "confman/detail/map/trie_node_pool.hpp"
+#include "confman/detail/platform/prefetch.hpp"
 
 namespace confman::detail {
 
@@ -141,8 +142,18 @@ CONFMAN_DECL void map_history::drop_oldest(std::vector<portion>& dropped) {
 }
 
 CONFMAN_DECL void map_history::discard(std::vector<portion>&& dropped) {
-  for (portion& p : dropped)
-    if (p.bytes >= record_cache::large_from) discarded_.push_back(std::move(p.all));
+  for (portion& p : dropped) {
+    if (p.bytes >= record_cache::large_from) {
+      discarded_.push_back(std::move(p.all));
+      continue;
+    }
+    // These records have left the processor's cache, so their release would wait for each in turn. `before`
+    // is usually freed, which also reads the heap's data behind it.
+    for (const replacement& r : *p.all) {
+      prefetch(r.before.operator->(), 3);
+      prefetch_to_write(r.after.operator->());
+    }
+  }
 }
 
 CONFMAN_DECL void map_history::restart(version at) {
