@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <random>
+#include <span>
 #include <string>
 #include <thread>
 
@@ -133,6 +134,25 @@ TEST_CASE("index: a small map finds nearly all keys in its table, however it gre
       if (index.find(indexed_key(i), guard.revision()) != nullptr) ++found;
   }
   CHECK(found > asked * 96 / 100);
+}
+
+TEST_CASE("index: a map with a follower gives up its table, and starts none as it grows") {
+  struct follower final : state_follower {
+    void on_version(map_state&, std::uint64_t, std::span<const kept_change>) override {}
+  } reader;
+  map_state map;
+  put_indexed(map, 600, "old");
+  const read_guard before = map.read();
+  REQUIRE(state_of(before).index);
+
+  map.set_follower(reader);
+  for (const std::size_t keys : {std::size_t{600}, std::size_t{6000}}) {
+    put_indexed(map, keys, "new");
+    const read_guard now = map.read();
+    CHECK_FALSE(state_of(now).index);
+    CHECK(now.find(indexed_key(keys - 1))->value() == "new");
+    CHECK(agrees_with_trie(before, 600));
+  }
 }
 
 TEST_CASE("index: the writer leaves a large table to another thread, once no guard can use it") {

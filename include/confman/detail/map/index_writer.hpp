@@ -34,9 +34,12 @@ class index_writer {
   // Returns whether the table's size suits this number of keys.
   [[nodiscard]] bool suits(std::uint64_t keys) const noexcept {
     if (!index_) return keys < indexed_from_;
+    if (indexed_from_ == never) return false;
     const std::uint64_t ideal = buckets_for(keys);
     return ideal * 3 >= index_.buckets() && ideal * 2 <= index_.buckets() * 3;
   }
+  // From now on no table suits, and restart() starts none.
+  void disable() noexcept { indexed_from_ = never; }
   // Starts an empty table for the version that the writer is about to publish in `epoch`. Throws
   // std::bad_alloc.
   CONFMAN_DECL void restart(std::uint64_t keys, std::uint64_t epoch);
@@ -54,6 +57,8 @@ class index_writer {
   }
 
  private:
+  static constexpr std::uint64_t never = ~std::uint64_t{0};
+
   // Returns the size of a new table. A large one takes 11 bytes per key and has room for 90 % of the keys;
   // when the map has outgrown it, 7 bytes and 73 %. A table of up to 16 KiB gets twice the room, so that it
   // holds nearly all keys: the many small tries of a partitioned map are rarely in the processor's cache.

@@ -241,7 +241,11 @@ class map_state : public map_reader {
   [[nodiscard]] std::uint64_t record_bytes() const noexcept { return next_.record_bytes; }
 
   // The writer calls this to pass each later version to `follower`, which must outlive the last write.
-  void set_follower(state_follower& follower) noexcept { follower_ = &follower; }
+  // The application reads the follower's copy, so this map saves the memory of its own index.
+  void set_follower(state_follower& follower) noexcept {
+    follower_ = &follower;
+    index_.disable();
+  }
 
   // Writer: the last entry applied, published or not.
   [[nodiscard]] version applied() const noexcept { return next_.at; }
