@@ -11,7 +11,7 @@ source tests/lib/outside.sh
 source tests/lib/packages.sh
 
 # CPack asks the first two which libraries the programs need.
-install_missing dpkg-dev=dpkg-shlibdeps file=file systemd=systemd-sysusers
+install_missing dpkg-dev=dpkg-shlibdeps file=file systemd=systemd-sysusers prometheus=prometheus
 logs=$PWD/build/deb/logs
 root=$work/root
 names=(libconfman-c0 libconfman-dev confman confmand)
@@ -77,10 +77,11 @@ use_with_cmake() {
   "$work/consumer/judge"
 }
 
-three_processes() { # program
-  TEST_CONFMAN=$root/usr/bin/confman TEST_BILLING=$1 \
-    tests/net/run.sh tests/net/system/test_readme_program.py::test_failover
+test_program() { # program test
+  TEST_CONFMAN=$root/usr/bin/confman TEST_BILLING=$1 tests/net/run.sh "tests/net/system/$2"
 }
+
+three_processes() { test_program "$1" test_readme_program.py::test_failover; } # program
 
 use_with_pkg_config() { # package source compiler...
   local flags
@@ -125,6 +126,8 @@ check confmand env TEST_CONFMAND="$root/usr/bin/confmand" \
   TEST_SAMPLE="$root/usr/share/confman/confmand.toml" \
   tests/net/run.sh tests/net/system/confmand/test_sample.py
 check "the README's program as three processes" use_with_pkg_config confman-node billing.cpp g++ -std=c++20
+check "the manual's tasks on that program" \
+  test_program "$work/user/billing" secured/test_walk.py::test_the_manual
 check "the C example as three processes" use_with_pkg_config confman-c follow.c gcc -std=c99
 check "CMake, a project in C" use_from_c_project
 check "CMake, a project in C++" use_with_cmake

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds the README's program and the C example outside the checkout, with the install guide's CMake files and
-# a local git URL, and runs each as three processes. The library comes from HEAD, without uncommitted changes.
+# a local git URL, and runs each as three processes with a secret. The library comes from HEAD, without
+# uncommitted changes.
 #
 #   tests/fetch_content.sh BUILD   BUILD has the command line, as build/test does.
 #
@@ -12,7 +13,7 @@ source tests/lib/counted.sh
 source tests/lib/outside.sh
 source tests/lib/packages.sh
 
-install_missing git=git clang=clang++
+install_missing git=git clang=clang++ libssl-dev=openssl/ssl.h
 logs=$PWD/build/fetch_content/logs
 export CXX=${CXX:-clang++} # clang takes less than half as long as g++.
 

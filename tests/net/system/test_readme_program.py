@@ -5,7 +5,7 @@ import re
 import signal
 from pathlib import Path
 
-from harness import eventually
+from harness import eventually, secret_of
 
 
 def use(c, workers, nodes):
@@ -24,7 +24,7 @@ def change(c, workers, nodes):
 
 
 def test_failover(cluster):
-    c = cluster().start()
+    c = cluster().use_secret(secret_of("billing")).start()
     use(c, 4, c.nodes)
     change(c, 16, c.nodes)
     survivors = c.followers()

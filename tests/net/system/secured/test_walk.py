@@ -1,4 +1,4 @@
-"""A team follows the manual. The packages run this with their programs as TEST_BILLING and TEST_CONFMAN."""
+"""A team follows the manual. The Debian packages run this as TEST_BILLING and TEST_CONFMAN."""
 
 import json
 import os
