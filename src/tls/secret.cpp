@@ -217,9 +217,9 @@ auto with_openssl(Work work) -> result<decltype(work())> try {
 }  // namespace
 
 bool is_authority_of_secret(const X509_NAME* subject) {
-  std::array<char, 64> name{};
-  return X509_NAME_get_text_by_NID(subject, NID_commonName, name.data(), static_cast<int>(name.size())) > 0 &&
-         std::string_view(name.data()).starts_with(authority_name);
+  std::array<char, 64> text{};
+  return X509_NAME_oneline(subject, text.data(), static_cast<int>(text.size())) != nullptr &&
+         std::string_view(text.data()).starts_with("/CN=" + std::string(authority_name));
 }
 
 result<file_contents> derive_files(std::string_view text, const std::string& source) {
