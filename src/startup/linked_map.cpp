@@ -79,7 +79,6 @@ class member_timeout final : public read_operation {
     mode = read_mode::applied_version;
     token = write_router::never_applied;
   }
-  virtual ~member_timeout() = default;
 
   void complete(std::error_code) override { std::unique_ptr<member_timeout>(this)->then_(); }
   void abandon() noexcept override { delete this; }
@@ -94,7 +93,6 @@ class member_timeout final : public read_operation {
 class linked_node::own_read final : public node_request {
  public:
   own_read(linked_node& of, read_operation& read) noexcept : of_(of), read_(read) {}
-  virtual ~own_read() = default;
 
   void deliver(request_receiver&) override {
     of_.reader_node::accept(std::unique_ptr<own_read>(this)->read_);
@@ -111,7 +109,6 @@ class linked_node::own_read final : public node_request {
 class linked_node::with_resumed_reads final : public node_request, private request_receiver {
  public:
   with_resumed_reads(linked_node& of, node_request& request) noexcept : of_(of), request_(request) {}
-  virtual ~with_resumed_reads() = default;
 
   void deliver(request_receiver& to) override {
     const std::unique_ptr<with_resumed_reads> self(this);

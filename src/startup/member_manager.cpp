@@ -98,7 +98,6 @@ struct member_manager::inbox {
 class member_manager::signal final : public read_operation {
  public:
   explicit signal(std::shared_ptr<inbox> to) noexcept : to_(std::move(to)) {}
-  virtual ~signal() = default;
 
   // Returns an operation that deletes itself.
   [[nodiscard]] static read_operation& once(std::shared_ptr<inbox> to) {

@@ -1,4 +1,5 @@
 // These tests read YAML as parse_document() does, and export it again.
+#include <algorithm>
 #include <cstdlib>
 #include <random>
 

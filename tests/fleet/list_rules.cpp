@@ -43,7 +43,6 @@ class new_start final : placement::prober {
  public:
   new_start(const names& list, const std::string& own)
       : place_{own, true, {}}, rules({.entries = listing(list), .cluster = "billing"}, {}, "/data", *this) {}
-  virtual ~new_start() = default;
 
   placement::decision decide(const directory_facts& directory = {}) {
     for (;; now_ += 250ms) {
@@ -161,7 +160,6 @@ class leader final : list_keeper::owner {
       record.marks[address] = list_mark::listed;
     }
   }
-  virtual ~leader() = default;
 
   void pass(std::chrono::seconds time) {
     for (const list_keeper::instant end = now_ + time; now_ < end; now_ += 250ms) {

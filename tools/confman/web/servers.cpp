@@ -49,7 +49,6 @@ void serve_until_signal(asio::io_context& io, confmand::http_server& server,
 class metrics_handler final : public confmand::http_handler {
  public:
   explicit metrics_handler(std::function<std::string()> scrape) : scrape_(std::move(scrape)) {}
-  virtual ~metrics_handler() = default;
 
   void handle(const confmand::call& c) override {
     confmand::check_name(c->req, {});

@@ -21,7 +21,6 @@ class resumed_read final : public read_operation {
     mode = asked.mode;
     token = asked.token;
   }
-  virtual ~resumed_read() = default;
 
   void complete(std::error_code code) override {
     const std::unique_ptr<resumed_read> self(this);
